@@ -36,6 +36,8 @@ pub(crate) struct Answer {
     pub(crate) rev: Option<u64>,
     /// Where the next page of a query begins, from `X-Jettra-Next`.
     pub(crate) next: Option<String>,
+    /// The header `X-Jettra-Warning`.
+    pub(crate) warning: Option<String>,
     pub(crate) signs: Signs,
     /// The body as it comes, instead of `body`, where the request streams.
     pub(crate) opened: Option<Opened>,
@@ -102,7 +104,7 @@ async fn send(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
     let signs = Signs::of(&headers);
     if request.streams && status.is_success() {
         let opened = Some(Opened { url: way.url.to_owned(), response: answer });
-        return Ok(Answer { body: Bytes::new(), rev: None, next: None, signs, opened });
+        return Ok(Answer { body: Bytes::new(), rev: None, next: None, warning: None, signs, opened });
     }
     let body = match read(answer, way.max_bytes).await {
         Ok(Some(body)) => body,
@@ -111,7 +113,8 @@ async fn send(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
     };
     if status.is_success() {
         let next = text(&headers, "x-jettra-next").map(str::to_owned);
-        return Ok(Answer { body, rev: etag(&headers), next, signs, opened: None });
+        let warning = text(&headers, "x-jettra-warning").map(str::to_owned);
+        return Ok(Answer { body, rev: etag(&headers), next, warning, signs, opened: None });
     }
     Err(Attempt::Failed(Failure::Refused(refusal(status.as_u16(), &headers, &body)), signs))
 }

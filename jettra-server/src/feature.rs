@@ -51,6 +51,8 @@ pub const BSON_SIZES: u64 = 9;
 /// From this level on, SQL's `UPDATE` and `DELETE` by id are a `modify`, which may carry computed assignments and
 /// alternative ids.
 pub const SQL_MODIFY: u64 = 9;
+/// From this level on, such assignments may use exact decimal arithmetic in a `bson` database.
+pub const EXACT_SQL_MODIFY: u64 = 10;
 /// From this level on, a new index records the classes of values that its keys do not tell apart.
 pub const INDEX_CONTENTS: u64 = 9;
 /// From this level on, an index build estimates the cost of small documents instead of measuring it.

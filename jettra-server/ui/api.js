@@ -2,7 +2,7 @@
 //
 //   api.get(path, query) · post(path, body, query) · put · patch · delete(path, query)   → the answer's JSON
 //   api.request(method, path, { query, body, headers, signal, timeout, keepsSession, read })
-//         → { data, text, etag, index, next, status }: `text` keeps numbers as the node wrote them, `etag` is a revision,
+//         → { data, text, etag, index, next, warning, status }: `text` keeps numbers as the node wrote them, `etag` is a revision,
 //         `next` is where the next page begins; read(answer) → text: takes a large answer in pieces;
 //         keepsSession: a 401 is about a password that was sent, and not about the token
 //   api.stream(path, { query, headers, signal, silence, onEvent, onOpen, onDown })
@@ -181,6 +181,7 @@ export const api = {
     }
     const number = (name) => Number(answer.headers.get(name)?.replaceAll('"', "")) || null;
     const next = answer.headers.get("x-jettra-next");
+    const warning = answer.headers.get("x-jettra-warning");
     return { get data() { return parse(text); }, text, etag: number("etag"), index: number("x-jettra-index"), next, status: answer.status };
   },
   get: async (path, query) => (await api.request("GET", path, { query })).data,

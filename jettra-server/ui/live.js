@@ -2,7 +2,7 @@
 //
 //   live.cluster    the body of GET /api/cluster, or null before the first one
 //   live.samples    [{ time, writesPerSecond, commitMs: { p50, p99 } | null, lag: { node2: 0 } }], 15 minutes, oldest first
-//   live.doctor     { healthy, findings } or null;   live.events   the journal, newest first
+//   live.doctor     { healthy, findings, notices? } or null;   live.events   the journal, newest first
 //   live.isDown, live.downSince, live.error    whether the node answers
 //   live is an EventTarget: "cluster", "samples", "doctor", "events", "connection"
 

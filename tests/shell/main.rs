@@ -19,4 +19,5 @@ mod routes;
 mod script;
 mod statements;
 mod terminal;
+mod type_loss;
 mod typed;

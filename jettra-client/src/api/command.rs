@@ -7,7 +7,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::find::json as checked;
-use crate::client::JettraClient;
+use crate::client::{JettraClient, decode};
 use crate::codec::Codec;
 use crate::document::DocumentBody;
 use crate::error::Result;
@@ -31,12 +31,18 @@ pub struct CommandOutput {
     json: Box<RawValue>,
     /// Whether the command may have written.
     written: bool,
+    warning: Option<String>,
 }
 
 impl CommandOutput {
     /// The JSON text.
     pub fn as_str(&self) -> &str {
         self.json.get()
+    }
+
+    /// The node's warning, such as that a `json` database stores the ObjectIds and dates of the text as strings.
+    pub fn warning(&self) -> Option<&str> {
+        self.warning.as_deref()
     }
 
     /// The answer as a type of yours: rows as `Vec<T>`, the document of a `findOne` as `Option<T>`.
@@ -127,8 +133,14 @@ impl JettraClient {
             Request::post(COMMAND, Safety::Read).reading(options)
         };
         let body = DocumentBody::of(&Body { command, params })?.into_bytes();
-        let json = self.call_json(request.param("db", database).bytes(body).at_length()).await?;
-        Ok(CommandOutput { json, written })
+        self.call_for_output(request.param("db", database).bytes(body).at_length()).await
+    }
+
+    pub(super) async fn call_for_output(&self, request: Request) -> Result<CommandOutput> {
+        let name = request.name();
+        let written = request.safety != Safety::Read;
+        let response = self.call(request).await?;
+        Ok(CommandOutput { json: decode(&name, written, &response.body)?, written, warning: response.warning })
     }
 
     /// Calls a method of a collection as mongosh would. Its arguments are JSON.
@@ -214,7 +226,8 @@ mod tests {
 
     #[test]
     fn a_document_is_no_answer() {
-        let output = |json: &str| CommandOutput { json: serde_json::from_str(json).unwrap(), written: false };
+        let output =
+            |json: &str| CommandOutput { json: serde_json::from_str(json).unwrap(), written: false, warning: None };
         assert_eq!(output(r#"{"message":"5","count":5}"#).answer().unwrap().count, Some(5));
         for other in [r#"{"_id":"a","message":"hello"}"#, "null", "[]", r#"{"plan":{}}"#] {
             assert_eq!(output(other).answer(), None, "{other}");

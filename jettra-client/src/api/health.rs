@@ -7,7 +7,7 @@ use crate::client::{JettraClient, decode};
 use crate::error::Result;
 use crate::options::EventOptions;
 use crate::request::Request;
-use crate::wire::{ClusterEvent, Diagnosis, EventKind};
+use crate::wire::{ClusterEvent, Diagnosis, EventKind, HealthReport};
 
 impl JettraClient {
     /// The journal of the cluster: elections and why, joins, promotions, removals, silence and return, alarms, who asked
@@ -76,6 +76,14 @@ impl JettraClient {
     /// # }
     /// ```
     pub async fn get_doctor(&self) -> Result<Diagnosis> {
+        self.call_json(Request::read("/api/cluster/doctor")).await
+    }
+
+    /// Like [`get_doctor`](JettraClient::get_doctor), with the notices that do not affect the cluster's health.
+    ///
+    /// # Errors
+    /// See [`Error`](crate::Error).
+    pub async fn get_health_report(&self) -> Result<HealthReport> {
         self.call_json(Request::read("/api/cluster/doctor")).await
     }
 }

@@ -1,8 +1,8 @@
 //! Conversion of mongosh text to JSON.
 
 use serde_json::json;
-use serde_json::value::RawValue;
 
+use super::CommandOutput;
 use crate::client::JettraClient;
 use crate::error::Result;
 use crate::request::Request;
@@ -14,7 +14,7 @@ impl JettraClient {
     /// # Errors
     /// Code `bad_request`, with the details `line` and `column`.
     pub async fn parse_value(&self, database: &str, text: &str) -> Result<String> {
-        self.parse_text(database, text, false).await
+        Ok(self.parse_text(database, text, false).await?.as_str().to_owned())
     }
 
     /// Converts a filter or a pipeline in mongosh text to JSON. Its dates stay typed even in a `json` database.
@@ -22,12 +22,16 @@ impl JettraClient {
     /// # Errors
     /// Code `bad_request`, with the details `line` and `column`.
     pub async fn parse_query(&self, database: &str, text: &str) -> Result<String> {
-        self.parse_text(database, text, true).await
+        Ok(self.parse_text(database, text, true).await?.as_str().to_owned())
     }
 
-    async fn parse_text(&self, database: &str, text: &str, is_query: bool) -> Result<String> {
+    /// Like [`parse_query`](Self::parse_query) if `is_query`, and otherwise like [`parse_value`](Self::parse_value).
+    /// The result also has the node's [warning](CommandOutput::warning).
+    ///
+    /// # Errors
+    /// Code `bad_request`, with the details `line` and `column`.
+    pub async fn parse_text(&self, database: &str, text: &str, is_query: bool) -> Result<CommandOutput> {
         let request = Request::post("/api/parse", Safety::Read).param("db", database);
-        let json: Box<RawValue> = self.call_json(request.json(&json!({"text": text, "query": is_query}))).await?;
-        Ok(json.get().to_owned())
+        self.call_for_output(request.json(&json!({"text": text, "query": is_query}))).await
     }
 }

@@ -133,6 +133,11 @@ impl CsvOptions {
         self.set("nest", nest)
     }
 
+    /// Sets whether columns such as `tags.0` and `tags.1` form an array. By default they do, with a warning.
+    pub fn arrays(self, arrays: bool) -> Self {
+        self.set("arrays", arrays)
+    }
+
     /// Sets whether spaces around cells are removed.
     pub fn trim(self, trim: bool) -> Self {
         self.set("trim", trim)

@@ -19,6 +19,28 @@ impl Diagnosis {
     }
 }
 
+/// The result of a cluster health check, with its notices.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+// Generated clients know the response by the name of the older type.
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "Diagnosis"))]
+#[non_exhaustive]
+pub struct HealthReport {
+    /// Whether there are no findings.
+    pub healthy: bool,
+    /// The problems, most severe first.
+    pub findings: Vec<Finding>,
+    /// Conditions that may be intended, and do not affect `healthy`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub notices: Vec<Finding>,
+}
+
+impl HealthReport {
+    /// A report that is healthy if there are no findings.
+    pub fn new(findings: Vec<Finding>, notices: Vec<Finding>) -> Self {
+        HealthReport { healthy: findings.is_empty(), findings, notices }
+    }
+}
+
 /// A problem found by the health check.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]

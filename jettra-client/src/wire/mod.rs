@@ -34,7 +34,7 @@ pub use cluster::{
 };
 pub use collection::{CollectionInfo, TailBatch};
 pub use database::{DatabaseDetails, ValueModel};
-pub use doctor::{Diagnosis, Finding};
+pub use doctor::{Diagnosis, Finding, HealthReport};
 pub use error::{ErrorBody, ErrorCode, ErrorDetail};
 pub use events::{ClusterEvent, EventKind};
 pub use history::{CollectionUsage, HistoryReport, Purged, RecoveryWindow, RemainingCopy, Retention};

@@ -87,6 +87,8 @@ pub(super) fn defaults() -> Config {
         allowed_hosts: Vec::new(),
         trusted_proxies: Vec::new(),
         metrics_public: false,
+        sql_exact_arithmetic: false,
+        mongo_defer_unique_checks: false,
         heartbeat: timings.heartbeat,
         election_min: timings.election_min,
         election_max: timings.election_max,
@@ -149,6 +151,10 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         allowed_hosts: allowed_hosts(values)?,
         trusted_proxies: trusted_proxies(values)?,
         metrics_public: values.switch(keys::METRICS_PUBLIC)?.unwrap_or(default.metrics_public),
+        sql_exact_arithmetic: values.switch(keys::SQL_EXACT_ARITHMETIC)?.unwrap_or(default.sql_exact_arithmetic),
+        mongo_defer_unique_checks: values
+            .switch(keys::MONGO_DEFER_UNIQUE_CHECKS)?
+            .unwrap_or(default.mongo_defer_unique_checks),
         heartbeat: timings.heartbeat,
         election_min: timings.election_min,
         election_max: timings.election_max,

@@ -136,6 +136,10 @@ keys! {
         "Size in bytes of the Raft log retained for lagging followers [default: 268435456]";
     DISK_RESERVE_BYTES = "DiskReserveBytes", "JETTRA_DISK_RESERVE_BYTES", Some("disk-reserve-bytes"), Kind::Number(0..=BYTES_MAX),
         "Free disk space in bytes below which writes fail with `storage_full` [default: 268435456]";
+    SQL_EXACT_ARITHMETIC = "SqlExactArithmetic", "JETTRA_SQL_EXACT_ARITHMETIC", Some("sql-exact-arithmetic"), Kind::Switch,
+        "SQL computes with exact decimals in bson databases too, as in 0.2.0; set it on all nodes [default: false]";
+    MONGO_DEFER_UNIQUE_CHECKS = "MongoDeferUniqueChecks", "JETTRA_MONGO_DEFER_UNIQUE_CHECKS", Some("mongo-defer-unique-checks"), Kind::Switch,
+        "Check a driver's transaction for duplicate keys at commit, as in 0.2.0; set it on all nodes [default: false]";
     LOG_FORMAT = "LogFormat", "JETTRA_LOG_FORMAT", Some("log-format"), Kind::Text,
         "Format of log lines, human or json [default: human]";
     LOG_LEVEL = "LogLevel", "JETTRA_LOG_LEVEL", Some("log-level"), Kind::Text,

@@ -142,6 +142,10 @@ pub struct Config {
     pub log_retain_bytes: u64,
     /// Free disk space below which writes get `storage_full`, in bytes.
     pub disk_reserve_bytes: u64,
+    /// Whether SQL computes with exact decimals in `bson` databases too.
+    pub sql_exact_arithmetic: bool,
+    /// Whether unique indexes are checked at the commit of a driver's transaction instead of at each statement.
+    pub mongo_defer_unique_checks: bool,
     /// How log lines look.
     pub log_format: LogFormat,
     /// Which log lines are written: a level, or `tracing` directives such as `info,jettra_server::raft=debug`.

@@ -4,42 +4,35 @@ use super::operation::Statement;
 use super::parameters::Dollars;
 use super::relaxed::{self, Dates, Position};
 use super::text::Reader;
-use crate::document::ValueModel;
 use crate::document::names::CollectionName;
 use crate::document::value::Kind;
 use crate::error::Result;
 use crate::query::logical::Pipeline;
 
 /// `INSERT INTO c DOC {…}`; `None` for SQL's `INSERT`.
-pub(super) fn insert(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: ValueModel) -> Result<Option<Statement>> {
-    let mut reader = Reader::new(text, parameters, model);
+pub(super) fn insert(reader: &mut Reader<'_>, now_ms: u64) -> Result<Option<Statement>> {
     if reader.keyword("INSERT").is_err() || reader.keyword("INTO").is_err() {
         return Ok(None);
     }
-    let collection = collection(&mut reader, "DOC");
+    let collection = collection(reader, "DOC");
     if reader.keyword("DOC").is_err() {
         return Ok(None);
     }
     let document =
-        value_of(&mut reader, Dates { position: Position::Document, now_ms }, Kind::Object, "a document in braces")?;
+        value_of(reader, Dates { position: Position::Document, now_ms }, Kind::Object, "a document in braces")?;
     Ok(Some(Statement::Insert { collection: collection?, documents: vec![document] }))
 }
 
 /// `AGGREGATE IN c PIPELINE […]`
-pub(super) fn aggregate(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: ValueModel) -> Result<Statement> {
-    let mut reader = Reader::new(text, parameters, model);
+pub(super) fn aggregate(reader: &mut Reader<'_>, now_ms: u64) -> Result<Statement> {
     reader.dollars = Dollars::Paths;
     reader.keyword("AGGREGATE")?;
     reader.keyword("IN")?;
-    let collection = collection(&mut reader, "PIPELINE")?;
+    let collection = collection(reader, "PIPELINE")?;
     reader.keyword("PIPELINE")?;
-    let pipeline = value_of(
-        &mut reader,
-        Dates { position: Position::Query, now_ms },
-        Kind::Array,
-        "a list of stages in brackets",
-    )?;
-    Ok(Statement::aggregate(&collection, Pipeline::parse(&pipeline, model)?))
+    let pipeline =
+        value_of(reader, Dates { position: Position::Query, now_ms }, Kind::Array, "a list of stages in brackets")?;
+    Ok(Statement::aggregate(&collection, Pipeline::parse(&pipeline, reader.model)?))
 }
 
 /// The name of a collection, in quotes or up to the next blank; `keyword` follows it.

@@ -2,7 +2,7 @@
 //!
 //! - `sql`: all of SQL, and `FIND` of JQL, over the syntax tree of `sqlparser`
 //! - `jql`: the rest of JQL; `mongo`: shell text, with its `relaxed` JSON; `text`: places and words, which they share;
-//!   `parameters`: what stands for `?` in all of them
+//!   `parameters`: what stands for `?` in all of them; `conversions`: the typed values in shell text
 //! - `operation`, `change`: what they all become; `ambiguity`: words whose meaning depends on the documents
 //! - `select`: turns a `SELECT` into a plan, `scalar`: its expressions
 //!
@@ -11,6 +11,7 @@
 
 mod ambiguity;
 mod change;
+mod conversions;
 mod jql;
 mod mongo;
 mod operation;
@@ -33,8 +34,7 @@ pub use operation::{
 };
 pub use select::Select;
 
-use crate::document::ValueModel;
-use crate::document::json;
+use crate::document::{Value, ValueModel, json};
 use crate::error::{Error, Result};
 use parameters::Dollars;
 use sql::Way;
@@ -62,12 +62,36 @@ const UNSUPPORTED: [(&str, &str); 13] = [
     ("VALUES", "use SELECT … FROM c"),
 ];
 
+/// The inputs of the parser other than a statement and its parameters.
+#[derive(Debug, Clone, Copy)]
+pub struct Environment {
+    /// The value of `new Date()`, in milliseconds since 1970.
+    pub now_ms: u64,
+    pub model: ValueModel,
+    /// Whether SQL computes with exact decimals in a `bson` database too.
+    pub has_exact_arithmetic: bool,
+}
+
+/// A result for a text that may contain typed values.
+#[derive(Debug)]
+pub struct Converted<T> {
+    pub value: T,
+    /// Whether the text has an ObjectId, a UUID or a date that a `json` database stores as a string.
+    pub loses_types: bool,
+}
+
+/// [`parse_in`] with the default configuration.
+#[cfg(any(test, feature = "fuzzing"))]
+pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64, model: ValueModel) -> Result<Statement> {
+    Ok(parse_in(text, parameters, Environment { now_ms, model, has_exact_arithmetic: false })?.value)
+}
+
 /// Parses a command; its language is seen by its first words. `parameters` stand for `?`, or `$1`, `$2` and so on.
-/// `now_ms` is the value of `new Date()`, in milliseconds since 1970.
 ///
 /// # Errors
 /// `bad_request` with `line` and `column`, `too_large` beyond 64 KiB, `invalid_name` for a collection's name.
-pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64, model: ValueModel) -> Result<Statement> {
+pub fn parse_in(text: &str, parameters: &[Box<RawValue>], environment: Environment) -> Result<Converted<Statement>> {
+    let Environment { now_ms, model, .. } = environment;
     if text.len() > LONGEST {
         return Err(Error::too_large(format!("the command has {} bytes; the limit is {LONGEST}", text.len())));
     }
@@ -77,19 +101,19 @@ pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64, model: Value
     reader.skip_blank();
     let start = reader.place();
     let first = reader.word().to_ascii_uppercase();
-    match &*first {
-        "DB" if matches!(reader.peek(), Some('.' | '[')) => mongo::parse(text, &parameters, now_ms, model),
-        "AGGREGATE" => jql::aggregate(text, &parameters, now_ms, model),
-        "FIND" => sql::parse(text, &parameters, now_ms, Way::Find, model),
-        "INSERT" => match jql::insert(text, &parameters, now_ms, model)? {
+
+    let mut mongosh = Reader::new(text, &parameters, model);
+    let statement = match &*first {
+        "DB" if matches!(reader.peek(), Some('.' | '[')) => mongo::parse(&mut mongosh, now_ms),
+        "AGGREGATE" => jql::aggregate(&mut mongosh, now_ms),
+        "FIND" => sql::parse(text, &parameters, Way::Find, environment),
+        "INSERT" => match jql::insert(&mut mongosh, now_ms)? {
             Some(statement) => Ok(statement),
-            None => sql::parse(text, &parameters, now_ms, Way::Sql, model),
+            None => sql::parse(text, &parameters, Way::Sql, environment),
         },
-        "SELECT" | "REPLACE" | "UPDATE" | "DELETE" | "EXPLAIN" => {
-            sql::parse(text, &parameters, now_ms, Way::Sql, model)
-        }
+        "SELECT" | "REPLACE" | "UPDATE" | "DELETE" | "EXPLAIN" => sql::parse(text, &parameters, Way::Sql, environment),
         "CREATE" | "DROP" => match &*reader.word().to_ascii_uppercase() {
-            "INDEX" | "UNIQUE" => sql::parse(text, &parameters, now_ms, Way::Sql, model),
+            "INDEX" | "UNIQUE" => sql::parse(text, &parameters, Way::Sql, environment),
             what => Err(start.error(match &*first {
                 "CREATE" => format!("CREATE {what} is not supported; a collection is created by its first document"),
                 _ => format!("DROP {what} is not supported; use db.c.drop() for a collection"),
@@ -97,7 +121,10 @@ pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64, model: Value
         },
         _ if jettra_client::syntax::is_script(text) => Err(start.error(relaxed::no_javascript("this text"))),
         first => Err(not_a_command(start, first)),
-    }
+    }?;
+
+    let loses_types = model.is_json() && mongosh.conversions.are_stored_by(&statement);
+    Ok(Converted { value: statement, loses_types })
 }
 
 /// Parses one value in mongosh text, such as `{_id: ObjectId("…")}`, and returns its Extended JSON.
@@ -116,7 +143,7 @@ pub fn literal(text: &str) -> Result<Vec<u8>> {
 ///
 /// # Errors
 /// `bad_request` with `line` and `column`.
-pub fn parse_value(text: &str, is_query: bool, now_ms: u64, model: ValueModel) -> Result<Vec<u8>> {
+pub fn parse_value(text: &str, is_query: bool, now_ms: u64, model: ValueModel) -> Result<Converted<Vec<u8>>> {
     let mut reader = Reader::new(text, &[], model);
     // The result may become a stored definition.
     reader.binds_now = false;
@@ -125,7 +152,11 @@ pub fn parse_value(text: &str, is_query: bool, now_ms: u64, model: ValueModel) -
     }
     let position = if is_query { relaxed::Position::Query } else { relaxed::Position::Document };
     let json = relaxed::value(&mut reader, relaxed::Dates { position, now_ms })?;
-    reader.end().map(|()| json)
+    reader.end()?;
+
+    let is_output = |stage: Value<'_>| stage.member("$out").or(stage.member("$merge")).is_some();
+    let is_stored = !is_query || (json.starts_with(b"[") && model.value(&json).elements().any(is_output));
+    Ok(Converted { value: json, loses_types: model.is_json() && is_stored && reader.conversions.are_in_data() })
 }
 
 fn parameter(number: usize, json: &RawValue, model: ValueModel) -> Result<Vec<u8>> {

@@ -7,6 +7,7 @@ use std::cell::Cell;
 use jettra_client::syntax::{self, Kind, Language};
 use sqlparser::tokenizer::Location;
 
+use super::conversions::Conversions;
 use super::parameters::{Dollars, Parameters};
 use crate::document::ValueModel;
 use crate::document::names::shown;
@@ -92,6 +93,7 @@ pub(super) struct Reader<'a> {
     /// Whether arithmetic is allowed. In a file of data, `555-1234` is a mistake.
     pub computes: bool,
     pub model: ValueModel,
+    pub conversions: Conversions,
 }
 
 impl<'a> Reader<'a> {
@@ -106,6 +108,7 @@ impl<'a> Reader<'a> {
             computes: true,
             dollars: Dollars::Plain,
             model,
+            conversions: Conversions::default(),
         }
     }
 

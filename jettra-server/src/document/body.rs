@@ -152,8 +152,9 @@ impl Document {
             Some(text) => DocumentId::of_string(&text).map(Some),
             None if value == b"null" => Ok(None),
             None => Err(Error::bad_request(format!(
-                "the document's _id is {}, but an id must be a string: quote it, or omit it to have one generated",
-                shown(&String::from_utf8_lossy(value))
+                "the document's _id is {}, but an id must be a string: quote it, or omit it to have one generated{}",
+                shown(&String::from_utf8_lossy(value)),
+                super::type_loss::ID_HINT
             ))),
         }
     }

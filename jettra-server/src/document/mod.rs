@@ -74,6 +74,7 @@ pub mod steps;
 pub mod table;
 pub mod text;
 pub(crate) mod tokens;
+pub mod type_loss;
 pub mod update;
 pub mod validator;
 pub mod value;

@@ -7,12 +7,8 @@ use super::extended;
 use super::mongo_json::{self, Upgrade};
 use crate::dialect;
 use crate::document::json::{compact, compact_plain};
-use crate::document::{Value, ValueModel};
+use crate::document::{Value, ValueModel, type_loss};
 
-/// The warning about typed values that were imported into a `json` database. Extended JSON gets none, because
-/// programs written for earlier releases expect no warning for it.
-pub(super) const TYPES_LOST: &str = "the database has the value model json, so ObjectIds and dates were stored as text and \
-                                     decimals as plain numbers; a database with the model bson keeps their types";
 const REGEX_KEPT: &str = "objects with $regex and $options were stored as objects; if they are regular expressions in \
                           Extended JSON version 1, export the file with mongoexport 4.2 or later";
 
@@ -48,7 +44,10 @@ impl Converter {
             }
         } else if may_need_conversion(self.model.value(&json)) {
             match extended::plain(&json) {
-                Ok(plain) => json = plain.into_owned(),
+                Ok(plain) => {
+                    self.has_lost_types |= plain.has_new_strings;
+                    json = plain.json.into_owned();
+                }
                 Err(_) if compact_plain(&json).is_err() => {}
                 Err(message) => return Entry::rejected(line, message, json),
             }
@@ -58,7 +57,7 @@ impl Converter {
 
     pub fn warning(&self) -> Option<String> {
         self.has_lost_types
-            .then_some(TYPES_LOST)
+            .then_some(type_loss::WARNING)
             .or(self.upgrade.has_kept_regex.then_some(REGEX_KEPT))
             .map(str::to_owned)
     }

@@ -8,44 +8,55 @@ use crate::document::date_literal;
 use crate::document::json::{compact, push_string};
 use crate::document::value::{Kind, Value};
 
+/// The result of [`plain`].
+#[derive(Debug)]
+pub struct Plain<'j> {
+    pub json: Cow<'j, [u8]>,
+    /// Whether a typed value has become a string.
+    pub has_new_strings: bool,
+}
+
 /// The same value in plain JSON: ids and dates as strings, numbers as written. What has no plain form stays as it is.
 ///
 /// # Errors
 /// What cannot be kept, such as `NaN`.
-pub fn plain(json: &[u8]) -> Result<Cow<'_, [u8]>, String> {
+pub fn plain(json: &[u8]) -> Result<Plain<'_>, String> {
     // Most documents have none of it.
     if !json.windows(2).any(|two| two == b"\"$") {
-        return Ok(Cow::Borrowed(json));
+        return Ok(Plain { json: Cow::Borrowed(json), has_new_strings: false });
     }
     // Nobody has looked yet how deep it is.
     let json = &*compact(json, ValueModel::Json).map_err(|e| e.to_string())?;
     let mut out = Vec::with_capacity(json.len());
-    write(ValueModel::Json.value(json), &mut out)?;
-    Ok(Cow::Owned(out))
+    let has_new_strings = write(ValueModel::Json.value(json), &mut out)?;
+    Ok(Plain { json: Cow::Owned(out), has_new_strings })
 }
 
-fn write(json: Value<'_>, out: &mut Vec<u8>) -> Result<(), String> {
+/// Returns whether a typed value has become a string.
+fn write(json: Value<'_>, out: &mut Vec<u8>) -> Result<bool, String> {
+    let mut has_new_strings = false;
     match json.kind() {
         Kind::Object => {
+            let start = out.len();
             if single(json, out)? {
-                return Ok(());
+                return Ok(out[start] == b'"');
             }
             let mut object = ObjectWriter::new(out);
             for (key, value) in json.members() {
-                write(value, object.key(&key))?;
+                has_new_strings |= write(value, object.key(&key))?;
             }
             object.end();
         }
         Kind::Array => {
             let mut array = ArrayWriter::new(out);
             for element in json.elements() {
-                write(element, array.element())?;
+                has_new_strings |= write(element, array.element())?;
             }
             array.end();
         }
         _ => out.extend_from_slice(&json),
     }
-    Ok(())
+    Ok(has_new_strings)
 }
 
 /// Writes an object that stands for one value; false where it is none such.
@@ -96,7 +107,7 @@ mod tests {
             ("{ \"a\": {\n\"$oid\": \"x\" } }", r#"{"a":"x"}"#),
             (r#"{"a":{"$oid":"x","b":1}}"#, r#"{"a":{"$oid":"x","b":1}}"#),
         ] {
-            assert_eq!(std::str::from_utf8(&plain(text.as_bytes()).unwrap()).unwrap(), want);
+            assert_eq!(std::str::from_utf8(&plain(text.as_bytes()).unwrap().json).unwrap(), want);
         }
         for text in [r#"{"a":{"$numberDouble":"NaN"}}"#, r#"{"a":{"$numberDouble":"-Infinity"}}"#] {
             plain(text.as_bytes()).unwrap_err();

@@ -239,7 +239,7 @@ fn is_indented(text: &[u8]) -> bool {
 /// A stored document as an export writes it. If an import would convert part of the document, such as `{"$oid":…}`, then
 /// every `$` after a quote is written as an escape. The JSON value is the same, and an import does not convert it.
 pub fn exported(document: Value<'_>) -> Cow<'_, [u8]> {
-    if !may_need_conversion(document) || extended::plain(&document).is_ok_and(|plain| *plain == *document) {
+    if !may_need_conversion(document) || extended::plain(&document).is_ok_and(|plain| *plain.json == *document) {
         return Cow::Borrowed(document.bytes());
     }
     Cow::Owned(String::from_utf8_lossy(document.bytes()).replace("\"$", "\"\\u0024").into_bytes())

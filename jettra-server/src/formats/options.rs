@@ -9,8 +9,8 @@ use crate::document::names::shown;
 use crate::error::{Error, Result};
 
 /// The parameters that apply only to CSV.
-const CSV_ONLY: [&str; 10] =
-    ["types", "delimiter", "decimal", "header", "key", "nest", "trim", "typed", "raw", "detect"];
+const CSV_ONLY: [&str; 11] =
+    ["types", "delimiter", "decimal", "header", "key", "nest", "arrays", "trim", "typed", "raw", "detect"];
 /// The defaults with `detect=false`, which reads a file as release 0.1.0 did.
 const WITHOUT_DETECTION: [(&str, &str); 7] = [
     ("delimiter", "comma"),
@@ -50,6 +50,8 @@ pub struct ImportOptions {
     pub(super) types: Vec<(String, Type)>,
     /// Whether dots in column names create nested fields.
     pub(super) nest: Option<bool>,
+    /// Whether columns that are numbered from zero form an array.
+    pub(super) arrays: Option<bool>,
     /// Whether spaces around cells are removed.
     pub(super) trim: Option<bool>,
     /// Whether the header declares the column types.
@@ -76,6 +78,10 @@ impl ImportOptions {
         let defaults: &[(&str, &'p str)] = if detect { &[] } else { &WITHOUT_DETECTION };
         let given = |name: &str| given(name).or_else(|| Some(defaults.iter().find(|(known, _)| *known == name)?.1));
         let flag = |name: &'static str| parsed(name, given(name), "true or false", |value| value.parse().ok());
+        if flag("arrays")? == Some(true) && flag("nest")? == Some(false) {
+            return Err(Error::bad_request("arrays=true contradicts nest=false: remove one of them"));
+        }
+
         Ok(ImportOptions {
             format,
             encoding: parsed("encoding", given("encoding"), "an encoding such as utf-8 or windows-1252", |label| {
@@ -100,6 +106,7 @@ impl ImportOptions {
             key: given("key").map(|name| if name == "none" { Key::Generated } else { Key::Column(name.to_owned()) }),
             types: types(given("types").unwrap_or_default(), model)?,
             nest: flag("nest")?,
+            arrays: flag("arrays")?,
             trim: flag("trim")?,
             typed: flag("typed")?,
             raw: flag("raw")?.unwrap_or(false),

@@ -1,6 +1,7 @@
 //! The top-level fields of a request body: one that names a query parameter of the route acts as that parameter, and a
-//! near miss of a parameter or a field is rejected.
+//! near miss of a parameter or a field is rejected unless its value is empty.
 
+use std::collections::HashSet;
 use std::fmt;
 
 use bytes::Bytes;
@@ -23,6 +24,10 @@ const SYNONYMS: [&[&str]; 3] = [
     &["db", "database"],
     &["params", "parameters"],
 ];
+/// The names whose default is true, so that `false` is not an empty value.
+const TRUE_BY_DEFAULT: [&str; 2] = ["forward", "voter"];
+/// The parameters for which any empty value means none. For `col`, say, that would widen the scope of a request.
+const MAY_BE_EMPTY: [&str; 6] = ["tx", "timeout", "consistency", "min_index", "max_lag", "forward"];
 
 type Names = &'static [&'static str];
 
@@ -85,7 +90,7 @@ impl BodyKind {
             scanned?;
         }
         absent.extend(parameters.iter().filter(|name| query.get(name).is_none()));
-        unknown.iter().try_for_each(|name| check_spelling(name, &absent))?;
+        check_spelling(body, &unknown, &absent)?;
         // A body that only repeats the URL keeps its bytes, and with them the fingerprint that earlier releases stored.
         if has_moved || (has_parameters && is_strict) {
             let rest = without(body, &parameters)?;
@@ -100,6 +105,7 @@ fn set_parameter(query: &mut Query, name: String, value: &RawValue) -> Result<bo
     let invalid = || Error::bad_request(format!("{name} must be a string, a number or a boolean"));
     let text = match value.get().as_bytes() {
         b"null" => return Ok(false),
+        _ if MAY_BE_EMPTY.contains(&name.as_str()) && is_empty(value, &name) => return Ok(false),
         [b'"', ..] => serde_json::from_str(value.get()).map_err(|_| invalid())?,
         [b'{' | b'[', ..] => return Err(invalid()),
         _ => value.get().to_owned(),
@@ -119,13 +125,41 @@ fn set_parameter(query: &mut Query, name: String, value: &RawValue) -> Result<bo
 }
 
 /// Rejects an unknown field that was probably meant as one of the names that the request lacks.
-fn check_spelling(name: &str, absent: &[&str]) -> Result<()> {
-    let given = folded(name);
-    match absent.iter().find(|known| is_near_miss(&given, &folded(known))) {
-        Some(known) => {
-            Err(Error::bad_request(format!("the body has the unknown field {}: did you mean {known}?", shown(name))))
+fn check_spelling(body: &[u8], unknown: &[String], absent: &[&str]) -> Result<()> {
+    let intended = |name: &str| {
+        let given = folded(name);
+        absent.iter().copied().find(|known| is_near_miss(&given, &folded(known)))
+    };
+    let mut misses: Vec<(&str, &str)> =
+        unknown.iter().filter_map(|name| Some((name.as_str(), intended(name)?))).collect();
+    if misses.is_empty() {
+        return Ok(());
+    }
+
+    // Serialized request objects have empty optional fields. A value that cannot be read does not count as empty.
+    let names: HashSet<&str> = misses.iter().map(|(name, _)| *name).collect();
+    let mut excuse = |name: String, value: Option<&RawValue>| {
+        if let Some(value) = value
+            && let Some(position) = misses.iter().position(|(given, _)| *given == name)
+            && is_empty(value, misses[position].1)
+        {
+            misses.remove(position);
         }
-        None => Ok(()),
+        Ok(())
+    };
+    for_each_field(body, &|name| names.contains(name), &mut excuse).ok();
+
+    let Some((name, known)) = misses.first() else { return Ok(()) };
+    Err(Error::bad_request(format!("the body has the unknown field {}: did you mean {known}?", shown(name))))
+}
+
+/// Whether the value means the same as omitting the parameter or field `name`.
+fn is_empty(value: &RawValue, name: &str) -> bool {
+    match value.get().as_bytes() {
+        b"null" | b"\"\"" => true,
+        b"false" => !TRUE_BY_DEFAULT.contains(&name),
+        [b'[' | b'{', inside @ .., _] => inside.trim_ascii().is_empty(),
+        _ => false,
     }
 }
 

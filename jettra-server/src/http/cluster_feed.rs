@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use jettra_client::wire::{ClusterView, Diagnosis};
+use jettra_client::wire::{ClusterView, HealthReport};
 use serde::Deserialize;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
@@ -39,7 +39,7 @@ pub struct ClusterFeed {
     /// The event `cluster`, written out; empty before the first look.
     pub cluster: watch::Sender<Bytes>,
     /// What the doctor said last.
-    pub doctor: watch::Sender<Option<Diagnosis>>,
+    pub doctor: watch::Sender<Option<HealthReport>>,
     /// The newest events of the journal, oldest first, with their revisions.
     pub journal: watch::Sender<Arc<Vec<(u64, Bytes)>>>,
 }
@@ -99,7 +99,7 @@ impl ClusterFeed {
         let mut arrivals = self.arrivals.subscribe();
         loop {
             self.is_read(&mut arrivals, || drop(self.doctor.send_replace(None))).await;
-            let diagnosis = Some(cluster.doctor.diagnosis().await);
+            let diagnosis = Some(cluster.doctor.report().await);
             self.doctor.send_if_modified(|last| {
                 let is_new = *last != diagnosis;
                 *last = diagnosis;

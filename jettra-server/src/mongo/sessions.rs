@@ -107,7 +107,7 @@ impl Transactions {
             transactions::abandon(service, context, &last.id).await;
         }
         let commit_key = service.config.mongo_replica_set.is_some().then(|| session.key(&context.principal));
-        let options = transaction::Options { checks_statements: true, commit_key };
+        let options = transaction::Options { checks_statements: !service.config.mongo_defer_unique_checks, commit_key };
         let id = transactions::begin(service, context, options).await?.id;
         let mut all = self.0.lock();
         if all.len() >= MAX_SESSIONS {

@@ -6,7 +6,7 @@
 use std::cell::Cell;
 use std::time::{Duration, Instant};
 
-use jettra_client::wire::Diagnosis;
+use jettra_client::wire::HealthReport;
 
 use crate::auth::{Principal, Role};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
@@ -51,11 +51,12 @@ pub fn check_schema_change(principal: &Principal, db: &DatabaseName, col: &Colle
     check_write(principal, db, col)
 }
 
-/// Removes the findings about databases that the user may not see.
-pub fn visible_findings(principal: &Principal, diagnosis: Diagnosis) -> Diagnosis {
-    let mut findings = diagnosis.findings;
-    findings.retain(|finding| finding.collection.as_deref().is_none_or(|path| is_path_visible(principal, path)));
-    Diagnosis::of(findings)
+/// Removes the findings and notices about databases that the user may not see.
+pub fn visible_findings(principal: &Principal, mut report: HealthReport) -> HealthReport {
+    for list in [&mut report.findings, &mut report.notices] {
+        list.retain(|finding| finding.collection.as_deref().is_none_or(|path| is_path_visible(principal, path)));
+    }
+    HealthReport::new(report.findings, report.notices)
 }
 
 /// Whether the user may see a cluster event, given as JSON.

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use bytes::Bytes;
-use jettra_client::wire::Diagnosis;
+use jettra_client::wire::HealthReport;
 use parking_lot::Mutex;
 
 use super::access;
@@ -86,8 +86,8 @@ pub async fn readiness(service: &Service) -> Vec<Check> {
 }
 
 /// The doctor's findings that the user may see.
-pub async fn doctor(service: &Service, context: &Context) -> Diagnosis {
-    access::visible_findings(&context.principal, service.cluster.doctor.diagnosis().await)
+pub async fn doctor(service: &Service, context: &Context) -> HealthReport {
+    access::visible_findings(&context.principal, service.cluster.doctor.report().await)
 }
 
 /// Reads the cluster events that the user may see, as JSON, with the log index that they reflect. The context's read

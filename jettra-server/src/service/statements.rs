@@ -13,7 +13,7 @@ use super::query::rows::{QueryResult, ReadPosition};
 use super::relay::{self, Operation};
 use super::shared::Service;
 use super::stream::Output;
-use crate::dialect;
+use crate::dialect::{self, Converted, Environment};
 use crate::document::DatabaseName;
 use crate::error::Result;
 
@@ -36,19 +36,41 @@ pub async fn run(
     db: DatabaseName,
     text: String,
     parameters: Vec<Box<RawValue>>,
-) -> Result<StatementResult<Output>> {
-    if let Some(owner) = relay::owner(service, context) {
-        let operation = Operation::Statement { db: db.to_string(), text, parameters };
-        return Ok(match owner.call::<StatementResult<Box<RawValue>>>(service, context, operation).await? {
-            StatementResult::Rows(rows) => StatementResult::Rows(rows.map(relay::output_of)),
-            StatementResult::Value(value) => StatementResult::Value(value.map(relay::output_of)),
-            StatementResult::Count(count) => StatementResult::Count(count),
-            StatementResult::Write(summary) => StatementResult::Write(summary),
-        });
-    }
+) -> Result<Converted<StatementResult<Output>>> {
     let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
-    let parse = |model| dialect::parse(&text, &parameters, service.cluster.time_ms(), model);
-    Ok(match parse_and_execute(service, context, db, cost, parse, Delivery::Whole).await? {
+    let mut loses_types = false;
+    let mut parse = |model| {
+        let has_exact_arithmetic = service.config.sql_exact_arithmetic;
+        let environment = Environment { now_ms: service.cluster.time_ms(), model, has_exact_arithmetic };
+        let parsed = dialect::parse_in(&text, &parameters, environment)?;
+        loses_types = parsed.loses_types;
+        Ok(parsed.value)
+    };
+
+    let Some(owner) = relay::owner(service, context) else {
+        let outcome = parse_and_execute(service, context, db, cost, parse, Delivery::Whole).await?;
+        return Ok(Converted { value: result_of(outcome)?, loses_types });
+    };
+
+    // The response of the transaction's owner has no field for conversions. The owner reports any error.
+    let model = service.cluster.state()?.value_model(&db).unwrap_or_default();
+    if model.is_json() {
+        let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
+        cost.run(|| parse(model)).ok();
+    }
+
+    let operation = Operation::Statement { db: db.to_string(), text, parameters };
+    let value = match owner.call::<StatementResult<Box<RawValue>>>(service, context, operation).await? {
+        StatementResult::Rows(rows) => StatementResult::Rows(rows.map(relay::output_of)),
+        StatementResult::Value(value) => StatementResult::Value(value.map(relay::output_of)),
+        StatementResult::Count(count) => StatementResult::Count(count),
+        StatementResult::Write(summary) => StatementResult::Write(summary),
+    };
+    Ok(Converted { value, loses_types })
+}
+
+fn result_of(outcome: Outcome) -> Result<StatementResult<Output>> {
+    Ok(match outcome {
         Outcome::Rows(rows) => StatementResult::Rows(rows),
         Outcome::Value(value) => StatementResult::Value(value),
         Outcome::Count(count) => StatementResult::Count(count),
@@ -70,7 +92,7 @@ pub async fn parse_value(
     db: &DatabaseName,
     text: &str,
     is_query: bool,
-) -> Result<Vec<u8>> {
+) -> Result<Converted<Vec<u8>>> {
     context.principal.may_use(db.as_str())?;
     // The caller may store the result, so the model must be current.
     service.wait_until_readable(context).await?;

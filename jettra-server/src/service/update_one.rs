@@ -71,6 +71,9 @@ fn command(
     }
     let filter_json = Filter::to_json(filter);
     let update = match &modification.change {
+        Some(Change::Assignments(assignments)) if !assignments.update().is_encodable_at(state.feature_level()) => {
+            return None;
+        }
         Some(Change::Assignments(assignments)) => {
             // `apply` does not check field names for zero bytes.
             let has_zero = |json: &[u8]| json.windows(6).any(|escape| escape == br"\u0000");

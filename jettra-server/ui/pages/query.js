@@ -158,6 +158,7 @@ export function queryPage(main, { route }) {
       const answer = await (isExplained ? explain : run)(asked, { signal: mine.signal });
       clearTimeout(showing);
       show(asked, answer, performance.now() - began);
+      if (answer.warning) result.prepend(h("p", { class: "callout warn", id: "query-warning", role: "status" }, answer.warning));
       noteMissing(asked);
     } catch (error) {
       clearTimeout(showing);

@@ -7,6 +7,7 @@ use serde::de::IgnoredAny;
 use super::command::Command;
 use super::relaxed;
 use crate::failure::Failure;
+use crate::output;
 use crate::shell::Shell;
 
 /// The commands whose last argument is data to store.
@@ -33,9 +34,12 @@ pub async fn convert(
         return Ok(None);
     }
     let (client, database) = (shell.outside(), shell.database()?);
-    let json =
-        if is_query { client.parse_query(database, text).await } else { client.parse_value(database, text).await };
-    let json = json.map_err(|error| Failure::in_text(error, text))?;
+    let parsed = client.parse_text(database, text, is_query).await.map_err(|error| Failure::in_text(error, text))?;
+    if let Some(warning) = parsed.warning() {
+        output::note(warning);
+    }
+
+    let json = parsed.as_str();
     Ok(Some(format!("{}{json}", &argument[..argument.len() - text.len()])))
 }
 

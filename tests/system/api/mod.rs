@@ -26,5 +26,6 @@ mod size_limits;
 mod sql_by_id;
 mod statements;
 mod transactions;
+mod type_loss;
 mod watch;
 mod wrong_input;

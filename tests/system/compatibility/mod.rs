@@ -3,12 +3,14 @@
 mod archive;
 mod credentials;
 mod embedding;
+mod exact_sql;
 mod federated;
 mod fixtures;
 mod formats;
 mod imports;
 mod legacy_data;
 pub mod levels;
+mod programs_0_2;
 mod released;
 mod replay;
 mod replay_mongodb;

@@ -9,7 +9,7 @@ use crate::common::Node;
 use crate::compatibility::levels::node_at_level;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unknown_read_concerns_and_options_on_the_id_index_are_rejected() {
+async fn unknown_read_concerns_and_expiry_on_the_id_index_are_rejected() {
     let node = Node::with_mongo_port().await;
     let mut connection = connect(&node).await;
     let find = doc! { "find": "items" };
@@ -22,12 +22,7 @@ async fn unknown_read_concerns_and_options_on_the_id_index_are_rejected() {
         doc! { "createIndexes": "items", "indexes": [options] }
     };
     connection.run("shop", index(doc! {})).await.ok();
-    for options in [
-        doc! { "expireAfterSeconds": 0 },
-        doc! { "sparse": true },
-        doc! { "unique": true },
-        doc! { "partialFilterExpression": { "a": 1 } },
-    ] {
+    for options in [doc! { "expireAfterSeconds": 0 }, doc! { "hidden": true }] {
         connection.run("shop", index(options)).await.error(code::INVALID_INDEX_OPTION);
     }
     for index in [doc! { "key": { "_id": -1 }, "name": "down" }, doc! { "key": { "a": 1 }, "name": "_id_" }] {

@@ -9,6 +9,7 @@
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
 //! - `replica_set`: discovery and failover; `names`: collection names; `unique`: duplicate keys
 //! - `users`: the user commands; `counters`: statistics
+//! - `type_loss`: typed values in `json` databases
 //! - `bulk_writes`: statements that share log entries
 //! - `explain`: plans and hints; `long_ids`: long values of `_id`
 //! - `cursors`: snapshots and ownership; `suspended`: their memory and their end
@@ -36,6 +37,7 @@ mod sizes;
 mod stages;
 mod streams;
 mod suspended;
+mod type_loss;
 mod unique;
 mod update_many;
 mod user_changes;

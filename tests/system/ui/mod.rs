@@ -8,3 +8,4 @@ mod data;
 mod import;
 mod query;
 mod storage;
+mod type_loss;

@@ -3,6 +3,7 @@
 //! - `mod`: gathers the input, on the leader if it is reachable; `input`: its types
 //! - `diagnose`: the list of checks, a pure function of the input
 //! - `votes`, `replication`, `machines`, `timing`, `data`, `passwords`, `split_brain`, `non_member`: the checks
+//! - `notices`: conditions that do not affect health
 //! - `text`: formatting shared by the checks
 //! - `finding`: a finding, and when it was first seen
 
@@ -12,6 +13,7 @@ mod finding;
 mod input;
 mod machines;
 mod non_member;
+mod notices;
 mod passwords;
 mod replication;
 mod split_brain;
@@ -23,7 +25,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use jettra_client::wire::{ClusterEvent, Diagnosis, EventKind, Status};
+use jettra_client::wire::{ClusterEvent, Diagnosis, EventKind, HealthReport, Status};
 use parking_lot::Mutex;
 use serde_json::json;
 
@@ -56,7 +58,16 @@ impl Doctor {
         Arc::new(Doctor { local: local.clone(), reports: reports.clone(), first_seen: Mutex::default() })
     }
 
-    /// What `GET /api/cluster/doctor` answers: the leader's view, or this node's own where the leader is not in reach.
+    /// The response of `GET /api/cluster/doctor`.
+    pub async fn report(&self) -> HealthReport {
+        let notices = match self.local.lifecycle.running() {
+            Some(consensus) => notices::all(&consensus).await,
+            None => Vec::new(),
+        };
+        HealthReport::new(self.diagnosis().await.findings, notices)
+    }
+
+    /// The leader's view, or this node's own where the leader is not in reach.
     pub async fn diagnosis(&self) -> Diagnosis {
         if let Some(consensus) = self.local.lifecycle.running() {
             let picture = consensus.picture();

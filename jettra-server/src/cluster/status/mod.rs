@@ -7,6 +7,7 @@
 //! - `events`: the cluster event log; `alarms`: the alarms in it
 //! - `schedule_changes`, `extra_backups`: reductions of the backup schedule and interruptions of the archive in it
 //! - `audit`: the audit log
+//! - `type_losses`: the `json` databases to which drivers have written typed values
 
 pub mod alarms;
 pub mod audit;
@@ -17,6 +18,7 @@ pub mod render;
 pub mod report;
 pub mod samples;
 pub mod schedule_changes;
+pub mod type_losses;
 pub mod view;
 
 use std::sync::Arc;
@@ -27,6 +29,7 @@ use self::machines::MachineCache;
 use self::render::Renderer;
 use self::report::Reports;
 use self::samples::Samples;
+use self::type_losses::TypeLosses;
 use super::local::disk_guard::DiskGuard;
 use super::local::node::LocalNode;
 use super::routing::write::Writer;
@@ -40,6 +43,7 @@ pub struct Monitoring {
     pub reports: Arc<Reports>,
     pub events: Arc<EventLog>,
     pub audit: Arc<AuditLog>,
+    pub type_losses: Arc<TypeLosses>,
 }
 
 impl Monitoring {
@@ -55,6 +59,7 @@ impl Monitoring {
         let renderer = Renderer::new(local, &machines, samples.clone());
         let reports = Reports::new(local, disk, &machines, wrong_passwords.clone());
         let (events, audit) = (EventLog::new(local, writer), AuditLog::new(local, writer));
-        Monitoring { machines, renderer, reports, events, audit }
+        let type_losses = TypeLosses::new(local, &events);
+        Monitoring { machines, renderer, reports, events, audit, type_losses }
     }
 }

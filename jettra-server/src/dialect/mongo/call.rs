@@ -62,6 +62,7 @@ impl Call {
                 "createView" | "createCollection" | "runCommand" => Dollars::Paths,
                 _ => Dollars::Operators,
             };
+            reader.conversions.is_in_filter = position == Position::Query && method != "aggregate";
             // A definition that is stored must not contain the present time in place of `$$NOW`.
             reader.binds_now = !matches!(method, "createView" | "createCollection" | "runCommand");
             arguments.push_back((place, relaxed::value(reader, Dates { position, now_ms })?));

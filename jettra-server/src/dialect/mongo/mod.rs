@@ -9,13 +9,13 @@ use collections::DATABASE_METHODS;
 
 use super::operation::{Find, Statement};
 use super::text::Reader;
+use crate::document::Collation;
 use crate::document::filter::Filter;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
 use crate::document::sort::Sort;
 use crate::document::table::{self, Entry, entry};
 use crate::document::value::Kind;
-use crate::document::{Collation, ValueModel};
 use crate::error::Result;
 use crate::query::logical::{FindProjection, Pipeline, Scan};
 
@@ -142,18 +142,17 @@ pub(super) fn reference() -> [Vec<[String; 2]>; 2] {
 ///
 /// # Errors
 /// `bad_request`, with line and column.
-pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: ValueModel) -> Result<Statement> {
-    let mut reader = Reader::new(text, parameters, model);
+pub(super) fn parse(reader: &mut Reader<'_>, now_ms: u64) -> Result<Statement> {
     reader.keyword("db")?;
-    let (collection, mut call) = target(&mut reader, now_ms)?;
-    let Some(collection) = collection else { return database_method(call, &mut reader) };
+    let (collection, mut call) = target(reader, now_ms)?;
+    let Some(collection) = collection else { return database_method(call, reader) };
     let mut seen = Vec::new();
     if call.method == "explain" {
         verbosity(&mut call)?;
         call.end()?;
         reader.expect('.')?;
         seen.push(call.method);
-        call = next_call(&mut reader, now_ms)?;
+        call = next_call(reader, now_ms)?;
     }
     let method = table::find(METHODS, &call.method).ok_or_else(|| call.unknown(&table::names(METHODS)))?;
     let mut statement = (method.value)(&mut call, collection)?;
@@ -162,7 +161,7 @@ pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64, model: Valu
         return Err(call.place.error(format!("{} is not supported after explain()", call.method)));
     }
     while reader.take('.') {
-        let mut next = next_call(&mut reader, now_ms)?;
+        let mut next = next_call(reader, now_ms)?;
         let (place, name) = (next.place, &*next.method.clone());
         match &mut statement {
             Statement::Find(_) if seen.contains(&next.method) => {

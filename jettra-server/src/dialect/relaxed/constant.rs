@@ -15,6 +15,8 @@ const OPERATORS: [&str; 2] = ["+-", "*/"];
 /// The result of an expression.
 pub(super) enum Constant {
     Json(Vec<u8>),
+    /// The JSON of an ObjectId or a UUID, which is a string in a `json` database.
+    Id(Vec<u8>),
     /// Milliseconds since 1970. Its JSON depends on its position.
     Date(i64),
 }
@@ -31,6 +33,7 @@ impl Constant {
 
     fn to_double(&self) -> Option<f64> {
         match self {
+            Constant::Id(_) => None,
             Constant::Date(ms) => Some(*ms as f64),
             Constant::Json(json) => std::str::from_utf8(json).ok()?.parse().ok(),
         }

@@ -104,7 +104,8 @@ pub(super) fn read(reader: &mut Reader<'_>, depth: usize, dates: Dates) -> Resul
         ("ObjectId" | "Int32" | "Long" | "Double" | "Decimal128", _) => None,
         _ => return Err(needs_bson()),
     };
-    json.map(Constant::Json).ok_or_else(|| place.error(format!("{name} takes {wanted}")))
+    let constant = if matches!(names[0], "ObjectId" | "UUID") { Constant::Id } else { Constant::Json };
+    json.map(constant).ok_or_else(|| place.error(format!("{name} takes {wanted}")))
 }
 
 fn unknown(name: &str, is_called: bool) -> String {

@@ -42,6 +42,16 @@ pub(super) enum Position {
 }
 
 impl Position {
+    /// Whether the member `name` of an object only selects values.
+    fn has_filter_in(self, name: &str) -> bool {
+        matches!(
+            (self, name),
+            (Position::Update, "$pull" | "$pullAll")
+                | (Position::Query, "$match")
+                | (Position::Bulk, "filter" | "arrayFilters")
+        )
+    }
+
     /// The position of an object's member.
     fn of_member(self, name: &str) -> Position {
         match (self, name) {
@@ -90,6 +100,7 @@ fn write(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: Dates)
         Some('"' | '\'' | '`') => {
             let (place, text) = (reader.place(), string(reader)?);
             if text == "$$NOW" && reader.binds_now && reader.dollars == Dollars::Paths {
+                reader.conversions.record();
                 // The same cluster time as `new Date()`, in every argument of the statement.
                 return write_date(dates.now_ms as i64, out, dates, reader.model)
                     .map_err(|message| place.error(message));
@@ -104,8 +115,16 @@ fn write(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates: Dates)
         }
         Some(c) if c.is_alphabetic() || matches!(c, '0'..='9' | '.' | '-' | '+' | '(') => {
             let place = reader.place();
-            match constant::read(reader, depth, dates)? {
-                Constant::Json(json) => out.extend(json),
+            // Only the result counts: `new Date().getTime()` is a number.
+            let conversions = reader.conversions;
+            let constant = constant::read(reader, depth, dates)?;
+            reader.conversions = conversions;
+            if !matches!(constant, Constant::Json(_)) {
+                reader.conversions.record();
+            }
+
+            match constant {
+                Constant::Json(json) | Constant::Id(json) => out.extend(json),
                 Constant::Date(ms) => {
                     write_date(ms, out, dates, reader.model).map_err(|message| place.error(message))?
                 }
@@ -152,7 +171,7 @@ fn write_object(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates:
             _ => around,
         };
         let operand = out.len();
-        write(reader, out, depth + 1, Dates { position: dates.position.of_member(&name), ..dates })?;
+        write_member(reader, &name, out, depth + 1, dates)?;
         reader.dollars = around;
         // In a filter the operand of `$eq` is data, even `{"$date":…}`. `$all` with one value means the same and is typed.
         let is_filter = dates.position == Position::Query && around == Dollars::Operators;
@@ -165,6 +184,22 @@ fn write_object(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates:
         }
     }
     out.push(b'}');
+    Ok(())
+}
+
+/// Writes the value of the member `name` of an object at `dates.position`.
+fn write_member(reader: &mut Reader<'_>, name: &str, out: &mut Vec<u8>, depth: usize, dates: Dates) -> Result<()> {
+    let start = out.len();
+    let was_in_filter = reader.conversions.is_in_filter;
+    reader.conversions.is_in_filter |= dates.position.has_filter_in(name);
+    write(reader, out, depth, Dates { position: dates.position.of_member(name), ..dates })?;
+    reader.conversions.is_in_filter = was_in_filter;
+
+    match (dates.position, name) {
+        (Position::Update, "$currentDate") => reader.conversions.record(),
+        (Position::Query | Position::Bulk, "upsert") => reader.conversions.has_upsert |= &out[start..] == b"true",
+        _ => {}
+    }
     Ok(())
 }
 

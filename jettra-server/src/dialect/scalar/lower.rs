@@ -21,7 +21,14 @@ impl Scalar {
             (Scalar::Call(function, _), _) => function.operator(),
             (Scalar::Test(test, _), _) => test.operator(),
         };
-        Term::call(definition, parameter, self.operands().iter().map(|operand| operand.term(model)).collect())
+
+        let operands = self.operands().iter().map(|operand| operand.term(model)).collect();
+        match self {
+            Scalar::Call(Function::Exact { keeps_types, .. }, _) => {
+                Term::exact(definition, parameter, operands, *keeps_types)
+            }
+            _ => Term::call(definition, parameter, operands),
+        }
     }
 }
 
@@ -29,6 +36,7 @@ impl Function {
     fn operator(&self) -> (&'static Definition, Parameter) {
         match *self {
             Function::Arithmetic(ref operators) => (&numbers::ARITHMETIC, Parameter::Arithmetic(operators.clone())),
+            Function::Exact { ref function, .. } => function.operator(),
             Function::Negated => (&numbers::NEGATE, Parameter::None),
             Function::Case => (&logic::CASE, Parameter::None),
             Function::Switch => (&logic::SWITCH, Parameter::None),

@@ -55,6 +55,26 @@ pub(super) enum Function {
         /// Whether the result is NULL if the conversion fails.
         is_lenient: bool,
     },
+    /// A function that computes with exact decimals in a `bson` database.
+    Exact {
+        function: Box<Function>,
+        /// Whether the result keeps the type of an int64 or decimal128 operand.
+        keeps_types: bool,
+    },
+}
+
+impl Function {
+    /// Whether it computes a number that depends on the value model.
+    pub fn is_numeric(&self) -> bool {
+        match self {
+            Function::Arithmetic(_) | Function::Negated => true,
+            Function::Named(function) => matches!(function.name, "ROUND" | "FLOOR" | "CEILING" | "ABS" | "JULIANDAY"),
+            Function::Cast { to, .. } => {
+                matches!(to, Type::Whole | Type::Long | Type::Number | Type::Double | Type::Decimal { .. })
+            }
+            Function::Case | Function::Switch | Function::AsId | Function::Exact { .. } => false,
+        }
+    }
 }
 
 /// What may hold for operands, or not, or be unknown.

@@ -9,6 +9,9 @@ impl Scalar {
             Scalar::Test(Test::And | Test::Or, _) | Scalar::Call(Function::Arithmetic(_), _) => {
                 format!("({})", operand.redacted(groups))
             }
+            Scalar::Call(Function::Exact { function, .. }, _) if matches!(**function, Function::Arithmetic(_)) => {
+                format!("({})", operand.redacted(groups))
+            }
             _ => operand.redacted(groups),
         };
         let operands = self.operands().iter().map(operand).collect();
@@ -28,6 +31,7 @@ fn call(function: &Function, operands: Vec<String>) -> String {
             let signs = operators.iter().map(|operator| format!(" {} ", operator.symbol())).chain([String::new()]);
             return operands.into_iter().zip(signs).map(|(operand, sign)| operand + &sign).collect();
         }
+        Function::Exact { function, .. } => return call(function, operands),
         Function::AsId => return operands.concat(),
         Function::Negated => "-",
         Function::Case | Function::Switch => "CASE",

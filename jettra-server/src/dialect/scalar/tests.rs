@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde_json::value::RawValue;
 
 use crate::dialect::operation::Condition;
-use crate::dialect::{Change, Statement, parse};
+use crate::dialect::{Change, Environment, Statement, parse, parse_in};
 use crate::document::ValueModel::{self, Bson, Json};
 use crate::document::filter::Filter;
 use crate::document::steps::Shape;
@@ -202,6 +202,29 @@ fn equalities_on_the_id_are_exact_filters() {
         }
         for sql in ["a = 1", "_id = NULL", "_id <> 'a'", "_id = 'a' AND n > 0", "FALSE"] {
             assert!(condition(sql, &[], model).exact_filter().is_none(), "{sql}");
+        }
+    }
+}
+
+#[test]
+fn exact_assignments_keep_their_meaning_in_the_log_and_need_level_10() {
+    let environment = Environment { now_ms: 0, model: Bson, has_exact_arithmetic: true };
+    for (value, form, result) in [
+        ("n + 0.2", r#"["exact",["ARITHMETIC",["+"],["field","n"],["value","0.2"]]]"#, "20.19"),
+        ("-n", r#"["exact",["NEGATE",[],["field","n"]]]"#, "-19.99"),
+        ("n || 1.50", r#"["CONCAT",[],["field","n"],["digits","1.50"]]"#, r#""19.991.50""#),
+    ] {
+        let statement = parse_in(&format!("UPDATE c SET n = {value} WHERE TRUE"), &[], environment).unwrap().value;
+        let Statement::Modify { modification, .. } = statement else { panic!("not an update") };
+        let Some(Change::Assignments(assignments)) = &modification.change else { panic!("not computed") };
+        let local = assignments.update();
+        assert!(!local.is_encodable_at(9) && local.is_encodable_at(10), "{value}");
+
+        let encoded = local.encode_computed().unwrap();
+        assert_eq!(String::from_utf8_lossy(&encoded), format!(r#"[["n",{form}]]"#));
+        for update in [local, &Update::decode_computed(&encoded, Bson).unwrap()] {
+            let updated = update.apply(br#"{"_id":1,"n":19.99}"#, 0).unwrap();
+            assert_eq!(String::from_utf8_lossy(&updated), format!(r#"{{"_id":1,"n":{result}}}"#));
         }
     }
 }

@@ -49,8 +49,8 @@ impl Select {
 fn name(summary: Summary) -> &'static str {
     match summary {
         Summary::Count => "COUNT",
-        Summary::Sum => "SUM",
-        Summary::Average => "AVG",
+        Summary::Sum | Summary::ExactSum => "SUM",
+        Summary::Average | Summary::ExactAverage => "AVG",
         Summary::Least => "MIN",
         Summary::Greatest => "MAX",
     }

@@ -62,6 +62,8 @@ pub(super) struct Binder<'a> {
     /// The last place that is known.
     here: Place,
     pub model: ValueModel,
+    /// Whether numbers are computed as exact decimals although the model is `bson`.
+    pub is_exact: bool,
 }
 
 /// A collection and the name that it has in the statement.
@@ -130,6 +132,7 @@ impl<'a> Binder<'a> {
             unqualified: Vec::new(),
             here: Place::START,
             model,
+            is_exact: false,
         }
     }
 
@@ -141,6 +144,7 @@ impl<'a> Binder<'a> {
             depth: self.depth,
             subquery_count: self.subquery_count,
             here: self.here,
+            is_exact: self.is_exact,
             ..Binder::new(self.text, &[], self.is_jql, self.now_ms, self.model)
         };
         let result = inside(&mut inner);

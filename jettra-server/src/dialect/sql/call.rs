@@ -190,6 +190,11 @@ impl Binder<'_> {
             }
             _ => return Err(self.error(format!("{name} takes one value"))),
         };
+        let summary = match summary {
+            Summary::Sum if self.is_exact => Summary::ExactSum,
+            Summary::Average if self.is_exact => Summary::ExactAverage,
+            other => other,
+        };
         let aggregate = Aggregate { summary, of, is_distinct };
         let place = self.aggregates.iter().position(|known| *known == aggregate).unwrap_or_else(|| {
             self.aggregates.push(aggregate);

@@ -8,6 +8,7 @@ use crate::dialect::scalar::{Constants, Function, Like, Operator, Relation, Scal
 use crate::dialect::text::Place;
 use crate::document::expression::sql::compare::typed_text;
 use crate::document::expression::sql::numbers;
+use crate::document::extended::Typed;
 use crate::document::numeric_id;
 use crate::document::value::Kind;
 use crate::error::{Error, Result};
@@ -18,7 +19,14 @@ impl Binder<'_> {
         while let Expr::Nested(inside) = expression {
             expression = inside;
         }
-        self.deeper(|binder| binder.unnested(expression))
+
+        Ok(match self.deeper(|binder| binder.unnested(expression))? {
+            Scalar::Call(function, operands) if self.is_exact && function.is_numeric() => {
+                let keeps_types = matches!(self.clause, Clause::Set | Clause::Constant);
+                Scalar::Call(Function::Exact { function: Box::new(function), keeps_types }, operands)
+            }
+            scalar => scalar,
+        })
     }
 
     fn unnested(&mut self, expression: &Expr) -> Result<Scalar> {
@@ -104,7 +112,10 @@ impl Binder<'_> {
     }
 
     fn number(&self, digits: &str) -> Result<Scalar> {
-        numbers::literal(digits, self.model)
+        // An exact literal stays as written, unless it is beyond the range of an int64 or a double.
+        let written = numbers::json_number(digits).filter(|json| self.is_exact && Typed::parse(json).is_some());
+        written
+            .or_else(|| numbers::literal(digits, self.model))
             .map(Scalar::literal)
             .ok_or_else(|| self.error(format!("invalid number: {digits}")))
     }

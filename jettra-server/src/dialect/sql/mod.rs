@@ -16,8 +16,8 @@ mod write;
 
 use sqlparser::ast::{DescribeAlias, Statement as Tree};
 
+use super::Environment;
 use super::operation::Statement;
-use crate::document::ValueModel;
 use crate::error::Result;
 use binder::Binder;
 
@@ -29,9 +29,12 @@ pub(super) use syntax::Way;
 ///
 /// # Errors
 /// `bad_request`, with line and column; what is legal SQL but not served is named.
-pub(super) fn parse(text: &str, parameters: &[Vec<u8>], now_ms: u64, way: Way, model: ValueModel) -> Result<Statement> {
+pub(super) fn parse(text: &str, parameters: &[Vec<u8>], way: Way, environment: Environment) -> Result<Statement> {
+    let Environment { now_ms, model, has_exact_arithmetic } = environment;
     let tree = syntax::parse(text, way)?;
     let mut binder = Binder::new(text, parameters, way == Way::Find, now_ms, model);
+    binder.is_exact = has_exact_arithmetic && model.is_bson();
+
     let statement = match &tree {
         Tree::Query(query) => Statement::Select(Box::new(binder.select(query, way)?)),
         Tree::Explain { describe_alias, analyze, verbose, query_plan, estimate, statement, format, options } => {

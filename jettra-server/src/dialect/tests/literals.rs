@@ -3,7 +3,7 @@
 use super::*;
 
 fn read(text: &str, model: ValueModel) -> Result<String> {
-    parse_value(text, false, 86_400_000, model).map(|json| String::from_utf8(json).unwrap())
+    parse_value(text, false, 86_400_000, model).map(|json| String::from_utf8(json.value).unwrap())
 }
 
 #[test]

@@ -10,6 +10,7 @@ use serde_json::{Value as Json, json};
 use super::{Action, Changes, Form, Update};
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
+use crate::document::extended::Typed;
 use crate::document::path::Path;
 use crate::error::{Error, Result};
 
@@ -42,6 +43,11 @@ impl Update {
         Some(Json::Array(pairs).to_string().into_bytes())
     }
 
+    /// Whether every member at this feature level can decode [`Update::encode_computed`].
+    pub fn is_encodable_at(&self, level: u64) -> bool {
+        self.assignments.iter().all(|(_, value)| value.encoded_level() <= level)
+    }
+
     /// The inverse of [`Update::encode_computed`]. It is for log entries, never for the input of a client.
     ///
     /// # Errors
@@ -62,6 +68,7 @@ impl Update {
         let (mut values, mut bytes) = (Vec::with_capacity(self.assignments.len()), 0);
         for (_, expression) in &self.assignments {
             let value = expression.evaluate(document)?.unwrap_or(Cow::Borrowed(b"null"));
+            let value = stored_form(value, expression.model())?;
             bytes += value.len();
             if bytes > MAX_VALUE_BYTES {
                 return Err(Error::too_large(format!("the assigned values exceed {} MiB", MAX_VALUE_BYTES >> 20)));
@@ -70,4 +77,17 @@ impl Update {
         }
         Ok(values)
     }
+}
+
+/// Converts a result of exact arithmetic to a BSON number. Every other value is in its stored form already.
+fn stored_form(value: Cow<'_, [u8]>, model: ValueModel) -> Result<Cow<'_, [u8]>> {
+    if model.is_json() || !matches!(value.first(), Some(b'-' | b'0'..=b'9')) {
+        return Ok(value);
+    }
+
+    let Some(number) = Typed::parse(&value) else {
+        let digits = String::from_utf8_lossy(&value);
+        return Err(Error::bad_request(format!("{digits} is too large to store as an int64 or a double")));
+    };
+    Ok(Cow::Owned(number.to_json()))
 }

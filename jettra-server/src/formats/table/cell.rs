@@ -109,6 +109,16 @@ fn is_regional_date(cell: &str) -> bool {
     !is_version && date(cell, true).or_else(|| date(cell, false)).is_some()
 }
 
+/// Whether the cell has commas and can be a list of integers. A list has no elements such as `000`, `05` or `-0`.
+pub(super) fn is_integer_list(cell: &str) -> bool {
+    let is_integer = |element: &str| match element.as_bytes() {
+        b"0" => true,
+        [b'-', b'1'..=b'9', rest @ ..] | [b'1'..=b'9', rest @ ..] => rest.iter().all(u8::is_ascii_digit),
+        _ => false,
+    };
+    cell.contains(',') && cell.trim_ascii().split(',').all(is_integer)
+}
+
 /// Whether the cell is a number in the grammar of JSON.
 pub(super) fn is_json_number(cell: &str) -> bool {
     fn after_digits(mut bytes: &[u8]) -> Option<&[u8]> {

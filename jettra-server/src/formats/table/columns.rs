@@ -11,7 +11,7 @@ use crate::document::date::Moment;
 use crate::document::extended::Typed;
 use crate::document::json::{compact, push_string};
 use crate::document::names::shown;
-use crate::formats::mongo_json::non_finite;
+use crate::formats::mongo_json::{as_shell_text, non_finite};
 
 /// The type of a column.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -112,6 +112,8 @@ pub(super) struct Column {
     pub is_raw: bool,
     /// Whether a cell may be a [`literal`], whatever the type. Among text, only ObjectIds are recognized.
     pub has_literals: bool,
+    /// Whether a `json` database has stored a typed value of this column as text.
+    pub has_lost_types: bool,
     /// The cells that contradicted the detected type: their number, and the line and text of the first.
     pub mismatches: Option<(u64, u64, String)>,
     pub model: ValueModel,
@@ -140,6 +142,9 @@ impl Column {
             }
             self.mismatches.get_or_insert_with(|| (0, line, shown(cell))).0 += 1;
             self.push_as(Type::Any, cell, out);
+        } else if self.model.is_json() {
+            let has_constructor = kind == Type::Json && as_shell_text(cell.as_bytes()).is_some();
+            self.has_lost_types |= kind == Type::ObjectId || has_constructor;
         }
         Ok(())
     }
@@ -228,7 +233,7 @@ impl Column {
             return Some(cell.into());
         }
         let decimal = match self.notation {
-            _ if self.may_have_lists && cell.contains(',') && !cell.contains('.') => return None,
+            _ if self.may_have_lists && cell::is_integer_list(cell) => return None,
             Notation::Known(decimal) => decimal,
             Notation::Json => return None,
             Notation::Unambiguous => match Shape::of(cell) {

@@ -216,3 +216,17 @@ pub(super) fn fields(header: &Names, nest: Option<bool>, detects_arrays: bool) -
     }
     Ok(fields)
 }
+
+/// Warns if numbered columns form an array, because an object with the names `0`, `1`, … has the same columns.
+pub(super) fn array_warning(header: &Names, fields: &[Field]) -> Option<String> {
+    let mut field = fields.iter().find(|field| field.is_array && !field.children.is_empty())?;
+    while let Some(first) = field.children.first() {
+        field = &fields[*first];
+    }
+
+    Some(format!(
+        "numbered columns such as {} were read as an array; arrays=false reads the numbers as field names, and \
+         arrays=true omits this warning",
+        shown(&header.names[field.column?])
+    ))
+}

@@ -1,6 +1,6 @@
 //! Chooses one type and one number notation per column from a sample of rows.
 
-use super::cell::{Decimal, Shape, is_json_number};
+use super::cell::{Decimal, Shape, is_integer_list, is_json_number};
 use super::columns::{Column, Notation, Type, is_in_range};
 use super::header::Names;
 use super::records::Record;
@@ -33,6 +33,8 @@ struct Evidence<'s> {
     has_bare_value: bool,
     /// Whether a number has both separators, as `1,234.5` does.
     has_both_separators: bool,
+    /// Whether a number has a comma but cannot be a list, as `12,000` and `0,05` cannot.
+    excludes_lists: bool,
 }
 
 impl<'s> Evidence<'s> {
@@ -41,6 +43,7 @@ impl<'s> Evidence<'s> {
         self.examples[shape as usize].get_or_insert((line, cell));
         self.has_bare_value |= (shape.is_number() || shape == Boolean) && cell.trim_ascii().len() == cell.len();
         self.has_both_separators |= shape.is_number() && cell.contains(',') && cell.contains('.');
+        self.excludes_lists |= LISTS.contains(&shape) && !is_integer_list(cell);
     }
 
     fn has(&self, shapes: &[Shape]) -> bool {
@@ -224,7 +227,7 @@ pub(super) fn infer<'s>(
             .iter()
             .any(|(evidence, kind, _)| kind.is_some_and(Type::is_number) && evidence.has_both_separators);
     let allows_lists = |evidence: &Evidence<'_>, declared: &Option<Type>| {
-        is_comma_unexplained && declared.is_none() && !evidence.has(&[PointFraction])
+        is_comma_unexplained && declared.is_none() && !evidence.has(&[PointFraction]) && !evidence.excludes_lists
     };
     // Such columns are set aside first, because they are no evidence of the file's decimal separator.
     for ((evidence, kind, remark), declared) in examined.iter_mut().zip(&header.types) {
@@ -235,12 +238,19 @@ pub(super) fn infer<'s>(
     let occurs = |shape: Shape| {
         examined.iter().any(|(evidence, kind, _)| kind.is_some_and(Type::is_number) && evidence.has(&[shape]))
     };
+    // A quoted "0,05" decides its own column, but is too weak to put the 1.234 of another column in doubt.
+    let is_comma_weak = is_comma_unexplained
+        && occurs(AmbiguousPoint)
+        && !examined
+            .iter()
+            .zip(&header.types)
+            .any(|((evidence, ..), declared)| declared.is_some() && evidence.has(&[CommaFraction]));
     let context = Context {
         requested: options.decimal,
         delimiter,
         is_typed: header.is_typed,
         has_point: occurs(PointFraction),
-        has_comma: occurs(CommaFraction),
+        has_comma: occurs(CommaFraction) && !is_comma_weak,
     };
     let mut columns = Vec::with_capacity(examined.len());
     for ((evidence, mut kind, mut reason), (name, declared)) in
@@ -274,6 +284,7 @@ pub(super) fn infer<'s>(
             may_have_lists: allows_lists(&evidence, declared),
             is_raw: options.raw,
             has_literals: false,
+            has_lost_types: false,
             mismatches: None,
             model,
         });

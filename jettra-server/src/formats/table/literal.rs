@@ -1,7 +1,5 @@
 //! The cells in which `mongoexport` writes ObjectIds, arrays, objects and other values that CSV lacks.
 
-use std::borrow::Cow;
-
 use crate::dialect;
 use crate::document::ValueModel;
 use crate::document::json::compact;
@@ -43,5 +41,9 @@ fn container(cell: &str, model: ValueModel) -> Option<Vec<u8>> {
     };
     let json = Upgrade { converts_regexes: true, ..Upgrade::default() }.apply(&json);
     let json = compact(&json, model).ok()?;
-    if model.is_bson() { Some(json.into_owned()) } else { extended::plain(&json).ok().map(Cow::into_owned) }
+    if model.is_bson() {
+        Some(json.into_owned())
+    } else {
+        extended::plain(&json).ok().map(|plain| plain.json.into_owned())
+    }
 }

@@ -14,8 +14,8 @@ use super::records::{Record, Records, STRAY_QUOTE};
 use super::{hints, literal};
 use crate::document::ValueModel;
 use crate::document::names::shown;
+use crate::document::type_loss;
 use crate::error::{Error, Result};
-use crate::formats::convert::TYPES_LOST;
 use crate::formats::encoding::{NOT_TEXT, Text};
 use crate::formats::entry::{Entry, Limits};
 use crate::formats::options::{ImportOptions, Key};
@@ -164,7 +164,10 @@ impl<'r> TableReader<'r> {
             choose_types(&mut names, (&usable, trims), (options, delimiter), &mut warnings, model)?;
         // In a file of mongoexport, every dot separates fields.
         let nest = options.nest.or(columns.iter().any(|column| column.has_literals).then_some(true));
-        let fields = header::fields(&names, nest, options.detect)?;
+        let fields = header::fields(&names, nest, options.arrays.unwrap_or(options.detect))?;
+        if options.arrays.is_none() {
+            warnings.extend(header::array_warning(&names, &fields));
+        }
         let id_source = id_source(&names, &columns, options.key.as_ref(), model)?;
         if let (Some(header), false) = (&header, names.is_typed) {
             warnings.extend(data_header_warning(header, &columns).filter(|_| options.header.is_none()));
@@ -292,6 +295,9 @@ impl<'r> TableReader<'r> {
 
     pub fn warnings(&self) -> Vec<String> {
         let mut warnings = self.warnings.clone();
+        if self.columns.iter().any(|column| column.has_lost_types) {
+            warnings.insert(0, type_loss::WARNING.to_owned());
+        }
         warnings.extend(self.columns.iter().filter_map(Column::mismatch_warning));
         if let Some(index) = self.unnamed.first().filter(|index| self.columns[**index].kind.is_some()) {
             warnings.push(format!("column {} has no name, so its values are in the field \"\"", index + 1));
@@ -344,12 +350,12 @@ fn choose_types(
     }
     if has_literals {
         warnings.push(literal::TYPES_UNKNOWN.to_owned());
-        warnings.extend(model.is_json().then(|| TYPES_LOST.to_owned()));
     }
     let evidence = |row, index| Some(cell_of(row, index, trims)).filter(|cell| !is_literal(cell)).unwrap_or_default();
     let mut inferred = infer(names, sample, evidence, (options, delimiter), warnings, model)?;
     for (index, column) in inferred.columns.iter_mut().enumerate() {
         column.is_raw |= has_literals;
+        column.has_lost_types = has_literals && model.is_json();
         if !is_detected[index] {
             continue;
         }

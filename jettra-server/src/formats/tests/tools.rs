@@ -73,7 +73,7 @@ fn columns_numbered_from_zero_are_an_array() {
     for model in [Json, Bson] {
         check(
             model,
-            "format=csv",
+            "format=csv&arrays=true",
             &[
                 (
                     "k,t.1,t.0\n1,b,a\n2,,a\n3,b,\n4,,\n",

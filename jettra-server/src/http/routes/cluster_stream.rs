@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use jettra_client::wire::Diagnosis;
+use jettra_client::wire::HealthReport;
 use tokio::sync::{OwnedSemaphorePermit, watch};
 
 use crate::auth::Principal;
@@ -56,7 +56,7 @@ struct Reader {
     principal: Principal,
     cluster: watch::Receiver<Bytes>,
     samples: watch::Receiver<u64>,
-    doctor: watch::Receiver<Option<Diagnosis>>,
+    doctor: watch::Receiver<Option<HealthReport>>,
     journal: watch::Receiver<Arc<Vec<(u64, Bytes)>>>,
     _permits: (OwnedSemaphorePermit, QuotaPermit),
 }

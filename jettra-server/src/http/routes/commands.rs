@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
+use crate::document::type_loss;
 use crate::error::Result;
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
@@ -27,14 +28,17 @@ pub(super) const ROUTES: &[Route] = &[
 async fn parse(app: &Arc<App>, request: Request) -> Result<Response> {
     let db = request.query.database()?;
     let ParseRequest { text, query } = request.json()?;
-    Ok(Response::raw_json(statements::parse_value(&app.service, &request.context, &db, &text, query).await?.into()))
+    let json = statements::parse_value(&app.service, &request.context, &db, &text, query).await?;
+    Ok(with_warning(Response::raw_json(json.value.into()), json.loses_types))
 }
 
 async fn command(app: &Arc<App>, request: Request) -> Result<Response> {
     let db = request.query.database()?;
     let CommandRequest { command, params } = request.json()?;
     let text = required(command, "command")?;
-    match statements::run(&app.service, &request.context, db, text, params.0).await? {
+    let result = statements::run(&app.service, &request.context, db, text, params.0).await?;
+
+    let response = match result.value {
         StatementResult::Rows(output) | StatementResult::Value(output) => Response::query_output(output),
         StatementResult::Count(count) => {
             Response::query(count, |count| Response::json(&json!({ "message": count.to_string(), "count": count })))
@@ -43,7 +47,14 @@ async fn command(app: &Arc<App>, request: Request) -> Result<Response> {
             let (body, index) = render(summary);
             Ok(index.into_iter().fold(Response::json(&body)?, Response::index))
         }
-    }
+    }?;
+    Ok(with_warning(response, result.loses_types))
+}
+
+/// The warning is a header, because the body may be a document.
+fn with_warning(mut response: Response, loses_types: bool) -> Response {
+    response.headers.extend(loses_types.then(|| ("x-jettra-warning", type_loss::WARNING.to_owned())));
+    response
 }
 
 /// The response body of a write, and the log index that it reflects. JettraDBVM's clients read only `message`.

@@ -74,13 +74,16 @@ fn extended_options(fields: &Fields<'_>, keys: &KeyPattern, model: ValueModel) -
 }
 
 /// Rejects a specification that does not describe the index on `_id`.
+///
+/// MongoDB also rejects `unique`, `sparse` and `partialFilterExpression`. Programs written for release 0.2.0 send
+/// them, and the index enforces and serves everything that they ask for.
 pub fn check_primary(fields: &Fields<'_>) -> Result<()> {
     let keys = keys(fields, "key")?;
     if !keys.0.is_empty() && !keys.is_primary() {
         return Err(Error::bad_request("the key of the _id index must be {_id: 1}"));
     }
-    let given = ["expireAfterSeconds", "partialFilterExpression"].into_iter().find(|name| fields.get(name).is_some());
-    match given.or_else(|| ["unique", "sparse", "hidden"].into_iter().find(|name| fields.is_set(name) != Ok(false))) {
+    let expiry = fields.get("expireAfterSeconds").map(|_| "expireAfterSeconds");
+    match expiry.or(fields.is_set("hidden")?.then_some("hidden")) {
         Some(name) => {
             // Programs match on MongoDB's words.
             let message = format!("The field '{name}' is not valid for an _id index specification");

@@ -18,6 +18,7 @@ mod statistics;
 mod tailable;
 mod timestamps;
 mod transactions;
+mod type_loss;
 mod users;
 mod write;
 

@@ -74,10 +74,19 @@ async fn open(
     let mut batch = Batch::first(request.server);
     let sink = &mut |row: &[u8], model| batch.add(row, model);
     let delivery = Delivery::Cursor(FirstBatch { size, is_single_batch, session, sink });
+    let target = match &operation {
+        Operation::Aggregate { pipeline, .. } => pipeline.target.as_ref(),
+        _ => None,
+    };
+    let target = target.map(|target| (target.db.as_ref().unwrap_or(&db).clone(), target.collection.clone()));
+
     let Outcome::Cursor(cursor) = execute(request.service, &request.context, (db, model), operation, delivery).await?
     else {
         return Err(Outcome::unexpected());
     };
+    if let Some(target) = target {
+        super::type_loss::record(request, &target, model, request.fields.get("pipeline"));
+    }
     batch.finish(&name, cursor, b"{}")
 }
 

@@ -6,7 +6,7 @@ use bson::{RawBsonRef, RawDocument};
 
 use super::arguments::{Parser, admit, collation, parse_cost};
 use super::hint::hinted_index;
-use super::timestamps;
+use super::{timestamps, type_loss};
 use crate::dialect::{BulkOperation, BulkOperations, Change, Condition, Modification, Operation};
 use crate::document::ValueModel;
 use crate::document::extended::id;
@@ -51,7 +51,11 @@ pub async fn insert(request: &Request<'_>) -> Result<Reply> {
     };
     // Documents stay text, which needs no admission.
     let operations = BulkOperations { costs: vec![ParseCost::default(); documents.len()], parse: Arc::new(parse) };
-    let (result, mut reply) = run(request, namespace, parser.model, operations).await?;
+    let (result, mut reply) = run(request, &namespace, parser.model, operations).await?;
+    if !result.summary.inserted.is_empty() {
+        type_loss::record(request, &namespace, parser.model, documents.iter().copied().map(RawBsonRef::Document));
+    }
+
     reply.body.count("n", result.summary.inserted.len() as u64);
     Ok(reply)
 }
@@ -61,7 +65,12 @@ pub async fn update(request: &Request<'_>) -> Result<Reply> {
     let (namespace, parser) =
         target(request, statements.iter().any(|(statement, _)| statement.is_set("upsert") == Ok(true))).await?;
     let (BulkResult { summary, .. }, mut reply) =
-        modify(request, namespace, &parser, &statements, parse_update).await?;
+        modify(request, &namespace, &parser, &statements, parse_update).await?;
+    if summary.modified > 0 || !summary.upserted.is_empty() {
+        let stored = statements.iter().flat_map(|(statement, _)| type_loss::stored_parts(statement, "u", "q"));
+        type_loss::record(request, &namespace, parser.model, stored);
+    }
+
     let out = &mut reply.body;
     out.count("n", summary.matched + summary.upserted.len() as u64);
     out.count("nModified", summary.modified);
@@ -91,7 +100,7 @@ pub fn parse_update(parser: &Parser, statement: &Fields<'_>) -> Result<Modificat
 pub async fn delete(request: &Request<'_>) -> Result<Reply> {
     let statements = statements(request, "deletes", DELETE_FIELDS)?;
     let (namespace, parser) = target(request, false).await?;
-    let (result, mut reply) = modify(request, namespace, &parser, &statements, parse_delete).await?;
+    let (result, mut reply) = modify(request, &namespace, &parser, &statements, parse_delete).await?;
     reply.body.count("n", result.summary.deleted);
     Ok(reply)
 }
@@ -117,14 +126,18 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     timestamps::fill_replacement(request, fields.get("update"), &mut modification)?;
     let projection = parser.variables.bind_projection(fields.object("fields", Target::query(model))?)?;
     let operation = Operation::FindAndModify {
-        collection: namespace.1,
+        collection: namespace.1.clone(),
         modification: Box::new(modification),
         image: if is_new { Image::After } else { Image::Before },
         fields: cost.run(|| FindProjection::of_json(model.value(&projection)))?,
     };
-    let Outcome::Modified(result) = request.execute(namespace.0, model, operation).await? else {
+    let Outcome::Modified(result) = request.execute(namespace.0.clone(), model, operation).await? else {
         return Err(Outcome::unexpected());
     };
+    if !is_remove && (result.matched > 0 || result.upserted.is_some()) {
+        type_loss::record(request, &namespace, model, type_loss::stored_parts(fields, "update", "query"));
+    }
+
     let mut reply = Reply { index: request.write_index(result.rev, result.index), ..Reply::empty() };
     let out = &mut reply.body;
     out.document("lastErrorObject");
@@ -170,14 +183,14 @@ fn statements<'a>(request: &Request<'a>, name: &str, options: &[&str]) -> Result
 /// Runs update or delete statements.
 async fn modify(
     request: &Request<'_>,
-    namespace: Namespace,
+    namespace: &Namespace,
     parser: &Parser,
     statements: &[(Fields<'_>, &RawDocument)],
     parse: fn(&Parser, &Fields<'_>) -> Result<Modification>,
 ) -> Result<(BulkResult, Reply)> {
     let (mut hints, mut costs) = (Vec::new(), Vec::new());
     for (statement, document) in statements {
-        hints.push(hinted_index(request, &namespace, statement).await);
+        hints.push(hinted_index(request, namespace, statement).await);
         costs.push(parse_cost(document));
         tokio::task::coop::consume_budget().await;
     }
@@ -221,7 +234,7 @@ fn change(parser: &Parser, fields: &Fields<'_>, name: &str) -> Result<Option<Cha
 /// Runs the statements of a command, and starts its reply with their errors.
 async fn run(
     request: &Request<'_>,
-    namespace: Namespace,
+    namespace: &Namespace,
     model: ValueModel,
     operations: BulkOperations<'_>,
 ) -> Result<(BulkResult, Reply)> {

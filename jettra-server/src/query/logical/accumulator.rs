@@ -134,6 +134,10 @@ pub enum Summary {
     Count,
     Sum,
     Average,
+    /// The sum as an exact decimal, in either value model.
+    ExactSum,
+    /// The mean of such a sum.
+    ExactAverage,
     Least,
     Greatest,
 }
@@ -223,10 +227,12 @@ impl Accumulator {
             Summary::Count => |_| State::Count(0),
             Summary::Sum => |model| State::Sum(Sum::new(model)),
             Summary::Average => |model| State::Average(Sum::new(model)),
+            Summary::ExactSum => |_| State::Sum(Sum::new(ValueModel::Json)),
+            Summary::ExactAverage => |_| State::Average(Sum::new(ValueModel::Json)),
             Summary::Least => |_| State::One(Choice::Least, None),
             Summary::Greatest => |_| State::One(Choice::Greatest, None),
         };
-        let counts_truth = counts_truth && matches!(summary, Summary::Sum | Summary::Average);
+        let counts_truth = counts_truth && !matches!(summary, Summary::Count | Summary::Least | Summary::Greatest);
         let sort = Sort::by_id(expression.model());
         Accumulator {
             at: "".into(),

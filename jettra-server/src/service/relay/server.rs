@@ -81,7 +81,7 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
         }
         Operation::Statement { db, text, parameters } => {
             let db = DatabaseName::parse(&db)?;
-            encode(&match statements::run(service, context, db, text, parameters).await? {
+            encode(&match statements::run(service, context, db, text, parameters).await?.value {
                 StatementResult::Rows(rows) => StatementResult::Rows(collect(service, rows, collector).await?),
                 StatementResult::Value(value) => StatementResult::Value(collect(service, value, collector).await?),
                 StatementResult::Count(count) => StatementResult::Count(count),

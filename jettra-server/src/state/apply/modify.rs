@@ -11,6 +11,7 @@ use crate::document::index_key::KEPT;
 use crate::document::names::shown_in;
 use crate::document::size::{self, BsonSize, bson_bytes_over};
 use crate::document::steps::{Shape, StepBudget};
+use crate::document::type_loss::without_id_hint;
 use crate::document::update::{Update, UpdateTime};
 use crate::document::{Document, DocumentId, Filter, IdentifiedDocument, ValueModel};
 use crate::error::{Cause, Error};
@@ -134,7 +135,7 @@ fn upserted(
     let json = update.upserted(filter, time(stage))?;
     let document = Document::parse_unlimited(&json.into(), filter.model())?;
     document.check_id_at(stage.core.feature_level)?;
-    let document = document.with_own_id(|_| Ok(fresh.clone()))?;
+    let document = document.with_own_id(|_| Ok(fresh.clone())).map_err(without_id_hint)?;
     let collection = stage.core.catalog.collection(command.db.as_str(), command.col.as_str());
     if collection.map(|collection| stage.live(collection, document.id.as_str())).transpose()?.flatten().is_some() {
         return Err(upsert_conflict(&document, filter.model()).into());

@@ -36,6 +36,16 @@ impl State {
         view.core.catalog.database(db.as_str()).map(|db| db.collections.keys().cloned().collect()).unwrap_or_default()
     }
 
+    /// The id of a database. It survives a rename and is never reused.
+    pub fn database_id(&self, db: &DatabaseName) -> Option<u64> {
+        self.view().core.catalog.database(db.as_str()).map(|database| database.id)
+    }
+
+    /// The name of the database with this id.
+    pub fn database_name(&self, id: u64) -> Option<DatabaseName> {
+        self.view().core.catalog.databases().find(|(_, database)| database.id == id).map(|(name, _)| name.clone())
+    }
+
     /// Whether the database of this name is the one that had it when `at` was pinned.
     pub fn has_same_database(&self, db: &DatabaseName, at: &Pin) -> bool {
         let now = self.view();

@@ -41,7 +41,7 @@ export function verdictPart() {
       setText(title, line);
       setText(text, found.length ? "" : [own.text, since && kind !== "good" ? `Since ${timeOf(since)}.` : "", own.next ? `Next step: ${own.next}` : ""].filter(Boolean).join(" "));
       // A sentence that counts seconds is still the same finding, and keeps its focus.
-      keyed(findings, found, (f) => `${f.since}/${f.what.replace(/\d+/g, "")}`, makeFinding, updateFinding);
+      keyed(findings, [...found, ...live.doctor?.notices ?? []], (f) => `${f.since}/${f.collection ?? ""}/${f.what.replace(/\d+/g, "")}`, makeFinding, updateFinding);
     },
   };
 }

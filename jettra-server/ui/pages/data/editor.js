@@ -84,10 +84,10 @@ export function editor({ place, id, base, context, done }) {
     let json = null;
     try {
       // A retry must send the same `ObjectId()` and `new Date()`.
-      json = attempt.json ??= await jsonOf(place.db, text, false);
+      json = attempt.json ??= await jsonOf(place.db, text, false, undefined, (warning) => { attempt.warning = warning; });
       if (!await confirmTypes(json)) return edit();
       const saved = id === null ? (await create(place, json, attempt.name)).id : (await replace(place, id, json, over, attempt.name), id);
-      context.bar.tell(`Saved ${nameOf(saved, place.db)}.`);
+      context.bar.tell(`Saved ${nameOf(saved, place.db)}.${attempt.warning ? ` Note: ${attempt.warning}.` : ""}`);
       finish(saved);
     } catch (error) {
       if (error.status >= 400 && error.status < 500) attempt = { text: null, name: null };

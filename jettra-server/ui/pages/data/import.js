@@ -44,6 +44,7 @@ class Settings {
     decimal: choice("import-decimal", [DETECT, ["point", "Point (1.5)"], ["comma", "Comma (1,5)"]]),
     header: h("input", { type: "text", id: "import-header", placeholder: "Detect, a line or none" }),
     key: h("input", { type: "text", id: "import-key", placeholder: "Detect, a name or none" }),
+    arrays: choice("import-arrays", [DETECT, ["true", "Array elements"], ["false", "Field names"]]),
   };
   /** @type {Map<string, string>} */
   types = new Map();
@@ -51,7 +52,8 @@ class Settings {
   general = h("div", { class: "data-import-settings", hidden: true }, field("Format", this.format), field("Encoding", this.encoding));
   /** @type {HTMLElement} */
   table = h("div", { class: "data-import-settings", hidden: true }, field("Delimiter", this.csv.delimiter),
-    field("Decimal separator", this.csv.decimal), field("Header", this.csv.header), field("Key column", this.csv.key));
+    field("Decimal separator", this.csv.decimal), field("Header", this.csv.header), field("Key column", this.csv.key),
+    field("Numbered columns", this.csv.arrays));
 
   /**
    * Discards the settings of the previous file.

@@ -57,9 +57,9 @@ export async function readRows(method, path, options, most = PAGE) {
       enough *= 2;
     }
   };
-  const { next } = await api.request(method, path, { ...options, read });
+  const { next, warning } = await api.request(method, path, { ...options, read });
   // Behind what was cut off nothing is known to begin.
-  return { ...found, next: found.isWhole ? next : null };
+  return { ...found, warning, next: found.isWhole ? next : null };
 }
 
 export async function readDocuments(place, { after, offset = null, limit, filter = null, signal }) {
@@ -117,7 +117,9 @@ export const isReserved = (db, col) => db === "_system" || ["_engine", "_info", 
  * Converts mongosh text, such as `{_id: ObjectId("…")}`, to JSON. Only text that is not JSON goes to the node.
  * @type {(db: string, text: string, isQuery: boolean, consistency?: string) => Promise<string>}
  */
-export async function jsonOf(db, text, isQuery, consistency) {
+export async function jsonOf(db, text, isQuery, consistency, warn) {
   if (!text.trim() || !fault(text, true)) return text;
-  return (await api.request("POST", "/api/parse", { query: { db, consistency }, body: { text, query: isQuery } })).text;
+  const parsed = await api.request("POST", "/api/parse", { query: { db, consistency }, body: { text, query: isQuery } });
+  if (parsed.warning) warn?.(parsed.warning);
+  return parsed.text;
 }

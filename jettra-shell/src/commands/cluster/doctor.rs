@@ -5,7 +5,7 @@ use serde_json::json;
 
 use crate::commands::command::{Command, exactly};
 use crate::failure::Failure;
-use crate::output::{Report, table};
+use crate::output::{Report, note, table};
 use crate::shell::Shell;
 use crate::text::counted;
 use crate::text::time::utc;
@@ -22,7 +22,11 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
-    let diagnosis = shell.client.get_doctor().await?;
+    let diagnosis = shell.client.get_health_report().await?;
+    for notice in &diagnosis.notices {
+        note(&format!("{}; {}", notice.what, notice.next));
+    }
+
     if diagnosis.healthy {
         return Ok(Report::Message("Healthy: no problems found".into(), json!(diagnosis)));
     }

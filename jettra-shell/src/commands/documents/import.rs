@@ -20,8 +20,8 @@ pub const COMMAND: Command = Command {
     name: "import",
     aliases: &[],
     usage: "import <file> <col> [format=json|ndjson|csv] [mode=upsert|insert|merge] [on_error=stop|skip] [dry_run=true] \
-            [encoding=…] [delimiter=…] [decimal=point|comma] [header=<line>|none] [types=a:number,…] [key=<column>|none], \
-            or import --from-url <url> [db]",
+            [encoding=…] [delimiter=…] [decimal=point|comma] [header=<line>|none] [types=a:number,…] [key=<column>|none] \
+            [arrays=true|false], or import --from-url <url> [db]",
     help: "import a local file into a collection (the extension gives the format, and other options are detected; \
            dry_run=true shows a preview), or copy the databases of another JettraDB or JettraDBVM server",
     arguments: &[Argument::Any, Argument::Collection],

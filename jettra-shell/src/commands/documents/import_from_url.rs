@@ -103,7 +103,11 @@ async fn copy(
     save_download(there.export(database, collection, &[("format", "json")]).await?, &path).await?;
     let length = std::fs::metadata(&*path)?.len();
     let how = [("format", "json"), ("on_error", "skip")];
-    let done = shell.client.import_file(database, collection, &*path, &how, transferred("sent", length)).await?;
+    let done =
+        shell.client.import_file_with_report(database, collection, &*path, &how, transferred("sent", length)).await?;
+    for warning in &done.warnings {
+        output::note(&format!("{place}: {warning}"));
+    }
     for error in &done.errors {
         output::note(&format!("{place}: {}", text::plain(&error.message)));
     }

@@ -9,7 +9,7 @@ use super::inspect;
 use crate::commands::command::{Command, exactly};
 use crate::commands::documents;
 use crate::failure::Failure;
-use crate::output::Report;
+use crate::output::{Report, note};
 use crate::shell::Shell;
 use crate::text::{self, counted};
 
@@ -33,6 +33,10 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     }
     let output = shell.client.command_with(shell.database()?, query, &[], &shell.reading()).await;
     let output = output.map_err(|error| with_line_hint(Failure::in_text(error, query), query))?;
+    if let Some(warning) = output.warning() {
+        note(warning);
+    }
+
     let is_empty = matches!(output.as_str().trim(), "[]" | "null" | "0");
     shell.note_missing(&inspect::collections(query), is_empty).await;
     let methods = inspect::methods(query);

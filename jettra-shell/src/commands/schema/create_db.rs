@@ -1,5 +1,7 @@
 //! `create db <name> [--model json|bson]`
 
+use std::io::{IsTerminal, stderr};
+
 use jettra_client::ValueModel;
 
 use crate::commands::command::{Argument, Command, checked_name, exactly};
@@ -34,6 +36,14 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     match model {
         Some(model) => database.create_with_model(model).await?,
         None => database.create().await?,
+    }
+
+    // The database may have existed, with either model.
+    if model.is_none() && stderr().is_terminal() && matches!(database.model().await, Ok(Some(ValueModel::Json))) {
+        output::note(&format!(
+            "{name} has the value model json, which stores ObjectIds and dates as strings; for MongoDB's data and \
+             drivers, create a database with --model bson"
+        ));
     }
     Ok(Report::status(format!("Created database {name}"), "created"))
 }

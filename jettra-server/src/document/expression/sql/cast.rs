@@ -45,6 +45,14 @@ pub(crate) enum Type {
 }
 
 impl Type {
+    /// Like [`Self::of`], but a failure gives NULL if `is_lenient`.
+    pub(super) fn convert(self, value: Value<'_>, is_lenient: bool) -> Result<Evaluated<'static>> {
+        match self.of(value) {
+            Err(_) if is_lenient => Ok(None),
+            result => owned(result?),
+        }
+    }
+
     /// Turns a value into one of this type.
     ///
     /// # Errors
@@ -110,10 +118,7 @@ impl Type {
 fn cast<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Parameter::Cast { to, is_lenient } = args.call.parameter() else { return unprepared(args) };
     let Some(value) = args.value(0)? else { return Ok(None) };
-    match to.of(args.model().value(&value)) {
-        Err(_) if *is_lenient => Ok(None),
-        result => owned(result?),
-    }
+    to.convert(args.model().value(&value), *is_lenient)
 }
 
 /// The text of a string, number, date or ObjectId, or the JSON of another value.

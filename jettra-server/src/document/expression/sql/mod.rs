@@ -3,13 +3,14 @@
 //! NULL is the absence of a value, so no operator here sees or yields `null`. A test yields true, false or NULL.
 //!
 //! - `logic`: three-valued logic and `CASE`; `compare`: comparisons; `like`: patterns
-//! - `numbers`: literals and arithmetic; `cast`: conversions
+//! - `numbers`: literals and arithmetic; `cast`: conversions; `exact`: both with exact decimals in a `bson` database
 //! - `library`, `dates`: the named functions; `operands`: the arguments of a strict function
 //! - `replicated`: the subset that `apply` evaluates, with its form in the log and its cost
 
 mod cast;
 pub(crate) mod compare;
 mod dates;
+mod exact;
 mod library;
 mod like;
 pub(crate) mod logic;
@@ -73,6 +74,7 @@ pub(crate) enum Parameter {
     Relation(Relation),
     Constants(Constants),
     Like(Like),
+    Exact(Box<exact::Exact>),
     Cast {
         to: Type,
         is_lenient: bool,

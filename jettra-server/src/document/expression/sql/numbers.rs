@@ -1,6 +1,6 @@
 //! Number literals and arithmetic. A result that cannot be represented is an error.
 
-use super::operands::unless_null;
+use super::operands::{Operands, Returned, unless_null};
 use super::{Definition, Parameter, unprepared};
 use crate::document::decimal::Rounding;
 use crate::document::expression::arguments::{Arguments, MANY, number};
@@ -13,9 +13,7 @@ use crate::error::{Error, Result};
 
 /// Requires [`Parameter::Arithmetic`].
 pub(crate) static ARITHMETIC: Definition = Definition::new("ARITHMETIC", 2, MANY, arithmetic);
-pub(crate) static NEGATE: Definition = Definition::new("NEGATE", 1, 1, |args| {
-    unless_null("-", args, |operands| number(unary(operands.number(0)?, Numeric::negated)?))
-});
+pub(crate) static NEGATE: Definition = Definition::new("NEGATE", 1, 1, |args| unless_null("-", args, negate));
 
 /// A binary operator on numbers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,15 +52,27 @@ impl Arithmetic {
 fn arithmetic<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Parameter::Arithmetic(operators) = args.call.parameter() else { return unprepared(args) };
     unless_null(operators.first().map_or("+", |first| first.symbol()), args, |operands| {
-        let mut result = operands.number(0)?;
-        for (operator, n) in operators.iter().zip(1..) {
-            let is_literal = |n| matches!(args.node(n), Some(Node::Literal(_)));
-            let next = operands.number(n)?;
-            result =
-                operator.apply(widened(result, next, n == 1 && is_literal(0)), widened(next, result, is_literal(n)))?;
-        }
-        number(result)
+        calculate(operators, operands, |n| matches!(args.node(n), Some(Node::Literal(_))))
     })
+}
+
+/// Applies the operators from left to right. `is_literal` tests the operand at a position.
+pub(super) fn calculate(
+    operators: &[Arithmetic],
+    operands: &Operands<'_>,
+    is_literal: impl Fn(usize) -> bool,
+) -> Returned {
+    let mut result = operands.number(0)?;
+    for (operator, n) in operators.iter().zip(1..) {
+        let next = operands.number(n)?;
+        result =
+            operator.apply(widened(result, next, n == 1 && is_literal(0)), widened(next, result, is_literal(n)))?;
+    }
+    number(result)
+}
+
+pub(super) fn negate(operands: &Operands<'_>) -> Returned {
+    number(unary(operands.number(0)?, Numeric::negated)?)
 }
 
 /// Converts a double that meets a decimal128. A literal keeps all of its digits, and another double keeps 15, as in

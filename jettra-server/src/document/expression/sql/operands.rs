@@ -19,7 +19,7 @@ pub(super) type Strict = fn(&Operands<'_>) -> Returned;
 /// Arguments of which none is NULL.
 pub(crate) struct Operands<'a> {
     /// The function or operator, for error messages.
-    name: &'static str,
+    pub name: &'static str,
     pub values: Vec<Cow<'a, [u8]>>,
     pub model: ValueModel,
 }

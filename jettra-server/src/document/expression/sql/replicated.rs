@@ -3,6 +3,9 @@
 //!
 //! In the log, a node is `["value", json]`, `["field", path]` or `[operator, [parameter, …], operand, …]`. A constant is
 //! a string of JSON text, so that its bytes are kept.
+//!
+//! Level 10 adds two nodes for exact arithmetic in a `bson` database: `["exact", node]` around arithmetic or a
+//! negation, and `["digits", json]` for a number that is not in the model's normal form.
 
 use serde_json::{Value as Json, json};
 
@@ -12,6 +15,7 @@ use crate::document::json::compact;
 use crate::document::path::Path;
 use crate::document::steps::Shape;
 use crate::document::{ValueModel, table};
+use crate::feature;
 
 /// The deepest nesting of operators.
 const MAX_DEPTH: usize = 32;
@@ -54,7 +58,12 @@ const RELATIONS: [(&str, Relation); 6] = [
 impl Expression {
     /// Its form in the log; `None` if `apply` may not evaluate it.
     pub(in crate::document) fn encode(&self) -> Option<Json> {
-        encode(&self.node, MAX_DEPTH)
+        encode(&self.node, MAX_DEPTH, self.model)
+    }
+
+    /// The feature level that its form in the log needs.
+    pub(in crate::document) fn encoded_level(&self) -> u64 {
+        if has_exact_node(&self.node, self.model) { feature::EXACT_SQL_MODIFY } else { feature::SQL_MODIFY }
     }
 
     /// The inverse of [`Expression::encode`]; `None` for malformed input.
@@ -76,32 +85,68 @@ fn definition(name: &str) -> Option<&'static Definition> {
     OPERATORS.iter().copied().find(|definition| definition.operator.name == name)
 }
 
-fn encode(node: &Node, depth: usize) -> Option<Json> {
+fn has_exact_node(node: &Node, model: ValueModel) -> bool {
+    match node {
+        Node::Literal(json) => needs_digits(json, model),
+        Node::Sql(call) => {
+            matches!(call.parameter(), Parameter::Exact(_))
+                || call.arguments.iter().flatten().any(|operand| has_exact_node(operand, model))
+        }
+        _ => false,
+    }
+}
+
+/// Whether the literal is a number that decoding as a `value` would change, such as `1.50` in a `bson` database.
+fn needs_digits(json: &[u8], model: ValueModel) -> bool {
+    matches!(json.first(), Some(b'-' | b'0'..=b'9')) && !compact(json, model).is_ok_and(|normal| *normal == *json)
+}
+
+fn encode(node: &Node, depth: usize, model: ValueModel) -> Option<Json> {
     let call = match node {
         Node::Missing => return Some(json!(["value", "null"])),
-        Node::Literal(value) => return std::str::from_utf8(value).ok().map(|value| json!(["value", value])),
+        Node::Literal(value) => {
+            let name = if needs_digits(value, model) { "digits" } else { "value" };
+            return std::str::from_utf8(value).ok().map(|value| json!([name, value]));
+        }
         Node::Field(0, path) => return Some(json!(["field", path.text()])),
-        Node::Sql(call) if depth > 0 && definition(call.operator.name).is_some() => call,
+        Node::Sql(call) if depth > 0 => call,
         _ => return None,
     };
+    let operands = call.arguments.iter().flatten().map(|operand| encode(operand, depth - 1, model));
+    let form = |name: &str, parameters: Vec<&str>| -> Option<Json> {
+        [Some(json!(name)), Some(json!(parameters))].into_iter().chain(operands).collect()
+    };
+
     let parameters: Vec<&str> = match call.parameter() {
         Parameter::None | Parameter::Strict(_) => Vec::new(),
         Parameter::Arithmetic(operators) => operators.iter().map(|operator| operator.symbol()).collect(),
         Parameter::Relation(relation) => vec![RELATIONS.iter().find(|(_, known)| known == relation)?.0],
         Parameter::Constants(constants) => {
+            if constants.values.iter().any(|value| needs_digits(value, model)) {
+                return None;
+            }
             let values = constants.values.iter().map(|value| std::str::from_utf8(value).ok());
             values.chain(constants.has_null.then_some(Some("null"))).collect::<Option<_>>()?
         }
+        Parameter::Exact(exact) => {
+            let symbols: Vec<&str> = exact.replicated_operators()?.iter().map(|operator| operator.symbol()).collect();
+            let call = form(if symbols.is_empty() { "NEGATE" } else { "ARITHMETIC" }, symbols)?;
+            return Some(json!(["exact", call]));
+        }
         Parameter::Like(_) | Parameter::Cast { .. } => return None,
     };
-    let operands = call.arguments.iter().flatten().map(|operand| encode(operand, depth - 1));
-    [Some(json!(call.operator.name)), Some(json!(parameters))].into_iter().chain(operands).collect()
+    form(definition(call.operator.name)?.operator.name, parameters)
 }
 
 fn decode(form: &Json, depth: usize, model: ValueModel) -> Option<Term> {
+    let is_exact = matches!(form.as_array()?.as_slice(), [name, _] if name == "exact");
+    let form = if is_exact { &form[1] } else { form };
+
     let [name, second, operands @ ..] = form.as_array()?.as_slice() else { return None };
     let constant = |text: &Json| compact(text.as_str()?.as_bytes(), model).ok().map(Box::<[u8]>::from);
     let definition = match (name.as_str()?, operands) {
+        (name, _) if is_exact && !matches!(name, "ARITHMETIC" | "NEGATE") => return None,
+        ("digits", []) => return Some(Term::literal(Some(&numbers::json_number(second.as_str()?)?))),
         ("value", []) => return Some(Term::literal(Some(&constant(second)?))),
         ("field", []) => return Some(Term::field(0, Path::parse(second.as_str()?, model).ok()?)),
         (name, _) => definition(name).filter(|found| depth > 0 && found.arity().contains(&operands.len()))?,
@@ -120,7 +165,11 @@ fn decode(form: &Json, depth: usize, model: ValueModel) -> Option<Term> {
         (_, []) => Parameter::None,
     };
     let operands = operands.iter().map(|operand| decode(operand, depth - 1, model)).collect::<Option<_>>()?;
-    Some(Term::call(definition, parameter, operands))
+    Some(if is_exact {
+        Term::exact(definition, parameter, operands, true)
+    } else {
+        Term::call(definition, parameter, operands)
+    })
 }
 
 /// The steps of a node, without regard to short-circuiting.
@@ -145,9 +194,10 @@ impl Cost {
         let (count, all) = (operands.len() as u64, sum(|cost| cost.reading));
         // `IN` and `SWITCH` read one operand again for each of the others.
         let (passes, fixed) = match call.parameter() {
-            Parameter::Arithmetic(operators) => {
-                let remainders = operators.iter().filter(|operator| **operator == Arithmetic::Remainder).count();
-                (1, REMAINDER_STEPS * remainders as u64)
+            Parameter::Arithmetic(operators) => (1, remainder_steps(operators)),
+            // It converts its operands, and may compute in both models.
+            Parameter::Exact(exact) => {
+                (3, 2 * (count * OPERAND_STEPS + exact.replicated_operators().map_or(0, remainder_steps)))
             }
             Parameter::Constants(Constants { values, .. }) => (
                 count + u64::from(usize::BITS - values.len().leading_zeros()),
@@ -159,4 +209,8 @@ impl Cost {
         let own = all.saturating_mul(passes).saturating_add(fixed + count * OPERAND_STEPS);
         Cost { evaluation: sum(|cost| cost.evaluation).saturating_add(own), reading: all.saturating_add(SHORT_SCAN) }
     }
+}
+
+fn remainder_steps(operators: &[Arithmetic]) -> u64 {
+    REMAINDER_STEPS * operators.iter().filter(|operator| **operator == Arithmetic::Remainder).count() as u64
 }

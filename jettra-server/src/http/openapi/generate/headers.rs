@@ -50,7 +50,11 @@ const RESPONSE: [(&str, &str, &str); 14] = [
     ("X-Jettra-Rev", "integer", "The revision that the query read."),
     ("X-Jettra-Next", "string", "The value of `after` for the next page; absent on the last page."),
     ("X-Jettra-Indexes", "string", "The indexes that were created for new rules, as `collection.field, …`."),
-    ("X-Jettra-Warning", "string", "A warning about a CSV export, such as columns that an import would not restore."),
+    (
+        "X-Jettra-Warning",
+        "string",
+        "Typed values that become strings, or CSV columns that an import would not restore.",
+    ),
     ("Content-Disposition", "string", "`attachment`, with a file name."),
     ("Content-Range", "string", "The returned byte range and the file size."),
     ("Retry-After", "integer", "The seconds to wait after `busy`, `no_leader` or `unavailable`."),

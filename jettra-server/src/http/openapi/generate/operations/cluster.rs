@@ -1,7 +1,7 @@
 //! Cluster status and membership, and their routes in JettraDBVM's federated mode.
 
 use jettra_client::wire::{
-    ChangePlan, ClusterEvent, Diagnosis, FederatedConfig, FederatedNode, FederatedView, Quorum, TransferAnswer,
+    ChangePlan, ClusterEvent, FederatedConfig, FederatedNode, FederatedView, HealthReport, Quorum, TransferAnswer,
 };
 use serde_json::{Value, json};
 
@@ -44,7 +44,7 @@ pub fn operations() -> Vec<Operation> {
         })),
         operation("GET /api/cluster/doctor", "diagnoseCluster", "Check the cluster's health")
             .describe("Each finding says what is wrong and what to do next. The status is 200 even if there are findings.")
-            .returns::<Diagnosis>(json!({"healthy": true, "findings": []})),
+            .returns::<HealthReport>(json!({"healthy": true, "findings": []})),
         operation("GET /api/cluster/events", "listClusterEvents", "Read the cluster event log")
             .describe("Reads this node's copy unless `consistency` or `min_index` is given, so it works without a leader.")
             .parameter(integer("limit", 20, "The maximum number of events, up to 10,000, which 0 selects. The default is 100."))

@@ -91,12 +91,13 @@ pub fn queries() -> Vec<Operation> {
             .describe("Changing documents needs the role `writereader`; changing indexes or dropping a collection needs `owner`.")
             .body::<CommandRequest>(json!({"command": "SELECT name FROM users WHERE city = ?", "params": ["London"]}))
             .returns::<CommandResponse>(json!([{"name": "Ada"}]))
-            .headers(&["X-Jettra-Rev"]).idempotency_key(true)
+            .headers(&["X-Jettra-Rev", "X-Jettra-Warning"]).idempotency_key(true)
             .statuses(&[422]),
         operation("POST /api/parse", "parseValue", "Convert a value in mongosh text to JSON")
             .describe("The result is in the value model of the database. Nothing is stored.")
             .body::<ParseRequest>(json!({"text": "{at: ISODate('2024-05-01')}", "query": true}))
-            .returns::<Value>(json!({"at": {"$date": "2024-05-01T00:00:00.000Z"}})),
+            .returns::<Value>(json!({"at": {"$date": "2024-05-01T00:00:00.000Z"}}))
+            .headers(&["X-Jettra-Warning"]),
         operation("GET /api/watch", "watchChanges", "Stream committed changes")
             .describe(
                 "Sends Server-Sent Events in log order; an event's `id` is its position. An unnamed event is a change \
