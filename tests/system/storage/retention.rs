@@ -119,8 +119,8 @@ async fn gaps_in_the_archive_displace_no_older_backup() {
     let first = next_copy(&node, "").await;
 
     let [expired, needed] = [2020, 2021].map(|year| from_year(&first, year));
-    plant(&node, &bucket, &needed);
-    // The audit must be able to read it.
+    let dir = node.dir().join("data/backups");
+    std::fs::hard_link(dir.join(&first), dir.join(&needed)).unwrap();
     bucket.copy(&format!("shop/{first}"), &format!("shop/{needed}"));
     cause_gap(&node, &bucket).await;
     let second = next_copy(&node, &first).await;

@@ -7,7 +7,7 @@ use jettra_client::wire::ClusterEvent;
 
 use super::context::TaskContext;
 use super::missing_backups;
-use super::schedule::{Logged, keep, logged, timeline};
+use super::schedule::{CATCH_UP, Logged, keep, logged, timeline};
 use crate::backup::retention::{Policy, Retention};
 use crate::backup::timeline::Timeline;
 use crate::cluster::local::timeouts;
@@ -39,7 +39,7 @@ impl BackupView {
 
     /// A new view, if a majority confirms that it is current, this node is a member, and the destination is unchanged.
     pub async fn confirm(&self, cx: &TaskContext, consensus: &Consensus) -> Option<BackupView> {
-        let call = Call::internal(timeouts::catch_up(&cx.local.options().raft));
+        let call = Call::internal(timeouts::catch_up(&cx.local.options().raft).max(CATCH_UP));
         cx.reads.ready_to_read(&call, Consistency::Linearizable, None).await.ok()?;
 
         let view = BackupView::local(cx, consensus).await;

@@ -13,7 +13,7 @@ use super::context::TaskContext;
 use super::forks;
 use super::missing_backups;
 use super::runner::{Due, PeriodicTask};
-use super::schedule::{BEGUN, RETRY, REVISION, is_needed, maker, own_files, what};
+use super::schedule::{BEGUN, CATCH_UP, RETRY, REVISION, is_needed, maker, own_files, what};
 use crate::backup::repository::Repository;
 use crate::cluster::routing::call::Call;
 use crate::cluster::routing::consistency::Consistency;
@@ -27,8 +27,6 @@ use crate::sys::plural::count_of;
 
 /// The interval between two checks, which is also how soon a missing backup is noticed.
 const INTERVAL: Duration = Duration::from_secs(2);
-/// How long the node may take to know what a leader knows.
-const CATCH_UP: Duration = Duration::from_secs(10);
 
 /// Makes backups when they are due, and removes those that are not kept.
 #[derive(Default)]

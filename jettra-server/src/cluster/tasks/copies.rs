@@ -172,7 +172,9 @@ fn not_uploaded(
     let retained = retained_copies(view, copies.iter().chain(&own));
     let mut missing = own.clone();
     missing.retain(|name, size| {
-        retained.contains(name.as_str()) && view.is_complete(name, *size) && copies.get(name) != Some(size)
+        // If the event log no longer states the size, the smaller file is the truncated one.
+        let is_copied = copies.get(name).is_some_and(|copy| *copy >= *size && view.is_complete(name, *copy));
+        retained.contains(name.as_str()) && view.is_complete(name, *size) && !is_copied
     });
     missing
 }

@@ -24,6 +24,8 @@ pub(super) const REVISION: &str = "revision";
 pub const BEGUN: &str = "begun";
 /// After a failure the next try comes so much later, or when the next backup would be due.
 pub(super) const RETRY: Duration = Duration::from_secs(600);
+/// How long a node may take to catch up with the leader before it creates, uploads or deletes a backup.
+pub(super) const CATCH_UP: Duration = Duration::from_secs(10);
 
 /// What the names of this cluster's begin with: others may write into the same folder.
 pub(super) fn what(consensus: &Consensus) -> String {
