@@ -140,8 +140,8 @@ fn parse_interval(text: &str) -> Result<u64> {
 async fn check_bucket(url: &str, timeout: Duration) -> Result<(), String> {
     let bucket = Bucket::open(url)?;
     tokio::time::timeout(timeout, bucket.check_access()).await.map_err(|_| {
-        "the bucket does not respond; outside its cloud, each node needs AWS_ACCESS_KEY_ID and the related variables in \
-         its environment"
+        "the bucket does not respond; outside its cloud, each node needs AWS_ACCESS_KEY_ID and the related variables \
+         in its environment"
             .to_owned()
     })?
 }

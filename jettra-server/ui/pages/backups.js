@@ -28,7 +28,7 @@ export function backupsPage(main) {
       mayUse ? h("div", { class: "row" }, button("Undo", () => undoDialog()), button("Restore from a file", () => file.click()), button("New backup", make, "primary")) : h("span", { class: "muted" }, "This page requires the admin role.")),
     h("p", { class: "muted" }, "A backup is a snapshot of one or all databases at a single revision. Store copies on another machine to survive a disk failure."),
     h("div", { class: "row" }, plan, mayUse ? button("Schedule", schedule) : null),
-    file, reduced, trouble, outcome,
+    file, trouble, outcome, reduced,
     mayUse ? h("div", { class: "table-wrap" }, h("table", { class: "cards" },
       h("thead", null, h("tr", null, head("File"), head("Node"), head("Size", "number"), head(""))), list)) : null));
 

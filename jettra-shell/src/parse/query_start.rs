@@ -107,7 +107,7 @@ fn is_query(first: &Piece, mut rest: Pieces<'_>) -> Result<bool, NeedsMoreInput>
     };
     match first.text.as_str() {
         "select" | "with" | "truncate" | "merge" => Ok(true),
-        "alter" => Ok(!rest.next()?.is_any(&["col", "collection"])),
+        "alter" => Ok(!rest.next()?.is_any(&["col", "collection", "backup"])),
         "db" => Ok(rest.next()?.is_any(&[".", "["])),
         "insert" => is_followed_by(&["into", "or"]),
         "replace" => is_followed_by(&["into"]),

@@ -2,6 +2,7 @@
 
 mod activity;
 mod admin;
+mod backup_schedule;
 mod bson;
 mod cluster;
 mod data;
