@@ -276,6 +276,7 @@ pub struct Restore {
     pub(crate) named: Option<String>,
     pub(crate) at: Option<String>,
     pub(crate) without_ttl: bool,
+    pub(crate) skip: Vec<String>,
 }
 
 impl Restore {
@@ -295,6 +296,13 @@ impl Restore {
         at = Text;
         /// Leaves out TTL indexes, so that documents that have expired since the backup are kept.
         without_ttl = true;
+    }
+
+    /// Restores this collection without its documents. Call it once for each collection.
+    #[must_use]
+    pub fn skip(mut self, collection: impl Into<String>) -> Self {
+        self.skip.push(collection.into());
+        self
     }
 
     /// As they go to the server.

@@ -96,6 +96,17 @@ pub const DROP_RECORDS: u64 = 9;
 pub const COLLECTION_OPTIONS: u64 = 9;
 /// From this level on, there is a recovery window, previous versions are deltas, and tombstones move to the history.
 pub const HISTORY: u64 = 9;
+/// From this level on, the history of the catalog outlasts the recovery window, and the steps of a bulk write count as
+/// one command in it.
+pub const EXTENDED_WINDOW: u64 = 10;
+/// Raising a cluster from below [`HISTORY`] directly to this level does not apply earlier changes of the retention.
+pub const INHERITED_HISTORY: u64 = 10;
+/// From this level on, a backup contains previous versions as deltas.
+pub const BACKUP_DELTAS: u64 = 10;
+/// From this level on, a restore may exceed the limits on documents, databases and collections.
+pub const RESTORE_LIMITS: u64 = 10;
+/// From this level on, dropping a database records which users lose their access.
+pub const REVOKED_ACCESS: u64 = 10;
 /// From this level on, rules, indexes and read validation are charged against the step budget of a command.
 pub const APPLY_BUDGET: u64 = 8;
 /// From this level on, `apply` limits the size of update descriptions, rules, index definitions, index build steps and errors.

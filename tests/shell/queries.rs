@@ -268,3 +268,23 @@ async fn a_slow_query_is_listed_killed_and_given_an_index() {
         assert!(output.contains(part), "{part}: {output}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn undo_and_restore_skip_collections_and_print_their_warning() {
+    let node = Node::standalone(json!({})).await;
+    for (db, col) in [("shop", "a"), ("app", "a"), ("app", "b"), ("app", "c")] {
+        node.post(&format!("/api/doc?db={db}&col={col}"), "{}").await.ok();
+    }
+    let user = json!({ "username": "eva", "password": "long enough", "role": "owner", "allowed_dbs": ["app"] });
+    node.post("/api/users", user).await.ok();
+    let backup = node.post("/api/backup?db=app", "").await.ok();
+    node.delete("/api/dbs?name=app").await.ok();
+
+    for command in [
+        format!("undo app at={} as=app skip=a,b", backup["rev"]),
+        format!("restore {} app skip=a,b", backup["file"].as_str().unwrap()),
+    ] {
+        let (code, out, err) = run(&node, &command).await;
+        assert!(code == 0 && out.contains("1 document") && err.contains("access of eva"), "{out}{err}");
+    }
+}

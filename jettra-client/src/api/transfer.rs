@@ -22,7 +22,7 @@ use crate::retry::Safety;
 use crate::spec::{ExportOptions, ImportOptions};
 use crate::wire::{
     BackupFile, BackupMade, BackupPolicy, BackupReport, BackupSchedule, BackupScheduleChange, BackupStatus,
-    BackupVerified, Imported, Restored,
+    BackupVerified, Imported, RestoreReport, Restored,
 };
 
 /// How long a file may take.
@@ -302,12 +302,23 @@ impl JettraClient {
     /// Code `not_found` where there is no such backup, `bad_request` where it is damaged, `conflict` where there is a collection of
     /// the name.
     pub async fn restore(&self, file: &str, wanted: &Restore) -> Result<Restored> {
+        Ok(self.restore_with_report(file, wanted).await?.restored)
+    }
+
+    /// Like [`restore`](JettraClient::restore), but also returns the warnings.
+    ///
+    /// # Errors
+    /// As [`restore`](JettraClient::restore).
+    pub async fn restore_with_report(&self, file: &str, wanted: &Restore) -> Result<RestoreReport> {
         let mut body = json!({ "file": file });
         for (name, value) in wanted.parameters() {
             body[name] = value.into();
         }
         if wanted.without_ttl {
             body["ttl"] = false.into();
+        }
+        if !wanted.skip.is_empty() {
+            body["skip"] = json!(wanted.skip);
         }
         self.call_json(Request::post("/api/restore", Safety::Once).json(&body).patient(LONG)).await
     }
@@ -331,10 +342,26 @@ impl JettraClient {
         wanted: &Restore,
         tell: impl Fn(u64) + Clone + Send + Sync + 'static,
     ) -> Result<Restored> {
+        Ok(self.restore_file_with_report(path, wanted, tell).await?.restored)
+    }
+
+    /// Like [`restore_file`](JettraClient::restore_file), but also returns the warnings.
+    ///
+    /// # Errors
+    /// As [`restore`](JettraClient::restore).
+    pub async fn restore_file_with_report(
+        &self,
+        path: impl AsRef<Path>,
+        wanted: &Restore,
+        tell: impl Fn(u64) + Clone + Send + Sync + 'static,
+    ) -> Result<RestoreReport> {
         readable(path.as_ref())?;
         let mut request = Request::post("/api/restore/upload", Safety::Once).patient(LONG);
         for (name, value) in wanted.parameters().chain(wanted.without_ttl.then_some(("ttl", "false"))) {
             request = request.param(name, value);
+        }
+        if !wanted.skip.is_empty() {
+            request = request.param("skip", wanted.skip.join(",").as_str());
         }
         self.call_json(request.sending(reading(path.as_ref().to_owned(), tell))).await
     }

@@ -7,7 +7,7 @@ use crate::client::JettraClient;
 use crate::error::Result;
 use crate::request::Request;
 use crate::retry::Safety;
-use crate::wire::{Restored, Undo};
+use crate::wire::{RestoreReport, Restored, Undo};
 
 impl JettraClient {
     /// Restores a collection or database, dropped or not, as of a point in the recovery window and under a new name.
@@ -17,6 +17,19 @@ impl JettraClient {
     /// Code `bad_request` if that point is not retained, `not_found` if the source did not exist then, and `conflict` if
     /// the new name is taken.
     pub async fn undo(&self, undo: &Undo) -> Result<Restored> {
-        self.call_json(Request::post("/api/undo", Safety::Once).json(&json!(undo)).patient(LONG)).await
+        Ok(self.undo_with_report(undo, &[]).await?.restored)
+    }
+
+    /// Like [`undo`](JettraClient::undo), but also returns the warnings. The collections in `skip` are restored without
+    /// their documents, so that their retention cannot fail the undo of a database.
+    ///
+    /// # Errors
+    /// As [`undo`](JettraClient::undo), and code `not_found` for an unknown name in `skip`.
+    pub async fn undo_with_report(&self, undo: &Undo, skip: &[&str]) -> Result<RestoreReport> {
+        let mut body = json!(undo);
+        if !skip.is_empty() {
+            body["skip"] = json!(skip);
+        }
+        self.call_json(Request::post("/api/undo", Safety::Once).json(&body).patient(LONG)).await
     }
 }

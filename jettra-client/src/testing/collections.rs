@@ -58,7 +58,11 @@ pub(super) fn tail(store: &Store, call: &Call) -> Answered {
 
 /// `POST /api/undo`, which restores only documents.
 pub(super) fn undo(store: &mut Store, call: &Call) -> Reply {
-    let Ok(Undo { db, col, at: PastPoint::Revision(rev), name, into, .. }) = serde_json::from_str(&call.body) else {
+    let mut body: serde_json::Map<String, Value> = serde_json::from_str(&call.body).unwrap_or_default();
+    let skip = body.remove("skip").unwrap_or_default();
+    let is_skipped = |col: &str| skip.as_array().is_some_and(|names| names.iter().any(|name| name == col));
+
+    let Ok(Undo { db, col, at: PastPoint::Revision(rev), name, into, .. }) = serde_json::from_value(body.into()) else {
         return refused("has no clock: give the point of an undo as a revision");
     };
     if rev > store.index {
@@ -75,11 +79,12 @@ pub(super) fn undo(store: &mut Store, call: &Call) -> Reply {
     if states.is_empty() {
         return Reply::not_found("collection at that revision");
     }
-    let documents = states.values().flatten().count();
+    let mut documents = 0;
     for ((source, id), json) in states {
         let collection = if col.is_some() { &name } else { &source };
         store.create_collection(target, collection);
-        if json.is_some() {
+        if json.is_some() && !is_skipped(&source) {
+            documents += 1;
             store.put((target, collection, &id), json, None);
         }
     }

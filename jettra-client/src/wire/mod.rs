@@ -43,7 +43,7 @@ pub use index::{IndexDetails, IndexReport, IndexState, IndexView, TtlReport};
 pub use query::{BulkWriteResult, Candidate, CommandAnswer, Explanation, PlanReport, RejectedPlan, ScanPlan};
 pub use rules::{RulesChecked, Violation};
 pub use transaction::{BatchWritten, Begun};
-pub use undo::{PastPoint, Undo};
+pub use undo::{PastPoint, RestoreReport, Undo};
 pub use user::{UserInfo, WhoAmI};
 pub use watch::{ChangeData, ChangeOp, CollectionPath, CompactedData, NoPosition, Position, ProgressData};
 

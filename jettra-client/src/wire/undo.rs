@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::backup::Restored;
+
 /// A point in the past.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
@@ -66,4 +68,23 @@ impl Undo {
     pub fn collection(db: &str, col: &str, at: impl Into<PastPoint>, name: &str) -> Undo {
         Undo { col: Some(col.to_owned()), ..Undo::database(db, at, name) }
     }
+}
+
+/// The outcome of a restore or undo, with its warnings.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct RestoreReport {
+    /// The counts and errors.
+    #[serde(flatten)]
+    pub restored: Restored,
+    /// Present if the result may differ from the restore point, or if users need their access again.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+    /// The TTL indexes that were omitted or restored without their expiry, as `collection.index`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub ttl_left_out: Vec<String>,
+    /// The users who lost their access when the source database was dropped, and cannot access the result.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub users_without_access: Vec<String>,
 }

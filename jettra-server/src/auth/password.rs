@@ -315,7 +315,14 @@ mod tests {
 
     async fn user(password: &str, rev: u64) -> User {
         let password_hash = hash(password).await.unwrap();
-        User { role: crate::state::UserRole::Admin, password_hash, databases: vec![], rev, created: None }
+        User {
+            role: crate::state::UserRole::Admin,
+            password_hash,
+            databases: vec![],
+            rev,
+            created: None,
+            revoked: vec![],
+        }
     }
 
     #[tokio::test]

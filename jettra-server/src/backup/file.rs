@@ -12,7 +12,7 @@ use zip::{CompressionMethod, ZipArchive, ZipWriter};
 use super::users;
 use crate::document::DatabaseName;
 use crate::document::date::Moment;
-use crate::state::{Halt, Past, Pin, Saved, State, Tally, When};
+use crate::state::{Expander, Halt, Past, Pin, Saved, State, Tally, When};
 use crate::storage::records::{MAX_CHUNK_BYTES, RecordReader, RecordWriter};
 
 /// Version of this format.
@@ -318,13 +318,15 @@ impl Backup {
         self.read_verified(|key, value| look(&key, &value).map_err(|e| e.to_string()))
     }
 
-    /// Hands each record to `take`; whether they were all, and the right ones, is known only at the end. Blocks.
+    /// Passes each record to `take`, with deltas expanded. The digests are verified only at the end. Blocks.
     ///
     /// # Errors
     /// Damage, and what `take` says.
     pub fn read_verified(&mut self, mut take: impl FnMut(Bytes, Bytes) -> Result<()>) -> Result<()> {
         let mut tally = Tally::default();
+        let mut expander = Expander::new(MAX_RECORD_BYTES);
         self.read(|key, value| {
+            let value = expander.expand(&key, value).map_err(|e| e.to_string())?;
             tally.count(&key, &value).and_then(|()| Saved::check(&key, &value)).map_err(|e| e.to_string())?;
             take(key, value)
         })?;
@@ -366,8 +368,8 @@ impl Backup {
         let why = match past.end() {
             Err(id) => format!(
                 "the version of {} at the restore point is no longer retained, because the document \
-                 was written too often: use an earlier backup created after the restore point, or restore the other \
-                 collections one by one with col",
+                 was written too often: use an earlier backup created after the restore point, or omit the \
+                 documents of its collection with skip",
                 id.map_or_else(|| "a document".to_owned(), |id| format!("document {id:?}"))
             ),
             Ok((rev, ms)) => match (when, self.manifest.since) {

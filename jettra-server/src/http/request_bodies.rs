@@ -2,6 +2,7 @@
 //!
 //! A required field is an `Option` if the handler reports its absence with a message of its own.
 
+use jettra_client::wire::PastPoint;
 use serde::{Deserialize, Deserializer, de};
 use serde_json::Value;
 use serde_json::value::RawValue;
@@ -238,6 +239,32 @@ pub struct RestoreRequest {
     pub at: Option<Value>,
     /// If `false`, omit TTL indexes, so that expired documents are kept.
     pub ttl: Option<bool>,
+    /// The collections to restore without their documents.
+    pub skip: Option<Vec<String>>,
+}
+
+/// A collection or database to restore from the recovery window.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct UndoRequest {
+    /// The database.
+    #[serde(alias = "database")]
+    pub db: String,
+    /// The collection, by its name at that point. By default the whole database is restored.
+    #[serde(alias = "collection")]
+    pub col: Option<String>,
+    /// A revision, an RFC 3339 time, or an age such as `10m`.
+    pub at: PastPoint,
+    /// The name of the new collection or database, which must not exist.
+    #[serde(rename = "as")]
+    pub name: String,
+    /// The database that receives the collection. The default is `db`.
+    pub into: Option<String>,
+    /// If `false`, omit TTL indexes, so that documents that have expired since are kept.
+    pub ttl: Option<bool>,
+    /// The collections to restore without their documents.
+    pub skip: Option<Vec<String>>,
 }
 
 /// A user's credentials.

@@ -17,15 +17,22 @@ use crate::error::{Error, Result};
 use crate::state::{AsOf, Saved, State, When, staging_name};
 use crate::sys::supervise::Waiting;
 
-/// Runs an undo. Returns `None` if an earlier attempt of the same request has completed.
+/// Runs an undo that omits the documents of the collections in `skip`.
+///
+/// Returns `None` if an earlier attempt of the same request has completed.
 ///
 /// # Errors
 /// `bad_request` if the point is not retained, `not_found` if the source did not exist then, `conflict` if the name is taken.
-pub async fn undo(service: &Arc<Service>, context: &Context, request: Undo) -> Result<Option<Restored>> {
+pub async fn undo(
+    service: &Arc<Service>,
+    context: &Context,
+    request: Undo,
+    skip: Vec<String>,
+) -> Result<Option<Restored>> {
     let (principal, source) = (context.principal.clone(), DatabaseName::parse(&request.db)?);
     principal.require(CHANGE_SCHEMA)?;
     access::check_read(&principal, &source)?;
-    let options = RestoreOptions { key: context.key()?, ..target(&principal, &request)? };
+    let options = RestoreOptions { key: context.key()?, ..target(&principal, &request)?.skipping(skip)? };
     let when = point(&request.at, service.cluster.time_ms().max(service.cluster.state()?.time_ms()))?;
     service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
     if service.was_applied(context).await? {
@@ -75,7 +82,7 @@ fn check_target(state: &State, principal: &Principal, options: &RestoreOptions) 
     let exists = state.value_model(&options.db).is_some();
     let is_taken = match &options.collection {
         Some(_) if !exists => return principal.require(ADMINISTER),
-        Some((_, name)) => state.list_collections(&options.db).contains(name),
+        Some((_, name)) => restore::is_taken(state, &options.db, name),
         None => exists,
     };
     if is_taken { Err(Error::conflict(format!("as: {options} exists already: choose another name"))) } else { Ok(()) }

@@ -78,7 +78,7 @@ pub use model::{
 pub use model::{Fingerprint, NEW_TIMELINE};
 pub use pins::Pin;
 pub use read::{
-    AsOf, Changes, ChangesLimit, CollectionView, Doc, Importer, InsertionOrder, Past, Saved, Tally, Wanted,
+    AsOf, Changes, ChangesLimit, CollectionView, Doc, Expander, Importer, InsertionOrder, Past, Saved, Tally, Wanted,
 };
 pub use salvage::{Loss, salvage};
 pub use upkeep::{Backlog, Difference, HistorySweep, Replay, SCRUB_STEP, Scrubbed, compare};

@@ -187,6 +187,11 @@ pub trait Engine: Send + Sync + 'static {
         Ok(false)
     }
 
+    /// Sets whether new data is compressed immediately instead of by a later compaction. Blocks.
+    fn compress_writes(&self, _is_enabled: bool) -> Result<()> {
+        Ok(())
+    }
+
     /// Lets the cache grow, within its limit, to hold this many bytes of documents and index entries. Blocks.
     fn fit_cache(&self, _data_bytes: u64) -> Result<()> {
         Ok(())

@@ -209,6 +209,12 @@ impl Store {
         Ok(has_more)
     }
 
+    /// See [`Engine::compress_writes`].
+    pub fn compress_writes(&self, is_enabled: bool) -> Result<()> {
+        self.works()?;
+        self.keep(self.engine.compress_writes(is_enabled))
+    }
+
     /// See [`Engine::fit_cache`].
     pub fn fit_cache(&self, data_bytes: u64) -> Result<()> {
         self.works()?;

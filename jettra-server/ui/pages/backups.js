@@ -170,9 +170,10 @@ export function backupsPage(main) {
     return from && { db: other || from, from };
   };
 
-  const restored = (db, { documents, failed, errors = [] }) => [
+  const restored = (db, { documents, failed, errors = [], warning }) => [
     `Restored ${db}: ${counted(documents, "document")}.${failed ? ` ${counted(failed, "file")} could not be restored:` : ""}`,
-    ...errors, ...failed > errors.length ? [`and ${count(failed - errors.length)} more`] : []];
+    ...errors, ...failed > errors.length ? [`and ${count(failed - errors.length)} more`] : [],
+    ...warning ? [`Warning: ${warning}.`] : []];
 
   async function restore(name) {
     const wanted = await target(name);

@@ -21,6 +21,7 @@ const field = (label, control) => h("label", { class: "field" }, h("span", null,
  */
 export async function undoDialog(source = {}) {
   const [db, col, at, name] = [input("db", source.db), input("col", source.col), input("at", source.at), input("as", source.db && `${source.col ?? source.db}_restored`)];
+  const skip = input("skip");
   const ttl = h("input", { type: "checkbox", checked: true });
   const [oldest, outcome] = [h("span"), h("div", { id: "undo-outcome", "aria-live": "polite" })];
   const dialog = openDialog({
@@ -29,6 +30,7 @@ export async function undoDialog(source = {}) {
       h("p", { class: "muted" }, "Restores an earlier state under a new name, even after a drop. Existing data is unchanged. ", oldest),
       field("Database", db), field("Collection (empty for the whole database)", col),
       field("As of: an age such as 10m, a time such as 2026-12-17T21:44:00Z, or a revision", at), field("New name", name),
+      field("Collections to restore empty, separated by commas (optional)", skip),
       h("label", { class: "row" }, ttl, "Restore TTL indexes, which delete overdue documents"), outcome),
   });
   const closed = new AbortController();
@@ -37,7 +39,8 @@ export async function undoDialog(source = {}) {
   const start = button("Restore", async () => {
     start.disabled = true;
     setText(close, "Stop");
-    const body = { db: db.value.trim(), col: col.value || undefined, at: at.value.trim(), as: name.value.trim(), ttl: ttl.checked };
+    const skipped = skip.value.split(",").map((one) => one.trim()).filter(Boolean);
+    const body = { db: db.value.trim(), col: col.value || undefined, at: at.value.trim(), as: name.value.trim(), ttl: ttl.checked, skip: skipped };
     fill(outcome, await run(body, outcome, closed.signal).catch(failure));
     start.disabled = false;
     setText(close, "Close");
@@ -64,10 +67,11 @@ async function run(body, outcome, signal) {
     if (running.length > 0) setText(progress, counted(running[0].documents, "document"));
   }, PROGRESS_MS);
   try {
-    /** @type {{data: {documents: number, errors?: string[]}}} */
-    const { data: { documents, errors = [] } } = await api.request("POST", "/api/undo", { body, signal, timeout: TIMEOUT_MS });
-    return h("div", { class: `callout ${errors.length ? "warn" : "good"}` },
+    /** @type {{data: {documents: number, errors?: string[], warning?: string}}} */
+    const { data: { documents, errors = [], warning } } = await api.request("POST", "/api/undo", { body, signal, timeout: TIMEOUT_MS });
+    return h("div", { class: `callout ${errors.length || warning ? "warn" : "good"}` },
       h("p", null, `Restored ${counted(documents, "document")} as `, link(body.col ? { database: body.db, collection: body.as } : { database: body.as, collection: "" }), "."),
+      warning ? h("p", null, `Warning: ${warning}.`) : null,
       errors.map((error) => h("p", null, `Skipped ${error}`)));
   } finally {
     clearInterval(timer);

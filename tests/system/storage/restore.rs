@@ -239,6 +239,8 @@ async fn a_restore_to_a_point_before_a_drop_beyond_the_window_fails_and_names_wh
             assert!(error["message"].as_str().unwrap().contains(expected), "{error}");
         }
         assert_eq!(restore("dropped", Some("users")).await.ok()["documents"], 1);
+        let skipping = json!({ "file": file, "db": db, "from": "dropped", "at": at, "skip": ["orders"] });
+        assert_eq!(node.post("/api/restore", skipping).await.ok()["documents"], 1);
         let restored = restore("intact", None).await.ok();
         assert_eq!((&restored["documents"], &restored["warning"]), (&json!(2), &Value::Null));
     }

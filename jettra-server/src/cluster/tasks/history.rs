@@ -8,7 +8,7 @@ use super::runner::{Due, PeriodicTask};
 use crate::cluster::routing::call::Call;
 use crate::cluster::status::report::Report;
 use crate::raft::Consensus;
-use crate::state::{Command, HistoryOp, Op};
+use crate::state::{Command, HistoryOp, Op, State};
 
 const INTERVAL: Duration = Duration::from_secs(1);
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -16,6 +16,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 const DISK_INTERVAL: Duration = Duration::from_secs(3);
 /// A disk that has rejected writes counts as low for this long, so that a drop in response frees its space.
 const LOW_AFTER_FULL: Duration = Duration::from_secs(20);
+const SIZE_WARNING_INTERVAL: Duration = Duration::from_secs(60 * 60);
 /// Giving up a smaller window would not help a full disk.
 const MIN_WINDOW_BYTES: u64 = 64 << 10;
 
@@ -23,6 +24,7 @@ const MIN_WINDOW_BYTES: u64 = 64 << 10;
 pub(super) struct WindowKeeper {
     last_disk_check: Option<Instant>,
     is_shortening: bool,
+    last_size_warning: Option<Instant>,
     last_full: Option<Instant>,
 }
 
@@ -35,6 +37,8 @@ impl PeriodicTask for WindowKeeper {
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        self.warn_if_limited_by_size(&consensus.state());
+
         let op = if self.must_shorten(cx, consensus).await {
             HistoryOp::Shorten
         } else if consensus.state().is_history_due(cx.clock.time_ms()) {
@@ -49,6 +53,14 @@ impl PeriodicTask for WindowKeeper {
 }
 
 impl WindowKeeper {
+    fn warn_if_limited_by_size(&mut self, state: &State) {
+        let is_due = self.last_size_warning.is_none_or(|last| last.elapsed() >= SIZE_WARNING_INTERVAL);
+        if is_due && state.is_window_limited_by_size() {
+            self.last_size_warning = Some(Instant::now());
+            tracing::warn!("the recovery window is shorter than recoveryWindowMs: raise recoveryWindowBytes");
+        }
+    }
+
     async fn must_shorten(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) -> bool {
         self.last_full =
             cx.disk.is_full().then(Instant::now).or(self.last_full.filter(|at| at.elapsed() < LOW_AFTER_FULL));

@@ -1,5 +1,7 @@
 //! The options and the result of a restore.
 
+use std::collections::BTreeSet;
+
 use crate::document::date::Moment;
 use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName};
@@ -14,10 +16,12 @@ pub struct Restored {
     pub failed: u64,
     /// The first of that, with what is wrong.
     pub errors: Vec<String>,
-    /// The TTL indexes that were left out on request, as `collection.index`.
+    /// The TTL indexes that were left out or restored without their expiry, as `collection.index`.
     pub ttl_left_out: Vec<String>,
-    /// Why the result may be incomplete.
-    pub warning: Option<&'static str>,
+    /// The ways in which the result may differ from the source.
+    pub warnings: Vec<String>,
+    /// The users who lost their access when the source was dropped, and cannot access the result.
+    pub users_without_access: Vec<String>,
 }
 
 /// The maximum number of errors that are reported.
@@ -45,6 +49,8 @@ pub struct RestoreOptions {
     pub at: Option<When>,
     /// Whether TTL indexes are restored.
     pub keeps_ttl: bool,
+    /// The collections whose documents are omitted.
+    pub skip: BTreeSet<String>,
     /// Whether an existing database is an error instead of being replaced.
     pub(in crate::service) only_new: bool,
     /// The idempotency key of the final step.
@@ -87,9 +93,23 @@ impl RestoreOptions {
             collection,
             at,
             keeps_ttl: keeps_ttl.unwrap_or(true),
+            skip: BTreeSet::new(),
             only_new: false,
             key: None,
         })
+    }
+
+    /// Omits the documents of these collections from the restore of a database.
+    pub fn skipping(self, collections: Vec<String>) -> Result<Self> {
+        if self.collection.is_some() && !collections.is_empty() {
+            return Err(Error::bad_request("skip: applies to a whole database, so col must be absent"));
+        }
+        Ok(RestoreOptions { skip: collections.into_iter().collect(), ..self })
+    }
+
+    /// Whether the restore creates the collection that has this name in the source.
+    pub(super) fn selects(&self, name: &str) -> bool {
+        self.collection.as_ref().is_none_or(|(only, _)| only.as_str() == name)
     }
 }
 

@@ -21,9 +21,11 @@ use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDef
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::service::bulk_load::{Loader, Mode, Report};
+use crate::service::rules::create_needed_indexes;
 use crate::service::shared::Service;
 use crate::state::{
-    CollectionAction, Command, HistoryOp, IndexState, Op, Outcome, RULES, RequestKey, Staging, StagingContents,
+    Action, CollectionAction, Command, Condition, HistoryOp, IndexState, Op, Outcome, RULES, RequestKey, Staging,
+    StagingContents, Write,
 };
 use crate::storage::Order;
 
@@ -283,7 +285,7 @@ impl Target {
         if self.skips && !self.ids.insert((place.clone(), document.id.to_string())) {
             self.expected.add_replaced(&place);
         }
-        if place.as_str() == RULES {
+        if place.as_str() == RULES || self.restores_only_rules() {
             self.rules.push((number, document));
             return Ok(());
         }
@@ -345,7 +347,7 @@ impl Target {
         let outcome = self.complete();
         let finished = std::mem::take(&mut self.finished);
         // If this is a retry, the first attempt's result is in place and may have been written to since.
-        if !outcome.as_ref().is_ok_and(|outcome| !outcome.replayed) {
+        if !outcome.as_ref().is_ok_and(|outcome| !outcome.replayed) || self.restores_only_rules() {
             self.give_up();
         }
         outcome.map(|_| finished)
@@ -354,6 +356,10 @@ impl Target {
     fn complete(&mut self) -> Result<Outcome> {
         self.finish_collection()?;
         self.finish_capped()?;
+        if self.restores_only_rules() {
+            return self.insert_live_rules();
+        }
+
         for (number, document) in std::mem::take(&mut self.rules) {
             self.check_wanted()?;
             let id = document.id.to_string();
@@ -371,6 +377,28 @@ impl Target {
         // The live database may have been written to since the caller gave up.
         self.check_wanted()?;
         run(&self.service, &self.call, last, key)
+    }
+
+    fn restores_only_rules(&self) -> bool {
+        matches!(&self.staging, Staging::Collection { to, .. } if to.as_str() == RULES)
+    }
+
+    /// Inserts the rules into the live database in one command, because no collection can be renamed to `_rules`.
+    fn insert_live_rules(&mut self) -> Result<Outcome> {
+        let col = CollectionName::parse(RULES)?;
+        let insert = |(_, document)| Write {
+            db: self.staging.db().clone(),
+            col: col.clone(),
+            action: Action::Save(document),
+            condition: Some(Condition::Absent),
+        };
+        let writes: Vec<Write> = self.rules.drain(..).map(insert).collect();
+        self.finished.report.count = writes.len() as u64;
+
+        let call = Call { deadline: Instant::now() + TIMEOUT, ..self.call.clone() };
+        Handle::current().block_on(create_needed_indexes(&self.service, &call, &writes))?;
+        self.check_wanted()?;
+        run(&self.service, &self.call, Op::Batch(writes), self.key.take())
     }
 
     /// Writes a document of `_rules`. The inner error says why it cannot be enforced: releases that did not enforce

@@ -3,11 +3,13 @@
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
+use super::catalog::SourceCatalog;
 use super::target::Target;
-use super::{Found, RestoreOptions, Restored};
+use super::{RestoreOptions, Restored};
 use crate::cluster::Call;
 use crate::document::IdentifiedDocument;
 use crate::error::{Error, Result};
+use crate::feature;
 use crate::service::shared::Service;
 use crate::state::{AsOf, Saved};
 
@@ -20,24 +22,36 @@ pub(in crate::service) fn from_window(
     options: &RestoreOptions,
     is_cancelled: Arc<AtomicBool>,
 ) -> Result<Restored> {
-    let mut found = Found::default();
-    catalog.into_iter().for_each(|saved| found.take(saved, from));
-    if let Some((col, _)) = options.collection.as_ref().filter(|_| found.wished(options).next().is_none()) {
+    let mut source = SourceCatalog::default();
+    catalog.into_iter().for_each(|saved| source.take(saved, from));
+    if let Some((col, _)) = options.collection.as_ref().filter(|(col, _)| !source.has_collection(col.as_str())) {
         return Err(Error::not_found(format!("at: {from} had no collection {col} at that point")));
     }
-    // A purge or a shorter retention is reported before anything is written.
-    found.wished(options).try_for_each(|(id, _)| past.documents(id).map(drop))?;
-    let mut target = found.begin(service, call, options, from, is_cancelled)?;
-    if let Err(error) = copy(past, &found, &mut target) {
+    source.check_obstacles(options, |id| past.obstacle(id))?;
+
+    let mut target = source.begin(service, call, options, from, is_cancelled)?;
+    if let Err(error) = copy(past, &source, &mut target) {
         target.give_up();
         return Err(error);
     }
-    target.finish().map(Restored::from)
+    let mut restored = source.finish(target)?;
+
+    if source.database_id().is_some_and(|id| past.current_database_name(id).is_none()) {
+        let state = service.cluster.state()?;
+        source.report_access(&state, options, &mut restored);
+        if state.feature_level() < feature::REVOKED_ACCESS
+            && state.users().values().any(|user| !user.may_use(options.db.as_str()))
+        {
+            let warning = "dropping a database removes it from the allowed_dbs of its users: grant their access again";
+            restored.warnings.push(warning.to_owned());
+        }
+    }
+    Ok(restored)
 }
 
-fn copy(past: &AsOf, found: &Found, target: &mut Target) -> Result<()> {
-    for (id, col) in &found.collections {
-        let is_capped = found.options.get(id).is_some_and(|(_, options)| options.cap.is_some());
+fn copy(past: &AsOf, source: &SourceCatalog, target: &mut Target) -> Result<()> {
+    for (id, col) in &source.copied {
+        let is_capped = source.is_capped(*id);
         for document in past.documents(*id)? {
             let document = document?;
             let inserted = if is_capped { past.insertion(*id, &document)? } else { (0, 0) };

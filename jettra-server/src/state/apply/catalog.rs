@@ -36,11 +36,10 @@ pub(super) fn create_database(
 
 pub(super) fn delete_database(stage: &mut Stage<'_>, name: &DatabaseName) -> Result<Answer> {
     name.check_creatable()?;
-    let dropped = drop_database(stage, name)?;
-    if dropped == CHANGED {
-        users::follow_database(stage, name.as_str(), None)?;
-    }
-    Ok(dropped)
+    let Some(id) = stage.core.catalog.database(name.as_str()).map(|database| database.id) else { return Ok(UNCHANGED) };
+    drop_database(stage, name)?;
+    users::revoke_database(stage, name.as_str(), id)?;
+    Ok(CHANGED)
 }
 
 fn drop_database(stage: &mut Stage<'_>, name: &DatabaseName) -> Result<Answer> {

@@ -96,6 +96,9 @@ fn set_feature_level(stage: &mut Stage<'_>, level: u64) -> Result<bool, AnswerOr
     if before < feature::RULE_INDEXES && level >= feature::RULE_INDEXES {
         rule_changes::create_missing_indexes(stage)?;
     }
+    if before < feature::HISTORY && level >= feature::INHERITED_HISTORY {
+        history::inherit(stage)?;
+    }
     Ok(true)
 }
 

@@ -11,6 +11,7 @@ use super::capped;
 use super::change_detail::Detail;
 use super::indexes::{self, UniqueClaims};
 use super::namespaces::collection_for_writing;
+use super::restore_limits;
 use super::rule_changes;
 use super::rules::{self, References};
 use super::size_limits::{self, rule_sizes};
@@ -329,7 +330,8 @@ fn one(
 }
 
 fn check_size(stage: &Stage<'_>, body: &[u8], model: ValueModel) -> Result<(), Error> {
-    let (feature_level, max_bytes) = (stage.core.feature_level, stage.core.settings.max_document_bytes as usize);
+    let feature_level = stage.core.feature_level;
+    let max_bytes = restore_limits::max_document_bytes(stage) as usize;
     if body.len() > max_bytes && feature_level >= feature::BSON_SIZES {
         stage.budget.charge(size::BYTE_STEPS * body.len() as u64)?;
     }

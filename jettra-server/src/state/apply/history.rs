@@ -8,7 +8,8 @@ use super::json;
 use crate::error::Error;
 use crate::state::command::HistoryOp;
 use crate::state::model::{
-    Answer, AnswerOrHalt, Dropped, Note, Policy, Settings, Stats, id_text, staging_name, system,
+    Answer, AnswerOrHalt, DEFAULT_POLICY, Dropped, InheritedLimits, Note, Policy, Settings, Stats, id_text,
+    staging_name, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
@@ -41,10 +42,23 @@ fn change_policy(stage: &mut Stage<'_>, id: CollectionId, change: impl FnOnce(&m
     Ok(())
 }
 
-fn close_limits(stage: &mut Stage<'_>, id: CollectionId) -> Result<()> {
+/// Exempts the existing history from earlier changes of the retention. The recovery window opens with this entry.
+pub(super) fn inherit(stage: &mut Stage<'_>) -> Result<()> {
+    debug_assert!(stage.meta.window.is_none());
+    if stage.core.catalog.collection_count() == 0 {
+        return Ok(());
+    }
+    change_policy(stage, DEFAULT_POLICY, |policy| policy.inherited = Some(InheritedLimits::NONE))
+}
+
+/// Ends the present limits of a policy. `next` are the cluster's settings from now on.
+fn close_limits(stage: &mut Stage<'_>, id: CollectionId, next: &Settings) -> Result<()> {
     let Some(window) = stage.meta.window.clone() else { return Ok(()) };
     let (settings, now) = (Arc::clone(&stage.core.settings), stage.now());
-    change_policy(stage, id, |policy| policy.close_limits(&settings, &window, now))
+    change_policy(stage, id, |policy| {
+        policy.close_limits(&settings, &window, now);
+        policy.limit_inherited(&settings, next);
+    })
 }
 
 /// Must be called before the cluster's settings change to `new`.
@@ -53,7 +67,7 @@ pub(super) fn prepare_for_settings(stage: &mut Stage<'_>, new: &Settings) -> Res
     if limits(&stage.core.settings) == limits(new) {
         return Ok(());
     }
-    stage.core.policies.ids().into_iter().try_for_each(|id| close_limits(stage, id))
+    stage.core.policies.ids().into_iter().try_for_each(|id| close_limits(stage, id, new))
 }
 
 fn set_retention(stage: &mut Stage<'_>, db: &str, col: &str, retention: Retention) -> Result<Answer> {
@@ -61,8 +75,9 @@ fn set_retention(stage: &mut Stage<'_>, db: &str, col: &str, retention: Retentio
     let id = id.ok_or_else(|| Error::not_found(format!("database {db} has no collection {col}: create it first")))?;
     let changed = stage.core.policies.of(id).own != retention;
     if changed {
-        close_limits(stage, id)?;
-        change_policy(stage, id, |policy| policy.own = retention)?;
+        let settings = Arc::clone(&stage.core.settings);
+        close_limits(stage, id, &settings)?;
+        change_policy(stage, id, |policy| policy.set_own(retention, &settings))?;
     }
     Ok(Answer::Done { changed })
 }

@@ -21,6 +21,7 @@ mod namespaces;
 mod options;
 pub(super) mod preflight;
 mod requests;
+mod restore_limits;
 mod rule_changes;
 mod rules;
 pub(super) mod salvage;
@@ -120,6 +121,7 @@ fn run_for(stage: &mut Stage<'_>, head: &Head, op: &Op) -> Result<(Outcome, bool
     stage.default_model = head.models.default;
     stage.bypasses_validation = head.bypasses_validation;
     stage.may_create_databases = users::may_create_databases(stage, by);
+    stage.is_restore = restore_limits::is_restore(stage, head, op);
     let outcome = run(stage, op)?;
     // After these conflicts the node reads again and proposes a new command under the same key.
     let is_decided = match (op, &outcome.result) {

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::json;
+use super::{json, restore_limits};
 use crate::document::ValueModel;
 use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::{CollectionName, DatabaseName};
@@ -53,7 +53,7 @@ pub(super) fn new_database(
     engine: Option<&str>,
     model: ValueModel,
 ) -> Result<u64> {
-    let limit = stage.core.settings.max_databases;
+    let limit = restore_limits::max_databases(stage);
     if stage.core.catalog.database_count() >= limit as usize {
         let message = format!("there are {limit} databases and that is the limit; delete one first");
         return Err(Error::too_large(message).with("limit", limit).into());
@@ -75,7 +75,7 @@ fn new_collection(
     database: u64,
     name: &CollectionName,
 ) -> Result<CollectionId> {
-    let limit = stage.core.settings.max_collections;
+    let limit = restore_limits::max_collections(stage);
     if stage.core.catalog.collection_count() >= limit as usize {
         let message = format!("there are {limit} collections and that is the limit; delete one first");
         return Err(Error::too_large(message).with("limit", limit).into());

@@ -84,10 +84,11 @@ pub(super) fn set_user(
         password_hash: user.password_hash.clone(),
         databases: user.databases.clone(),
         created,
+        revoked: stage.core.users.get(&user.name).map(|known| known.revoked.clone()).unwrap_or_default(),
     };
     stage.save(system::USERS, &user.name, json(&doc)?)?;
-    let UserDoc { name, role, password_hash, databases, created } = doc;
-    let user = User { role, password_hash, databases, rev: stage.rev, created };
+    let UserDoc { name, role, password_hash, databases, created, revoked } = doc;
+    let user = User { role, password_hash, databases, rev: stage.rev, created, revoked };
     Arc::make_mut(&mut stage.core.users).insert(name, user);
     Ok(Answer::Done { changed: true })
 }
@@ -152,6 +153,25 @@ pub(super) fn delete_user(stage: &mut Stage<'_>, name: &str) -> Result<Answer, A
     stage.remove(system::VERIFIERS, name)?;
     Arc::make_mut(&mut stage.core.users).remove(name);
     Ok(Answer::Done { changed })
+}
+
+/// The dropped databases that are recorded for each user.
+const MAX_REVOKED: usize = 256;
+
+/// Revokes the access to a dropped database, and records that so that an undo can name the users.
+pub(super) fn revoke_database(stage: &mut Stage<'_>, name: &str, id: u64) -> Result<(), AnswerOrHalt> {
+    if stage.core.feature_level >= feature::REVOKED_ACCESS {
+        let users = Arc::make_mut(&mut stage.core.users).values_mut();
+        for user in users.filter(|user| user.databases.iter().any(|own| own == name)) {
+            if user.revoked.len() >= MAX_REVOKED {
+                user.revoked.remove(0);
+            }
+            user.revoked.push(id);
+        }
+    }
+
+    // This stores exactly the users that were changed above.
+    follow_database(stage, name, None)
 }
 
 /// Updates the users' access lists after a database was renamed or, without `to`, dropped.

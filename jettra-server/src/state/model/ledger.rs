@@ -67,6 +67,8 @@ pub struct Ledger {
     pub accounts: BTreeMap<CollectionId, Account>,
     /// Collections that have no moved tombstone, so that an insert need not look for one.
     pub without_tombstones: Arc<BTreeSet<CollectionId>>,
+    /// During the replay of an archive, the store's applied bytes at which space is freed next.
+    pub replay_cleanup_bytes: u64,
 }
 
 impl Ledger {

@@ -6,6 +6,7 @@
 //! - `meta`: the applied position
 //! - `envelope`, `change`, `garbage`: a stored document, a change record and a garbage note
 //! - `version`, `delta`: a previous version; `window`, `policy`, `retention`: which ones exist; `ledger`: their size
+//! - `bulk_writes`: the log entries that count as one command in the window
 //! - `index`: indexes and their entries
 //! - [`options`]: the options of a collection, and the order of a capped one
 //! - `redo`: the effects of a revision, for the continuous backup; `staging`: the target of a restore
@@ -17,6 +18,7 @@
 //! - `progress`: the in-memory progress of maintenance
 
 pub mod audit;
+mod bulk_writes;
 mod catalog;
 mod chain;
 mod change;
@@ -50,6 +52,7 @@ mod version;
 mod window;
 
 pub use audit::{Audit, AuditDoc};
+pub use bulk_writes::ReplacedVersion;
 pub use catalog::{Catalog, CatalogDoc, DEFAULT_ENGINE, Database, id_text, made_at, options_of_doc, parse_id};
 pub use chain::{Chain, Fingerprint, NEW_TIMELINE, short_hash};
 pub use change::{Change, Changed, Saves, position_of};
@@ -67,7 +70,7 @@ pub use member::MemberDoc;
 pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};
 pub use options::StoredOptions;
 pub use outcome::{Answer, Outcome, WriteResult};
-pub use policy::{Dropped, Policies, Policy};
+pub use policy::{DEFAULT_POLICY, Dropped, InheritedLimits, Policies, Policy};
 pub use progress::{CollectionScrub, ReclaimCursors, Scrub};
 pub use redo::{Effect, EffectKind, Redo, RedoWriter, checksum};
 pub use retention::{RetentionRule, Verdict, VersionWalk};

@@ -30,6 +30,20 @@ pub struct VersionLimit {
     pub window_floor: Option<u64>,
 }
 
+/// The limits on documents that have not been written since the recovery window opened: the lowest values set since.
+/// Before that, a lowered setting applied only from a document's next write.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct InheritedLimits {
+    pub count: u32,
+    pub bytes: u64,
+    pub tombstone_ms: u64,
+}
+
+impl InheritedLimits {
+    pub const NONE: InheritedLimits = InheritedLimits { count: u32::MAX, bytes: u64::MAX, tombstone_ms: u64::MAX };
+}
+
 /// A collection that was dropped within the recovery window.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Dropped {
@@ -54,6 +68,9 @@ pub struct Policy {
     pub dropped: Option<Dropped>,
     /// The revision that last changed the policy or the cluster's limits.
     pub changed: u64,
+    /// See [`crate::feature::INHERITED_HISTORY`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inherited: Option<InheritedLimits>,
 }
 
 impl Policy {
@@ -77,6 +94,30 @@ impl Policy {
     /// Versions that were replaced up to the returned time are too old at `now_ms`.
     pub fn aged_at(&self, now_ms: u64) -> u64 {
         self.aged_ms.max(self.own.max_age_ms.map_or(0, |age| now_ms.saturating_sub(age)))
+    }
+
+    /// Replaces the collection's own limits.
+    pub fn set_own(&mut self, own: Retention, settings: &Settings) {
+        if let Some(inherited) = &mut self.inherited
+            && own.max_versions != self.own.max_versions
+        {
+            inherited.count = inherited.count.min(own.max_versions.unwrap_or(settings.max_versions));
+        }
+        self.own = own;
+    }
+
+    /// Applies the settings that change from `old` to `new` to the inherited history.
+    pub fn limit_inherited(&mut self, old: &Settings, new: &Settings) {
+        let Some(inherited) = &mut self.inherited else { return };
+        if new.max_versions != old.max_versions && self.own.max_versions.is_none() {
+            inherited.count = inherited.count.min(new.max_versions);
+        }
+        if new.max_version_bytes != old.max_version_bytes {
+            inherited.bytes = inherited.bytes.min(new.max_version_bytes);
+        }
+        if new.tombstone_ms != old.tombstone_ms {
+            inherited.tombstone_ms = inherited.tombstone_ms.min(new.tombstone_ms);
+        }
     }
 
     /// Makes the effect of the present limits permanent, before they change.

@@ -5,7 +5,7 @@
 
 use super::envelope::{Content, Envelope};
 use super::meta::Meta;
-use super::policy::{Policies, VersionLimit};
+use super::policy::{InheritedLimits, Policies, VersionLimit};
 use super::settings::Settings;
 use super::system;
 use super::version::StoredVersion;
@@ -25,6 +25,10 @@ pub struct RetentionRule {
     deleted_ms: Option<u64>,
     window_floor: Option<u64>,
     now_ms: u64,
+    /// For the catalog, see [`super::Window::catalog_floor`].
+    catalog_floor: Option<RestorePoint>,
+    /// The revision that opened the window, and the limits on documents that have not been written since.
+    inherited: Option<(u64, InheritedLimits)>,
 }
 
 impl RetentionRule {
@@ -34,22 +38,41 @@ impl RetentionRule {
         let Some(window) = meta.window.as_ref().filter(|_| system::is_versioned(collection)) else { return rule };
         rule.window_floor = Some(window.floor.rev);
         if collection == system::CATALOG {
-            return RetentionRule { purged: window.floor, ..rule };
+            return RetentionRule { purged: window.floor, catalog_floor: window.catalog_floor(), ..rule };
         }
         let policy = policies.of(collection);
         rule.limits = policy.former.iter().copied().chain([policy.limit(settings, window, FOREVER)]).collect();
+        rule.inherited = policy.inherited.map(|limits| (window.opened.rev, limits));
         let aged_ms = Some(policy.aged_at(meta.time_ms)).filter(|ms| *ms > 0);
         RetentionRule { purged: policy.purged, aged_ms, deleted_ms: Some(window.deleted_ms), ..rule }
     }
 
+    /// Whether a version of the catalog that was replaced at this point is retained beyond the recovery window.
+    pub fn outlasts_window(&self, replaced: RestorePoint) -> bool {
+        self.catalog_floor.is_some_and(|floor| replaced.rev > floor.rev && replaced.time_ms > floor.time_ms)
+    }
+
     fn is_erased(&self, replaced: RestorePoint) -> bool {
-        replaced.rev <= self.purged.rev || Some(replaced.time_ms) <= self.aged_ms
+        (replaced.rev <= self.purged.rev || Some(replaced.time_ms) <= self.aged_ms) && !self.outlasts_window(replaced)
+    }
+
+    /// The limits that replace the cluster's for a document that was last written at `rev`, if any.
+    pub fn inherited_limits(&self, rev: u64) -> Option<InheritedLimits> {
+        self.inherited.filter(|(opened, _)| rev <= *opened).map(|(_, limits)| limits)
     }
 
     /// Whether `newest` is a tombstone that is no longer retained. The document then counts as never having existed.
     pub fn has_expired(&self, newest: &Envelope) -> bool {
         let Content::Tombstone { expires_ms } = newest.content else { return false };
-        let is_old = expires_ms <= self.now_ms || Some(newest.time_ms) <= self.deleted_ms;
+        if self.outlasts_window(newest.written()) {
+            return false;
+        }
+
+        let deleted_ms = match self.inherited_limits(newest.rev) {
+            Some(limits) => self.now_ms.checked_sub(limits.tombstone_ms),
+            None => self.deleted_ms,
+        };
+        let is_old = expires_ms <= self.now_ms || Some(newest.time_ms) <= deleted_ms;
         self.is_erased(newest.written()) || (is_old && self.window_floor.is_none_or(|floor| newest.rev <= floor))
     }
 
@@ -86,7 +109,11 @@ impl RetentionRule {
     }
 
     /// Starts a walk over the previous versions of the document whose newest version is `newest`.
-    pub fn walk(self, newest: &Envelope) -> VersionWalk {
+    pub fn walk(mut self, newest: &Envelope) -> VersionWalk {
+        if let Some(InheritedLimits { count, bytes, .. }) = self.inherited_limits(newest.rev) {
+            self.limits = vec![VersionLimit { count, bytes, until: FOREVER, window_floor: None }];
+        }
+
         let has_versions = newest.kept.oldest > 0 && !self.has_expired(newest);
         let oldest = if has_versions { newest.kept.oldest } else { u64::MAX };
         VersionWalk { used: vec![(0, 0); self.limits.len()], rule: self, replaced: newest.written(), oldest }

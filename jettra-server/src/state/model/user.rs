@@ -16,6 +16,15 @@ pub struct User {
     pub rev: u64,
     /// The revision that created the user, if known.
     pub created: Option<u64>,
+    /// The ids of the databases whose drop removed them from `databases`, oldest first.
+    pub revoked: Vec<u64>,
+}
+
+impl User {
+    /// Whether the user may access a database of this name.
+    pub fn may_use(&self, db: &str) -> bool {
+        self.role == UserRole::Admin || self.databases.iter().any(|own| own == "*" || own == db)
+    }
 }
 
 impl std::fmt::Debug for User {
@@ -36,6 +45,9 @@ pub struct UserDoc {
     /// Absent if the user was created below [`crate::feature::REQUESTS`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub created: Option<u64>,
+    /// Recorded from [`crate::feature::REVOKED_ACCESS`] on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub revoked: Vec<u64>,
 }
 
 /// A user in a backup. Earlier releases ignore `scram`.

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
+use super::bulk_writes::{BulkWrites, ReplacedVersion};
 use super::delta::{push_number, take_number};
 use super::settings::Settings;
 
@@ -68,6 +69,15 @@ pub struct Window {
     changes_limit: u64,
     /// Oldest first.
     segments: VecDeque<Segment>,
+    extension: Option<Extension>,
+}
+
+/// The part of the window that exists from [`crate::feature::EXTENDED_WINDOW`] on.
+#[derive(Debug, Clone, PartialEq, Eq)]
+struct Extension {
+    /// The revision of the floor when the cluster reached that level.
+    first_floor: u64,
+    bulk_writes: BulkWrites,
 }
 
 impl Window {
@@ -76,16 +86,35 @@ impl Window {
         Window { floor, opened: floor, ..Window::default() }
     }
 
+    /// Starts the behaviour of [`crate::feature::EXTENDED_WINDOW`], unless it has started.
+    pub fn extend(&mut self) {
+        self.extension.get_or_insert(Extension { first_floor: self.floor.rev, bulk_writes: BulkWrites::default() });
+    }
+
+    /// Versions of the catalog that were replaced after both this revision and this time outlast the window, like
+    /// deleted documents. A purge ends that, because the progress of an index build names document ids.
+    pub fn catalog_floor(&self) -> Option<RestorePoint> {
+        let first = self.extension.as_ref()?.first_floor;
+        Some(RestorePoint { rev: first.max(self.purged.rev), time_ms: self.deleted_ms })
+    }
+
     /// The logical size of the versions and changes in the window.
     pub fn bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.bytes).sum()
     }
 
     /// Adds the entry at `now`, which turned `bytes` into history, and advances the floor.
-    pub fn add(&mut self, now: RestorePoint, bytes: u64, settings: &Settings) {
+    pub fn add(&mut self, now: RestorePoint, bytes: u64, replaced: &[ReplacedVersion], settings: &Settings) {
         let (length_ms, max_bytes) = (settings.window_ms(), settings.window_bytes());
-        // The drop of a large collection must not push itself out of the window.
-        let bytes = bytes.min(max_bytes / 4);
+
+        // A large drop or delete must not push itself out of the window.
+        let max_command_bytes = max_bytes / 4;
+        let mut bytes = bytes.min(max_command_bytes);
+        if let Some(Extension { bulk_writes, .. }) = &mut self.extension {
+            bulk_writes.expire(self.floor, now);
+            bytes = bulk_writes.count(now, replaced, bytes, max_command_bytes);
+        }
+
         let is_full = self.segments.len() >= MAX_SEGMENTS;
         let is_open = |last: &Segment| {
             is_full || (now.time_ms < last.start_ms + length_ms / SEGMENTS && last.bytes < max_bytes / SEGMENTS)
@@ -159,6 +188,11 @@ impl Window {
             .chain([self.segments.len() as u64])
             .chain(segments)
             .for_each(|number| push_number(out, number));
+
+        if let Some(Extension { first_floor, bulk_writes }) = &self.extension {
+            push_number(out, *first_floor);
+            bulk_writes.encode(out);
+        }
     }
 
     pub(super) fn decode(mut bytes: &[u8]) -> Option<Window> {
@@ -172,6 +206,12 @@ impl Window {
             Some(Segment { start_ms: next()?, end: RestorePoint { rev: next()?, time_ms: next()? }, bytes: next()? })
         });
         let segments = segments.collect::<Option<_>>()?;
-        Some(Window { floor, purged, in_grace, redacted, opened, deleted_ms, changes_limit, segments })
+
+        let mut extension = None;
+        if !bytes.is_empty() {
+            let first_floor = take_number(&mut bytes)?;
+            extension = Some(Extension { first_floor, bulk_writes: BulkWrites::decode(bytes)? });
+        }
+        Some(Window { floor, purged, in_grace, redacted, opened, deleted_ms, changes_limit, segments, extension })
     }
 }

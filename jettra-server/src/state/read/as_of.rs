@@ -48,9 +48,10 @@ impl State {
         let RestorePoint { rev, time_ms } = window.floor;
         if window.floor.is_after(when) {
             let time = Moment::of_ms(time_ms as i64).map_or_else(String::new, |time| time.to_string());
+            let cause = if self.is_window_limited_by_size() { ", which recoveryWindowBytes has shortened" } else { "" };
             return Err(Error::bad_request(format!(
-                "at: that point is before the recovery window; the oldest restorable time is {time} (revision {rev}): \
-                 choose a later point, or restore a backup"
+                "at: that point is before the recovery window{cause}; the oldest restorable time is {time} \
+                 (revision {rev}): choose a later point, or restore a backup"
             )));
         }
         let time_ms = match when {
@@ -98,16 +99,21 @@ impl AsOf {
         databases.find(|(_, database)| database.id == id).map(|(name, _)| name.clone())
     }
 
+    /// Why the documents of a collection cannot be restored, if that is known without reading them.
+    pub fn obstacle(&self, collection: CollectionId) -> Option<&'static str> {
+        let view = self.pin.view();
+        if !view.core.stored_collections().contains(&collection) {
+            return Some("it was dropped and its documents are no longer retained");
+        }
+        view.retention(collection).obstacle(self.when, self.time_ms)
+    }
+
     /// The documents of a collection: first those that still exist, then those that were deleted since.
     ///
     /// # Errors
     /// `bad_request` if a purge or the collection's own retention has removed a version of that moment.
     pub fn documents(&self, collection: CollectionId) -> Result<impl Iterator<Item = Result<Doc>> + use<>> {
-        let view = self.pin.view();
-        if !view.core.stored_collections().contains(&collection) {
-            return Err(self.unavailable(collection, "its documents are no longer retained"));
-        }
-        if let Some(obstacle) = view.retention(collection).obstacle(self.when, self.time_ms) {
+        if let Some(obstacle) = self.obstacle(collection) {
             return Err(self.unavailable(collection, obstacle));
         }
         let documents = self.clone().surviving(collection).chain(self.clone().deleted(collection));
@@ -183,7 +189,7 @@ impl AsOf {
 
     fn unavailable(&self, collection: CollectionId, why: &str) -> Error {
         Error::bad_request(format!(
-            "at: cannot restore {} because {why}: choose a later point, restore the other collections one by one, or \
+            "at: cannot restore {} because {why}: choose a later point, omit its documents with skip, or \
              restore a backup",
             self.state.collection_name(collection)
         ))

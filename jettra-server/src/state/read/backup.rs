@@ -10,8 +10,8 @@ use crate::document::options::CollectionOptions;
 use crate::document::{DatabaseName, IndexDefinition, ValueModel, json};
 use crate::state::machine::State;
 use crate::state::model::{
-    BackupUser, CatalogDoc, Envelope, Halt, IndexState, Policy, Stats, UserDoc, options_of_doc, parse_id, staging_name,
-    system,
+    BackupUser, CatalogDoc, Envelope, Halt, IndexState, Policy, Stats, UserDoc, made_at, options_of_doc, parse_id,
+    staging_name, system,
 };
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
@@ -44,6 +44,8 @@ pub enum Saved {
         /// Their number.
         id: CollectionId,
         collection: CollectionId,
+        /// The revision that last changed them.
+        changed_at: u64,
         /// The options.
         options: Arc<CollectionOptions>,
     },
@@ -59,6 +61,8 @@ pub enum Saved {
         definition: Box<IndexDefinition>,
         /// Whether the build had finished. Otherwise some documents may violate the index.
         is_ready: bool,
+        /// The revision that last set its TTL; 0 if it has none.
+        ttl_set_at: u64,
     },
     Document {
         collection: CollectionId,
@@ -130,6 +134,7 @@ impl State {
                 password_hash: user.password_hash.clone(),
                 databases: user.databases.clone(),
                 created: None,
+                revoked: Vec::new(),
             };
             users.push(BackupUser { user, scram: scram.map(|(_, verifier)| verifier) });
         }
@@ -208,11 +213,11 @@ impl Saved {
                 },
                 CatalogDoc::Options { collection, model, options } => {
                     let (collection, stored) = options_of_doc(number, &collection, model, &options)?;
-                    Saved::Options { id: stored.id, collection, options: stored.options }
+                    Saved::Options { id: stored.id, collection, changed_at: state.rev, options: stored.options }
                 }
                 // Existing documents violate a failed index.
                 CatalogDoc::Index { progress: IndexState::Failed { .. }, .. } => Saved::Other,
-                CatalogDoc::Index { collection, definition, progress, .. } => {
+                CatalogDoc::Index { collection, definition, progress, due, .. } => {
                     let definition = IndexDefinition::parse(definition.as_bytes());
                     let definition = definition.map_err(|e| Halt::damage(e.message().to_owned()))?;
                     let collection = CollectionId(parse_id(&collection).ok_or_else(broken)?);
@@ -221,6 +226,7 @@ impl Saved {
                         collection,
                         definition: Box::new(definition),
                         is_ready: matches!(progress, IndexState::Ready),
+                        ttl_set_at: due.as_deref().and_then(parse_id).map_or(0, made_at),
                     }
                 }
             });

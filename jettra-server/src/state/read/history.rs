@@ -19,6 +19,25 @@ impl State {
         })
     }
 
+    /// Whether the recovery window is shorter than its setting, and full enough for its size to be the cause.
+    pub fn is_window_limited_by_size(&self) -> bool {
+        let view = self.view();
+        let settings = &view.core.settings;
+        view.meta.window.as_ref().is_some_and(|window| {
+            window.floor.rev > window.opened.rev
+                && window.floor != window.purged
+                && window.floor.time_ms + settings.window_ms() > view.meta.time_ms
+                && window.bytes() > settings.window_bytes() / 3 * 2
+        })
+    }
+
+    /// The users who lost their access when the database with this id was dropped, and who cannot access `target`.
+    pub fn users_without_access(&self, database: u64, target: &str) -> Vec<String> {
+        let users = self.users();
+        let locked_out = users.iter().filter(|(_, user)| user.revoked.contains(&database) && !user.may_use(target));
+        locked_out.map(|(name, _)| name.clone()).collect()
+    }
+
     /// Whether the recovery window retains at least `bytes`.
     pub fn window_holds(&self, bytes: u64) -> bool {
         let (view, ledger) = (self.view(), self.ledger().lock());

@@ -9,7 +9,7 @@
 //! - `changes`: the change log
 //! - `as_of`: any moment in the recovery window; `history`: the extent of that window, and sizes
 //! - `backup`: the records of a backup; `past`, `past_catalog`: a backup as of an earlier moment
-//! - `snapshot`: exports and imports the whole state
+//! - `snapshot`, `import`: export and import the whole state; `version_stream`: the deltas among their records
 
 mod as_of;
 mod backup;
@@ -18,6 +18,7 @@ mod changes;
 mod collection;
 mod documents;
 mod history;
+mod import;
 mod journal;
 mod logins;
 mod near;
@@ -26,6 +27,7 @@ mod past_catalog;
 mod positions;
 mod snapshot;
 mod system;
+mod version_stream;
 
 pub use as_of::AsOf;
 pub use backup::Saved;
@@ -33,5 +35,6 @@ pub use capped::InsertionOrder;
 pub use changes::{Changes, ChangesLimit};
 pub use collection::CollectionView;
 pub use documents::Doc;
+pub use import::{Importer, Tally};
 pub use past::{Past, Wanted};
-pub use snapshot::{Importer, Tally};
+pub use version_stream::Expander;

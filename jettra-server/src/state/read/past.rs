@@ -89,6 +89,11 @@ impl Past {
         self.catalog.obstacle(collection, self.last.1)
     }
 
+    /// Whether the indexes and collection options are exactly those of `rev`, the result of [`Self::end`].
+    pub fn has_definitions(&self, rev: u64) -> bool {
+        self.catalog.has_definitions(rev, self.last.1)
+    }
+
     /// Whether a record is a version or tombstone of a user document.
     ///
     /// # Errors

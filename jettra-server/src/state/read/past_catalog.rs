@@ -35,6 +35,14 @@ impl PastCatalog {
         self.meta.window.as_ref().filter(|window| !window.floor.is_after(self.when))
     }
 
+    /// Whether the backup has all index definitions and collection options of the revision `rev`, given the time of a
+    /// write up to it.
+    pub fn has_definitions(&self, rev: u64, known_ms: u64) -> bool {
+        let floor = self.meta.window.as_ref().and_then(Window::catalog_floor);
+        let time_ms = if let When::Time(ms) = self.when { ms } else { known_ms };
+        self.window().is_some() || floor.is_some_and(|floor| floor.rev <= rev && floor.time_ms < time_ms)
+    }
+
     /// Whether deletions after the restore point were noted under `EXPIRY`, which the conversion to a recovery window empties.
     pub fn lacks_deletion_notes(&self) -> bool {
         self.meta.window.as_ref().is_some_and(|window| window.opened.is_after(self.when))
@@ -61,18 +69,41 @@ impl PastCatalog {
 
     /// Turns the version that a catalog entry had at the restore point into its current one, and drops its other versions.
     pub fn rewind(&mut self, key: &Bytes, value: &Bytes) -> Result<Option<Pair>, Halt> {
-        let Some((system::CATALOG, id)) = document(key)?.filter(|_| self.window().is_some()) else {
+        let Some((system::CATALOG, id)) = document(key)? else {
             return Ok(Some((key.clone(), value.clone())));
         };
         let is_later = Envelope::decode(value)?.written().is_after(self.when);
         if is_later && is_newest(key) {
             self.rewritten.insert(id.to_owned());
         }
+        if self.window().is_none() {
+            return self.rewind_definition(id, key, value, is_later);
+        }
+
         if is_later || !(is_newest(key) || self.rewritten.remove(id)) {
             return Ok(None);
         }
         let key = keys::current(system::CATALOG, id).into();
         Ok((!Saved::of(&key, value)?.is_staging()).then(|| (key, value.clone())))
+    }
+
+    /// Before the window, names stay as they are, and the history of indexes and options may be incomplete. Each of
+    /// their versions back to the restore point becomes the current one in turn, so the last is the closest.
+    fn rewind_definition(
+        &mut self,
+        id: &str,
+        key: &Bytes,
+        value: &Bytes,
+        is_later: bool,
+    ) -> Result<Option<Pair>, Halt> {
+        if is_newest(key) {
+            return Ok(Some((key.clone(), value.clone())));
+        }
+
+        let is_needed = if is_later { self.rewritten.contains(id) } else { self.rewritten.remove(id) };
+        let key = keys::current(system::CATALOG, id).into();
+        let is_shown = is_needed && matches!(Saved::of(&key, value)?, Saved::Index { .. } | Saved::Options { .. });
+        Ok(is_shown.then(|| (key, value.clone())))
     }
 
     /// Why a collection cannot be restored, if so. `known_ms` is the time of a write up to the restore point.

@@ -1,7 +1,10 @@
-//! Snapshots: the state at a pinned revision as key and value records, and a store filled from such records.
+//! Snapshots: the state at a pinned revision as key and value records.
 //!
 //! The records are those of the store at that revision. Garbage notes are exported before the records that they name,
 //! so a concurrent reclaimer cannot leave garbage without a note. The caller adds framing and checksums.
+//!
+//! A backup is read as a stream, so from [`feature::BACKUP_DELTAS`] on the previous versions of a live document follow
+//! it directly: the base of each delta is the preceding record. Earlier backups have full versions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -10,6 +13,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::document::DatabaseName;
+use crate::feature;
 use crate::planted::{self, Bug};
 use crate::state::machine::State;
 use crate::state::model::{
@@ -19,7 +23,7 @@ use crate::state::model::{
 use crate::state::pins::Pin;
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
-use crate::storage::{Batch, Order, Pair, Scan, Store};
+use crate::storage::{Order, Pair, Scan, Store};
 
 impl State {
     /// The records of the state at `pin`. They are read in bounded chunks, concurrently with `apply`.
@@ -38,12 +42,16 @@ pub struct Export {
     document: Option<ExportedDocument>,
     ready: std::vec::IntoIter<Pair>,
     scan: Option<Scan<Arc<Store>>>,
+    /// The previous versions that follow the last document.
+    versions: Option<Scan<Arc<Store>>>,
     /// Changes read so far; counted for [`Bug::DropAKeyOfASnapshot`] only.
     changes: u64,
     /// The key ranges still to read.
     spaces: std::vec::IntoIter<KeyRange>,
-    /// A backup leaves out the cluster's key, and has full versions so that it can be read as a stream.
+    /// A backup leaves out the cluster's key.
     is_backup: bool,
+    /// Whether the previous versions of user documents are exported as they are stored.
+    has_deltas: bool,
 }
 
 struct ExportedDocument {
@@ -88,7 +96,19 @@ impl Export {
         let mut collections = view.core.stored_collections();
         collections.extend(view.core.catalog.entry_ids());
         let (ready, spaces) = (first.into_iter(), all_spaces().into_iter());
-        Export { store, pin, collections, document: None, ready, scan: None, changes: 0, spaces, is_backup: false }
+        Export {
+            store,
+            pin,
+            collections,
+            document: None,
+            ready,
+            has_deltas: true,
+            versions: None,
+            scan: None,
+            changes: 0,
+            spaces,
+            is_backup: false,
+        }
     }
 
     /// The records of a backup: of the database `db`, or of all databases, with the settings. Members, users, tokens, keys
@@ -129,10 +149,23 @@ impl Export {
         ];
         first.extend(stats.iter().map(|(id, stats)| (Bytes::from(keys::stats(*id)), stats.encode())));
         let mut spaces = if db.is_some() { vec![whole(keys::CURRENT)] } else { all_spaces() };
+        let has_deltas = db.is_none() && view.core.feature_level >= feature::BACKUP_DELTAS;
         // Watchers start again after a restore.
         spaces.retain(|range| *range != whole(keys::CHANGES));
         let (ready, spaces) = (first.into_iter(), spaces.into_iter());
-        Ok(Export { store, pin, collections, document: None, ready, scan: None, changes: 0, spaces, is_backup: true })
+        Ok(Export {
+            store,
+            pin,
+            collections,
+            document: None,
+            ready,
+            versions: None,
+            has_deltas,
+            scan: None,
+            changes: 0,
+            spaces,
+            is_backup: true,
+        })
     }
 
     /// The record as of the pin; `None` if it is not exported.
@@ -153,11 +186,7 @@ impl Export {
                 if self.is_backup && collection == system::SETTINGS && id == CLUSTER_DOC {
                     return Ok(None);
                 }
-                if Envelope::decode(&value)?.rev > rev {
-                    let previous = Versions::of(&self.store, collection, id).previous_at(rev)?;
-                    return Ok(previous.map(|previous| (key, previous.encode())));
-                }
-                true
+                return Ok(self.newest(collection, id, value)?.map(|value| (key, value)));
             }
             Some(keys::HISTORY) => return Ok(self.version(&key, value)?.map(|value| (key, value))),
             Some(keys::ENTRIES) => {
@@ -174,6 +203,39 @@ impl Export {
         Ok(within.then_some((key, value)))
     }
 
+    /// Whether the previous versions of a document directly follow its `newest` version.
+    fn is_followed_by_versions(&self, collection: CollectionId, newest: &Envelope) -> bool {
+        self.is_backup && self.has_deltas && !system::is_system(collection) && newest.body().is_some()
+    }
+
+    /// The value to export for a record of `CURRENT`, if the document had one at the pin.
+    fn newest(&mut self, collection: CollectionId, id: &str, mut value: Bytes) -> Result<Option<Bytes>, Halt> {
+        let mut newest = Envelope::decode(&value)?;
+        if newest.rev > self.pin.rev() {
+            let Some(previous) = Versions::of(&self.store, collection, id).previous_at(self.pin.rev())? else {
+                return Ok(None);
+            };
+            value = previous.encode();
+            newest = previous;
+        }
+
+        if newest.kept.oldest > 0 && self.is_followed_by_versions(collection, &newest) {
+            let from = keys::history(collection, id, newest.rev);
+            let to = Bound::Included(keys::history(collection, id, newest.kept.oldest));
+            self.begin_document(collection, &from, Some(newest));
+            self.versions = Some(Scan::new(Arc::clone(&self.store), Bound::Excluded(from), to, Order::Ascending));
+        }
+        Ok(Some(value))
+    }
+
+    /// Starts on the versions of the document to which the history `key` belongs. Without `newest`, none is exported.
+    fn begin_document(&mut self, collection: CollectionId, key: &[u8], newest: Option<Envelope>) {
+        let rule = self.pin.view().retention(collection);
+        let successor = newest.filter(|newest| !rule.has_expired(newest));
+        let newest = successor.as_ref().map(|newest| (newest.rev, rule.walk(newest)));
+        self.document = Some(ExportedDocument { prefix: key[..key.len() - 8].to_vec(), newest, successor });
+    }
+
     /// The value to export for a record of the history, if the pinned state retains it.
     fn version(&mut self, key: &[u8], value: Bytes) -> Result<Option<Bytes>, Halt> {
         let (collection, id, rev) =
@@ -181,13 +243,12 @@ impl Export {
         if !self.collections.contains(&collection) {
             return Ok(None);
         }
-        let (prefix, versions) = (&key[..key.len() - 8], Versions::of(&self.store, collection, id));
-        if self.document.as_ref().is_none_or(|document| document.prefix != prefix) {
-            let rule = self.pin.view().retention(collection);
-            let successor = versions.at(self.pin.rev())?.filter(|newest| !rule.has_expired(newest));
-            let newest = successor.as_ref().map(|newest| (newest.rev, rule.walk(newest)));
-            self.document = Some(ExportedDocument { prefix: prefix.to_vec(), newest, successor });
+        if self.document.as_ref().is_none_or(|document| !key.starts_with(&document.prefix)) {
+            let newest = Versions::of(&self.store, collection, id).at(self.pin.rev())?;
+            let remaining = newest.filter(|newest| !self.is_followed_by_versions(collection, newest));
+            self.begin_document(collection, key, remaining);
         }
+
         let Some(ExportedDocument { newest: Some((newest, walk)), successor, .. }) = &mut self.document else {
             return Ok(None);
         };
@@ -195,10 +256,18 @@ impl Export {
         if rev == keys::TOMBSTONE_REV {
             return Ok((stored.written().rev == *newest).then_some(value));
         }
+
+        let successor_rev = walk.replaced.rev;
         if rev >= *newest || walk.judge(&stored) == Verdict::Expired {
             return Ok(None);
         }
         if !self.is_backup {
+            return Ok(Some(value));
+        }
+        if self.has_deltas && !system::is_system(collection) {
+            if stored.base.is_some_and(|base| base != successor_rev) {
+                return Err(Halt::damage(format!("the base of version {rev} of document {id:?} is missing")));
+            }
             return Ok(Some(value));
         }
         *successor = Some(stored.expand(successor.as_ref())?);
@@ -215,6 +284,15 @@ impl Export {
         if let Some(pair) = self.ready.next() {
             return Some(Ok(Some(pair)));
         }
+
+        if let Some(versions) = &mut self.versions {
+            if let Some(record) = versions.next() {
+                return Some(record.map_err(Halt::from).and_then(|(key, value)| self.at_pin(key, value)));
+            }
+            self.versions = None;
+            self.document = None;
+        }
+
         loop {
             if let Some(scan) = &mut self.scan {
                 match scan.next() {
@@ -242,117 +320,5 @@ impl Iterator for Export {
                 Err(halt) => return Some(Err(halt)),
             }
         }
-    }
-}
-
-/// Bytes of records that are gathered into one batch.
-const BATCH_BYTES: usize = 1 << 20;
-/// The bytes between checkpoints. A larger flush would stall other users of the disk.
-const VOLATILE_BYTES: usize = 8 << 20;
-
-/// Fills an empty store from the records of a snapshot.
-///
-/// The metadata is written last, so an incomplete store does not open.
-pub struct Importer {
-    store: Arc<Store>,
-    batch: Batch,
-    /// The bytes written since the last checkpoint.
-    volatile: usize,
-    meta: Vec<Pair>,
-    tally: Tally,
-}
-
-/// Verifies the records of a snapshot against its digests.
-#[derive(Default)]
-pub struct Tally {
-    stated: BTreeMap<CollectionId, Stats>,
-    counted: BTreeMap<CollectionId, Stats>,
-}
-
-impl Tally {
-    /// Counts a record.
-    ///
-    /// # Errors
-    /// The record is invalid.
-    pub fn count(&mut self, key: &Bytes, value: &Bytes) -> Result<(), Halt> {
-        let broken = || Halt::damage(format!("the snapshot's record at {key:?} is invalid"));
-        match key.first().copied() {
-            Some(keys::STATS) => {
-                let collection = keys::collection(key).ok_or_else(broken)?;
-                self.stated.insert(collection, Stats::decode(value).ok_or_else(broken)?);
-            }
-            Some(keys::CURRENT) => {
-                let collection = keys::collection(key).ok_or_else(broken)?;
-                let id = keys::current_id(key).ok_or_else(broken)?;
-                let envelope = Envelope::decode(value)?;
-                if let Some(body) = envelope.body() {
-                    self.counted.entry(collection).or_default().add(id, envelope.rev, body);
-                }
-            }
-            Some(keys::ENTRIES) => {
-                Lives::decode(value)?;
-                let index = keys::collection(key).ok_or_else(broken)?;
-                self.counted.entry(index).or_default().add("", 0, &key[keys::ENTRY_KEY..]);
-            }
-            Some(keys::META | keys::HISTORY | keys::CHANGES | keys::GARBAGE | keys::EXPIRY) => {}
-            _ => return Err(broken()),
-        }
-        Ok(())
-    }
-
-    /// Compares the counted records with the stated digests.
-    ///
-    /// # Errors
-    /// A collection differs.
-    pub fn check(&self) -> Result<(), Halt> {
-        if self.stated == self.counted {
-            return Ok(());
-        }
-        let differ = |id: &&CollectionId| self.stated.get(id) != self.counted.get(id);
-        let first = self.stated.keys().chain(self.counted.keys()).find(differ).map(|id| id.0);
-        Err(Halt::damage(format!("the snapshot's digest of collection {first:?} does not match its documents")))
-    }
-}
-
-impl Importer {
-    /// Starts to fill `store`, which must be empty.
-    pub fn new(store: Arc<Store>) -> Result<Importer, Halt> {
-        if store.scan(Bound::Unbounded, Bound::Unbounded).next().transpose()?.is_some() {
-            return Err(Halt::Misuse { what: "cannot install a snapshot into a store that is not empty".to_owned() });
-        }
-        Ok(Importer { store, batch: Batch::default(), volatile: 0, meta: Vec::new(), tally: Tally::default() })
-    }
-
-    pub fn put(&mut self, key: Bytes, value: Bytes) -> Result<(), Halt> {
-        self.tally.count(&key, &value)?;
-        if key.first() == Some(&keys::META) {
-            self.meta.push((key, value));
-            return Ok(());
-        }
-        self.batch.put(key.to_vec(), value);
-        if self.batch.size() >= BATCH_BYTES {
-            self.volatile += self.batch.size();
-            self.store.apply(std::mem::take(&mut self.batch))?;
-        }
-        // The store buffers writes in memory until a checkpoint.
-        if self.volatile >= VOLATILE_BYTES {
-            self.volatile = 0;
-            self.store.durable_point()?;
-        }
-        Ok(())
-    }
-
-    /// Verifies the digests and makes the store durable.
-    pub fn finish(mut self) -> Result<(), Halt> {
-        self.tally.check()?;
-        if self.meta.len() != 2 {
-            return Err(Halt::damage("the snapshot's metadata is missing"));
-        }
-        self.store.apply(std::mem::take(&mut self.batch))?;
-        for (key, value) in self.meta {
-            self.batch.put(key.to_vec(), value);
-        }
-        self.store.apply(self.batch)?;
-        Ok(self.store.durable_point()?)
     }
 }

@@ -9,7 +9,8 @@ use super::Stage;
 use crate::feature;
 use crate::state::command::Version;
 use crate::state::model::{
-    AnswerOrHalt, Envelope, Halt, Kept, Note, RestorePoint, RetentionRule, StoredVersion, Verdict, Window, system,
+    AnswerOrHalt, Envelope, Halt, Kept, Note, ReplacedVersion, RestorePoint, RetentionRule, StoredVersion, Verdict,
+    Window, system,
 };
 use crate::state::versions::{Records, Versions};
 use crate::storage::ChunkLimit;
@@ -52,12 +53,19 @@ impl Stage<'_> {
         let now = self.now();
         match &mut self.meta.window {
             Some(window) => {
-                window.add(now, bytes, &self.core.settings);
+                window.add(now, bytes, &self.replaced, &self.core.settings);
                 let floor = window.changes_floor(0, &self.core.settings);
                 self.meta.changes_floor = self.meta.changes_floor.max(floor);
             }
             None if self.core.feature_level >= feature::HISTORY => self.meta.window = Some(Window::starting_at(now)),
             None => {}
+        }
+        self.replaced.clear();
+
+        if let Some(window) = &mut self.meta.window
+            && self.core.feature_level >= feature::EXTENDED_WINDOW
+        {
+            window.extend();
         }
     }
 
@@ -75,6 +83,10 @@ impl Stage<'_> {
             return Ok(old.kept);
         }
         let (key, length) = (keys::history(collection, id, old.rev), old.body().map_or(0, |body| body.len() as u64));
+        if collection != system::CATALOG {
+            self.replaced.push(ReplacedVersion { collection, rev: old.rev, bytes: length + VERSION_OVERHEAD });
+        }
+
         let retains_nothing =
             collection != system::CATALOG && self.core.policies.of(collection).retains_nothing(&self.core.settings);
         if retains_nothing || self.has_expired(collection, old) {

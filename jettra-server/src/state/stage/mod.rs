@@ -18,7 +18,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::model::{
-    CollectionScrub, DigestCheck, Envelope, Halt, META_APPLIED, Meta, RedoWriter, Saves, Stats, StatsMap,
+    CollectionScrub, DigestCheck, Envelope, Halt, META_APPLIED, Meta, RedoWriter, ReplacedVersion, Saves, Stats,
+    StatsMap,
 };
 use super::versions::Versions;
 use super::view::{Core, View};
@@ -66,6 +67,8 @@ pub struct Stage<'a> {
     pub default_model: ValueModel,
     /// Whether validators do not apply to this entry.
     pub bypasses_validation: bool,
+    /// Whether this entry fills the staging area of a restore, and so may exceed limits.
+    pub is_restore: bool,
     /// The steps that this entry has taken.
     pub budget: StepBudget,
     /// The oversized update descriptions of this entry.
@@ -77,6 +80,9 @@ pub struct Stage<'a> {
     /// The logical bytes that this entry has turned into history, and their value at the savepoint.
     pub window_bytes: u64,
     window_bytes_before: u64,
+    /// The versions of user documents that this entry has replaced, and their number at the savepoint.
+    replaced: Vec<ReplacedVersion>,
+    replaced_before: usize,
     /// The stored bytes of the previous versions that the run has written, by collection.
     pub archived: BTreeMap<CollectionId, u64>,
     /// Collections that are known to have no moved tombstone.
@@ -151,12 +157,15 @@ impl<'a> Stage<'a> {
             may_create_databases: true,
             default_model: ValueModel::Json,
             bypasses_validation: false,
+            is_restore: false,
             budget: StepBudget::new(u64::MAX),
             legacy_descriptions: LegacyDescriptions::default(),
             saved_bytes: 0,
             recorded_bytes: 0,
             window_bytes: 0,
             window_bytes_before: 0,
+            replaced: Vec::new(),
+            replaced_before: 0,
             archived: BTreeMap::new(),
             without_tombstones: Arc::default(),
             numbers: Numbers::default(),
@@ -217,6 +226,7 @@ impl<'a> Stage<'a> {
         self.redo.set_savepoint();
         self.core_before = self.core.clone();
         self.window_bytes_before = self.window_bytes;
+        self.replaced_before = self.replaced.len();
         self.scrub_before.clone_from(&self.scrub);
         self.queue_fronts_before = None;
         self.created_collections.clear();
@@ -237,6 +247,7 @@ impl<'a> Stage<'a> {
         self.entry_stats.clear();
         self.core = self.core_before.clone();
         self.window_bytes = self.window_bytes_before;
+        self.replaced.truncate(self.replaced_before);
         self.scrub.clone_from(&self.scrub_before);
         self.numbers = self.numbers_before.unwrap_or_default();
         for collection in self.created_collections.drain(..) {

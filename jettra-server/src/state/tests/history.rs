@@ -9,28 +9,28 @@ use serde_json::{Value, json};
 use super::*;
 use crate::storage::{EngineKind, Options, Urgency, keys};
 
-const HOUR_MS: u64 = 3_600_000;
+pub(super) const HOUR_MS: u64 = 3_600_000;
 const IDS: [&str; 3] = ["a", "b", "cc"];
 type Contents = BTreeMap<String, Bytes>;
 
-fn padded(n: usize) -> String {
+pub(super) fn padded(n: usize) -> String {
     format!(r#"{{"n":{n},"pad":"{}"}}"#, "0123456789".repeat(50))
 }
 
-fn settings(changes: Value) -> Op {
+pub(super) fn settings(changes: Value) -> Op {
     Op::SetSettings(changes.as_object().unwrap().clone())
 }
 
-fn retention(max_versions: Option<u32>, max_age_ms: Option<u64>) -> Op {
+pub(super) fn retention(max_versions: Option<u32>, max_age_ms: Option<u64>) -> Op {
     let retention = Retention { max_versions, max_age_ms };
     Op::History(HistoryOp::SetRetention { db: "db".into(), col: "c".into(), retention })
 }
 
-fn purge() -> Op {
+pub(super) fn purge() -> Op {
     Op::History(HistoryOp::Purge { db: Some("db".into()), col: None })
 }
 
-fn drop_collection() -> Op {
+pub(super) fn drop_collection() -> Op {
     Op::DeleteCollection { db: database("db"), name: collection("c") }
 }
 
@@ -44,22 +44,34 @@ fn contents<E>(documents: impl Iterator<Item = Result<Doc, E>>) -> Result<Conten
 }
 
 impl Replica {
-    fn pass_time(&mut self, ms: u64) {
+    pub(super) fn pass_time(&mut self, ms: u64) {
         self.now_ms += ms;
         while self.state.is_history_due(self.now_ms) {
             self.run(Op::History(HistoryOp::Advance)).unwrap();
         }
     }
 
-    fn sweep(&self) {
+    pub(super) fn sweep(&self) {
         while self.state.reclaim(1_000).unwrap() > 0 {}
         let mut sweep = HistorySweep::default();
         while sweep.step(&self.state).unwrap() {}
         while sweep.erase_purged(&self.state).unwrap() {}
     }
 
+    /// The state that a restore of a full backup gives.
+    pub(super) fn through_backup(&self, pin: &Pin) -> Replica {
+        let store = Arc::new(Store::in_memory());
+        let mut importer = Importer::new(Arc::clone(&store)).unwrap();
+        let mut expander = Expander::new(u64::MAX);
+        for (key, value) in self.state.backup(pin, None).unwrap().map(Result::unwrap) {
+            importer.put(key.clone(), expander.expand(&key, value).unwrap()).unwrap();
+        }
+        importer.finish().unwrap();
+        Replica { now_ms: self.now_ms, ..Replica::on(store) }
+    }
+
     /// The number and size of the stored records of users' collections in a key space.
-    fn records(&self, space: u8) -> (usize, usize) {
+    pub(super) fn records(&self, space: u8) -> (usize, usize) {
         let mut all = dump(self.state.store());
         all.retain(|(key, _)| key[0] == space && !system::is_system(keys::collection(key).unwrap()));
         (all.len(), all.iter().map(|(key, value)| key.len() + value.len()).sum())
@@ -69,7 +81,7 @@ impl Replica {
         contents(self.state.scan(&database("db"), &collection("c"), None, pin)).unwrap()
     }
 
-    fn contents_as_of(&self, when: When) -> Result<Contents, Error> {
+    pub(super) fn contents_as_of(&self, when: When) -> Result<Contents, Error> {
         let past = self.state.as_of(when)?;
         let id = past.catalog()?.into_iter().find_map(|saved| match saved {
             Saved::Collection { id, name, .. } if name == "c" => Some(id),
@@ -78,13 +90,13 @@ impl Replica {
         id.map_or(Ok(Contents::new()), |id| contents(past.documents(id)?))
     }
 
-    fn previous_versions(&self, id: &str) -> Vec<Doc> {
+    pub(super) fn previous_versions(&self, id: &str) -> Vec<Doc> {
         let (db, col, id) = (database("db"), collection("c"), doc_id(id));
         let versions = self.state.versions(&db, &col, &id).unwrap();
         versions.into_iter().map(|version| self.state.version(&db, &col, &id, version).unwrap().unwrap()).collect()
     }
 
-    fn through_snapshot(&self, pin: &Pin) -> Replica {
+    pub(super) fn through_snapshot(&self, pin: &Pin) -> Replica {
         let store = Arc::new(Store::in_memory());
         let mut importer = Importer::new(Arc::clone(&store)).unwrap();
         self.state.export(pin).map(Result::unwrap).for_each(|(key, value)| importer.put(key, value).unwrap());
@@ -202,7 +214,7 @@ fn count_changes(replica: &Replica, names: (&str, &str), rev: u64) -> Option<usi
     }
 }
 
-fn store_contains(replica: &Replica, text: &str) -> bool {
+pub(super) fn store_contains(replica: &Replica, text: &str) -> bool {
     dump(replica.state.store()).iter().any(|(_, value)| String::from_utf8_lossy(value).contains(text))
 }
 
@@ -375,10 +387,24 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: crate::testing::cases(64), ..ProptestConfig::default() })]
 
     #[test]
-    fn no_result_depends_on_the_sweep(steps in prop::collection::vec(step(), 1..60)) {
-        let [mut swept, mut unswept] = [(); 2].map(|()| Replica::at_level(feature::HISTORY));
-        let mut past = BTreeMap::from([(swept.index, (swept.now_ms, Contents::new()))]);
-        let (mut pins, mut is_limited) = (std::collections::VecDeque::new(), false);
+    fn no_result_depends_on_the_sweep(
+        earlier in prop::collection::vec(step(), 0..30),
+        level in feature::HISTORY..=feature::LEVEL,
+        steps in prop::collection::vec(step(), 1..60),
+    ) {
+        let [mut swept, mut unswept] = [(); 2].map(|()| Replica::at_level(feature::HISTORY - 1));
+        let mut past = BTreeMap::new();
+        let earlier = earlier.into_iter().filter_map(|step| match step {
+            Step::Run(op) | Step::Limit(op) if !matches!(*op, Op::History(_)) => Some(*op),
+            _ => None,
+        });
+        for op in earlier.chain([Op::RaiseFeatureLevel { level }]) {
+            prop_assert_eq!(swept.run(op.clone()), unswept.run(op));
+            past.insert(swept.index, (swept.now_ms, unswept.contents_at(&unswept.state.pin())));
+        }
+
+        let mut pins = std::collections::VecDeque::new();
+        let mut is_limited = *swept.state.settings() != Settings::default();
         for step in steps {
             let mut op = Op::History(HistoryOp::Advance);
             match step {
@@ -391,9 +417,9 @@ proptest! {
                 Step::Wait(ms) => swept.now_ms += ms,
                 Step::Pin => pins.push_back((swept.state.pin(), IDS.map(|id| swept.previous_versions(id)))),
                 Step::Unpin => if let Some((pin, versions)) = pins.pop_front() {
-                    let copy = swept.through_snapshot(&pin);
-                    prop_assert_eq!(IDS.map(|id| copy.previous_versions(id)), versions);
-                    prop_assert!(swept.state.backup(&pin, None).unwrap().all(|record| record.is_ok()));
+                    for copy in [swept.through_snapshot(&pin), swept.through_backup(&pin)] {
+                        prop_assert_eq!(&IDS.map(|id| copy.previous_versions(id)), &versions);
+                    }
                 },
                 Step::Snapshot => {
                     pins.clear();

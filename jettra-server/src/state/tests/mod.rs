@@ -10,6 +10,7 @@ mod dates;
 mod documents;
 mod history;
 mod indexes;
+mod inherited_history;
 mod journal;
 mod model;
 mod modify;
@@ -19,11 +20,13 @@ mod properties;
 mod redo;
 mod requests;
 mod restore;
+mod restore_space;
 mod rules;
 mod salvage;
 mod scrub;
 mod size_limits;
 mod value_models;
+mod window;
 
 use std::sync::Arc;
 

@@ -7,6 +7,7 @@
 //! - `digests`: compares replicas; `scrub`: checks a running store against its digests
 //! - `verify`: checks an offline store; `begin`: prepares an offline store for a new cluster
 //! - `backlog`, `replay`: the redo records of the continuous backup, on a node and during a restore
+//! - `replay_space`: frees disk space during a replay
 
 mod backlog;
 mod begin;
@@ -14,6 +15,7 @@ mod digests;
 mod history;
 mod reclaim;
 mod replay;
+mod replay_space;
 mod scrub;
 mod verify;
 

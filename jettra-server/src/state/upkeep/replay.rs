@@ -56,15 +56,17 @@ impl<'a> Replay<'a> {
         if self.state.owes() {
             self.state.reclaim_owed()?;
         }
+        self.state.limit_replay_space()?;
         if self.state.is_filling() {
             self.state.durable_point()?;
         }
         Ok(())
     }
 
-    /// Brings the catalog in memory up to date.
+    /// Brings the catalog in memory up to date, and frees disk space.
     pub fn finish(mut self) -> Result<(), Halt> {
-        self.reload_catalog()
+        self.reload_catalog()?;
+        self.state.free_replay_space()
     }
 
     fn track(&mut self, effect: &Effect) {

@@ -142,6 +142,22 @@ impl Compaction {
         Ok(())
     }
 
+    /// Reopens the tree, whose compression is fixed while it is open. During a shortage, the change waits for the next
+    /// opening.
+    pub fn compress_writes(&self, is_enabled: bool) -> Result<()> {
+        let merger = &self.merger;
+        let was_enabled = merger.tree.settings.compresses_writes.swap(is_enabled, Ordering::Relaxed);
+        if was_enabled == is_enabled || !fd_limit::has_room(FILES_BESIDE_RUNS) {
+            return Ok(());
+        }
+
+        let _one = merger.one.lock();
+        let _no_write = merger.writing.lock();
+        merger.works()?;
+        let levels = merger.tree.tables().entries();
+        merger.install(&levels, &[]).map(drop)
+    }
+
     /// Does one step of freeing the disk space of deleted data. Returns whether there may be more to do.
     pub fn release_space(&self, urgency: Urgency) -> Result<bool> {
         let merger = &self.merger;

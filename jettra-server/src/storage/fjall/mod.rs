@@ -165,6 +165,10 @@ impl Engine for FjallEngine {
         self.compaction.release_space(urgency)
     }
 
+    fn compress_writes(&self, is_enabled: bool) -> Result<()> {
+        self.compaction.compress_writes(is_enabled)
+    }
+
     fn fit_cache(&self, data_bytes: u64) -> Result<()> {
         self.tree.settings.larger_cache_bytes(data_bytes).map_or(Ok(()), |bytes| self.compaction.replace_cache(bytes))
     }

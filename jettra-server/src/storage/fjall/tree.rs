@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use lsm_tree::config::{BlockSizePolicy, CompressionPolicy};
 use lsm_tree::{AbstractTree as _, AnyTree, Cache, CompressionType, DescriptorTable, SequenceNumberCounter};
@@ -32,6 +33,8 @@ pub(super) struct Settings {
     /// The cache of the next opening.
     pub cache: Mutex<Arc<Cache>>,
     max_cache_bytes: u64,
+    /// Whether all levels are compressed from the next opening on.
+    pub compresses_writes: AtomicBool,
     next_seqno: SequenceNumberCounter,
     visible_seqno: SequenceNumberCounter,
 }
@@ -43,6 +46,7 @@ impl Settings {
             pace: Pace::new(path.join("tree/tables")),
             cache: Mutex::new(Arc::new(Cache::with_capacity_bytes(FIRST_CACHE_BYTES.min(cache_bytes as u64)))),
             max_cache_bytes: cache_bytes as u64,
+            compresses_writes: AtomicBool::new(false),
             next_seqno: SequenceNumberCounter::default(),
             visible_seqno: SequenceNumberCounter::default(),
         }
@@ -57,10 +61,12 @@ impl Settings {
     /// Opens or creates the tree in `dir`. The library removes every table and manifest that is not in use.
     pub fn open(&self, dir: &Path) -> lsm_tree::Result<AnyTree> {
         let cache = self.cache.lock().clone();
+        let compression =
+            if self.compresses_writes.load(Ordering::Relaxed) { [CompressionType::Lz4; 3] } else { PACKED };
         let tree = lsm_tree::Config::new(dir, self.next_seqno.clone(), self.visible_seqno.clone())
             .use_cache(cache)
             .data_block_size_policy(BlockSizePolicy::all(BLOCK))
-            .data_block_compression_policy(CompressionPolicy::new(PACKED))
+            .data_block_compression_policy(CompressionPolicy::new(compression))
             .use_descriptor_table(Some(Arc::new(DescriptorTable::new(OPEN_TABLES))))
             .with_compaction_filter_factory(Some(Arc::new(self.pace.clone())))
             .open()?;

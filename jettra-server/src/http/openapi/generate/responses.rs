@@ -80,10 +80,12 @@ pub struct RestoreResponse {
     file: String,
     /// `left out`: previous versions of documents are not restored.
     versions: String,
-    /// The TTL indexes that were omitted on request, as `collection.index`.
+    /// The TTL indexes that were omitted or restored without their expiry, as `collection.index`.
     ttl_left_out: Vec<String>,
-    /// Present if a point-in-time restore cannot tell whether a collection was dropped after that point.
+    /// Present if the result may differ from the restore point, or if users need their access again.
     warning: String,
+    /// The users who lost their access when the source database was dropped, and cannot access the result.
+    users_without_access: Vec<String>,
 }
 
 /// A restore in progress.

@@ -18,7 +18,7 @@ use crate::error::Result;
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
-use crate::http::request_bodies::RestoreRequest;
+use crate::http::request_bodies::{RestoreRequest, UndoRequest};
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::http::upload::Upload;
@@ -36,9 +36,9 @@ pub(super) const ROUTES: &[Route] = &[
     route!(PUT "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], schedule::set, BodyKind::strict::<BackupPolicy>()),
     route!(PATCH "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], schedule::alter, BodyKind::strict::<BackupScheduleChange>()),
     route!(POST "/api/restore", Access::Role(ADMINISTER), Write, ["here?"], restore, BodyKind::strict::<RestoreRequest>()),
-    route!(POST "/api/undo" of "db", Access::Role(CHANGE_SCHEMA), Write, [], undo, BodyKind::strict::<Undo>()),
+    route!(POST "/api/undo" of "db", Access::Role(CHANGE_SCHEMA), Write, [], undo, BodyKind::strict::<UndoRequest>()),
     route!(GET "/api/restore", Access::Role(CHANGE_SCHEMA), Plain, [], restoring),
-    route!(POST "/api/restore/upload", Access::Role(ADMINISTER), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?"], upload, BodyKind::Data),
+    route!(POST "/api/restore/upload", Access::Role(ADMINISTER), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?", "skip?"], upload, BodyKind::Data),
 ];
 
 async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
@@ -99,10 +99,11 @@ async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
 }
 
 async fn restore(app: &Arc<App>, request: Request) -> Result<Response> {
-    let RestoreRequest { file, db, from, col, name, at, ttl } = request.json()?;
+    let RestoreRequest { file, db, from, col, name, at, ttl, skip } = request.json()?;
     let at = at.map(|at| at.as_str().map_or_else(|| at.to_string(), str::to_owned));
     let collection = (col.as_deref(), name.as_deref());
     let options = RestoreOptions::parse(DatabaseName::parse(&db)?, from, collection, at.as_deref(), ttl)?;
+    let options = options.skipping(skip.unwrap_or_default())?;
     if backups::was_restored(&app.service, &request.context).await? {
         return Response::status_only("restored");
     }
@@ -113,7 +114,13 @@ async fn restore(app: &Arc<App>, request: Request) -> Result<Response> {
 }
 
 async fn undo(app: &Arc<App>, request: Request) -> Result<Response> {
-    match service::undo::undo(&app.service, &request.context, request.json()?).await? {
+    let UndoRequest { db, col, at, name, into, ttl, skip } = request.json()?;
+    let mut undo = Undo::database(&db, at, &name);
+    undo.col = col;
+    undo.into = into;
+    undo.ttl = ttl;
+
+    match service::undo::undo(&app.service, &request.context, undo, skip.unwrap_or_default()).await? {
         Some(result) => restored(None, result),
         None => Response::status_only("restored"),
     }
@@ -125,6 +132,8 @@ async fn upload(app: &Arc<App>, request: Request) -> Result<Response> {
     let (from, collection) = (query.get("from").map(str::to_owned), (query.get("col"), query.get("as")));
     let ttl = query.parsed("ttl", "true or false")?;
     let options = RestoreOptions::parse(query.database()?, from, collection, query.get("at"), ttl)?;
+    let options =
+        options.skipping(query.get("skip").unwrap_or_default().split_terminator(',').map(str::to_owned).collect())?;
     let (compression, file) =
         (request.header("content-encoding")?.unwrap_or_default().to_owned(), Upload::of(&request)?);
     let (name, result) = backups::restore_upload(&app.service, &request.context, options, compression, file).await?;
@@ -141,8 +150,11 @@ fn restored(file: Option<String>, restored: Restored) -> Result<Response> {
     if !restored.ttl_left_out.is_empty() {
         body["ttlLeftOut"] = restored.ttl_left_out.into();
     }
-    if let Some(warning) = restored.warning {
-        body["warning"] = warning.into();
+    if !restored.warnings.is_empty() {
+        body["warning"] = restored.warnings.join("; ").into();
+    }
+    if !restored.users_without_access.is_empty() {
+        body["usersWithoutAccess"] = restored.users_without_access.into();
     }
     if restored.failed > 0 {
         body["failed"] = restored.failed.into();

@@ -8,7 +8,7 @@ mod pass;
 
 use std::sync::{Arc, Weak};
 
-use self::pass::Pass;
+use self::pass::{Pass, rule_revision};
 use crate::state::machine::State;
 use crate::state::model::{Account, Halt, When, Window, system};
 use crate::state::view::View;
@@ -48,7 +48,9 @@ pub struct HistorySweep {
 
 fn need(view: &View, window: &Window, collection: CollectionId, account: &Account) -> Need {
     let policy = view.core.policies.of(collection);
-    let Some(census) = account.census.filter(|census| census.policy == policy.changed) else { return Need::Prompt };
+    let Some(census) = account.census.filter(|census| census.policy == rule_revision(view, collection)) else {
+        return Need::Prompt;
+    };
     let expired = census.by_window.expired(window.floor.rev) + census.by_time.expired(view.meta.time_ms);
     if expired == 0 && account.added_bytes == 0 && !census.is_partial {
         return Need::None;
@@ -61,6 +63,11 @@ fn need(view: &View, window: &Window, collection: CollectionId, account: &Accoun
 }
 
 impl HistorySweep {
+    /// A sweep that skips the collections in which little has expired.
+    pub(super) fn without_routine_work(state: &State) -> HistorySweep {
+        HistorySweep { store: Arc::downgrade(state.store()), debt: u64::MAX, ..HistorySweep::default() }
+    }
+
     /// Does one bounded step, during which writes wait. Returns false at the end of a round; the caller should then pause for
     /// about a second. Blocks.
     ///

@@ -65,10 +65,19 @@ fn is_same_document((a, _): &Pair, (b, _): &Pair) -> bool {
     a[..a.len().saturating_sub(8)] == b[..b.len().saturating_sub(8)]
 }
 
+/// The revision that last changed the retention of a collection.
+pub(super) fn rule_revision(view: &View, collection: CollectionId) -> u64 {
+    let changed = view.core.policies.of(collection).changed;
+    match &view.meta.window {
+        Some(window) if collection == system::CATALOG => changed.max(window.purged.rev),
+        _ => changed,
+    }
+}
+
 impl Pass {
     pub fn new(state: &State, view: &View, collection: CollectionId) -> Pass {
         let census = Census {
-            policy: view.core.policies.of(collection).changed,
+            policy: rule_revision(view, collection),
             window_floor: view.meta.window.as_ref().map_or(0, |window| window.floor.rev),
             ..Census::default()
         };
@@ -275,10 +284,14 @@ impl Step<'_> {
     /// Notes when a retained record will expire if its document is not written again.
     fn expect_expiry(&mut self, replaced: RestorePoint, verdict: Verdict, tombstone: Option<&Envelope>) {
         let mut due_ms = self.max_age_ms().map(|age| replaced.time_ms + age);
-        if verdict == Verdict::InWindow || self.collection == system::CATALOG {
+        let tombstone_ms = self.view.core.settings.tombstone_ms;
+        if self.rule.outlasts_window(replaced) {
+            due_ms = Some(replaced.time_ms + tombstone_ms);
+        } else if verdict == Verdict::InWindow || self.collection == system::CATALOG {
             self.census.by_window.add(replaced.rev);
         } else if let Some(&Envelope { rev, time_ms, content: Content::Tombstone { expires_ms }, .. }) = tombstone {
-            let expires_ms = expires_ms.min(time_ms + self.view.core.settings.tombstone_ms);
+            let tombstone_ms = self.rule.inherited_limits(rev).map_or(tombstone_ms, |limits| limits.tombstone_ms);
+            let expires_ms = expires_ms.min(time_ms.saturating_add(tombstone_ms));
             if expires_ms <= self.view.meta.time_ms {
                 self.census.by_window.add(rev);
             } else {

@@ -1,16 +1,14 @@
 //! Imports, exports and backups.
 
 use jettra_client::import::ImportReport;
-use jettra_client::wire::{
-    BackupMade, BackupPolicy, BackupReport, BackupScheduleChange, BackupVerified, StatusAnswer, Undo,
-};
+use jettra_client::wire::{BackupMade, BackupPolicy, BackupReport, BackupScheduleChange, BackupVerified, StatusAnswer};
 use serde_json::{Value, json};
 
 use crate::http::openapi::generate::operation::{Content, Operation, operation};
 use crate::http::openapi::generate::parameters::{BACKUP_FILE, Parameter, choice, flag, name, text};
 use crate::http::openapi::generate::responses::{BackupDetails, RestoreProgress, RestoreResponse};
 use crate::http::openapi::generate::schemas::{Document, Either};
-use crate::http::request_bodies::RestoreRequest;
+use crate::http::request_bodies::{RestoreRequest, UndoRequest};
 
 fn file_format() -> Parameter {
     choice("format", &["json", "ndjson", "csv"], "The file format. The default is `json`.")
@@ -117,7 +115,7 @@ pub fn backups() -> Vec<Operation> {
             .statuses(&[404, 422]),
         operation("POST /api/undo", "undo", "Restore a database or a collection from the recovery window")
             .describe("The copy gets a new name. Only an administrator can restore from a dropped database.")
-            .body::<Undo>(json!({"db": "shop", "col": "users", "at": "10m", "as": "users_before"}))
+            .body::<UndoRequest>(json!({"db": "shop", "col": "users", "at": "10m", "as": "users_before"}))
             .returns::<RestoreResponse>(restored.clone())
             .statuses(&[404, 422]),
         operation("GET /api/restore", "listRestores", "List the restores and undos in progress")
@@ -133,6 +131,11 @@ pub fn backups() -> Vec<Operation> {
                 "Restore the state at this revision or RFC 3339 time. This needs a backup of all databases.",
             ))
             .parameter(flag("ttl", true, "If `false`, omit TTL indexes, so that expired documents are kept."))
+            .parameter(text(
+                "skip",
+                "sessions",
+                "The collections to restore without their documents, separated by commas.",
+            ))
             .parameter(content_encoding())
             .accepts(Content::binary("application/octet-stream", None))
             .returns::<RestoreResponse>(restored)
