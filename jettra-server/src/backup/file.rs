@@ -179,7 +179,7 @@ fn manifest(state: &State, pin: &Pin, cluster: &str, db: Option<&DatabaseName>) 
 }
 
 /// The hash of a file but for its last bytes, where it stands itself.
-fn hash(file: &mut File) -> std::io::Result<String> {
+fn hash(file: &mut (impl Read + Seek)) -> std::io::Result<String> {
     let length = file.seek(SeekFrom::End(0))?.saturating_sub(HASH as u64);
     file.seek(SeekFrom::Start(0))?;
     let mut hasher = blake3::Hasher::new();
@@ -210,11 +210,16 @@ impl Manifest {
     }
 }
 
+/// A local or remote file.
+pub trait Input: Read + Seek + Send + Sync + 'static {}
+
+impl<T: Read + Seek + Send + Sync + 'static> Input for T {}
+
 /// A backup that is open to be read.
 pub struct Backup {
     /// What it is.
     pub manifest: Manifest,
-    zip: ZipArchive<BufReader<File>>,
+    zip: ZipArchive<BufReader<Box<dyn Input>>>,
     path: std::path::PathBuf,
 }
 
@@ -234,14 +239,14 @@ impl Backup {
     ///
     /// # Errors
     /// As [`Self::open`].
-    pub fn from_file(mut file: File, path: &Path) -> Result<Backup> {
-        let mut zip =
-            ZipArchive::new(BufReader::new(file.try_clone().map_err(failed(path))?)).map_err(zip_failed(path))?;
+    pub fn from_file(mut file: impl Input, path: &Path) -> Result<Backup> {
+        let found = hash(&mut file).map_err(failed(path))?;
+        let file: Box<dyn Input> = Box::new(file);
+        let mut zip = ZipArchive::new(BufReader::new(file)).map_err(zip_failed(path))?;
         if zip.by_name(MANIFEST).is_err() {
             return Err(format!("{} {NOT_OURS}: it has no {MANIFEST}", path.display()));
         }
         let told = String::from_utf8_lossy(zip.comment()).into_owned();
-        let found = hash(&mut file).map_err(failed(path))?;
         if told != found {
             return Err(format!(
                 "{} is corrupt: its hash is {found}, expected {told}: use another copy",

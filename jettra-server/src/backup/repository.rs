@@ -12,10 +12,11 @@ use tokio::runtime::Handle;
 
 use super::bucket::Bucket;
 use super::file::Manifest;
+use super::outage::Retries;
 use crate::sys::files;
 
 /// The bytes per request when a whole file is read, and when only its manifest is.
-pub const DOWNLOAD_BYTES: u64 = 8 << 20;
+const DOWNLOAD_BYTES: u64 = 8 << 20;
 const PEEK_BYTES: u64 = 64 << 10;
 /// The number of concurrent requests for small files.
 pub const CONCURRENCY: usize = 8;
@@ -106,6 +107,7 @@ impl Repository {
             runtime: Handle::current(),
             name: name.to_owned(),
             size,
+            retries: Retries::default(),
             position: 0,
             block_bytes: DOWNLOAD_BYTES,
             block: None,
@@ -175,10 +177,18 @@ pub struct RemoteFile {
     runtime: Handle,
     name: String,
     size: u64,
+    retries: Retries,
     position: u64,
     block_bytes: u64,
     /// The offset and the content of the last block.
     block: Option<(u64, Bytes)>,
+}
+
+impl RemoteFile {
+    /// Retries each block during an outage.
+    pub fn with_retries(self, retries: Retries) -> RemoteFile {
+        RemoteFile { retries, ..self }
+    }
 }
 
 impl Read for RemoteFile {
@@ -188,7 +198,8 @@ impl Read for RemoteFile {
         }
         let start = self.position - self.position % self.block_bytes;
         if self.block.as_ref().is_none_or(|(offset, _)| *offset != start) {
-            let read = self.repository.read(&self.name, start..self.size.min(start + self.block_bytes));
+            let end = self.size.min(start + self.block_bytes);
+            let read = self.retries.run(|| self.repository.read(&self.name, start..end));
             self.block = self.runtime.block_on(read).map_err(io::Error::other)?.map(|bytes| (start, bytes));
         }
         let (_, block) = self.block.as_ref().ok_or(ErrorKind::NotFound)?;

@@ -132,7 +132,7 @@ fn done(result: Result<(), String>) -> u8 {
 
 fn inspect(file: &Path) -> Result<(), String> {
     let source = Source::open(file, Duration::ZERO)?;
-    let Some(backup) = source.single_backup(&std::env::temp_dir())? else { return source.inspect() };
+    let Some(backup) = source.single_backup()? else { return source.inspect() };
     show(&backup.manifest);
     Ok(())
 }
@@ -208,9 +208,7 @@ fn starting_point<'a>(
             "--timeline, --at and --cluster need the directory or bucket folder of the backups, but {file} is not one"
         ));
     }
-    // A download goes to the disk of the new directory, since the one for temporary files may be small.
-    let scratch = args.data_dir.ancestors().find(|dir| dir.is_dir()).unwrap_or(Path::new("."));
-    if let Some(backup) = source.single_backup(scratch)? {
+    if let Some(backup) = source.single_backup()? {
         return Ok((backup, None));
     }
 
@@ -218,7 +216,7 @@ fn starting_point<'a>(
     let timeline = cluster.select(source, args.timeline)?;
     let inventory = source.inventory(&timeline.tag(&cluster.tag), when)?;
     let target = Target { cluster: &cluster, timeline, skips_foreign: args.timeline.is_some(), when };
-    let (backup, recovery) = Recovery::start(source, inventory, &target, scratch)?;
+    let (backup, recovery) = Recovery::start(source, inventory, &target)?;
     recovery.check_skipped()?;
     Ok((backup, Some(recovery)))
 }

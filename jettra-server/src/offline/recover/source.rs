@@ -1,6 +1,5 @@
 //! The source of `jettra-server restore`: one backup, or the scheduled backups and the archive in a bucket or directory.
 
-use std::io::Write as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -10,7 +9,7 @@ use crate::backup::bucket::Bucket;
 use crate::backup::file::Backup;
 use crate::backup::outage::Retries;
 use crate::backup::recovery::Inventory;
-use crate::backup::repository::{DOWNLOAD_BYTES, Repository};
+use crate::backup::repository::Repository;
 use crate::state::When;
 
 /// A folder in a bucket or a directory, or one file in it. All methods block.
@@ -39,15 +38,15 @@ impl Source {
         Ok(Source { runtime, repository, retries: Retries::new(retry_for), file })
     }
 
-    /// Opens the one backup that the source names, if it is not a folder. A download is stored in `scratch`.
-    pub fn single_backup(&self, scratch: &Path) -> Result<Option<Backup>, String> {
+    /// Opens the one backup that the source names, if it is not a folder.
+    pub fn single_backup(&self) -> Result<Option<Backup>, String> {
         let Some(file) = &self.file else { return Ok(None) };
         if let Repository::Directory(_) = self.repository {
             return Backup::open(file).map(Some);
         }
         let name = file.to_string_lossy();
         let size = self.request(|| self.repository.list(&name))?.remove(&*name);
-        self.fetch(&name, size.ok_or_else(|| format!("{}/{name} does not exist", self.repository))?, scratch).map(Some)
+        self.fetch(&name, size.ok_or_else(|| format!("{}/{name} does not exist", self.repository))?).map(Some)
     }
 
     pub fn is_folder(&self) -> bool {
@@ -59,20 +58,15 @@ impl Source {
         self.runtime.block_on(self.retries.run(request))
     }
 
-    /// Opens a backup of the folder. A download is stored in `scratch`, and resumes after an outage.
-    pub fn fetch(&self, name: &str, size: u64, scratch: &Path) -> Result<Backup, String> {
+    /// Opens a backup of the folder. One in a bucket is read twice, for its hash and its records, because a local copy
+    /// could take more space than the restored data.
+    pub fn fetch(&self, name: &str, size: u64) -> Result<Backup, String> {
         if let Repository::Directory(dir) = &self.repository {
             return Backup::open(&dir.join(name));
         }
 
         let url = format!("{}/{name}", self.repository);
-        let failed = |why: String| format!("cannot download {url} to {}: {why}", scratch.display());
-        let mut file = tempfile::tempfile_in(scratch).map_err(|e| failed(e.to_string()))?;
-        for start in (0..size).step_by(DOWNLOAD_BYTES as usize) {
-            let block = self.request(|| self.repository.read(name, start..size.min(start + DOWNLOAD_BYTES)));
-            let block = block.map_err(failed)?.ok_or_else(|| failed("it no longer exists".to_owned()))?;
-            file.write_all(&block).map_err(|e| failed(e.to_string()))?;
-        }
+        let file = self.runtime.block_on(async { self.repository.open(name, size) }).with_retries(self.retries.clone());
         Backup::from_file(file, Path::new(&url))
     }
 

@@ -1,7 +1,5 @@
 //! Chooses the full backup from which a recovery starts, and follows the archive from there.
 
-use std::path::Path;
-
 use super::source::Source;
 use super::timelines::StoredCluster;
 use crate::backup::archive::Segment;
@@ -48,13 +46,8 @@ impl Target<'_> {
 }
 
 impl<'a> Recovery<'a> {
-    /// Opens the newest readable full backup that is not after the target. A download is stored in `scratch`.
-    pub fn start(
-        source: &'a Source,
-        mut inventory: Inventory,
-        target: &Target<'_>,
-        scratch: &Path,
-    ) -> Result<(Backup, Self), String> {
+    /// Opens the newest readable full backup that is not after the target.
+    pub fn start(source: &'a Source, mut inventory: Inventory, target: &Target<'_>) -> Result<(Backup, Self), String> {
         let when = target.when;
         let is_late = |base: &Base| when.is_some_and(|when| base.point.is_after(when));
         let left_at = target.cluster.left_at(target.timeline);
@@ -67,7 +60,7 @@ impl<'a> Recovery<'a> {
             };
             selection.foreign.iter().try_for_each(|segment| target.skip_foreign(&segment.name()))?;
 
-            match source.fetch(&base.name, base.bytes, scratch) {
+            match source.fetch(&base.name, base.bytes) {
                 Ok(backup) => return Ok((backup, Recovery { source, inventory, base, segments: selection.own, when })),
                 Err(error) => inventory.unreadable.push(Unreadable { name: base.name, error }),
             }

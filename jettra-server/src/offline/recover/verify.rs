@@ -25,7 +25,7 @@ pub struct VerifyArgs {
     /// Also restore the backup and replay the archive into a scratch directory, which is then deleted
     #[arg(long)]
     replay: bool,
-    /// An existing directory for downloads and the replay [default: TMPDIR]
+    /// An existing directory for the replay [default: TMPDIR]
     #[arg(long, value_name = "DIR")]
     scratch_dir: Option<PathBuf>,
     #[command(flatten)]
@@ -40,7 +40,7 @@ impl VerifyArgs {
 
 pub(super) fn run(args: &VerifyArgs) -> Result<(), String> {
     let source = Source::open(&args.file, args.retry.retry_for)?;
-    if let Some(mut backup) = source.single_backup(&args.scratch())? {
+    if let Some(mut backup) = source.single_backup()? {
         return verify_file(args, &mut backup);
     }
 
@@ -85,7 +85,7 @@ fn verify_timeline(args: &VerifyArgs, source: &Source, target: &Target<'_>) -> R
         ));
     }
 
-    let (mut backup, recovery) = Recovery::start(source, inventory, target, &args.scratch())?;
+    let (mut backup, recovery) = Recovery::start(source, inventory, target)?;
     if let Some(newer) = recovery.skipped().next() {
         return Err(newer.error.clone());
     }
