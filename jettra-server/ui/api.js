@@ -182,7 +182,7 @@ export const api = {
     const number = (name) => Number(answer.headers.get(name)?.replaceAll('"', "")) || null;
     const next = answer.headers.get("x-jettra-next");
     const warning = answer.headers.get("x-jettra-warning");
-    return { get data() { return parse(text); }, text, etag: number("etag"), index: number("x-jettra-index"), next, status: answer.status };
+    return { get data() { return parse(text); }, text, etag: number("etag"), index: number("x-jettra-index"), next, warning, status: answer.status };
   },
   get: async (path, query) => (await api.request("GET", path, { query })).data,
   post: async (path, body, query) => (await api.request("POST", path, { body, query })).data,

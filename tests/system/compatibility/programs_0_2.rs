@@ -104,7 +104,9 @@ async fn deferred_unique_checks_allow_a_swap_but_no_duplicate() {
     let mut connection = Connection::open(&node.mongo_address().unwrap()).await.unwrap();
     node.post("/api/dbs", json!({ "name": "json" })).await.ok();
     let item = |id: &str, pos: i32| doc! { "_id": id, "pos": pos };
-    let set = |id: &str, pos: i32| doc! { "update": "c", "updates": [{ "q": { "_id": id }, "u": { "$set": { "pos": pos } } }] };
+    let set = |id: &str, pos: i32| {
+        doc! { "update": "c", "updates": [{ "q": { "_id": id }, "u": { "$set": { "pos": pos } } }] }
+    };
     let commit = || doc! { "commitTransaction": 1 };
 
     for db in ["json", "bson"] {

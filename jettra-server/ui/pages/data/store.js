@@ -115,7 +115,7 @@ export const isReserved = (db, col) => db === "_system" || ["_engine", "_info", 
 
 /**
  * Converts mongosh text, such as `{_id: ObjectId("…")}`, to JSON. Only text that is not JSON goes to the node.
- * @type {(db: string, text: string, isQuery: boolean, consistency?: string) => Promise<string>}
+ * @type {(db: string, text: string, isQuery: boolean, consistency?: string, warn?: (warning: string) => void) => Promise<string>}
  */
 export async function jsonOf(db, text, isQuery, consistency, warn) {
   if (!text.trim() || !fault(text, true)) return text;
