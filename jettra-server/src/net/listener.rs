@@ -188,10 +188,8 @@ mod tests {
     }
 
     #[tokio::test]
+    #[ignore = "needs the IPv6 loopback address"]
     async fn a_port_that_is_taken_in_one_family_is_refused_with_who_has_it() {
-        if !has_v6() {
-            return;
-        }
         for (squatted, hosts) in
             [("::1", ["127.0.0.1", "localhost", "0.0.0.0"]), ("127.0.0.1", ["::1", "::", "localhost"])]
         {

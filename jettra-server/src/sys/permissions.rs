@@ -238,10 +238,8 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "needs root to change the owner of a file"]
     fn what_an_administrator_writes_is_the_directorys_owners() {
-        if !geteuid().is_root() {
-            return;
-        }
         let root = tempfile::tempdir().unwrap();
         std::fs::create_dir_all(root.path().join("log")).unwrap();
         std::fs::write(root.path().join("log/chunk"), "x").unwrap();
