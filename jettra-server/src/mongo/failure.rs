@@ -6,7 +6,7 @@ use super::encode::Writer;
 use super::{duplicate_key, expression_codes};
 use crate::document::extended::Typed;
 use crate::document::index_fault::IndexFault;
-use crate::document::{ValueModel, json};
+use crate::document::{ValueModel, json, update};
 use crate::error::{self, CollectionFault, Error, ValueFault};
 use crate::state::KeyRejection;
 
@@ -139,6 +139,7 @@ impl Cause {
         named.copied().or_else(located).unwrap_or(match error.code() {
             _ if KeyRejection::of(error) == Some(KeyRejection::Superseded) => Cause::TRANSACTION_TOO_OLD,
             _ if error.has_cause(error::Cause::Killed) => Cause::INTERRUPTED,
+            ErrorCode::BadRequest if update::is_element_conflict(error) => Cause::CONFLICTING_OPERATORS,
             ErrorCode::BadRequest => Cause::BAD_VALUE,
             ErrorCode::InvalidName => Cause::INVALID_NAMESPACE,
             ErrorCode::Unauthorized | ErrorCode::Forbidden => Cause::UNAUTHORIZED,

@@ -27,6 +27,20 @@ class Documents(DatabaseCase):
         self.assertEqual(people.delete_many({}).deleted_count, 2)
         self.assertIsNone(people.find_one())
 
+    def test_invalid_updates_have_the_codes_of_mongodb(self):
+        document = {"_id": 1, "l": [1, 2]}
+        self.db.c.insert_one(document)
+
+        for update in (self.db.c.update_one, self.db.c.update_many, self.db.c.find_one_and_update):
+            with self.assert_fails(40):
+                update({"_id": 1, "l": 1}, {"$set": {"l.$": 3, "l.0": 4}})
+            with self.assert_fails(40):
+                update({}, {"$set": {"l.$[]": 3, "l.$[e]": 4}}, array_filters=[{"e": 2}])
+            for stage in ({"$limit": 1}, {"$out": "other"}):
+                with self.assert_fails(72):
+                    update({}, [stage])
+        self.assert_same(self.db.c.find_one(), document)
+
     def test_every_type_is_read_back_from_every_node(self):
         document = {"_id": 1, "z": SCALARS, "a": {str(n): value for n, value in reversed(list(enumerate(SCALARS)))}}
         self.db.values.insert_one(document)

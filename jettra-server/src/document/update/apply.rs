@@ -22,6 +22,12 @@ use crate::error::{Error, Result, ValueFault};
 const MOST_PADDING: usize = 10_000;
 /// The limit of [`Context::charge`] for one document.
 const MAX_WORK: usize = 256 << 20;
+const ELEMENT_CONFLICT: &str = "another path of the update changes the same array element";
+
+/// Whether two paths of an update selected the same element. The stored error has no cause, only its message.
+pub(crate) fn is_element_conflict(error: &Error) -> bool {
+    error.message().contains(ELEMENT_CONFLICT)
+}
 
 /// What an update is applied to.
 #[derive(Clone, Copy)]
@@ -183,7 +189,7 @@ impl Change {
         if merged.to_mut().merge(self.clone()) {
             return Ok(merged);
         }
-        Err(self.error("another path of the update changes the same array element"))
+        Err(self.error(ELEMENT_CONFLICT))
     }
 
     /// It recurses no deeper than paths have names.

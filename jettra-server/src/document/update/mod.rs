@@ -25,6 +25,7 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
+pub(crate) use apply::is_element_conflict;
 #[cfg(test)]
 pub(crate) use parse::reference;
 

@@ -170,11 +170,14 @@ impl Pipeline {
         let pipeline = Pipeline::parse(text, model)?;
         match pipeline.stages.iter().find(|stage| !matches!(stage.operator, Operator::Shape(_) | Operator::Replace(_)))
         {
-            Some(stage) => Err(Place::of(stage.label.name(), model).error(
-                "an update pipeline supports only $set, $addFields, $unset, $project, $replaceWith and $replaceRoot",
-            )),
+            Some(stage) => {
+                let supported = "$set, $addFields, $unset, $project, $replaceWith and $replaceRoot";
+                let error =
+                    CollectionFault::InvalidOptions.error(format!("an update pipeline supports only {supported}"));
+                Err(error.with_location(stage.label.name()))
+            }
             None if pipeline.target.is_some() => {
-                Err(Error::bad_request("an update pipeline cannot contain $out or $merge"))
+                Err(CollectionFault::InvalidOptions.error("an update pipeline cannot contain $out or $merge"))
             }
             None => Ok(pipeline),
         }
