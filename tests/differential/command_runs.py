@@ -5,7 +5,6 @@ JettraDB alternates between its value models, and every second group of commands
 from __future__ import annotations
 
 import argparse
-import functools
 import random
 from collections import Counter
 from collections.abc import Callable
@@ -14,12 +13,14 @@ from typing import Any, Protocol
 import pymongo
 import pymongo.errors
 import servers
-from comparison import Failure, outcome, same
+from comparison import Failure, same
 
 Document = dict[str, Any]
 
 GROUPS_PER_DATA_SET = 4
 COMMANDS_PER_GROUP = 15
+# JettraDB's codes for those of MongoDB: unsorted boundaries of `$bucket` are a BadValue.
+OTHER_CODES = {40194: 2}
 
 
 class Commands(Protocol):
@@ -31,16 +32,27 @@ class Commands(Protocol):
 
 
 def run(database: Any, command: Document, session: Any) -> Any:
-    reply = database.command(command, session=session)
+    try:
+        reply = database.command(command, session=session)
+    except pymongo.errors.OperationFailure as error:
+        return Failure(str(error), OTHER_CODES.get(error.code, error.code))
+
     if "cursor" in reply:
         rows = reply["cursor"]["firstBatch"]
         # A `json` database adds exactly, and returns a sum with many digits as a decimal.
         rows = [row | {"sum": float(str(row["sum"]))} if "sum" in row else row for row in rows]
         return sorted(rows, key=lambda index: index["name"]) if "listIndexes" in command else rows
-    if "values" in reply:
-        # Any of several values that are equal under a collation may represent them.
-        return len(reply["values"])
-    return Failure(str(reply["writeErrors"])) if "writeErrors" in reply else reply.get("n", reply.get("value"))
+    if errors := reply.get("writeErrors"):
+        return Failure(str(errors), errors[0]["code"])
+    return reply.get("n", reply.get("value", reply.get("values")))
+
+
+def collate_as_equal(aggregate: Callable[..., Any], command: Document, ours: Any, theirs: Any) -> bool:
+    """Whether two results of `distinct` differ only in their order and in which of several equal values they have."""
+    if "distinct" not in command or Failure in (type(ours), type(theirs)) or len(ours) != len(theirs):
+        return False
+    stages = [{"$limit": 1}, {"$match": {"$expr": {"$setEquals": [{"$literal": ours}, {"$literal": theirs}]}}}]
+    return bool(list(aggregate(stages, collation=command.get("collation"))))
 
 
 def compare(databases: list[Any], commands: list[Document], in_transaction: bool, counts: Counter[str]) -> bool:
@@ -54,9 +66,8 @@ def compare(databases: list[Any], commands: list[Document], in_transaction: bool
             if in_transaction and not first.in_transaction:
                 for session in sessions:
                     session.start_transaction()
-            calls = [functools.partial(run, databases[n], command, sessions[n]) for n in range(2)]
-            ours, theirs = (outcome(call, pymongo.errors.OperationFailure) for call in calls)
-            if not same(ours, theirs):
+            ours, theirs = (run(database, command, session) for database, session in zip(databases, sessions))
+            if not same(ours, theirs) and not collate_as_equal(databases[1].c.aggregate, command, ours, theirs):
                 counts["different"] += 1
                 print(f"{command!s:.900}\n  JettraDB: {ours!s:.900}\n  MongoDB:  {theirs!s:.900}")
                 return False

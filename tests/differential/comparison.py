@@ -19,6 +19,8 @@ class Failure:
     """The outcome of a rejected statement."""
 
     message: str
+    # Set if both servers speak MongoDB's protocol.
+    code: int | None = None
 
 
 def outcome(run: Callable[[], Any], *rejections: type[Exception]) -> Any:
@@ -32,7 +34,7 @@ def outcome(run: Callable[[], Any], *rejections: type[Exception]) -> Any:
 def same(a: Any, b: Any) -> bool:
     """Equality, except for the order of fields, the rounding of binary floats and the text of errors."""
     if isinstance(a, Failure) or isinstance(b, Failure):
-        return isinstance(a, Failure) and isinstance(b, Failure)
+        return isinstance(a, Failure) and isinstance(b, Failure) and a.code == b.code
     if isinstance(a, bool) or isinstance(b, bool):
         return a is b
     if isinstance(a, (int, float)) and isinstance(b, (int, float)):

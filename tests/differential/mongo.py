@@ -2,8 +2,8 @@
 """Runs random mongosh statements on JettraDB and on a real mongod, and fails on any unlisted difference.
 
 MongoDB receives each statement through pymongo and has no indexes. JettraDB receives the text, has random indexes, and
-stores dates in random RFC 3339 spellings. A difference is reduced to the fewest documents and fields that show it
-before it is matched against the allow-list in mongo_differences.py.
+stores dates in random RFC 3339 spellings. A difference is matched against the allow-list in mongo_differences.py. If
+nothing explains it, it is reduced to the fewest documents and fields that show it, and matched again.
 """
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ import random
 import re
 import sys
 from collections.abc import Iterator
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -23,12 +24,23 @@ import pymongo
 import pymongo.errors
 import servers
 from comparison import Failure, Tally, Unordered, outcome, same
-from mongo_differences import DIFFERENCES, Case, Data
+from mongo_differences import DIFFERENCES, explains, recognized
+from mongo_equivalents import AUXILIARY, Data, Input
 from mongo_statements import Statement, index_statement, script, translated
 from random_operations.commands import Commands
 from random_operations.pipelines import SET_FIELD
 
 STATEMENTS_PER_DATA_SET = 50
+
+
+@dataclass
+class Case:
+    """A statement, the documents that it ran on, and both outcomes."""
+
+    statement: Statement
+    data: Data
+    ours: Any
+    theirs: Any
 
 
 def spelled(value: Any) -> Any:
@@ -45,7 +57,8 @@ def spelled(value: Any) -> Any:
 def normalized(value: Any, is_set: bool = False) -> Any:
     """Turns date strings back into dates, generated ids into a constant, and sets into unordered lists."""
     if isinstance(value, dict):
-        return {name: normalized(member, name == SET_FIELD) for name, member in value.items()}
+        names = [name for name in value if not name.startswith(AUXILIARY)]
+        return {name: normalized(value[name], name == SET_FIELD) for name in names}
     if isinstance(value, list):
         elements = [normalized(element) for element in value]
         return Unordered(elements) if is_set else elements
@@ -88,10 +101,23 @@ class Pair:
     def run(self, statement: Statement, data: Data) -> Case:
         self.load(data)
         ours = outcome(lambda: self.on_jettra(statement))
-        theirs = outcome(lambda: self.on_mongo(statement), pymongo.errors.OperationFailure)
+        theirs = outcome(lambda: self.on_mongo(self.mongo.c, statement), pymongo.errors.OperationFailure)
         if statement.writes():
             del self.loaded["c"]
+            if isinstance(ours, Failure) and not same(stored := self.node.command("db.c.find()"), spelled(data["c"])):
+                ours = [f"failed after a change: {ours.message}", *stored]
         return Case(statement, data, self.comparable(statement, ours), self.comparable(statement, theirs))
+
+    def reference(self, statement: Statement, data: Data) -> Any:
+        """The outcome on MongoDB alone, in another database."""
+        database = self.mongo.client.reference
+        for name, documents in data.items():
+            database[name].delete_many({})
+            if documents:
+                database[name].insert_many(documents)
+
+        result = outcome(lambda: self.on_mongo(database.c, statement), pymongo.errors.OperationFailure)
+        return self.comparable(statement, result)
 
     @staticmethod
     def comparable(statement: Statement, result: Any) -> Any:
@@ -107,8 +133,9 @@ class Pair:
             return [result["count"], *self.node.command("db.c.find()")]
         return result["count"] if statement.method == "countDocuments" else result
 
-    def on_mongo(self, statement: Statement) -> Any:
-        collection, arguments = self.mongo.c, copy.deepcopy(statement.arguments)
+    @staticmethod
+    def on_mongo(collection: Any, statement: Statement) -> Any:
+        arguments = copy.deepcopy(statement.arguments)
         options = arguments.pop() if statement.writes() and len(arguments) == 3 else {}
         method = getattr(collection, snake_case(statement.method))
         result = method(*arguments, **{snake_case(name): value for name, value in options.items()})
@@ -164,7 +191,8 @@ def main() -> int:
         print(f"MongoDB {pair.mongo.client.server_info()['version']}, seed {options.seed}", flush=True)
         for name, difference in DIFFERENCES.items():
             example = pair.run(difference.statement, {"c": difference.documents, "d": difference.documents})
-            if same(example.ours, example.theirs) or not difference.explains(example):
+            given = Input(example.statement, example.data, pair.reference)
+            if same(example.ours, example.theirs) or not explains((name,), given, example.ours):
                 tally.fail(f"the example of {name} does not show that difference: {report(example)}")
         for number in range(options.statements):
             if number % STATEMENTS_PER_DATA_SET == 0:
@@ -174,8 +202,10 @@ def main() -> int:
             if same(case.ours, case.theirs):
                 tally.agreed(case.ours)
                 continue
-            case = reduced(pair, case)
-            listed = next((name for name, known in DIFFERENCES.items() if known.explains(case)), None)
+            listed = recognized(Input(case.statement, case.data, pair.reference), case.ours)
+            if listed is None:
+                case = reduced(pair, case)
+                listed = recognized(Input(case.statement, case.data, pair.reference), case.ours)
             tally.differed(listed, report(case))
     return tally.finish()
 

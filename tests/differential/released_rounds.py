@@ -26,7 +26,7 @@ ID_PATTERN = re.compile(r"""(?<=["'])([0-9a-f]{8}-[0-9a-f-]{27}|[0-9a-f]{24})(?=
 
 @dataclass
 class Outcome:
-    """The text of a result, its error code, and after a write the text of the collection."""
+    """The JSON of a result, its error code, and after a write the JSON of the collection."""
 
     result: str = "null"
     code: str = ""
@@ -117,7 +117,7 @@ def masked(text: str) -> str:
 class Sql(Round):
     collections = "tu"
 
-    def __init__(self, seed: int, _model: str) -> None:
+    def __init__(self, seed: int, _model: str, _commands: type[Commands]) -> None:
         generator = sql.Generator(seed)
         super().__init__(generator, generator.sample(sql.INDEXES, generator.choice([0, 2, 4])))
         self.data = [[generator.row(str(n)) for n in range(size)] for size in (10, 5)]
@@ -136,9 +136,9 @@ class Sql(Round):
 
 
 class Mongosh(Round):
-    def __init__(self, seed: int, model: str) -> None:
+    def __init__(self, seed: int, model: str, commands: type[Commands]) -> None:
         # Text can express only the values of `json`, so the generator has that model for both databases.
-        generator = ReleasedCommands(seed, "json")
+        generator = commands(seed, "json")
         self.model, self.data = model, generator.data()
         super().__init__(generator, self.data.indexes)
 
@@ -201,8 +201,8 @@ def plain(value: Any) -> Any:
     return value if is_accepted else type(value).__name__
 
 
-class ReleasedCommands(Commands):
-    """Leaves out the features that the release lacks, and the patterns that it did not read as PCRE does."""
+class CommandsOf02(Commands):
+    """Leaves out the features that 0.2.0 lacks, and the patterns that it did not read as PCRE does."""
 
     NEWER = re.compile(
         r"(collation|rounded):|\$(bit|pow|degreesTo|radiansTo|bsonSize|binarySize|graphLookup|redact|jsonSchema)"
@@ -220,14 +220,17 @@ class ReleasedCommands(Commands):
     def command(self, data: Data) -> dict[str, Any]:
         while True:
             text = show(command := super().command(data))
-            # released.py recognizes the corrected join on `r.x` only in the results of the HTTP API.
-            if not self.NEWER.search(text) and not (self.is_bson and 'foreignField: "r.x"' in text):
+            if not self.NEWER.search(text):
                 return command
 
 
+def canonical(value: Any) -> str:
+    return json_util.dumps(value, json_options=json_util.CANONICAL_JSON_OPTIONS)
+
+
 class Driver(Round):
-    def __init__(self, seed: int, model: str) -> None:
-        generator = ReleasedCommands(seed, "bson")
+    def __init__(self, seed: int, model: str, commands: type[Commands]) -> None:
+        generator = commands(seed, "bson")
         self.model, self.data = model, generator.data()
         super().__init__(generator, self.data.indexes)
         if model == "json":
@@ -256,11 +259,11 @@ class Driver(Round):
         try:
             if options := batching.get(next(iter(statement))):
                 cursor = client.db.cursor_command({**statement, **options}, codec_options=CODEC)
-                return Outcome(show(list(cursor.batch_size(size))))
+                return Outcome(canonical(list(cursor.batch_size(size))))
             reply = client.db.command(statement, codec_options=CODEC)
         except OperationFailure as error:
             return Outcome(code=str(error.code), message=error.details["errmsg"])
         errors = reply.get("writeErrors", [])
         code, message = ("; ".join(str(error[name]) for error in errors) for name in ("code", "errmsg"))
         result = reply["values"] if "values" in reply else result_of(statement, reply)
-        return Outcome(show(result), code, message=message)
+        return Outcome(canonical(result), code, message=message)

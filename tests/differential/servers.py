@@ -91,7 +91,8 @@ def jettra(program: str, settings: dict[str, Any] | None = None) -> Iterator[Nod
                 if time.monotonic() > deadline:
                     raise RuntimeError("the node did not become ready")
                 time.sleep(0.1)
-            yield node
+            with contextlib.closing(node.connection):
+                yield node
 
 
 @contextlib.contextmanager

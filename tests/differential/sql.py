@@ -3,7 +3,7 @@
 
 SQLite has typed tables and no indexes. JettraDB has the same rows as documents, in which NULL is either null or a
 missing field, and random indexes. The generator avoids the listed differences except in a few statements, which it
-labels; only a labelled statement may differ.
+labels. Such a statement must agree with its translation for SQLite.
 """
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ import argparse
 import random
 import sqlite3
 import sys
-from typing import Any
+from typing import Any, NamedTuple
 
 import servers
 from comparison import Failure, Tally, Unordered, outcome, same
@@ -29,22 +29,31 @@ INDEXES = ["a", "b DESC", "x", "s", "g, a", "a, b DESC"]
 SUBQUERY_ORDER = " ORDER BY v._id LIMIT 2"
 COMPARISONS = ["=", "=", "<>", "<", "<=", ">", ">="]
 
-# The allow-list: for each difference in docs/differences.md, an expression that shows it on EXAMPLE_ROW.
+
+class Difference(NamedTuple):
+    # Shows the difference on EXAMPLE_ROW.
+    expression: str
+    # Has JettraDB's value in SQLite. If `error` is set, JettraDB fails with that phrase unless it is always NULL.
+    translation: str
+    error: str = ""
+
+
+# The allow-list: the differences in docs/differences.md.
 DIFFERENCES = {
-    "division": "a / 2",
-    "division-by-zero": "a / (b - b)",
-    "remainder": "x % 2",
-    "cast-to-integer": "CAST(x AS INTEGER)",
-    "like-case": "s LIKE 'ab%'",
-    "substring-start": "SUBSTR(s, -1, 1)",
-    "unicode-case": "UPPER(s || 'é')",
-    "number-to-text": "ROUND(x) || ''",
-    "type-conversion": "s + 1",
-    "mixed-comparison": "a = '5'",
-    "number-as-condition": "CASE WHEN a THEN 1 ELSE 0 END",
-    "number-as-date": "DATE(a + 2460000)",
-    "invalid-day": "DATE('2023-02-30')",
-    "unknown-modifier": "DATE('2024-05-01', 'tomorrow')",
+    "division": Difference("a / 2", "a / 2.0"),
+    "division-by-zero": Difference("a / (b - b)", "a + b", "division by 0"),
+    "remainder": Difference("x % 2", "x - 2 * CAST(x / 2 AS INTEGER)"),
+    "cast-to-integer": Difference("CAST(x AS INTEGER)", "ROUND(x)"),
+    "like-case": Difference("s LIKE 'ab%'", "s GLOB 'ab*'"),
+    "substring-start": Difference("SUBSTR(s, -1, 1)", "SUBSTR(s, 1, 0)"),
+    "unicode-case": Difference("UPPER(s || 'é')", "UPPER(s) || 'É'"),
+    "number-to-text": Difference("ROUND(x) || ''", "CAST(ROUND(x) AS INTEGER) || ''"),
+    "type-conversion": Difference("s + 1", "s", "convert it with CAST"),
+    "mixed-comparison": Difference("a = '5'", "a <> a"),
+    "number-as-condition": Difference("CASE WHEN a THEN 1 ELSE 0 END", "0"),
+    "number-as-date": Difference("DATE(a + 2460000)", "a", "unixepoch"),
+    "invalid-day": Difference("DATE('2023-02-30')", "NULL"),
+    "unknown-modifier": Difference("DATE('2024-05-01', 'tomorrow')", "1", "tomorrow"),
 }
 EXAMPLE_ROW = {"_id": "0", "a": 5, "b": 2, "x": 2.5, "s": "Ab", "g": "a"}
 
@@ -225,7 +234,7 @@ class Generator(random.Random):
         self.has_subqueries = draw >= 0.18
         if draw < 0.02:
             self.label = self.choice(list(DIFFERENCES))
-            return f"SELECT _id, {DIFFERENCES[self.label]} AS v FROM t WHERE {self.truth(1)}"
+            return f"SELECT _id, {DIFFERENCES[self.label].expression} AS v FROM t WHERE {self.truth(1)}"
         if draw < 0.1:
             makers = {"a": self.integer, "b": self.integer, "x": self.number, "s": self.text}
             changes = [f"{column} = {make(2)}" for column, make in makers.items()]
@@ -244,21 +253,37 @@ class Generator(random.Random):
         return self.select()
 
 
+class Sqlite(sqlite3.Connection):
+    def __init__(self) -> None:
+        super().__init__(":memory:", isolation_level=None)
+        for table in "tu":
+            columns = ", ".join(f"{name} {kind}" for name, kind in COLUMNS.items())
+            self.execute(f"CREATE TABLE {table} ({columns}, PRIMARY KEY (_id))")
+
+    def load(self, table: str, rows: list[dict[str, Any]]) -> None:
+        self.execute(f"DELETE FROM {table}")
+        values = [[row.get(column) for column in COLUMNS] for row in rows]
+        self.executemany(f"INSERT INTO {table} VALUES ({', '.join('?' * len(COLUMNS))})", values)
+
+    def explains(self, name: str, statement: str, ours: Any) -> bool:
+        """Whether JettraDB has the documented outcome for a statement whose last column shows this difference."""
+        known = DIFFERENCES[name]
+        rows = [list(row) for row in self.execute(statement.replace(known.expression, known.translation, 1))]
+        if known.error and any(row[-1] is not None for row in rows):
+            return isinstance(ours, Failure) and known.error in ours.message
+        return same(ours, Unordered(rows))
+
+
 class Pair:
     """Both databases with the same rows."""
 
     def __init__(self, node: servers.Node) -> None:
         self.node = node
-        self.sqlite = sqlite3.connect(":memory:", isolation_level=None)
-        for table in "tu":
-            columns = ", ".join(f"{name} {kind}" for name, kind in COLUMNS.items())
-            self.sqlite.execute(f"CREATE TABLE {table} ({columns}, PRIMARY KEY (_id))")
+        self.sqlite = Sqlite()
 
     def load(self, table: str, rows: list[dict[str, Any]]) -> None:
         self.node.replace(table, rows)
-        self.sqlite.execute(f"DELETE FROM {table}")
-        values = [[row.get(column) for column in COLUMNS] for row in rows]
-        self.sqlite.executemany(f"INSERT INTO {table} VALUES ({', '.join('?' * len(COLUMNS))})", values)
+        self.sqlite.load(table, rows)
 
     def run(self, statement: str) -> tuple[Any, Any]:
         """The outcomes on JettraDB and SQLite. That of a write is its count or its rows, and then the table."""
@@ -294,9 +319,11 @@ def main() -> int:
     with servers.jettra(options.server) as node:
         pair = Pair(node)
         pair.load("t", [EXAMPLE_ROW])
-        for name, expression in DIFFERENCES.items():
-            if same(*pair.run(f"SELECT {expression} AS v FROM t")):
-                tally.fail(f"the example of {name} does not differ: {expression}")
+        for name, known in DIFFERENCES.items():
+            statement = f"SELECT _id, {known.expression} AS v FROM t"
+            ours, theirs = pair.run(statement)
+            if same(ours, theirs) or not pair.sqlite.explains(name, statement, ours):
+                tally.fail(f"the example of {name} does not show that difference: {statement} gives {ours}")
         data: dict[str, list[dict[str, Any]]] = {}
         for number in range(options.statements):
             if number % STATEMENTS_PER_DATA_SET == 0:
@@ -311,7 +338,9 @@ def main() -> int:
             if same(ours, theirs):
                 tally.agreed(ours)
             else:
-                tally.differed(generator.label, f"{statement}\n  {data}\n  JettraDB: {ours}\n  SQLite:   {theirs}")
+                label = generator.label
+                listed = label if label and pair.sqlite.explains(label, statement, ours) else None
+                tally.differed(listed, f"{statement}\n  {data}\n  JettraDB: {ours}\n  SQLite:   {theirs}")
             if not statement.startswith("SELECT") and not (isinstance(ours, Failure) and isinstance(theirs, Failure)):
                 pair.load("t", data["t"])
     return tally.finish()

@@ -6,9 +6,10 @@
   restarts       an application on pymongo during 30 graceful restarts (3 with --quick)
   tools          mongodump, mongorestore, mongoimport and mongoexport, including a migration from MongoDB
   differential   random operations on one node and on MongoDB, whose results must agree
+  recognizers    the allow-lists of all comparisons, on recorded outcomes and on wrong ones; needs no server
 
-The first five run on three nodes: once without authentication, and once with authentication and TLS. The last two need
-MongoDB 7.0 and its database tools on PATH, such as conda-forge's packages mongodb=7.0 and mongo-tools.
+The first five run on three nodes: once without authentication, and once with authentication and TLS. `tools` and
+`differential` need MongoDB 7.0 and its database tools on PATH, such as conda-forge's mongodb=7.0 and mongo-tools.
 """
 from __future__ import annotations
 
@@ -41,7 +42,10 @@ PROGRAMS = {
     "restarts": [],
     "tools": ["mongod", "mongodump", "mongorestore", "mongoimport", "mongoexport"],
     "differential": ["mongod"],
+    "recognizers": [],
 }
+CLIENTS = ["pymongo", "mongoose", "mongosh", "tools"]
+QUICK = ["pymongo", "mongoose", "restarts", "recognizers"]
 # By default, mongosh sends telemetry and looks for updates and snippets.
 MONGOSH_OFFLINE = {"enableTelemetry": False, "updateURL": "", "snippetIndexSourceURLs": "", "snippetAutoload": False}
 
@@ -109,6 +113,13 @@ def run_differential(options: argparse.Namespace) -> list[str]:
     return [] if passed else ["differential"]
 
 
+def run_recognizers(options: argparse.Namespace) -> list[str]:
+    print("== recognizers", flush=True)
+    command = [sys.executable, "-m", "unittest", "discover", "-s", HERE / "recognizer_tests"]
+    tests = subprocess.run(command, env={**os.environ, "JETTRA_SERVER": options.server}, check=False)
+    return ["recognizers"] if tests.returncode else []
+
+
 def parse_options() -> argparse.Namespace:
     parser = argparse.ArgumentParser("tests/mongodb/run", None, __doc__, formatter_class=argparse.RawTextHelpFormatter)
     parser.add_argument("checks", nargs="*", metavar="CHECK")
@@ -119,11 +130,13 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32), help="repeats a differential check")
     parser.add_argument("--tools", type=Path, required=True, help=argparse.SUPPRESS)
     options = parser.parse_args()
-    options.checks = options.checks or (["pymongo", "mongoose", "restarts"] if options.quick else list(PROGRAMS))
+    options.checks = options.checks or (QUICK if options.quick else list(PROGRAMS))
     options.server = str(Path(options.server).resolve())
     for check in options.checks:
         if check not in PROGRAMS:
             parser.error(f"unknown check '{check}': choose from {', '.join(PROGRAMS)}")
+        if check == "recognizers":
+            continue
         needed = [*PROGRAMS[check], "mongod" if options.reference else options.server]
         if missing := [program for program in needed if not shutil.which(program)]:
             sys.exit(f"the check '{check}' cannot find {', '.join(missing)}: see tests/mongodb/run --help")
@@ -135,12 +148,14 @@ def main() -> int:
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     options, start, failed = parse_options(), time.monotonic(), []
     for variant in ["reference"] if options.reference else ["plain"] if options.quick else ["plain", "secure"]:
-        if clients := [check for check in options.checks if check not in ("restarts", "differential")]:
+        if clients := [check for check in options.checks if check in CLIENTS]:
             failed += run_clients(clients, variant, options)
         if "restarts" in options.checks and not options.reference:
             failed += run_restarts(variant, options)
     if "differential" in options.checks:
         failed += run_differential(options)
+    if "recognizers" in options.checks:
+        failed += run_recognizers(options)
     verdict = "failed" if failed else "passed"
     print(f"== {verdict}: {', '.join(failed or options.checks)} ({time.monotonic() - start:.0f} s)")
     return 1 if failed else 0

@@ -2,6 +2,7 @@
 
 A difference needs a `recognizes` test only if the generator can produce it.
 """
+
 from __future__ import annotations
 
 from collections.abc import Callable
@@ -10,40 +11,7 @@ from dataclasses import dataclass, field
 from bson import Code, DatetimeMS, Decimal128, Regex
 
 from .pair import Case
-from .recognizers import (
-    compares_both_kinds_of_code,
-    converts_no_code_or_timestamp,
-    counts_an_unchanged_document,
-    drops_a_document_before_it_fails,
-    fails_before_a_constant,
-    fails_beside_a_null_operand,
-    fails_in_a_skipped_operand,
-    fails_on_an_unneeded_document,
-    follows_a_pattern,
-    follows_null_through_an_array,
-    has_a_late_year,
-    has_a_passing_duplicate,
-    has_a_position_outside_an_array,
-    has_a_remainder_of_another_type,
-    has_a_zero_of_another_sign,
-    has_another_code,
-    has_lookalike_numbers,
-    is_accepted_despite,
-    is_atomic_failure,
-    lacks_only_the_zone_letter,
-    overflows_a_negative_power,
-    picks_another_equal_number,
-    picks_another_equal_string,
-    reorders_a_removed_field,
-    rounds_a_huge_decimal,
-    rounds_a_sum_differently,
-    rounds_below_an_int32,
-    rounds_milliseconds_once,
-    sets_an_equal_id,
-    skips_an_invalid_constant,
-    sorts_twice_by_one_array,
-    spells_a_subnormal_double,
-)
+from .recognizers import errors, numbers, results, writes
 from .values import Document
 
 
@@ -51,8 +19,8 @@ from .values import Document
 class Difference:
     command: Document
     documents: list[Document] = field(default_factory=list)
-    recognizes: Callable[[Case], bool] = lambda case: False
-    # Set if `recognizes` looks at the input rather than the outcomes. Only after reduction is that input the cause.
+    recognizes: Callable[[Case], bool] | None = None
+    # Set if `recognizes` is exact only for a minimal case, or sends MongoDB many commands for a larger one.
     needs_reduction: bool = False
     indexes: list[Document] = field(default_factory=list)
 
@@ -74,61 +42,83 @@ DIFFERENCES = {
     "an update of several documents is atomic": Difference(
         {"update": "c", "updates": [{"q": {}, "u": {"$inc": {"n": 1}}, "multi": True}]},
         [{"_id": 1, "n": 1}, {"_id": 2, "n": "a"}],
-        is_atomic_failure,
+        writes.is_atomic_failure,
     ),
     "unique keys are checked after an update of several documents": Difference(
         {"update": "c", "updates": [{"q": {}, "u": {"$inc": {"n": 1}}, "multi": True}]},
         [{"_id": 1, "n": 1}, {"_id": 2, "n": 2}],
-        has_a_passing_duplicate,
+        writes.has_a_passing_duplicate,
         indexes=[{"key": {"n": 1}, "unique": True}],
     ),
     "a field name may not be an Extended JSON key": Difference(insert({"_id": 1, "a": {"$oid": "0" * 24}})),
     "a string _id has at most 2,048 bytes": Difference(insert({"_id": "x" * 2049})),
     "a double is compared with a decimal by its shortest decimal form": Difference(
-        {"find": "c", "filter": {"n": Decimal128("0.1")}}, [{"_id": 1, "n": 0.1}], has_lookalike_numbers
+        {"find": "c", "filter": {"n": Decimal128("0.1")}},
+        [{"_id": 1, "n": 0.1}],
+        numbers.has_lookalike_numbers,
+        needs_reduction=True,
     ),
-    "parallel arrays may be accepted": Difference(
+    "a sort accepts parallel arrays": Difference(
         {"find": "c", "sort": {"a": 1, "b": 1}},
-        [{"_id": 1, "a": [1], "b": [1]}],
-        is_accepted_despite("parallel arrays"),
+        [{"_id": 1, "a": [1, 2], "b": [4, 5]}, {"_id": 2, "a": [3, 1], "b": [6, 3]}],
+        results.sorts_parallel_arrays,
+    ),
+    "an index accepts parallel arrays if one has a single element": Difference(
+        insert({"_id": 1, "a": [1], "b": [2, 3]}),
+        [],
+        writes.indexes_parallel_arrays,
+        indexes=[{"key": {"a": 1, "b": 1}}],
     ),
     "$rename through an array has no effect": Difference(
-        update({"$rename": {"a.b": "c"}}), [{"_id": 1, "a": [0]}], is_accepted_despite("to traverse the element")
+        update({"$rename": {"a.b": "c"}}), [{"_id": 1, "a": [0]}], writes.skips_a_blocked_path, needs_reduction=True
     ),
     "dates in expressions end with the year 9999": Difference(
-        evaluate({"$year": "$a"}), [{"_id": 1, "a": DatetimeMS(1 << 48)}], has_a_late_year
+        evaluate({"$year": "$a"}), [{"_id": 1, "a": DatetimeMS(1 << 48)}], errors.has_a_late_year
+    ),
+    "onError covers a date after the year 9999": Difference(
+        evaluate({"$convert": {"input": "$a", "to": "string", "onError": "late"}}),
+        [{"_id": 1, "a": DatetimeMS(1 << 48)}],
+        errors.catches_a_late_year,
     ),
     "trigonometric functions have the precision of a double": Difference(
         evaluate({"$sin": Decimal128("1")}), [{"_id": 1}]
     ),
-    "an error may have another code": Difference(evaluate({"$split": ["a", 1]}), [{"_id": 1}], has_another_code),
+    "an error may have another code": Difference(evaluate({"$split": ["a", 1]}), [{"_id": 1}], errors.has_another_code),
+    "another of two errors may be reported": Difference(
+        evaluate({"$concat": [{"$toLower": "$a"}, {"$size": {"$literal": 1}}]}),
+        [{"_id": 1, "a": []}],
+        errors.reports_another_error,
+        needs_reduction=True,
+    ),
     "only changed documents count as modified": Difference(
-        update({"$push": {"a": {"$each": [1], "$slice": 0}}}), [{"_id": 1, "a": []}], counts_an_unchanged_document
+        update({"$push": {"a": {"$each": [1], "$slice": 0}}}),
+        [{"_id": 1, "a": []}],
+        writes.counts_an_unchanged_document,
     ),
     "a local time is not marked as UTC": Difference(
         evaluate({"$dateToString": {"date": "$a", "timezone": "+01:00"}}),
         [{"_id": 1, "a": DatetimeMS(0)}],
-        lacks_only_the_zone_letter,
+        results.lacks_only_the_zone_letter,
     ),
     "another of several equal numbers may be selected": Difference(
         evaluate({"$maxN": {"input": "$a", "n": 2}}),
         [{"_id": 1, "a": [2.5, Decimal128("2.50")]}],
-        picks_another_equal_number,
+        results.picks_another_equal_number,
     ),
     "another of several strings that collate as equal may be selected": Difference(
         {**evaluate({"$setIntersection": [["a", "B"], "$a"]}), "collation": {"locale": "fr", "strength": 1}},
         [{"_id": 1, "a": ["A"]}],
-        picks_another_equal_string,
+        results.picks_another_equal_string,
     ),
     "count accepts $$NOW": Difference(
         {"count": "c", "query": {"$expr": {"$lt": ["$t", "$$NOW"]}}},
         [{"_id": 1}],
-        is_accepted_despite("'$$NOW' is not available"),
+        errors.counts_with_now,
     ),
     "$pull accepts $not": Difference(
         update({"$pull": {"a": {"$not": {"$gt": 1}}}}),
         [{"_id": 1, "a": [1, 2]}],
-        is_accepted_despite("unknown top level operator: $not"),
+        writes.pulls_with_not,
     ),
     "$push sorts by the least element of an array at a path": Difference(
         update({"$push": {"a": {"$each": [], "$sort": {"x": 1}}}}), [{"_id": 1, "a": [{"x": [1]}, {"x": 2}]}]
@@ -140,10 +130,10 @@ DIFFERENCES = {
             "cursor": {},
         },
         [{"_id": 1, "a": [Regex("^a")]}, {"_id": 2, "a": ["ab"]}],
-        follows_a_pattern,
+        results.follows_a_pattern,
         needs_reduction=True,
     ),
-    "$graphLookup finds null in an array whatever the earlier documents were": Difference(
+    "$graphLookup finds the same documents whatever the earlier inputs were": Difference(
         {
             "aggregate": "c",
             "pipeline": [
@@ -152,45 +142,48 @@ DIFFERENCES = {
             "cursor": {},
         },
         [{"_id": 1, "a": [{"x": 7}, {}]}, {"_id": 2, "a": [{"x": None}], "b": [None]}, {"_id": 3, "b": [None]}],
-        follows_null_through_an_array,
+        results.follows_without_a_cache,
         needs_reduction=True,
     ),
     "an operand is not evaluated for a document that a later stage drops": Difference(
         {"aggregate": "c", "pipeline": [{"$set": {"v": {"$size": "$a"}}}, {"$match": {"b": 1}}], "cursor": {}},
         [{"_id": 1}],
-        drops_a_document_before_it_fails,
+        errors.drops_a_document_before_it_fails,
         needs_reduction=True,
     ),
     "an array filter may have an empty $all": Difference(
         {"update": "c", "updates": [{"q": {}, "u": {"$set": {"a.$[e]": 1}}, "arrayFilters": [{"e": {"$all": []}}]}]},
         [{"_id": 1, "a": [0]}],
-        is_accepted_despite("without a top-level field name in arrayFilters"),
+        writes.filters_by_an_empty_all,
     ),
     "the remainder of an integer and a double is a double": Difference(
-        evaluate({"$mod": ["$a", 1.0]}), [{"_id": 1, "a": 3}], has_a_remainder_of_another_type
+        evaluate({"$mod": ["$a", 1.0]}), [{"_id": 1, "a": 3}], numbers.has_a_remainder_of_another_type
     ),
     "the absolute value of the least int64 is a double": Difference(
-        evaluate({"$abs": "$a"}), [{"_id": 1, "a": -(1 << 63)}], is_accepted_despite("$abs of long long min")
+        evaluate({"$abs": "$a"}), [{"_id": 1, "a": -(1 << 63)}], numbers.negates_the_least_int64
     ),
     "an int64 that is rounded out of range is a double": Difference(
         evaluate({"$round": ["$a", -1]}),
         [{"_id": 1, "a": -(1 << 63)}],
-        is_accepted_despite("invalid conversion from Decimal128 result in $round"),
+        numbers.rounds_beyond_an_int64,
     ),
     "an int32 that is rounded out of range is an int64": Difference(
-        evaluate({"$round": ["$a", -1]}), [{"_id": 1, "a": -(1 << 31)}], rounds_below_an_int32
+        evaluate({"$round": ["$a", -1]}), [{"_id": 1, "a": -(1 << 31)}], numbers.rounds_below_an_int32
     ),
     "sort keys may come from different elements of one array": Difference(
         {"find": "c", "sort": {"a.x": -1, "a": 1, "_id": 1}},
         [{"_id": 1, "a": [{"x": 1}]}, {"_id": 2, "a": [{}, {"x": 1}]}],
-        sorts_twice_by_one_array,
+        results.sorts_twice_by_one_array,
         needs_reduction=True,
     ),
     "a subnormal double has its shortest text": Difference(
-        evaluate({"$toLower": "$a"}), [{"_id": 1, "a": 5e-324}], spells_a_subnormal_double
+        evaluate({"$toLower": "$a"}), [{"_id": 1, "a": 5e-324}], results.spells_a_subnormal_double
     ),
     "a huge decimal can be rounded": Difference(
-        evaluate({"$ceil": "$a"}), [{"_id": 1, "a": Decimal128("1E+400")}], rounds_a_huge_decimal, needs_reduction=True
+        evaluate({"$ceil": "$a"}),
+        [{"_id": 1, "a": Decimal128("1E+400")}],
+        numbers.rounds_a_huge_decimal,
+        needs_reduction=True,
     ),
     "a removed field comes last when it is set again": Difference(
         {
@@ -199,41 +192,47 @@ DIFFERENCES = {
             "cursor": {},
         },
         [{"_id": 1, "a": [], "b": 1}],
-        reorders_a_removed_field,
+        results.reorders_a_removed_field,
     ),
     "other documents may be examined before a limit is reached": Difference(
         {"find": "c", "filter": {"$expr": {"$size": "$a"}}, "sort": {"n": 1}, "limit": 1},
         [{"_id": 1, "a": [0], "n": 1}, {"_id": 2, "n": 2}],
-        fails_on_an_unneeded_document,
+        errors.fails_on_an_unneeded_document,
         needs_reduction=True,
         indexes=[{"key": {"n": 1}}],
     ),
     "an operator may check an operand although another is null": Difference(
         evaluate({"$dateDiff": {"startDate": "$a", "endDate": "$b", "unit": "day"}}),
         [{"_id": 1, "a": 1}],
-        fails_beside_a_null_operand,
+        errors.fails_beside_a_null_operand,
         needs_reduction=True,
     ),
     "$and and $or evaluate the operands before a constant": Difference(
         {"find": "c", "filter": {"$expr": {"$or": [{"$size": "$a"}, {"$literal": 1}]}}},
         [{"_id": 1}],
-        fails_before_a_constant,
+        errors.fails_before_a_constant,
         needs_reduction=True,
     ),
     "an inexact sum may differ after 15 digits": Difference(
-        evaluate({"$sum": [1e21, "$a", 3]}), [{"_id": 1, "a": Decimal128("2.50")}], rounds_a_sum_differently
+        evaluate({"$sum": [1e21, "$a", 3]}), [{"_id": 1, "a": Decimal128("2.50")}], numbers.rounds_a_sum_differently
+    ),
+    "a sum is a double once a partial sum exceeds an int64": Difference(
+        evaluate({"$sum": "$a"}),
+        [{"_id": 1, "a": [(1 << 63) - 1, 2, -(1 << 63)]}],
+        numbers.overflows_a_partial_sum,
+        needs_reduction=True,
     ),
     "a product may be a zero of the other sign": Difference(
-        evaluate({"$multiply": ["$a", 0, 0.1]}), [{"_id": 1, "a": -1}], has_a_zero_of_another_sign
+        evaluate({"$multiply": ["$a", 0, 0.1]}), [{"_id": 1, "a": -1}], numbers.has_a_zero_of_another_sign
     ),
     "code with and without a scope is one type": Difference(
         {"find": "c", "filter": {"a": {"$lte": Code("g()", {"x": 1})}}},
         [{"_id": 1, "a": Code("f()")}],
-        compares_both_kinds_of_code,
+        results.compares_both_kinds_of_code,
         needs_reduction=True,
     ),
     "string operators reject code and timestamps": Difference(
-        evaluate({"$toLower": "$a"}), [{"_id": 1, "a": Code("f()")}], converts_no_code_or_timestamp
+        evaluate({"$toLower": "$a"}), [{"_id": 1, "a": Code("f()")}], errors.converts_no_code_or_timestamp
     ),
     "an invalid constant fails only when it is evaluated": Difference(
         {
@@ -242,27 +241,39 @@ DIFFERENCES = {
             "cursor": {},
         },
         [{"_id": 1}],
-        skips_an_invalid_constant,
+        errors.skips_an_invalid_constant,
         needs_reduction=True,
     ),
     "milliseconds are summed before they are rounded": Difference(
         evaluate({"$add": ["$a", "$b", "$b"]}),
         [{"_id": 1, "a": DatetimeMS(0), "b": Decimal128("1.5")}],
-        rounds_milliseconds_once,
+        numbers.rounds_milliseconds_once,
         needs_reduction=True,
     ),
     "_id may be set to an equal number of another type": Difference(
-        update({"$set": {"_id": 1.0}}), [{"_id": 1}], sets_an_equal_id, needs_reduction=True
+        update({"$set": {"_id": 1.0}}), [{"_id": 1}], writes.sets_an_equal_id, needs_reduction=True
     ),
     "an overflowing power keeps its sign": Difference(
-        evaluate({"$pow": ["$a", 2**31 - 1]}), [{"_id": 1, "a": Decimal128("-1.5")}], overflows_a_negative_power
+        evaluate({"$pow": ["$a", 2**31 - 1]}), [{"_id": 1, "a": Decimal128("-1.5")}], numbers.overflows_a_negative_power
     ),
     "the positional $ needs an array": Difference(
         {"update": "c", "updates": [{"q": {"a.x": 1}, "u": {"$set": {"a.$.y": 2}}}]},
         [{"_id": 1, "a": {"x": [1]}}],
-        has_a_position_outside_an_array,
+        writes.has_a_position_outside_an_array,
+        needs_reduction=True,
     ),
     "$zip evaluates all inputs": Difference(
-        evaluate({"$zip": {"inputs": ["$a", {"$size": "$a"}]}}), [{"_id": 1}], fails_in_a_skipped_operand
+        evaluate({"$zip": {"inputs": ["$a", {"$size": "$a"}]}}),
+        [{"_id": 1}],
+        errors.fails_in_a_skipped_operand,
+        needs_reduction=True,
     ),
 }
+
+
+def recognized(case: Case, is_reduced: bool = True) -> str | None:
+    """The name of the difference that explains a disagreement."""
+    for name, known in DIFFERENCES.items():
+        if known.recognizes and (is_reduced or not known.needs_reduction) and known.recognizes(case):
+            return name
+    return None

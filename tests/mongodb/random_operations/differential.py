@@ -7,8 +7,8 @@ from dataclasses import replace
 import deployments
 
 from .commands import Commands, Data
-from .differences import DIFFERENCES
-from .pair import Case, Pair, Reference, Server
+from .differences import DIFFERENCES, recognized
+from .pair import Case, Oracle, Pair, Reference, Server
 from .reduction import features, reduced
 
 OPERATIONS_PER_DATA_SET = 50
@@ -35,8 +35,7 @@ class Tally:
                 print(f"{symptom}: {' '.join(sorted(features(case)))}\n{case}\n", flush=True)
 
     def count_as_known(self, symptom: str, case: Case, is_reduced: bool) -> bool:
-        eligible = {name: known for name, known in DIFFERENCES.items() if is_reduced or not known.needs_reduction}
-        if listed := next((name for name, known in eligible.items() if known.recognizes(case)), None):
+        if listed := recognized(case, is_reduced):
             self.permitted[f"documented: {listed}"] += 1
             return True
         present = features(case)
@@ -59,10 +58,13 @@ class Tally:
 
 def examples_differ(pair: Pair) -> bool:
     cases = {name: pair.run(one.command, Data(one.documents, [], one.indexes)) for name, one in DIFFERENCES.items()}
-    agreeing = {name: case for name, case in cases.items() if case.symptom() is None}
-    for name, case in agreeing.items():
-        print(f"a documented difference does not occur: {name}\n{case}\n")
-    return not agreeing
+    passed = True
+    for name, case in cases.items():
+        recognizes = DIFFERENCES[name].recognizes
+        if case.symptom() is None or (recognizes and not recognizes(case)):
+            print(f"a documented difference does not occur: {name}\n{case}\n")
+            passed = False
+    return passed
 
 
 def compare(pair: Pair, seed: int, operations: int) -> bool:
@@ -84,8 +86,10 @@ def run(program: str | None, seed: int, operations: int) -> bool:
     generator produces only commands with a determined result."""
     with deployments.mongod("--setParameter", "enableTestCommands=1") as mongod:
         reference = mongod.uri()
+        oracle = Oracle(Reference(reference, "oracle"))
         if program is None:
-            return compare(Pair(Reference(reference, "first"), Reference(reference, "second")), seed, operations)
+            pair = Pair(Reference(reference, "first"), Reference(reference, "second"), oracle)
+            return compare(pair, seed, operations)
         with deployments.jettra(program, size=1) as node:
-            pair = Pair(Server(node.uri(), "differential"), Reference(reference, "differential"))
+            pair = Pair(Server(node.uri(), "differential"), Reference(reference, "differential"), oracle)
             return all([examples_differ(pair), compare(pair, seed, operations)])

@@ -1,7 +1,8 @@
 """Runs a command on JettraDB and on MongoDB, and makes the outcomes comparable."""
 from __future__ import annotations
 
-from dataclasses import dataclass, field
+from collections.abc import Callable
+from dataclasses import dataclass, replace
 from typing import Any
 
 import pymongo
@@ -11,23 +12,38 @@ from pymongo.errors import OperationFailure
 
 from .commands import Data
 from .pipelines import ROUNDED_FIELD, SET_FIELD, UNORDERED_STAGES
+from .trees import agree, parts
 from .values import Document
 
 WRITES = ("insert", "update", "delete", "findAndModify")
 RESULT_FIELDS = ("n", "nModified", "upserted", "lastErrorObject", "value")
+BAD_VALUE = 2
 PARALLEL_ARRAYS = 171
 DUPLICATE_KEY = 11000
 
 
-@dataclass
+@dataclass(eq=False)
 class Outcome:
-    """The text of a result, the codes of its errors, and after a write the text of the collection."""
+    """A result, the codes of its errors, and after a write the collection. The message is not compared."""
 
-    result: str = ""
+    value: Any = None
     codes: tuple[int, ...] = ()
-    stored: str = ""
-    message: str = field(default="", compare=False)
-    documents: list[Document] = field(default_factory=list, compare=False)
+    documents: list[Document] | None = None
+    message: str = ""
+
+    @property
+    def result(self) -> str:
+        return "" if self.value is None else show(self.value)
+
+    @property
+    def stored(self) -> str:
+        return "" if self.documents is None else show(self.documents)
+
+    def changed(self, change: Callable[[Any], Any]) -> Outcome:
+        return replace(self, value=change(self.value), documents=change(self.documents))
+
+    def __eq__(self, other: Any) -> bool:
+        return (self.codes, self.result, self.stored) == (other.codes, other.result, other.stored)
 
     def __str__(self) -> str:
         errors = f"error {', '.join(map(str, self.codes))}: {self.message[:200]}" if self.codes else ""
@@ -40,8 +56,39 @@ class Case:
     data: Data
     ours: Outcome
     theirs: Outcome
-    # After a duplicate key error of MongoDB alone: whether its indexes accept the documents that JettraDB has stored.
-    is_valid_in_mongodb: bool = False
+    # Runs another command on MongoDB.
+    reference: Callable[[Document, Data], Outcome]
+
+    def statement(self) -> Document:
+        """The part of the command that has its filter and options."""
+        return self.command.get("updates", self.command.get("deletes", [self.command]))[0]
+
+    def inputs(self) -> list[Any]:
+        return list(parts([self.command, self.data.c, self.data.d]))
+
+    def ask(self, command: Document | None = None, **data: list[Document]) -> Outcome:
+        """MongoDB's outcome with another command, or with other parts of the data."""
+        return self.reference(command or self.command, replace(self.data, **data))
+
+    def initial_documents(self) -> list[Document]:
+        """The documents of `c` that the indexes have accepted, in the order of `_id`."""
+        return self.ask({"find": "c"}).value
+
+    def behaves_like(self, command: Document | None = None, **data: list[Document]) -> bool:
+        """Whether JettraDB's outcome is exactly MongoDB's for that other input."""
+        return self.ours == self.ask(command, **data)
+
+    def differs_only_in(self, may_differ: Callable[[Any, Any], bool]) -> bool:
+        """Whether the outcomes are equal except for such pairs of JettraDB's value and MongoDB's."""
+        ours, theirs = ([one.value, one.documents] for one in (self.ours, self.theirs))
+        return self.ours.codes == self.theirs.codes and agree(ours, theirs, may_differ)
+
+    def fails_with(self, code: int) -> bool:
+        """Whether JettraDB reports this error, and has neither made nor reported a change."""
+        name = next(iter(self.command))
+        counts = {"update": {"n": 0, "nModified": 0}, "delete": {"n": 0}, "insert": {"n": 0}}
+        reply = {**counts[name], "rejected": [0]} if name in counts else None
+        return self.ours == Outcome(reply, (code,), self.initial_documents() if name in WRITES else None)
 
     def symptom(self) -> str | None:
         """How the outcomes differ, or None if they agree."""
@@ -118,10 +165,9 @@ class Server:
         else:
             errors = reply.get("writeErrors", [])
             codes, messages = tuple(one["code"] for one in errors), "; ".join(one["errmsg"] for one in errors)
-            outcome = Outcome(show(result_of(command, reply)), codes, message=messages)
+            outcome = Outcome(result_of(command, reply), codes, message=messages)
         if next(iter(command)) in WRITES:
             outcome.documents = list(self.db.c.find().sort("_id"))
-            outcome.stored = show(outcome.documents)
         return outcome
 
 
@@ -150,11 +196,32 @@ class Reference(Server):
         return super().run(command)
 
 
+class Oracle:
+    """Runs each command on its own data, in a database that the comparison does not use."""
+
+    def __init__(self, server: Server) -> None:
+        self.server = server
+        self.loaded: Data | None = None
+        self.is_changed = False
+
+    def __call__(self, command: Document, data: Data) -> Outcome:
+        if self.loaded is None or self.loaded.indexes != data.indexes:
+            self.server.create_indexes(data.indexes)
+        if self.loaded is None or self.is_changed or show(vars(self.loaded)) != show(vars(data)):
+            self.server.load("c", data.c)
+            self.server.load("d", data.d)
+
+        self.loaded = data
+        self.is_changed = next(iter(command)) in WRITES
+        return self.server.run(command)
+
+
 class Pair:
     """Both servers, with the same data."""
 
-    def __init__(self, ours: Server, theirs: Server) -> None:
+    def __init__(self, ours: Server, theirs: Server, oracle: Oracle) -> None:
         self.ours, self.theirs = ours, theirs
+        self.oracle = oracle
         # The text of each part of the data, while both servers are known to hold it.
         self.loaded: dict[str, str] = {}
 
@@ -172,10 +239,7 @@ class Pair:
 
     def run(self, command: Document, data: Data) -> Case:
         self.load(data)
-        case = Case(command, data, self.ours.run(command), self.theirs.run(command))
+        case = Case(command, data, self.ours.run(command), self.theirs.run(command), self.oracle)
         if case.theirs.stored:
             self.loaded["c"] = case.theirs.stored if case.ours.stored == case.theirs.stored else "unknown"
-        if case.theirs.codes == (DUPLICATE_KEY,) and not case.ours.codes:
-            case.is_valid_in_mongodb = not self.theirs.load("c", case.ours.documents)
-            self.loaded["c"] = "unknown"
         return case

@@ -1,0 +1,171 @@
+"""The results of each release that a later one has corrected."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Callable
+from dataclasses import dataclass, replace
+from typing import Any
+
+from bson import DatetimeMS, json_util
+from bson.codec_options import DatetimeConversion
+from bson_values import show
+from random_operations.trees import (
+    agree,
+    as_list,
+    members,
+    operands,
+    removed_fields,
+    rewritten,
+    with_fields_last,
+)
+from released_rounds import Outcome
+
+
+@dataclass
+class Case:
+    """A statement, and its outcomes on a release and on this build."""
+
+    kind: str
+    # SQL text, a driver's command, or the members of a mongosh statement.
+    statement: Any
+    old: Outcome
+    new: Outcome
+    # The outcome on the release after the compared one, if there is one.
+    successor: Outcome | None = None
+
+    def is_newly_accepted(self, message: str) -> bool:
+        return not self.new.code and bool(re.search(message, self.old.message))
+
+    def differs_only_in(self, may_differ: Callable[[Any, Any], bool]) -> bool:
+        """Whether both succeed, and agree except for such pairs of an old and a new value."""
+        old, new = (json.loads(f"[{one.result},{one.stored}]") for one in (self.old, self.new))
+        return not self.old.code and not self.new.code and agree(old, new, may_differ)
+
+    def agrees_after(self, change: Callable[[Any], Any]) -> bool:
+        return self.differs_only_in(lambda old, new: show(change(old)) == show(change(new)))
+
+
+Recognizer = Callable[[Case], bool]
+
+
+def has_code(code: int, phrase: str) -> Recognizer:
+    """An error with this phrase has MongoDB's code instead of BadValue."""
+
+    def recognizes(case: Case) -> bool:
+        is_same_error = case.old.message == case.new.message and phrase in case.old.message
+        return case.old.code == "2" and is_same_error and case.new == replace(case.old, code=str(code))
+
+    return recognizes
+
+
+def as_released(recognizes: Recognizer) -> Recognizer:
+    """A correction that the next release has made. This build must give exactly that release's outcome."""
+    return lambda case: case.new == case.successor and recognizes(case)
+
+
+def decoded(value: Any) -> Any:
+    options = json_util.JSONOptions(datetime_conversion=DatetimeConversion.DATETIME_MS)
+    is_typed = isinstance(value, dict) and value.keys() & {"$date", "$numberInt"}
+    return json_util.loads(json.dumps(value), json_options=options) if is_typed else value
+
+
+def joins_more_gaps(case: Case) -> bool:
+    """A join on `r.x` differs only in foreign documents that have an element of `r` without `x`."""
+
+    def has_gap(joined: Any) -> bool:
+        return any(isinstance(one, dict) and "x" not in one for one in as_list(joined.get("r")))
+
+    def without_gaps(value: Any) -> Any:
+        return rewritten(value, "joined", lambda joined: {"joined": [one for one in joined if not has_gap(one)]})
+
+    return (
+        case.kind.endswith("bson")
+        and "r.x" in operands(case.statement, "foreignField")
+        and case.agrees_after(without_gaps)
+    )
+
+
+def chooses_another_match(case: Case) -> bool:
+    """An unsorted write of one document has a negation, for which the release could not use an index."""
+    is_single = set(operands(case.statement, "method")) & {"updateOne", "replaceOne", "deleteOne"}
+    if not is_single or not operands(case.statement["arguments"][0], "$nor", "$not", "$ne", "$nin"):
+        return False
+    old, new = (set(map(show, json.loads(one.stored))) for one in (case.old, case.new))
+    return case.kind.endswith("bson") and len(old) == len(new) and len(old - new) <= 2
+
+
+def moves_only(case: Case, names: set[str]) -> bool:
+    return case.kind.endswith("bson") and case.agrees_after(lambda value: with_fields_last(value, names))
+
+
+def moves_a_removed_field(case: Case) -> bool:
+    return moves_only(case, removed_fields(case.statement))
+
+
+def moves_a_matched_array(case: Case) -> bool:
+    return moves_only(case, {name for name, one in members(case.statement) if operands(one, "$elemMatch")})
+
+
+def gets_a_field_of_null(case: Case) -> bool:
+    def adds_null(old: Any, new: Any) -> bool:
+        if not isinstance(old, dict) or not isinstance(new, dict):
+            return False
+        return show(old) == show({name: one for name, one in new.items() if name in old or one is not None})
+
+    return (
+        case.kind.endswith("json") and bool(operands(case.statement, "$getField")) and case.differs_only_in(adds_null)
+    )
+
+
+def finds_text_across_the_end(case: Case) -> bool:
+    has_end = any(len(arguments) == 4 for arguments in operands(case.statement, "$indexOfCP"))
+    return has_end and case.differs_only_in(lambda old, new: decoded(old) == -1 and type(decoded(new)) is int)
+
+
+def rounds_half_a_millisecond(case: Case) -> bool:
+    def are_adjacent(*values: Any) -> bool:
+        old, new = map(decoded, values)
+        return isinstance(old, DatetimeMS) and isinstance(new, DatetimeMS) and abs(int(old) - int(new)) == 1
+
+    return bool(operands(case.statement, "$add", "$subtract")) and case.differs_only_in(are_adjacent)
+
+
+def sorts_by_whole_values(case: Case) -> bool:
+    def is_permutation(old: Any, new: Any) -> bool:
+        are_arrays = isinstance(old, list) and isinstance(new, list)
+        return are_arrays and not operands(old, "_id") and sorted(map(show, old)) == sorted(map(show, new))
+
+    has_path = any(isinstance(one["sortBy"], dict) for one in operands(case.statement, "$sortArray"))
+    return has_path and case.differs_only_in(is_permutation)
+
+
+def filters_before_it_fails(case: Case) -> bool:
+    """The release rejects an operand in a stage that a later `$match` now precedes."""
+    is_filtered = re.search(r"\$(addFields|set)\b.*\$match", show(case.statement))
+    return bool(is_filtered) and case.is_newly_accepted(r"^\$\w+ takes ")
+
+
+SINCE_0_3: dict[str, Recognizer] = {
+    "two changes of one element have MongoDB's code": has_code(40, "changes the same array element"),
+    "a stage that an update cannot have has MongoDB's code": has_code(72, "an update pipeline supports only"),
+}
+SINCE_0_2: dict[str, Recognizer] = {
+    **SINCE_0_3,
+    "an inclusion among exclusions has MongoDB's code": as_released(has_code(31253, "")),
+    "an exclusion among inclusions has MongoDB's code": as_released(has_code(31254, "")),
+    "$lookup matches null as find does": as_released(joins_more_gaps),
+    "an index finds another match first": as_released(chooses_another_match),
+    "a removed field keeps its position": as_released(moves_a_removed_field),
+    "$elemMatch among exclusions keeps its position": as_released(moves_a_matched_array),
+    "$getField of null is null": as_released(gets_a_field_of_null),
+    "a match of $indexOfCP may cross the end": as_released(finds_text_across_the_end),
+    "decimal milliseconds round to even": as_released(rounds_half_a_millisecond),
+    "$sortArray compares whole values": as_released(sorts_by_whole_values),
+    "a filter runs before a stage that would fail": as_released(filters_before_it_fails),
+}
+
+
+def recognized(corrections: dict[str, Recognizer], case: Case) -> str | None:
+    return next((name for name, recognizes in corrections.items() if recognizes(case)), None)
