@@ -38,6 +38,9 @@ pub mod extended;
 pub mod field_set;
 pub mod filter;
 pub mod geo;
+#[cfg(test)]
+#[allow(clippy::unwrap_used, clippy::expect_used)]
+mod golden;
 pub mod index;
 mod index_collation;
 pub(crate) mod index_contents;

@@ -1,0 +1,130 @@
+//! Evaluates a case through the functions that `apply` calls.
+
+use super::file::Case;
+use crate::document::expression::Expression;
+use crate::document::options::CollectionOptions;
+use crate::document::place::Place;
+use crate::document::rule::Rules;
+use crate::document::steps::{Shape, StepBudget};
+use crate::document::update::{Update, UpdateTime};
+use crate::document::work::Work;
+use crate::document::{Filter, Value, ValueModel, json};
+use crate::error::{Error, Result};
+
+const PLACEHOLDER: &str = r#""?""#;
+
+/// A parsed source, as a function of a document.
+type Program = Box<dyn Fn(&[u8], &StepBudget) -> Result<String>>;
+
+/// The steps and the result or error for each document.
+pub fn outcomes(case: &Case, documents: &[Vec<u8>], model: ValueModel, level: u64) -> Vec<String> {
+    if !case.source.contains(PLACEHOLDER) {
+        let program = parse(&case.kind, &case.source, model, level);
+        return documents.iter().map(|document| outcome(&program, document, level)).collect();
+    }
+
+    let with_operand = |document: &Vec<u8>| {
+        let operand = model.value(document).member("x").map_or_else(|| "null".to_owned(), |operand| text(&operand));
+        outcome(&parse(&case.kind, &case.source.replace(PLACEHOLDER, &operand), model, level), document, level)
+    };
+    documents.iter().map(with_operand).collect()
+}
+
+fn outcome(program: &Result<Program>, document: &[u8], level: u64) -> String {
+    let budget = StepBudget::at_level(level);
+
+    match program.as_ref().map(|program| program(document, &budget)) {
+        Ok(Ok(result)) => format!("{} steps: {result}", budget.used()),
+        Ok(Err(error)) => format!("{} steps, error: {}", budget.used(), serde_json::to_string(&error).unwrap()),
+        Err(error) => format!("invalid: {}", serde_json::to_string(error).unwrap()),
+    }
+}
+
+fn text(json: &[u8]) -> String {
+    String::from_utf8(json.to_vec()).unwrap()
+}
+
+fn parse(kind: &str, source: &str, model: ValueModel, level: u64) -> Result<Program> {
+    let source = json::compact(source.as_bytes(), model).map_err(|error| Error::bad_request(error.to_string()))?;
+    let source = model.value(&source);
+
+    match kind {
+        "expression" => expression(source, level),
+        "options" => options(source, level),
+        "filter" => filter(source, level),
+        "update" => update(source, level),
+        "sql" => Ok(modification(Update::decode_computed(&source, model)?.at_level(level), Filter::all(model), level)),
+        "rule" => rule(source, level),
+        _ => panic!("unknown kind of case: {kind}"),
+    }
+}
+
+fn expression(source: Value<'_>, _level: u64) -> Result<Program> {
+    let expression = Expression::parse(source, &Place::root(source.model()))?;
+
+    Ok(Box::new(move |document, budget| {
+        expression.is_true_within(document, budget)?;
+        Ok(expression.evaluate(document)?.map_or_else(|| "missing".to_owned(), |value| text(&value)))
+    }))
+}
+
+fn options(source: Value<'_>, _level: u64) -> Result<Program> {
+    let options = CollectionOptions::parse(source)?;
+
+    Ok(Box::new(move |document, budget| {
+        options.validate(None, document, budget)?;
+        Ok(format!("accepted, with {} bytes of options", options.memory_bytes()))
+    }))
+}
+
+fn filter(source: Value<'_>, level: u64) -> Result<Program> {
+    let filter = Filter::parse_replicated(&source, level, source.model())?;
+
+    Ok(Box::new(move |document, budget| {
+        if filter.has_local_condition() {
+            return Ok("declined".to_owned());
+        }
+        filter.charge(budget, document, Shape::of(document))?;
+        Ok(filter.matches(document)?.to_string())
+    }))
+}
+
+/// The source is `[update, filter?, array filters?]`.
+fn update(source: Value<'_>, level: u64) -> Result<Program> {
+    let model = source.model();
+    let part = |n: usize, default: &'static str| source.elements().nth(n).map_or(default.as_bytes(), Value::bytes);
+
+    let filter = Filter::parse_replicated(part(1, "{}"), level, model)?;
+    let update = Update::parse_filtered(part(0, "{}"), part(2, "[]"), model)?.at_level(level);
+    Ok(modification(update, filter, level))
+}
+
+/// Updates a document that matches the filter, and otherwise upserts.
+fn modification(update: Update, filter: Filter, level: u64) -> Program {
+    let time = UpdateTime::at(1_700_000_000_123, 7, level);
+
+    Box::new(move |document, budget| {
+        if !update.is_replicable() {
+            return Ok("declined".to_owned());
+        }
+        if !filter.matches(document)? {
+            return Ok(text(&update.upserted(&filter, time)?));
+        }
+        budget.charge(update.steps(Shape::of(document)))?;
+        Ok(text(&update.apply_matched(document, &filter, time)?))
+    })
+}
+
+/// The source is `{path: rule}`.
+fn rule(source: Value<'_>, level: u64) -> Result<Program> {
+    if source.model().is_bson() {
+        return Ok(Box::new(|_, _| Ok("not applicable".to_owned())));
+    }
+    let rules = Rules::parse(format!(r#"{{"c":[{}]}}"#, text(&source)).as_bytes())?;
+
+    Ok(Box::new(move |document, budget| {
+        let mut work = Work::within(level, budget.clone());
+        rules.of("c").iter().try_for_each(|rule| rule.check(document, &mut work))?;
+        Ok("accepted".to_owned())
+    }))
+}
