@@ -94,6 +94,16 @@ pub const DROP_RECORDS: u64 = 9;
 
 /// From this level on, a collection may have options, an index can be altered, and a rename can replace its target.
 pub const COLLECTION_OPTIONS: u64 = 9;
+/// From this level on, a validator is stored with the level at which it was set, and keeps the semantics of that level.
+pub const VALIDATOR_LEVELS: u64 = 10;
+/// From this level on, replicated expressions convert the common notations of dates and numbers in strings.
+pub const TEXT_CONVERSIONS: u64 = 10;
+/// From this level on, a number in the path of a replicated expression in a `bson` database is a field name.
+pub const NUMERIC_FIELD_NAMES: u64 = 10;
+/// From this level on, a replicated update in a `bson` database appends fields with numeric names in numeric order.
+pub const NUMERIC_FIELD_ORDER: u64 = 10;
+/// From this level on, replicated patterns in a `bson` database may use the syntax of `json` that is invalid in PCRE.
+pub const PATTERN_EXTENSIONS: u64 = 10;
 /// From this level on, there is a recovery window, previous versions are deltas, and tombstones move to the history.
 pub const HISTORY: u64 = 9;
 /// From this level on, the history of the catalog outlasts the recovery window, and the steps of a bulk write count as

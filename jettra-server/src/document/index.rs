@@ -16,6 +16,7 @@ use super::sort::{Sort, SortPart};
 use super::special_index::text::TextIndex;
 use super::special_index::{Layout, SpecialIndex};
 use super::text::ANALYZER;
+use super::unicode;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
@@ -160,7 +161,7 @@ impl IndexDefinition {
         let json = model.value(json.bytes());
         let known = || MEMBERS.iter().chain(EXTENDED_OPTIONS).copied();
         if let Some((unknown, _)) = json.members().find(|(name, _)| !known().any(|known| known == name)) {
-            let nearest = jettra_client::nearest(&unknown, known());
+            let nearest = unicode::nearest(&unknown, known());
             let nearest = nearest.map_or_else(String::new, |name| format!("; did you mean {name}?"));
             return Err(Error::bad_request(format!("unknown index option {}{nearest}", shown(&unknown))));
         }
@@ -422,7 +423,7 @@ fn field(keys: &[SortPart]) -> String {
 }
 
 fn check_name(name: &str) -> Result<()> {
-    let is_fine = (1..=LONGEST_NAME).contains(&name.chars().count()) && !name.contains(char::is_control);
+    let is_fine = (1..=LONGEST_NAME).contains(&name.chars().count()) && !name.contains(unicode::is_control);
     if is_fine {
         Ok(())
     } else {

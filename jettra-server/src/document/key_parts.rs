@@ -7,6 +7,7 @@ use super::json::push_string;
 use super::model::ValueModel;
 use super::order_key;
 use super::sort::SortPart;
+use super::unicode;
 use super::value::Kind;
 
 /// The types by their first byte. In a `json` key, a missing field has its own byte, which reads as `Undefined`.
@@ -60,7 +61,7 @@ impl KeyPart<'_> {
             }
             Kind::String => {
                 let text =
-                    str::from_utf8(bytes.split_last()?.1).ok().filter(|text| !text.contains(char::is_control))?;
+                    str::from_utf8(bytes.split_last()?.1).ok().filter(|text| !text.contains(unicode::is_control))?;
                 let mut json = Vec::with_capacity(text.len() + 2);
                 push_string(&mut json, text);
                 json

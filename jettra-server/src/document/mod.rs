@@ -9,11 +9,13 @@
 //! - `body`: a whole document on its way in; [`size`]: its limits as text and as BSON; [`zero_names`]: names that BSON lacks
 //! - [`value`], [`number`]: values; `value_order`: their total order; [`decimal`]: arithmetic; [`date`]: moments
 //! - [`date_literal`], [`numeric_id`]: query operands that stand for stored strings; `expiry`: the dates of a TTL index
+//! - `date_string`: the notations of dates that conversions accept
 //! - [`path`]: where something stands in it; [`field_set`]: the fields that a stage reads; `tokens`: reading in one pass
 //! - [`filter`]: which documents are meant; [`expression`]: what is worked out from one
 //! - [`sort`], [`projection`], [`array_projection`]: in which order an answer has them, and which of their fields it shows
 //! - [`rule`]: what a database keeps of its documents; [`schema`]: that as JSON Schema; `work`: what they may take
 //! - [`options`]: the options of a collection; [`validator`], `json_schema`, `metered_pattern`: its validator
+//! - `semantics`: the language at each feature level; `unicode`: pinned character data; `golden`: the tests of both
 //! - [`steps`]: the work budget of a replicated command; `regex_cost`, `index_cost`: what patterns and indexes take of it
 //! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
 //! - [`index_pattern`], [`special_index`], `index_fault`: the other index types; [`text`]: terms; [`geo`]: geometry
@@ -30,6 +32,7 @@ pub mod collation;
 pub mod compose;
 pub mod date;
 pub mod date_literal;
+mod date_string;
 pub mod decimal;
 pub mod difference;
 mod expiry;
@@ -69,6 +72,7 @@ pub mod projection;
 mod regex_cost;
 pub mod rule;
 pub mod schema;
+pub(crate) mod semantics;
 pub mod size;
 pub mod sort;
 pub mod special_index;
@@ -78,6 +82,7 @@ pub mod table;
 pub mod text;
 pub(crate) mod tokens;
 pub mod type_loss;
+mod unicode;
 pub mod update;
 pub mod validator;
 pub mod value;

@@ -8,6 +8,7 @@ use unicode_normalization::{UnicodeNormalization, is_nfc};
 
 use super::extended::{Typed, id};
 use super::model::ValueModel;
+use super::unicode;
 use crate::error::{Error, Result};
 
 /// Characters in the longest name of a database, a collection or a node.
@@ -256,13 +257,13 @@ impl DocumentId {
 pub fn shown(value: &str) -> String {
     const LONGEST: usize = 64;
     if value.len() <= LONGEST {
-        return format!("{value:?}");
+        return unicode::quote(value);
     }
     let mut end = LONGEST;
     while !value.is_char_boundary(end) {
         end -= 1;
     }
-    format!("{:?}…", &value[..end])
+    unicode::quote(&value[..end]) + "…"
 }
 
 /// Like [`shown`], but shows the key of a document in a `bson` database as its `_id`.
@@ -344,7 +345,7 @@ fn may_stand_in_name(c: char) -> bool {
     let is_invisible = matches!(c,
         '\u{034f}' | '\u{115f}' | '\u{1160}' | '\u{17b4}' | '\u{17b5}' | '\u{180b}'..='\u{180f}' | '\u{3164}'
         | '\u{fe00}'..='\u{fe0f}' | '\u{ffa0}' | '\u{e0100}'..='\u{e01ef}');
-    let is_known = c.is_alphanumeric() || is_combining_mark(c) || matches!(c, '_' | '.' | '-' | ' ');
+    let is_known = unicode::is_alphanumeric(c) || is_combining_mark(c) || matches!(c, '_' | '.' | '-' | ' ');
     is_known && !is_invisible
 }
 

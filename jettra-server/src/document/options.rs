@@ -9,6 +9,7 @@ use super::steps::StepBudget;
 use super::validator::Validator;
 use super::value::{Kind, Value};
 use crate::error::{CollectionFault, Error, Result, ValueFault};
+use crate::feature;
 
 /// The size of the options of one collection as JSON.
 pub const MAX_OPTION_BYTES: usize = 256 << 10;
@@ -105,11 +106,11 @@ fn object_of<T: AsRef<[u8]>>(mut value_of: impl FnMut(&str) -> Result<Option<T>>
 }
 
 impl CollectionOptions {
-    /// Parses an object of options. Null stands for the default.
+    /// Parses an object of options. Null stands for the default. A validator gets the semantics of `feature_level`.
     ///
     /// # Errors
     /// `bad_request` or `too_large`.
-    pub fn parse(json: Value<'_>) -> Result<CollectionOptions> {
+    pub fn parse(json: Value<'_>, feature_level: u64) -> Result<CollectionOptions> {
         check_names(json, &NAMES)?;
         let mut options = CollectionOptions { model: json.model(), ..CollectionOptions::default() };
         // The validator needs it.
@@ -119,7 +120,7 @@ impl CollectionOptions {
             .map_or(Ok(None), Collation::parse)?
             .unwrap_or_default();
         options.json = object_of(|name| match json.member(name).filter(|value| !value.is_null()) {
-            Some(value) => options.set(name, value),
+            Some(value) => options.set(name, value, feature_level),
             None => Ok((name == "pipeline" && options.view.is_some()).then(|| b"[]".to_vec())),
         })?;
         if options.cap.is_some_and(|cap| cap.bytes == 0) {
@@ -135,8 +136,22 @@ impl CollectionOptions {
         Ok(options)
     }
 
+    /// Parses the [`Self::json`] and the [`Self::validator_level`] of a command or of the catalog.
+    ///
+    /// # Errors
+    /// As [`Self::parse`].
+    pub fn parse_stored(json: Value<'_>, validator_level: Option<u64>) -> Result<CollectionOptions> {
+        Self::parse(json, validator_level.unwrap_or(feature::COLLECTION_OPTIONS))
+    }
+
+    /// The feature level of the validator, which every copy of the options must carry. `None` without a validator, and
+    /// below [`feature::VALIDATOR_LEVELS`], where the formats have no such field.
+    pub fn validator_level(&self) -> Option<u64> {
+        self.validator.as_ref().map(|validator| validator.level).filter(|level| *level >= feature::VALIDATOR_LEVELS)
+    }
+
     /// Applies one option, in the order of [`NAMES`]. Returns its stored form, unless it has no effect.
-    fn set(&mut self, name: &str, value: Value<'_>) -> Result<Option<Vec<u8>>> {
+    fn set(&mut self, name: &str, value: Value<'_>, feature_level: u64) -> Result<Option<Vec<u8>>> {
         let one_of = |choices: &str| Error::bad_request(format!("{name} takes {choices}, not {}", quoted(value)));
         match (name, value.kind()) {
             ("capped", Kind::True | Kind::False | Kind::Number) => {
@@ -152,7 +167,9 @@ impl CollectionOptions {
                 _ => return Err(wrong_type(name, r#"{"enabled":true or false}"#, value)),
             },
             ("validator", _) if value == b"{}" => return Ok(None),
-            ("validator", Kind::Object) => self.validator = Some(Validator::parse(value, &self.collation)?),
+            ("validator", Kind::Object) => {
+                self.validator = Some(Validator::parse(value, &self.collation, feature_level)?)
+            }
             (LEVEL, Kind::String) => match &*value.text() {
                 "off" => self.level = Level::Off,
                 "moderate" => self.level = Level::Moderate,
@@ -196,10 +213,15 @@ impl CollectionOptions {
     }
 
     /// The options that result from an object of [`CHANGES`]. `current` is `None` for a collection without options.
+    /// Only a validator among the changes gets the semantics of `feature_level`.
     ///
     /// # Errors
     /// As [`Self::parse`].
-    pub fn changed(current: Option<&CollectionOptions>, changes: Value<'_>) -> Result<CollectionOptions> {
+    pub fn changed(
+        current: Option<&CollectionOptions>,
+        changes: Value<'_>,
+        feature_level: u64,
+    ) -> Result<CollectionOptions> {
         check_names(changes, &CHANGES)?;
         let model = changes.model();
         let change = |name: &str| changes.member(change_name(name)).filter(|value| !value.is_null());
@@ -215,7 +237,12 @@ impl CollectionOptions {
         };
         let json =
             object_of(|name| Ok(change(name).or_else(|| current?.value().member(name)).or_else(|| default(name))))?;
-        CollectionOptions::parse(model.value(json.as_bytes()))
+
+        let retained = current.and_then(|current| current.validator.as_ref()).filter(|_| change("validator").is_none());
+        CollectionOptions::parse(
+            model.value(json.as_bytes()),
+            retained.map_or(feature_level, |validator| validator.level),
+        )
     }
 
     /// For a capped collection: these options without its limits, and the change that sets the limits again.
@@ -225,7 +252,8 @@ impl CollectionOptions {
     pub fn without_limits(&self) -> Result<Option<(CollectionOptions, String)>> {
         let Some(cap) = self.cap else { return Ok(None) };
         let change = |bytes: u64, documents: u64| format!(r#"{{"cappedSize":{bytes},"cappedMax":{documents}}}"#);
-        let unlimited = Self::changed(Some(self), self.model.value(change(MAX_CAPPED_BYTES, 0).as_bytes()))?;
+        let unlimited =
+            Self::changed(Some(self), self.model.value(change(MAX_CAPPED_BYTES, 0).as_bytes()), feature::LEVEL)?;
         Ok(Some((unlimited, change(cap.bytes, cap.documents.unwrap_or(0)))))
     }
 

@@ -3,11 +3,12 @@
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use jettra_client::nearest;
-
 use super::model::ValueModel;
 use super::parse_limits::{OPERATOR_PARTS, ParseLimits};
+use super::semantics::Semantics;
+use super::unicode::nearest;
 use crate::error::Error;
+use crate::feature;
 
 /// What is counted over all that is parsed together.
 #[derive(Debug, Default)]
@@ -35,9 +36,8 @@ pub(crate) struct Place {
     pub has_placeholders: bool,
     /// Whether `_id` is the id of a stored document, and therefore a string.
     pub has_text_ids: bool,
-    /// Whether only the syntax of feature level 7 is accepted: no date literals, `$exists: 1` or nested patterns.
-    pub is_legacy: bool,
-    /// Whether `apply` evaluates the result. Expressions are then rejected: they may read the clock or time zone data.
+    pub semantics: Semantics,
+    /// Whether this is the filter of an index or of a command, whose grammar has no `$expr` and no `$jsonSchema`.
     pub is_replicated: bool,
     /// The value model of the database.
     pub model: ValueModel,
@@ -45,9 +45,24 @@ pub(crate) struct Place {
 }
 
 impl Place {
-    /// The top level of a filter, update or pipeline.
+    /// The top level of a filter, update or pipeline that only this node evaluates.
     pub fn root(model: ValueModel) -> Place {
         Place::of("", model)
+    }
+
+    /// The top level of anything that `apply` parses, with the semantics of a feature level.
+    pub fn at_level(model: ValueModel, level: u64) -> Place {
+        Place { semantics: Semantics::Level(level), ..Place::root(model) }
+    }
+
+    /// The top level of a rule. Rules are stored without a level, so their patterns keep their first meaning.
+    pub fn of_rules() -> Place {
+        Place::at_level(ValueModel::Json, feature::RULES)
+    }
+
+    /// Whether only the syntax of feature level 7 is accepted: no date literals, `$exists: 1` or nested patterns.
+    pub fn is_legacy(&self) -> bool {
+        !self.semantics.has(feature::DATES)
     }
 
     pub fn of(text: &str, model: ValueModel) -> Place {
@@ -58,7 +73,7 @@ impl Place {
             is_bound: false,
             has_placeholders: false,
             has_text_ids: false,
-            is_legacy: false,
+            semantics: Semantics::Latest,
             is_replicated: false,
             limits: ParseLimits::replicated(model),
             model,

@@ -12,6 +12,7 @@ use super::model::{ValueModel, caused_by};
 use super::names::shown;
 use super::path::Path;
 use super::place::Place;
+use super::unicode;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
 use crate::limits;
@@ -48,7 +49,7 @@ impl Projection {
     /// # Errors
     /// `bad_request` for what is no path, for a mixture of both ways, and for too many fields.
     pub fn parse(text: Option<&str>, model: ValueModel) -> Result<Self> {
-        let text = text.map(str::trim).unwrap_or_default();
+        let text = text.map(unicode::trim).unwrap_or_default();
         if text.starts_with('{') {
             let json = json::compact(text.as_bytes(), model)
                 .map_err(|error| Error::bad_request(format!("fields is not JSON: {error}")))?;
@@ -63,14 +64,14 @@ impl Projection {
     /// Parses `a,b.c`. Each name selects the path that it spells, and also the top-level key of exactly that name,
     /// which may contain a dot or start with `$`. Names may repeat and overlap.
     fn of_list(text: &str, model: ValueModel) -> Result<Self> {
-        let names: Vec<&str> = text.split(',').filter(|name| !name.trim().is_empty()).collect();
+        let names: Vec<&str> = text.split(',').filter(|name| !unicode::trim(name).is_empty()).collect();
         check_count(names.len())?;
         let mut fields = Tree::default();
         for name in &names {
-            if let Ok(path) = Path::parse(name.trim(), model) {
+            if let Ok(path) = Path::parse(unicode::trim(name), model) {
                 fields.include(&mut path.names());
             }
-            fields.0.extend([*name, name.trim()].map(|key| (key.to_owned(), None)));
+            fields.0.extend([*name, unicode::trim(name)].map(|key| (key.to_owned(), None)));
         }
         let fields = (!names.is_empty()).then_some(Choice { are_shown: true, fields });
         Ok(Projection { fields, without_id: false, model })

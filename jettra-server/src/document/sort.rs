@@ -8,6 +8,7 @@ use super::metadata::Meta;
 use super::model::ValueModel;
 use super::names::{shown, shown_in};
 use super::path::Path;
+use super::unicode;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
@@ -108,15 +109,15 @@ impl Sort {
     /// # Errors
     /// `bad_request`, with what is wrong.
     pub fn parse(text: &str, model: ValueModel) -> Result<Sort> {
-        if text.trim_start().starts_with('{') {
+        if unicode::trim(text).starts_with('{') {
             let json = json::compact(text.as_bytes(), model)
                 .map_err(|error| Error::bad_request(format!("sort is not JSON: {error}")))?;
             return Sort::of_query(model.value(&json));
         }
-        if let Some(direction @ ("" | ":asc" | ":desc")) = text.trim().strip_prefix("$natural") {
+        if let Some(direction @ ("" | ":asc" | ":desc")) = unicode::trim(text).strip_prefix("$natural") {
             return Sort::natural(direction == ":desc", model);
         }
-        let parts = text.split(',').map(str::trim).filter(|part| !part.is_empty()).map(|part| {
+        let parts = text.split(',').map(unicode::trim).filter(|part| !part.is_empty()).map(|part| {
             // So it is written elsewhere; a field of such a name is named in an object.
             let is_other = part.starts_with(['-', '+', '['])
                 || [" asc", " desc"].iter().any(|end| {

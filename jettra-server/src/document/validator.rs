@@ -26,6 +26,8 @@ const FORBIDDEN: [&str; 5] = ["$rand", "$sampleRate", "$text", "$near", "$nearSp
 #[derive(Debug)]
 pub struct Validator {
     root: Clause,
+    /// The feature level at which it was set, and whose semantics it keeps.
+    pub(super) level: u64,
     /// The estimated memory of the compiled patterns.
     pub(super) pattern_bytes: u64,
 }
@@ -42,19 +44,19 @@ enum Clause {
 }
 
 impl Validator {
-    pub(super) fn parse(json: Value<'_>, collation: &Collation) -> Result<Validator> {
+    pub(super) fn parse(json: Value<'_>, collation: &Collation, level: u64) -> Result<Validator> {
         let forbidden = |name: &str| Error::bad_request(format!("a validator cannot contain {name}"));
         if let Some(name) = json::names(&json).find(|name| FORBIDDEN.contains(&&**name)) {
             return Err(forbidden(&name));
         }
-        let at = Place::root(json.model());
+        let at = Place::at_level(json.model(), level);
         let mut filter = Filter::parse_beside(&json, &at)?;
         filter.collate(collation);
         if at.together.now_ms.get().is_some() {
             return Err(forbidden("$$NOW"));
         }
         let pattern_bytes = at.together.regexes.load(std::sync::atomic::Ordering::Relaxed) as u64;
-        Ok(Validator { root: Clause::of(&filter.test, &at)?, pattern_bytes })
+        Ok(Validator { root: Clause::of(&filter.test, &at)?, level, pattern_bytes })
     }
 
     pub(super) fn accepts(&self, document: Value<'_>, budget: &StepBudget) -> Result<bool> {

@@ -1,6 +1,6 @@
 //! Time zones, from the IANA database that is compiled into the server.
 //!
-//! That database changes between releases, so nothing that `apply` runs may use this module.
+//! Validators use it in `apply`, so the crate with that database is pinned.
 
 use jiff::Timestamp;
 use jiff::tz::{Offset, TimeZone};

@@ -56,11 +56,13 @@ pub async fn list(service: &Service, context: &Context, db: &DatabaseName) -> Re
 /// `conflict` if it exists with other options.
 pub async fn create(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<u64> {
     let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
-    let options = checked(&state, (&db, &name), || CollectionOptions::parse(model.value(&json)))?;
+    let options =
+        checked(&state, (&db, &name), || CollectionOptions::parse(model.value(&json), options_level(&state)))?;
     if options.is_empty() && state.collection_options(&db, name.as_str()).is_none() {
         return catalog::create_collection(service, context, db, name).await;
     }
-    let action = CollectionAction::Create { options: options.json().to_owned() };
+    let action =
+        CollectionAction::Create { options: options.json().to_owned(), validator_level: options.validator_level() };
     catalog::change(service, context, Op::Collection { db, name, action }).await
 }
 
@@ -90,7 +92,9 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
     }
     object.end();
     let current = state.collection_options(&db, name.as_str());
-    checked(&state, (&db, &name), || CollectionOptions::changed(current.as_deref(), model.value(&changes)))?;
+    checked(&state, (&db, &name), || {
+        CollectionOptions::changed(current.as_deref(), model.value(&changes), options_level(&state))
+    })?;
     let index = model.value(&json).member("index").filter(|index| !index.is_null());
     let index_change = index.map(|index| index_change(&state, (&db, &name), index)).transpose()?;
     if let Some((old, change)) = &index_change
@@ -141,6 +145,11 @@ async fn prepare(
         return Err(Error::bad_request(format!("the options are an object, not {}", quoted(json))));
     }
     Ok((service.cluster.state()?, model, json.into_owned()))
+}
+
+/// The level for new options. A cluster that is too old for any options rejects the command, and names the level.
+fn options_level(state: &State) -> u64 {
+    state.feature_level().max(feature::COLLECTION_OPTIONS)
 }
 
 /// Parses options, and checks the definition of a view, which `apply` only stores.

@@ -28,7 +28,9 @@ class Patterns(Values):
             opening = self.choice(["(", "(", "(?:", "(?i:", "(?=", "(?!", "(?>"])
             # A repeated group cannot be empty: the matchers differ in what an empty repetition captures.
             return f"{opening}{self.pattern(depth - 1)})" if not quantifier else f"(.(?:{self.pattern(0)})){quantifier}"
-        return self.choice(ATOMS) + quantifier
+        atom = self.choice(ATOMS)
+        # The option x would leave a stray quantifier, which only JettraDB accepts, for programs of version 0.2.
+        return (r"\ " if atom == " " and quantifier else atom) + quantifier
 
     def options(self) -> str:
         return self.choice(["", "", "", "i", "m", "s", "x", "ims"])

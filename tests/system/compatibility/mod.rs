@@ -17,4 +17,5 @@ mod replay_mongodb;
 mod rolling;
 mod startup;
 mod upgrade;
+mod validators;
 mod wire_values;

@@ -165,6 +165,11 @@ impl<'a, 'w> Arguments<'a, 'w> {
         self.scope.document.model()
     }
 
+    /// Whether the change with this constant of [`crate::feature`] applies to the operator.
+    pub fn has(&self, feature: u64) -> bool {
+        self.call.semantics.has(feature)
+    }
+
     pub fn count(&self) -> usize {
         self.call.arguments.len()
     }

@@ -85,7 +85,7 @@ pub(super) fn string(json: Value<'_>) -> Option<String> {
 /// A number or a date as the string operators read it. A double keeps six digits.
 pub(super) fn coerced_text(json: Value<'_>) -> Option<String> {
     match (json.kind(), Typed::parse(json.bytes())) {
-        (_, Some(Typed::Double(value))) if !value.is_finite() => Some(value.to_string().to_lowercase()),
+        (_, Some(Typed::Double(value))) if !value.is_finite() => Some(value.to_string().to_ascii_lowercase()),
         (_, Some(Typed::Double(value))) => Some(double_text(format!("{value:.5e}").parse().ok()?, 6)),
         (Kind::Number | Kind::Date, _) => string(json),
         _ => None,

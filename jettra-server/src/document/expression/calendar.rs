@@ -4,12 +4,13 @@ use super::Evaluated;
 use super::arguments::{Arguments, Operator, Yields, integer, named, null, number, owned};
 use super::dates::{date, in_range, instant, zone};
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
+use crate::document::date_string::names::WEEKDAYS;
 use crate::document::numeric::Numeric;
+use crate::document::unicode;
 use crate::document::value::Kind;
 use crate::error::Result;
 
 const SHIFT: &[&str] = &["startDate", "unit", "amount", "timezone"];
-const WEEKDAYS: [&str; 7] = ["sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"];
 /// The start of 2000, a Saturday. As in MongoDB, bins are counted from it.
 const EPOCH_MS: i64 = 946_684_800_000;
 
@@ -62,7 +63,8 @@ fn unit(args: Arguments<'_, '_>) -> Result<Option<Unit>> {
 
 /// The local time from which units of so many days are counted. Weeks begin on `startOfWeek`, the fourth argument.
 fn first_day(args: Arguments<'_, '_>, days: i64) -> Result<i64> {
-    let name = if args.is_written(3) { args.text(3)?.unwrap_or_default().to_lowercase() } else { "sun".to_owned() };
+    let name =
+        if args.is_written(3) { unicode::lowercase(&args.text(3)?.unwrap_or_default()) } else { "sun".to_owned() };
     let weekday = WEEKDAYS.iter().position(|day| *day == name || day[..3] == *name);
     let weekday = weekday.ok_or_else(|| args.error("takes the name of a day as startOfWeek, such as monday"))?;
     Ok(EPOCH_MS + (weekday as i64 + 1) % days * DAY)

@@ -7,23 +7,14 @@ use super::arguments::{Arguments, Operator, Yields, named, null, owned, text};
 use super::dates::{date, in_range, zone};
 use crate::document::compose;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
+use crate::document::date_string;
+use crate::document::date_string::names::{self, MONTHS};
 use crate::document::zone::Zone;
 use crate::error::{Error, Result};
+use crate::feature;
 
-const MONTHS: [&str; 12] = [
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December",
-];
+/// Trying the notations of a date takes about as long as reading this many bytes.
+const NOTATION_COST: usize = 256;
 
 const WRITTEN: &str = "%Y %m %d %H %M %S %L %j %b %B %w %u %U %V %G %z %Z %%";
 const PARSED: &str = "%Y %m %d %H %M %S %L %b %B %z %%";
@@ -40,7 +31,7 @@ pub(super) static OPERATORS: &[Operator] = &[
         "$dateFromString",
         &["dateString", "format", "onNull", "timezone", "onError"],
         1,
-        "Parses ISO 8601, or a format with `%Y %m %d %H %M %S %L %b %B %z %%`",
+        "Parses a [date string](#date-strings), or a format with `%Y %m %d %H %M %S %L %b %B %z %%`",
         parsed,
     )
     .yielding(Yields::Date),
@@ -118,8 +109,8 @@ fn parsed<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(zone) = zone.filter(|_| format.is_some() || !args.is_written(1)) else { return null() };
     let text = args.model().value(&input).text();
     let found = match &format {
-        Some(format) => by_format(&text, format),
-        None => Moment::parse_stored(&text).map(|time| (time, text.get(10..).is_some_and(has_offset))),
+        Some(format) => by_format(&text, format, args.has(feature::TEXT_CONVERSIONS)),
+        None => without_format(args, &text)?,
     };
     let date =
         match found {
@@ -137,19 +128,33 @@ fn parsed<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     }
 }
 
+/// Parses text in any known notation. Returns an instant if it has an offset, and says so.
+pub(super) fn without_format(args: Arguments<'_, '_>, text: &str) -> Result<Option<(Moment, bool)>> {
+    if let Some(time) = Moment::parse_stored(text) {
+        return Ok(Some((time, text.get(10..).is_some_and(has_offset))));
+    }
+    if !args.has(feature::TEXT_CONVERSIONS) {
+        return Ok(None);
+    }
+
+    args.scope.note(NOTATION_COST)?;
+    Ok(date_string::parse(text))
+}
+
 fn has_offset(time: &str) -> bool {
     time.contains(['Z', 'z', '+', '-'])
 }
 
 /// Parses text by a format that has a year, month and day. Returns an instant if it has an offset, and says so.
-fn by_format(mut rest: &str, format: &str) -> Option<(Moment, bool)> {
+/// `is_lenient` also admits short years, and the months and zones of [`date_string`].
+fn by_format(mut rest: &str, format: &str, is_lenient: bool) -> Option<(Moment, bool)> {
     let (mut year, mut month, mut day, mut zone) = (None, None, None, None);
     let (mut hour, mut minute, mut second, mut fraction) = ("0", "0", "0", "0");
     for item in items(format) {
         let is_digit = |c: char| c.is_ascii_digit();
         match item {
-            ('Y', true) => year = Some(take(&mut rest, 4, is_digit).filter(|year| year.len() == 4)?),
-            ('m', true) => month = take(&mut rest, 2, is_digit)?.parse::<usize>().ok(),
+            ('Y', true) => year = Some(take(&mut rest, 4, is_digit).filter(|year| is_lenient || year.len() == 4)?),
+            ('m', true) => month = take(&mut rest, 2, is_digit)?.parse::<i64>().ok(),
             ('d', true) => day = Some(take(&mut rest, 2, is_digit)?),
             ('H', true) => hour = take(&mut rest, 2, is_digit)?,
             ('M', true) => minute = take(&mut rest, 2, is_digit)?,
@@ -157,16 +162,26 @@ fn by_format(mut rest: &str, format: &str) -> Option<(Moment, bool)> {
             ('L', true) => fraction = take(&mut rest, 3, is_digit)?,
             ('b' | 'B', true) => {
                 let name = take(&mut rest, 9, |c| c.is_ascii_alphabetic())?;
-                let is_named = |month: &&str| month.eq_ignore_ascii_case(name) || month[..3].eq_ignore_ascii_case(name);
-                month = Some(MONTHS.iter().position(is_named)? + 1);
+                month = Some(if is_lenient { names::month(name) } else { names::regular_month(name) }?);
             }
-            ('z', true) => zone = Some(Zone::parse(take(&mut rest, 6, |c| is_digit(c) || "Z+-:".contains(c))?)?),
+            ('z', true) => zone = Some(take_zone(&mut rest, is_lenient)?),
             (literal, _) => rest = rest.strip_prefix(literal)?,
         }
     }
-    let text = format!("{}-{:02}-{:0>2}T{hour:0>2}:{minute:0>2}:{second:0>2}.{fraction}Z", year?, month?, day?);
+    let text = format!("{:0>4}-{:02}-{:0>2}T{hour:0>2}:{minute:0>2}:{second:0>2}.{fraction}Z", year?, month?, day?);
     let local = Moment::parse(&text).filter(|_| rest.is_empty())?;
     zone.map_or(Some((local, false)), |zone| Some((zone.instant(local)?, true)))
+}
+
+fn take_zone(rest: &mut &str, is_lenient: bool) -> Option<Zone> {
+    let start = *rest;
+    let zone = take(rest, 6, |c| c.is_ascii_digit() || "Z+-:".contains(c)).and_then(Zone::parse);
+    if zone.is_some() || !is_lenient {
+        return zone;
+    }
+
+    *rest = start;
+    date_string::take_zone(rest).map(Zone::Fixed)
 }
 
 /// Takes one to `limit` ASCII characters that are `wanted`.

@@ -8,6 +8,7 @@
 //! - `predicate`: the parts that the planner understands; `patterns`: constant and computed regular expressions
 //! - `arguments`: what an operator sees of its place, and how it answers
 //! - `sql`: the operators of SQL, which have no name in JSON
+//! - `replicated`: the operators that `apply` knows at each feature level; `numeric_text`: numbers in strings
 //! - `operators`: the list of operator families. Each other module is one family, with its table
 
 mod arguments;
@@ -21,12 +22,14 @@ mod date_text;
 mod dates;
 mod field_set;
 mod mathematics;
+mod numeric_text;
 mod objects;
 mod operators;
 mod parse;
 mod path;
 mod patterns;
 mod predicate;
+mod replicated;
 mod sets;
 pub(crate) mod sql;
 mod strings;
@@ -45,9 +48,9 @@ use bytes::Bytes;
 
 use arguments::{Arguments, Operator, Scope, Yields};
 #[cfg(test)]
-pub(crate) use operators::reference;
+pub(crate) use operators::{names, reference};
 pub(crate) use parse::is_variable;
-use path::FieldPath;
+use path::{FieldPath, Start};
 pub use predicate::Predicate;
 
 use super::compose::{self, ArrayWriter, ObjectWriter};
@@ -56,6 +59,7 @@ use super::number::Number;
 use super::path::Path;
 use super::pattern::Pattern;
 use super::place::{Place, Together};
+use super::semantics::Semantics;
 use super::sort::ElementOrder;
 use super::steps::StepBudget;
 use super::value::Kind;
@@ -106,6 +110,7 @@ struct Call {
     arguments: Box<[Option<Node>]>,
     prepared: Prepared,
     coercion: Coercion,
+    semantics: Semantics,
 }
 
 /// A constant argument that is compiled when the expression is parsed.
@@ -178,7 +183,7 @@ impl Expression {
         matches!(self.node, Node::Meta(_))
     }
 
-    /// The path to a field, as the text after the `$` of `"$a.b"`.
+    /// The path to a field, as the text after the `$` of `"$a.b"`. Not for `apply`.
     ///
     /// # Errors
     /// `bad_request`, as [`super::path::Path::parse`].
@@ -186,7 +191,7 @@ impl Expression {
         let mut json = Vec::new();
         super::json::push_string(&mut json, &format!("${text}"));
         Ok(Expression {
-            node: Node::Path(FieldPath::of_document(text, model)?),
+            node: Node::Path(FieldPath::parse(Start::Document, text, model, Semantics::Latest)?),
             json: json.into(),
             together: Arc::default(),
             collation: Collation::default(),
@@ -246,8 +251,16 @@ impl Expression {
         Ok(self.evaluate(document)?.is_some_and(|value| is_true(self.model.value(&value))))
     }
 
-    /// Like [`Expression::is_true`] inside `apply`: it stops when its work exceeds the budget.
+    /// Like [`Expression::is_true`] inside `apply`.
     pub(super) fn is_true_within(&self, document: &[u8], budget: &StepBudget) -> Result<bool> {
+        Ok(self.evaluate_within(document, budget)?.is_some_and(|value| is_true(self.model.value(&value))))
+    }
+
+    /// Like [`Expression::evaluate`] inside `apply`: it stops when its work exceeds the budget. The expression must
+    /// have been parsed under [`Place::at_level`].
+    pub(super) fn evaluate_within<'a>(&'a self, document: &'a [u8], budget: &StepBudget) -> Result<Evaluated<'a>> {
+        debug_assert!(!matches!(&self.node, Node::Call(call) if call.semantics == Semantics::Latest));
+
         // Steps for each byte that the operators go through. Matching is linear in the size of the patterns.
         let collating = if self.collation.is_simple() { 0 } else { super::collation::COLLATION_SCANS };
         let byte_steps = 32 + collating + self.together.regexes.load(Ordering::Relaxed) as u64 / 256;
@@ -256,7 +269,7 @@ impl Expression {
         let work = Cell::new(start);
         let value = self.node.evaluate(Scope::new(self.model.value(document), &self.collation, &work));
         budget.charge(((work.get() - start + self.json.len()) as u64).saturating_mul(byte_steps))?;
-        Ok(value?.is_some_and(|value| is_true(self.model.value(&value))))
+        value
     }
 
     /// The approximate size in bytes, including the patterns that were compiled with it.

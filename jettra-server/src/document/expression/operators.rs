@@ -1,10 +1,11 @@
-//! The families of expression operators. To add an operator, add a row to the table of its family.
+//! The families of expression operators. A new row serves queries; `replicated` lists the operators of `apply`.
 
 use super::arguments::Operator;
 use super::{
-    arithmetic, arrays, binary, calendar, conditions, date_text, dates, mathematics, objects, sets, strings, summaries,
-    values,
+    arithmetic, arrays, binary, calendar, conditions, date_text, dates, mathematics, objects, replicated, sets,
+    strings, summaries, values,
 };
+use crate::document::semantics::Semantics;
 
 /// Each table with its heading in the reference page.
 static FAMILIES: &[(&str, &[Operator])] = &[
@@ -23,7 +24,15 @@ static FAMILIES: &[(&str, &[Operator])] = &[
     ("Dates as text", date_text::OPERATORS),
 ];
 
-pub(super) fn all() -> impl Iterator<Item = &'static Operator> {
+pub(super) fn find(name: &str, semantics: Semantics) -> Option<&'static Operator> {
+    all().find(|operator| operator.name == name && replicated::exists(name, semantics))
+}
+
+pub(crate) fn names(semantics: Semantics) -> impl Iterator<Item = &'static str> {
+    all().map(|operator| operator.name).filter(move |name| replicated::exists(name, semantics))
+}
+
+fn all() -> impl Iterator<Item = &'static Operator> {
     FAMILIES.iter().flat_map(|(_, operators)| *operators)
 }
 

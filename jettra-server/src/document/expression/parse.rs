@@ -93,7 +93,7 @@ impl Parser {
         let placed = |error: Error| at.error(error.message());
         let Some(path) = text.strip_prefix('$') else { return Ok(Node::Literal(json.into())) };
         let Some(variable) = path.strip_prefix('$') else {
-            return FieldPath::of_document(path, at.model).map(Node::Path).map_err(placed);
+            return FieldPath::parse(Start::Document, path, at.model, at.semantics).map(Node::Path).map_err(placed);
         };
         let (name, path) = variable.split_once('.').map_or((variable, None), |(name, path)| (name, Some(path)));
         let mut is_date = false;
@@ -122,7 +122,8 @@ impl Parser {
                 }
             },
         };
-        let path = path.map_or_else(|| Ok(FieldPath::whole(start)), |path| FieldPath::parse(start, path, at.model));
+        let path = path
+            .map_or_else(|| Ok(FieldPath::whole(start)), |path| FieldPath::parse(start, path, at.model, at.semantics));
         let mut path = path.map_err(placed)?;
         path.is_date = is_date;
         Ok(Node::Path(path))
@@ -159,8 +160,8 @@ impl Parser {
             let moment = date_literal::parse(operand).map_err(|message| here.error(message))?;
             return Ok(Node::Date(moment.to_json(at.model).into()));
         }
-        let Some(operator) = operators::all().find(|operator| operator.name == name) else {
-            let known: Vec<&str> = operators::all().map(|operator| operator.name).chain([LITERAL]).collect();
+        let Some(operator) = operators::find(&name, at.semantics) else {
+            let known: Vec<&str> = operators::names(at.semantics).chain([LITERAL]).collect();
             return Err(caused_by(unknown(&name, at, &here, &known), ValueFault::UnknownExpression, at.model));
         };
         let arguments = self.arguments(operator, operand, &here)?;
@@ -170,7 +171,14 @@ impl Parser {
             _ => Prepared::None,
         };
         let coercion = coercion(operator, &arguments, at);
-        Ok(Node::Call(Box::new(Call { operator, at: here.text.into(), arguments, prepared, coercion })))
+        Ok(Node::Call(Box::new(Call {
+            operator,
+            at: here.text.into(),
+            arguments,
+            prepared,
+            coercion,
+            semantics: at.semantics,
+        })))
     }
 
     fn arguments(&mut self, operator: &Operator, operand: Value<'_>, at: &Place) -> Result<Box<[Option<Node>]>> {

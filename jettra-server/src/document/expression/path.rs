@@ -8,11 +8,13 @@ use crate::document::ValueModel;
 use crate::document::compose::ArrayWriter;
 use crate::document::metadata;
 use crate::document::path::{Path, place};
+use crate::document::semantics::Semantics;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
+use crate::feature;
 
-/// A path with what it starts from. Over an array it collects what its elements yield that are objects; a number names
-/// the element at that place instead.
+/// A path with what it starts from. Over an array it collects what its elements yield that are objects. In a `json`
+/// database, and below [`feature::NUMERIC_FIELD_NAMES`], a number names the element at that position instead.
 #[derive(Debug, Clone)]
 pub(super) struct FieldPath {
     pub from: Start,
@@ -41,14 +43,12 @@ impl FieldPath {
         FieldPath { from, names: [].into(), is_date: false }
     }
 
-    pub fn parse(from: Start, text: &str, model: ValueModel) -> Result<FieldPath> {
+    pub fn parse(from: Start, text: &str, model: ValueModel, semantics: Semantics) -> Result<FieldPath> {
         let path = Path::parse(text, model)?;
-        let names = path.names().map(|name| Name { text: name.into(), place: place(name) });
-        Ok(FieldPath { from, names: names.collect(), is_date: false })
-    }
+        let has_positions = model.is_json() || !semantics.has(feature::NUMERIC_FIELD_NAMES);
 
-    pub fn of_document(text: &str, model: ValueModel) -> Result<FieldPath> {
-        FieldPath::parse(Start::Document, text, model)
+        let names = path.names().map(|name| Name { text: name.into(), place: place(name).filter(|_| has_positions) });
+        Ok(FieldPath { from, names: names.collect(), is_date: false })
     }
 
     /// Whether it is `"$_id"`.

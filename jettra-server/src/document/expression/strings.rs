@@ -12,6 +12,7 @@ use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::json::push_string;
 use crate::document::model::caused_by;
+use crate::document::unicode;
 use crate::document::value::Kind;
 use crate::error::{Result, ValueFault};
 
@@ -62,11 +63,11 @@ fn coerced<'a>(args: Arguments<'a, '_>, n: usize) -> Result<Cow<'a, str>> {
 }
 
 fn uppercase(text: &str, model: ValueModel) -> String {
-    if model.is_bson() { text.to_ascii_uppercase() } else { text.to_uppercase() }
+    if model.is_bson() { text.to_ascii_uppercase() } else { unicode::uppercase(text) }
 }
 
 fn lowercase(text: &str, model: ValueModel) -> String {
-    if model.is_bson() { text.to_ascii_lowercase() } else { text.to_lowercase() }
+    if model.is_bson() { text.to_ascii_lowercase() } else { unicode::lowercase(text) }
 }
 
 fn joined<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
@@ -140,7 +141,8 @@ fn trimmed<'a>(args: Arguments<'a, '_>, at_start: bool, at_end: bool) -> Result<
     if chars.is_none() && args.is_written(1) {
         return null();
     }
-    let is_removed = |c: char| chars.as_ref().map_or(c.is_whitespace() || c == '\0', |chars| chars.contains(&c));
+    let is_removed =
+        |c: char| chars.as_ref().map_or(unicode::is_whitespace(c) || c == '\0', |chars| chars.contains(&c));
     text(trim_ends(&whole, at_start, at_end, is_removed))
 }
 

@@ -3,15 +3,17 @@
 use std::borrow::Cow;
 
 use super::arguments::{Arguments, Operator, Yields, integer, list, named, null, owned, text, truth};
-use super::{Evaluated, dates, is_true};
+use super::{Evaluated, date_text, dates, is_true, numeric_text};
 use crate::document::decimal::{Decimal, Rounding};
 use crate::document::extended::BsonType;
 use crate::document::model::caused_by;
 use crate::document::number::{self as numbers, Number};
+use crate::document::numeric::Numeric;
 use crate::document::place::quoted;
 use crate::document::value::{Kind, Value};
 use crate::document::{date_literal, json};
 use crate::error::{Result, ValueFault};
+use crate::feature;
 
 pub(super) static OPERATORS: &[Operator] = &[
     list(
@@ -31,8 +33,10 @@ pub(super) static OPERATORS: &[Operator] = &[
     list("$toDecimal", 1, 1, "Converts to a decimal128; in a `json` database, the same as `$toDouble`", |args| {
         cast(args, "decimal")
     }),
-    list("$toDate", 1, 1, "Converts ISO 8601 text or milliseconds to a date", |args| cast(args, "date"))
-        .yielding(Yields::Date),
+    list("$toDate", 1, 1, "Converts a [date string](#date-strings) or milliseconds to a date", |args| {
+        cast(args, "date")
+    })
+    .yielding(Yields::Date),
     list("$toObjectId", 1, 1, "Converts 24 hex digits to an ObjectId", |args| cast(args, "objectId")),
     named(
         "$convert",
@@ -80,7 +84,25 @@ fn converted<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>, target: &str) ->
             args.model(),
         )
     };
-    owned(super::bson_casts::cast(args.model().value(&value), target).ok_or_else(failed)?)
+    owned(bson_cast(args, args.model().value(&value), target)?.ok_or_else(failed)?)
+}
+
+/// `None` if the conversion is impossible.
+fn bson_cast(args: Arguments<'_, '_>, value: Value<'_>, target: &str) -> Result<Option<Vec<u8>>> {
+    let strict = super::bson_casts::cast(value, target);
+    if value.kind() != Kind::String || !args.has(feature::TEXT_CONVERSIONS) {
+        return Ok(strict);
+    }
+
+    let text = value.text();
+    Ok(match (target, strict) {
+        ("date", None) => date_text::without_format(args, &text)?.map(|(date, _)| date.to_json(args.model())),
+        ("decimal", None) => numeric_text::decimal(&text).map(|number| Numeric::Decimal(number).to_json()),
+        // The library reads a lone sign or point as zero.
+        ("decimal", _) if !text.contains(|c: char| c.is_ascii_alphanumeric()) => None,
+        ("double", _) if numeric_text::exceeds_double(&text) => None,
+        (_, strict) => strict,
+    })
 }
 
 fn convert<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
@@ -109,7 +131,13 @@ fn to_double<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evalua
 }
 
 fn to_date<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {
-    owned(dates::instant(args, args.model().value(&value))?.to_json(args.model()))
+    let value = args.model().value(&value);
+    if value.kind() == Kind::String
+        && let Some((date, _)) = date_text::without_format(args, &value.text())?
+    {
+        return owned(date.to_json(args.model()));
+    }
+    owned(dates::instant(args, value)?.to_json(args.model()))
 }
 
 fn to_object_id<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {
@@ -168,6 +196,12 @@ fn to_number<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Cow<'a
                 && json::compact(text.as_bytes(), args.model()).is_ok()
             {
                 return Ok(Cow::Owned(text.into_owned().into_bytes()));
+            }
+            if args.has(feature::TEXT_CONVERSIONS)
+                && let Some(number) = numeric_text::as_json(&text)
+                && json::compact(number.as_bytes(), args.model()).is_ok()
+            {
+                return Ok(Cow::Owned(number.into_bytes()));
             }
         }
         _ => {}

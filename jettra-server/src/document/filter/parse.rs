@@ -20,7 +20,6 @@ use crate::document::text::TextQuery;
 use crate::document::value::{Kind, Value};
 use crate::document::{ValueModel, date_literal, json, numeric_id};
 use crate::error::{Error, Result};
-use crate::feature;
 
 /// Filters and conditions inside each other.
 const DEEPEST: usize = 32;
@@ -173,10 +172,7 @@ impl Filter {
     /// # Errors
     /// As [`Filter::parse`].
     pub fn parse_replicated(text: &[u8], level: u64, model: ValueModel) -> Result<Filter> {
-        Filter::parse_beside(
-            text,
-            &Place { is_legacy: level < feature::DATES, is_replicated: true, ..Place::root(model) },
-        )
+        Filter::parse_beside(text, &Place { is_replicated: true, ..Place::at_level(model, level) })
     }
 
     /// The same for one that stands beside others, such as a stage's; its own places begin anew.
@@ -369,11 +365,11 @@ fn dollar(json: Value<'_>) -> Option<String> {
 }
 
 fn is_date(json: Value<'_>, at: &Place) -> bool {
-    !at.is_legacy && date_literal::operand(json).is_some()
+    !at.is_legacy() && date_literal::operand(json).is_some()
 }
 
 fn has_date(json: Value<'_>, at: &Place) -> bool {
-    !at.is_legacy && date_literal::occurs_in(json)
+    !at.is_legacy() && date_literal::occurs_in(json)
 }
 
 /// An operand with its date literals replaced by canonical strings.
@@ -477,7 +473,7 @@ fn type_names(json: Value<'_>, at: &Place) -> Result<Vec<TypeName>> {
 }
 
 fn pattern(json: Value<'_>, options: Option<Value<'_>>, at: &Place) -> Result<Condition> {
-    let (json, options) = match literal_parts(json).filter(|_| !at.is_legacy) {
+    let (json, options) = match literal_parts(json).filter(|_| !at.is_legacy()) {
         Some((_, Some(_))) if options.is_some() => {
             return Err(at.error("the regular expression has flags and $options: use only one of them"));
         }
@@ -492,7 +488,7 @@ fn pattern(json: Value<'_>, options: Option<Value<'_>>, at: &Place) -> Result<Co
 }
 
 fn is_pattern(json: Value<'_>, at: &Place) -> bool {
-    !at.is_legacy && literal_parts(json).is_some()
+    !at.is_legacy() && literal_parts(json).is_some()
 }
 
 fn not(condition: Condition) -> Condition {
@@ -527,7 +523,7 @@ fn all_of(parser: &mut Parser, Use { operand, here, .. }: Use<'_>) -> Result<Con
 fn exists(op: Use<'_>) -> Result<Condition> {
     match op.operand.kind() {
         kind @ (Kind::True | Kind::False) => Ok(Condition::Exists(kind == Kind::True)),
-        Kind::Number if !op.at.is_legacy => Ok(Condition::Exists(!Number::of(op.operand.bytes()).is_zero())),
+        Kind::Number if !op.at.is_legacy() => Ok(Condition::Exists(!Number::of(op.operand.bytes()).is_zero())),
         _ => Err(op.invalid("$exists", "true or false")),
     }
 }

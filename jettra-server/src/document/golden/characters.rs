@@ -1,5 +1,7 @@
 //! The properties of each character that `apply` uses. Version 0.3.0 took them from the standard library of Rust 1.95.
 
+use crate::document::unicode;
+
 const GOLDEN: &str = include_str!("../../../tests/golden/characters.txt");
 
 /// The planes in which Unicode assigns characters, and a sample of the others.
@@ -16,12 +18,12 @@ fn record(name: &str, property: impl Fn(char) -> String) -> String {
 fn characters_keep_their_properties() {
     let found = [
         // The form of a sigma depends on the classes of its neighbours.
-        record("lowercase", |c| format!("{c}Σ aΣ{c}a").to_lowercase()),
-        record("uppercase", |c| c.to_string().to_uppercase()),
-        record("alphanumeric", |c| c.is_alphanumeric().to_string()),
-        record("whitespace", |c| c.is_whitespace().to_string()),
-        record("control", |c| c.is_control().to_string()),
-        record("quoted", |c| format!("{:?}{c:?}", c.to_string())),
+        record("lowercase", |c| unicode::lowercase(&format!("{c}Σ aΣ{c}a"))),
+        record("uppercase", |c| unicode::uppercase(&c.to_string())),
+        record("alphanumeric", |c| unicode::is_alphanumeric(c).to_string()),
+        record("whitespace", |c| unicode::is_whitespace(c).to_string()),
+        record("control", |c| unicode::is_control(c).to_string()),
+        record("quoted", |c| unicode::quote(&c.to_string()) + &unicode::quote_char(c)),
     ];
     assert_eq!(found.concat(), GOLDEN);
 }

@@ -1,9 +1,10 @@
 //! Pins the results, errors and step counts of everything that `apply` evaluates, at each feature level.
 //!
 //! - `file`: the format of `tests/golden/operators.txt`; `operands`: the documents on which a case runs
-//! - `run`: evaluates one case; `characters`: the cases for Unicode's tables
+//! - `run`: evaluates one case; `characters`: the cases for Unicode's tables; `coverage`: finds what has no case
 
 mod characters;
+mod coverage;
 mod file;
 mod operands;
 mod run;

@@ -59,17 +59,16 @@ fn parse(kind: &str, source: &str, model: ValueModel, level: u64) -> Result<Prog
     }
 }
 
-fn expression(source: Value<'_>, _level: u64) -> Result<Program> {
-    let expression = Expression::parse(source, &Place::root(source.model()))?;
+fn expression(source: Value<'_>, level: u64) -> Result<Program> {
+    let expression = Expression::parse(source, &Place::at_level(source.model(), level))?;
 
     Ok(Box::new(move |document, budget| {
-        expression.is_true_within(document, budget)?;
-        Ok(expression.evaluate(document)?.map_or_else(|| "missing".to_owned(), |value| text(&value)))
+        Ok(expression.evaluate_within(document, budget)?.map_or_else(|| "missing".to_owned(), |value| text(&value)))
     }))
 }
 
-fn options(source: Value<'_>, _level: u64) -> Result<Program> {
-    let options = CollectionOptions::parse(source)?;
+fn options(source: Value<'_>, level: u64) -> Result<Program> {
+    let options = CollectionOptions::parse(source, level)?;
 
     Ok(Box::new(move |document, budget| {
         options.validate(None, document, budget)?;
@@ -95,7 +94,7 @@ fn update(source: Value<'_>, level: u64) -> Result<Program> {
     let part = |n: usize, default: &'static str| source.elements().nth(n).map_or(default.as_bytes(), Value::bytes);
 
     let filter = Filter::parse_replicated(part(1, "{}"), level, model)?;
-    let update = Update::parse_filtered(part(0, "{}"), part(2, "[]"), model)?.at_level(level);
+    let update = Update::parse_replicated(part(0, "{}"), part(2, "[]"), level, model)?;
     Ok(modification(update, filter, level))
 }
 

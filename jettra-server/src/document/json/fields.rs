@@ -173,7 +173,7 @@ pub(crate) fn check_for_tree(json: &[u8]) -> Result<(), JsonError> {
         let Some(end) = skip_string(json, start) else { break };
         let is_key = end - start > KEY.len() && json[end..].trim_ascii_start().starts_with(b":");
         if is_key && unquote(&json[start..end]).is_some_and(|key| key == KEY) {
-            return Err(JsonError::new(format!("give another name to the reserved key {KEY:?}"), start));
+            return Err(JsonError::new(format!("give another name to the reserved key \"{KEY}\""), start));
         }
         at = end;
     }

@@ -9,6 +9,7 @@ use super::text::unescape;
 use crate::document::ValueModel;
 use crate::document::extended::normalize;
 use crate::document::names::shown_in;
+use crate::document::unicode;
 
 /// How deep objects and arrays may nest.
 pub(crate) const MAX_DEPTH: usize = 100;
@@ -144,7 +145,7 @@ impl<'a> Scanner<'a> {
 
     fn unexpected(&self, wanted: &str) -> JsonError {
         let found = match self.text.get(self.at..).and_then(|rest| rest.chars().next()) {
-            Some(found) => format!("expected {wanted}, found {found:?}"),
+            Some(found) => format!("expected {wanted}, found {}", unicode::quote_char(found)),
             None => format!("expected {wanted}, found the end of the input"),
         };
         JsonError::new(found, self.at)

@@ -14,6 +14,8 @@ use std::sync::atomic::Ordering;
 
 use self::check::Checker;
 use self::node::Node;
+#[cfg(test)]
+pub(crate) use self::parse::keywords;
 use self::report::Report;
 use super::place::Place;
 use super::steps::{MAX_STEPS, StepBudget};

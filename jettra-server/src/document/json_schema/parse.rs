@@ -53,6 +53,11 @@ static KEYWORDS: &[(&str, Option<Kind>, Parse)] = &[
     ("bsonType", None, |op| op.types(|name| BsonType::named(name).map(|found| found.name))),
 ];
 
+#[cfg(test)]
+pub(crate) fn keywords() -> impl Iterator<Item = &'static str> {
+    KEYWORDS.iter().map(|(name, ..)| *name).chain(ANNOTATIONS)
+}
+
 /// Recursion is limited by the depth of checked JSON.
 pub(super) fn node(schema: Value<'_>, at: &Place) -> Result<Node> {
     let whole = Use { operand: schema, schema, at: at.clone() };

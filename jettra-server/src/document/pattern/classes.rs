@@ -115,6 +115,7 @@ impl Parser<'_> {
             '\\' => self.escape()?,
             '[' if let Some(name) = posix_name(self.rest) => {
                 self.until(']')?;
+                self.is_unsupported = matches!(name, "<" | ">");
                 let positive = name.strip_prefix('^');
                 Escape::Set(negated_if(positive.is_some(), posix(positive.unwrap_or(name), self.flags)?))
             }
@@ -160,10 +161,25 @@ impl Parser<'_> {
                 Some(key @ ' '..='~') => char::from(key.to_ascii_uppercase() as u8 ^ 0x40),
                 _ => return Err(r"\c requires a printable ASCII character".into()),
             },
+            'u' | 'U' if self.has_extensions => self.code_point(letter)?,
             'u' => return Err(r"\u is not supported: write \x{…}".into()),
             _ if letter.is_ascii_alphabetic() => return Err(format!(r"\{letter} is not supported")),
             _ => letter,
         })
+    }
+
+    /// Parses the digits of `\uXXXX`, `\UXXXXXXXX` or `\u{…}`, none of which PCRE has.
+    fn code_point(&mut self, letter: char) -> Parsed<char> {
+        if self.take("{") {
+            return code(self.until('}')?, 16);
+        }
+
+        let count = if letter == 'u' { 4 } else { 8 };
+        let digits = self.take_while(count, u8::is_ascii_hexdigit);
+        if digits.len() < count {
+            return Err(format!(r"\{letter} requires {count} hexadecimal digits"));
+        }
+        code(digits, 16)
     }
 
     fn property(&mut self) -> Parsed<ClassUnicode> {

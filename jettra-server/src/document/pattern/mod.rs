@@ -26,8 +26,10 @@ use super::model::caused_by;
 use super::names::{shown, shown_in};
 use super::place::Place;
 use super::regex_cost::RegexCost;
+use super::unicode;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
+use crate::feature;
 
 /// The byte ranges of a match and of its capturing groups.
 pub(crate) type Groups = Vec<Option<Range<usize>>>;
@@ -151,7 +153,7 @@ pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
     if let Some(other) =
         options.chars().find(|option| !(if at.model.is_bson() { "imsxu" } else { "imsx" }).contains(*option))
     {
-        let error = at.error(format!("the option {other:?} is none of i, m, s, x"));
+        let error = at.error(format!("the option {} is none of i, m, s, x", unicode::quote_char(other)));
         return Err(caused_by(error, ValueFault::PatternOption, at.model));
     }
     let compiled = if at.model.is_bson() { compile_pcre(text, options, at) } else { compile_native(text, options, at) };
@@ -185,13 +187,13 @@ fn compile_native(text: &str, options: &str, at: &Place) -> Result<(Compiled, St
 }
 
 fn native_prefix(text: &str, options: &str) -> String {
-    let plain = |c: &char| c.is_alphanumeric() || matches!(c, ' ' | '_' | '-' | '@' | ':' | '/' | ',');
+    let plain = |c: &char| unicode::is_alphanumeric(*c) || matches!(c, ' ' | '_' | '-' | '@' | ':' | '/' | ',');
     let Some(rest) = text.strip_prefix('^').filter(|rest| options.is_empty() && !rest.contains('|')) else {
         return String::new();
     };
     let mut prefix: String = rest.chars().take_while(plain).collect();
     // The last one may be there never.
-    if rest[prefix.len()..].starts_with(['*', '?', '{']) {
+    if rest[prefix.len()..].trim_start_matches('+').starts_with(['*', '?', '{']) {
         prefix.pop();
     }
     prefix
@@ -199,7 +201,16 @@ fn native_prefix(text: &str, options: &str) -> String {
 
 /// Returns the prefix too.
 fn compile_pcre(text: &str, options: &str, at: &Place) -> Result<(Compiled, String), String> {
-    let tree = syntax::parse(text, options)?;
+    let has_extensions = at.semantics.has(feature::PATTERN_EXTENSIONS);
+    let tree = match syntax::parse(text, options, has_extensions) {
+        Ok(tree) => tree,
+        // Version 0.2 gave every pattern the meaning of `json`. One that has no meaning in PCRE keeps it.
+        Err(rejection) if has_extensions && !rejection.is_unsupported => {
+            return compile_native(text, options, at).map_err(|_| rejection.reason);
+        }
+        Err(rejection) => return Err(rejection.reason),
+    };
+
     let Translation { source, backtracks, needs, size, .. } = Translation::of(&tree)?;
     if !backtracks {
         return Ok((smallest(at, |bytes| Linear::new(&source, needs, bytes).map(Matcher::Linear))?, tree.prefix()));

@@ -5,6 +5,7 @@
 use regex_syntax::hir::ClassUnicode;
 
 use super::classes::{self, Escape};
+use crate::document::unicode;
 
 const MAX_DEPTH: usize = 50;
 const MAX_REPEATS: u32 = 65_535;
@@ -99,17 +100,33 @@ impl Flags {
     }
 }
 
+#[derive(Default)]
 pub(super) struct Parser<'a> {
     pub rest: &'a str,
     pub flags: Flags,
     /// Between `\Q` and `\E`.
     pub is_quoting: bool,
+    /// Whether `\u` and `\U` are escapes.
+    pub has_extensions: bool,
+    /// See [`Rejection::is_unsupported`].
+    pub is_unsupported: bool,
     groups: Vec<Option<String>>,
     ranges: usize,
 }
 
-pub(super) fn parse(text: &str, options: &str) -> Parsed<Tree> {
-    let mut parser = Parser { rest: text, flags: Flags::default(), is_quoting: false, groups: Vec::new(), ranges: 0 };
+/// Why a pattern has no tree.
+pub(super) struct Rejection {
+    pub reason: String,
+    /// Whether the construct is valid in PCRE, although the `regex` crate would accept it with another meaning.
+    pub is_unsupported: bool,
+}
+
+pub(super) fn parse(text: &str, options: &str, has_extensions: bool) -> Result<Tree, Rejection> {
+    let mut parser = Parser { rest: text, has_extensions, ..Parser::default() };
+    tree(&mut parser, options).map_err(|reason| Rejection { reason, is_unsupported: parser.is_unsupported })
+}
+
+fn tree(parser: &mut Parser<'_>, options: &str) -> Parsed<Tree> {
     options.chars().filter(|letter| *letter != 'u').try_for_each(|letter| parser.flags.set(letter, true))?;
     while let Some(setting) = parser.take_any(["(*UCP)", "(*UTF)", "(*UTF8)", "(*LF)"]) {
         parser.flags.is_unicode |= setting == "(*UCP)";
@@ -118,7 +135,7 @@ pub(super) fn parse(text: &str, options: &str) -> Parsed<Tree> {
     if !parser.rest.is_empty() {
         return Err("unmatched closing parenthesis".into());
     }
-    Ok(Tree { branches, groups: parser.groups, is_unicode: parser.flags.is_unicode })
+    Ok(Tree { branches, groups: std::mem::take(&mut parser.groups), is_unicode: parser.flags.is_unicode })
 }
 
 impl<'a> Parser<'a> {
@@ -185,6 +202,7 @@ impl<'a> Parser<'a> {
     /// Parses up to a closing parenthesis or the end.
     fn branches(&mut self, depth: usize) -> Parsed<Branches> {
         if depth > MAX_DEPTH {
+            self.is_unsupported = true;
             return Err(format!("groups are nested more than {MAX_DEPTH} deep"));
         }
         let (mut branches, mut sequence) = (Vec::new(), Vec::new());
@@ -255,7 +273,11 @@ impl<'a> Parser<'a> {
         if let Node::Set(set) = &node {
             self.ranges += set.ranges().len();
         }
-        if self.ranges > MAX_RANGES { Err("it has too many large character classes".into()) } else { Ok(Some(node)) }
+        if self.ranges > MAX_RANGES {
+            self.is_unsupported = true;
+            return Err("it has too many large character classes".into());
+        }
+        Ok(Some(node))
     }
 
     fn escaped_atom(&mut self) -> Parsed<Node> {
@@ -373,6 +395,7 @@ impl<'a> Parser<'a> {
 
     /// Parses `i-s)` or `i-s:`, and returns whether a group follows.
     fn change_flags(&mut self) -> Parsed<bool> {
+        self.is_unsupported = self.rest.starts_with("R)");
         if self.take("^") {
             "imnsx".chars().try_for_each(|letter| self.flags.set(letter, false))?;
         }
@@ -397,7 +420,7 @@ impl Tree {
         let [sequence] = &self.branches[..] else { return String::new() };
         let [Node::Anchor(Anchor::Start), rest @ ..] = &sequence[..] else { return String::new() };
         let literal = |node: &Node| if let Node::Set(set) = node { classes::only_character(set) } else { None };
-        rest.iter().map_while(literal).take_while(|c| !c.is_control()).collect()
+        rest.iter().map_while(literal).take_while(|c| !unicode::is_control(*c)).collect()
     }
 
     pub fn number_of(&self, group: &Reference) -> Parsed<usize> {

@@ -51,7 +51,7 @@ fn json_databases_keep_their_meaning() {
 #[test]
 fn invalid_and_unsupported_patterns_are_rejected() {
     for text in
-        ["(", ")", "[a", "*", "a**", "a{2,1}", "[b-a]", r"\1", "\\", r"\X", "(?R)", "(?|a)", "(?=((a{999}){999}){999})"]
+        ["(", ")", "[a", "*", "a{2,1}", "[b-a]", r"\1", "\\", r"\X", "(?R)", "(?|a)", "(?=((a{999}){999}){999})"]
     {
         assert!(pcre(text).is_err(), "{text}");
     }
@@ -65,6 +65,8 @@ fn a_prefix_has_only_required_characters() {
         (r"\Aa\.b?", "a."),
         (r"^ab\E*", "a"),
         ("^a|b", ""),
+        ("^ab+*", "a"),
+        (r"^\u00e9a", "éa"),
         ("^a(b|c)", "a"),
         ("(?m)^a", ""),
         ("(?i)^1a", "1"),
@@ -81,5 +83,32 @@ fn only_backtracking_can_exceed_the_work_limit_and_that_is_an_error() {
         let pattern = regex(r"^(a|aa)+\1$", "", &at).unwrap();
         assert!(pattern.finds(&subject).unwrap_err().message().contains("work limit"));
         assert!(pattern.finds("aa").unwrap());
+    }
+}
+
+#[test]
+fn the_forms_of_version_0_2_that_pcre_lacks_are_accepted_from_their_level() {
+    for (text, matching, other) in [
+        (r"[\u00c0-\u017f]", "José", "Jose"),
+        (r"(?i)\u{e9}", "É", "e"),
+        (r"\U0001F600\U{e9}", "😀é", "é"),
+        (r"^\w(?=\u00e9)", "aé", "éé"),
+        (r"(?u)^\w+\b$", "café", "ca fé"),
+        (r"(?iu:é)(?-u:\w)", "Éa", "Éé"),
+        ("(?mR)a$", "a\r\n", "ab"),
+        ("^a{2}{2}$", "aaaa", "aa"),
+        (r"[\w--\d]", "a", "1"),
+        ("(?<a.b>c)", "c", "a"),
+    ] {
+        let at_level = |level| regex(text, "", &Place::at_level(ValueModel::Bson, level));
+        assert!(at_level(feature::PATTERN_EXTENSIONS - 1).is_err(), "{text}");
+
+        for pattern in [pcre(text).unwrap(), at_level(feature::PATTERN_EXTENSIONS).unwrap()] {
+            assert_eq!([matching, other].map(|subject| pattern.finds(subject).unwrap()), [true, false], "{text}");
+        }
+    }
+
+    for text in [r"\u12", r"\ud800", r"\u{110000}", r"\u{", "a(?R)b", "[[:<:]]a"] {
+        assert!(pcre(text).is_err(), "{text}");
     }
 }

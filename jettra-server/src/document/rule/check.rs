@@ -104,8 +104,7 @@ impl Rule {
             Test::Matches { text, options, cost, pattern } => {
                 for value in values() {
                     work.steps.charge(cost.steps(value.len()))?;
-                    let pattern = pattern
-                        .get(&work.steps, || regex(text, options, &Place::root(crate::document::ValueModel::Json)))?;
+                    let pattern = pattern.get(&work.steps, || regex(text, options, &Place::of_rules()))?;
                     work.take(value.len(), (pattern.bytes as u64).min(EXPRESSION))?;
                     if value.kind() != Kind::String || !pattern.finds(&value.text())? {
                         return wrong(format!("must be a text that fits {}", shown(&pattern.text)));
@@ -119,8 +118,7 @@ impl Rule {
                 }
             }
             Test::Schema(json, schema) => {
-                let schema =
-                    schema.get(&work.steps, || Schema::parse(json, &Place::root(crate::document::ValueModel::Json)))?;
+                let schema = schema.get(&work.steps, || Schema::parse(json, &Place::of_rules()))?;
                 work.take(document.len(), schema.tests.saturating_mul(TEST))?;
                 // Less than for a rule of its own: few bytes of a document are looked through, and the largest one is to pass.
                 work.take_too(document.len(), schema.pattern_bytes.min(EXPRESSION / 4))?;

@@ -8,6 +8,7 @@ use crate::document::names::shown;
 use crate::document::path::Path;
 use crate::document::schema::{Schema, check_keywords};
 use crate::document::steps::StepBudget;
+use crate::document::unicode;
 use crate::document::value::{Kind, Value};
 use crate::document::{CollectionName, ValueModel, json};
 use crate::error::{Error, Result};
@@ -53,7 +54,7 @@ impl Rules {
         for (field, rule) in unparsed(ValueModel::Json.value(document)) {
             let text = |name: &str| rule.member(name).map(|value| value.text().into_owned());
             let is_bound = matches!(text("type").as_deref(), Some("min_value" | "max_value"));
-            if let Some(bound) = text("value").filter(|bound| is_bound && bound.trim() != bound) {
+            if let Some(bound) = text("value").filter(|bound| is_bound && unicode::trim(bound) != bound) {
                 let message =
                     format!("{}: {} is not a number: remove the surrounding whitespace", shown(&field), shown(&bound));
                 return Err(Error::bad_request(message));
@@ -105,7 +106,7 @@ impl Rules {
     pub fn parse_within(document: &[u8], budget: &StepBudget, cache: &RuleCache) -> Result<Rules> {
         let mut rules = BTreeMap::new();
         let mut memory_bytes = PART_BYTES + 3 * document.len() as u64;
-        let (mut count, place) = (0, Place::root(ValueModel::Json));
+        let (mut count, place) = (0, Place::of_rules());
         for (collection, list) in ValueModel::Json.value(document).members().filter(|(name, _)| name != "_id") {
             let at = |text: &str| Error::bad_request(format!("the rules of {}: {text}", shown(&collection)));
             if list.kind() != Kind::Array {
@@ -162,7 +163,9 @@ impl Rule {
             "max_value" => Test::Within(None, Some(number(given("value"))?)),
             "range" => {
                 let range = text("value").unwrap_or_default();
-                let bounds = range.split_once(',').map(|(min, max)| (min.trim().to_owned(), max.trim().to_owned()));
+                let bounds = range
+                    .split_once(',')
+                    .map(|(min, max)| (unicode::trim(min).to_owned(), unicode::trim(max).to_owned()));
                 let (min, max) = bounds.ok_or_else(|| Error::bad_request("value is two numbers such as \"1,10\""))?;
                 Test::Within(
                     Some(number(Some(ValueModel::Json.value(min.as_bytes())))?),
@@ -207,7 +210,7 @@ impl Rule {
                 Test::Schema(json.into(), cache.insert(COMPILED_BYTES + schema.memory_bytes, schema))
             }
             other => {
-                let nearest = jettra_client::nearest(other, TYPES.into_iter());
+                let nearest = unicode::nearest(other, TYPES.into_iter());
                 let nearest = nearest.map_or_else(String::new, |name| format!("; did you mean {name}?"));
                 return Err(Error::bad_request(format!("there is no rule of type {}{nearest}", shown(other))));
             }

@@ -3,6 +3,7 @@
 //! This applies to rules that are being written. Stored rules keep loading as they are.
 
 use crate::document::names::shown;
+use crate::document::unicode;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
@@ -44,7 +45,7 @@ const ABBREVIATIONS: [(&str, &str); 4] =
     [("min", "minimum"), ("max", "maximum"), ("regex", "pattern"), ("props", "properties")];
 
 fn keywords() -> impl Iterator<Item = &'static str> {
-    APPLICATORS.into_iter().chain(SCHEMA_MAPS).chain(OTHERS.split_whitespace())
+    APPLICATORS.into_iter().chain(SCHEMA_MAPS).chain(OTHERS.split_ascii_whitespace())
 }
 
 /// Rejects MongoDB's schema dialect and misspelled keywords. Other unknown names are annotations and are allowed.
@@ -80,7 +81,7 @@ fn advice(name: &str, value: Value<'_>) -> Option<String> {
     if keywords().any(|keyword| keyword == name) || ANNOTATIONS.contains(&name) || name.starts_with("x-") {
         return None;
     }
-    let lowercase = name.to_lowercase();
+    let lowercase = unicode::lowercase(name);
     if lowercase.trim_start_matches('$') == "jsonschema" || value.member("$jsonSchema").is_some() {
         return Some("pass the JSON Schema itself, without MongoDB's $jsonSchema wrapper".to_owned());
     }
@@ -88,8 +89,8 @@ fn advice(name: &str, value: Value<'_>) -> Option<String> {
         return Some("use type, with object, array, string, number, integer, boolean or null".to_owned());
     }
     let abbreviated = ABBREVIATIONS.iter().find(|(short, _)| *short == lowercase).map(|(_, keyword)| *keyword);
-    let known: Vec<String> = keywords().map(str::to_lowercase).collect();
-    let nearest = jettra_client::nearest(name, known.iter().map(String::as_str));
+    let known: Vec<String> = keywords().map(str::to_ascii_lowercase).collect();
+    let nearest = unicode::nearest(name, known.iter().map(String::as_str));
     let nearest = nearest.and_then(|nearest| keywords().find(|keyword| keyword.eq_ignore_ascii_case(nearest)));
     match abbreviated.or(nearest) {
         Some(keyword) => Some(format!("did you mean {keyword}? (the name of a custom annotation must start with x-)")),

@@ -9,6 +9,8 @@ use icu_properties::props::{
 };
 use unicode_normalization::UnicodeNormalization;
 
+use crate::document::unicode;
+
 /// The differences between words that a search respects. An index ignores both.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Sensitivity {
@@ -46,9 +48,8 @@ pub fn fold_case(text: &str, is_turkish: bool) -> String {
         'ς' => 'σ',
         'µ' => 'μ',
         'ſ' => 's',
-        // The standard library's tables grow with the compiler. The pairs that these tests admit are old, and Unicode
-        // never changes a pair.
-        ..'\u{A7B0}' | 'Ａ'..='Ｚ' if has::<ChangesWhenLowercased>(c) => c.to_lowercase().next().unwrap_or(c),
+        // Existing indexes fold only these ranges.
+        ..'\u{A7B0}' | 'Ａ'..='Ｚ' if has::<ChangesWhenLowercased>(c) => unicode::simple_lowercase(c),
         _ => c,
     };
     text.chars().map(fold).collect()

@@ -62,5 +62,5 @@ pub fn of(code: &str) -> HashSet<&'static str> {
     let listed = stop_words::lookup(if code == "nb" { "no" } else { code }).unwrap_or_default();
     let (_, added, removed) = ADJUSTMENTS.iter().copied().find(|(known, ..)| *known == code).unwrap_or_default();
     let kept = listed.iter().copied().filter(|word| !removed.split(' ').any(|other| other == *word));
-    kept.chain(added.split_whitespace()).collect()
+    kept.chain(added.split_ascii_whitespace()).collect()
 }

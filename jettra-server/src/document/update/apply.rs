@@ -17,6 +17,7 @@ use crate::document::path::is_dollar_field;
 use crate::document::path::place;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
+use crate::feature;
 
 /// Elements that a change may add before its place in an array.
 const MOST_PADDING: usize = 10_000;
@@ -91,6 +92,12 @@ impl Changes {
         if context.update.model.is_bson() {
             // MongoDB appends new fields in the order of their names.
             absent.sort_by_key(|((name, _), _)| name);
+            if context.update.semantics.has(feature::NUMERIC_FIELD_ORDER) {
+                // Adjacent numbers are in the order of their values.
+                for run in absent.chunk_by_mut(|((a, _), _), ((b, _), _)| place(a).is_some() && place(b).is_some()) {
+                    run.sort_by_key(|((name, _), _)| place(name));
+                }
+            }
         }
         for ((name, change), _) in absent {
             if let Outcome::Set(value) = change.outcome(None, context)? {
@@ -203,8 +210,8 @@ impl Change {
             }
             Change::Inside(changes) => changes,
         };
-        let is_positional =
-            |name: &str| name.starts_with('$') && (context.update.rejects_dbref_paths || !is_dollar_field(name));
+        let allows_dbrefs = context.update.semantics.has(feature::DBREF_UPDATES);
+        let is_positional = |name: &str| name.starts_with('$') && (!allows_dbrefs || !is_dollar_field(name));
         if let Some(path) = changes.array.as_ref().filter(|_| old.is_none_or(|old| old.kind() != Kind::Array))
             && changes.list.iter().any(|(name, _)| is_positional(name))
         {

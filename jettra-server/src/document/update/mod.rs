@@ -40,11 +40,11 @@ use super::filter::{Condition, DateCondition, Filter, Operand, Test, quoted};
 use super::model::caused_by;
 use super::numeric::Numeric;
 use super::path::{Path, is_dollar_field};
+use super::semantics::Semantics;
 use super::steps::Shape;
 use super::{compose, date_literal};
 use crate::document::{Collation, Value, ValueModel};
 use crate::error::{Error, Result, ValueFault};
-use crate::feature;
 
 /// Paths of one operator, and values of one `$each`. Parsed, each takes far more memory than its text.
 const MAX_OPERANDS: usize = 100_000;
@@ -62,8 +62,7 @@ pub struct Update {
     /// Whether all of its operators are among those that `apply` evaluates.
     has_replicated_operators: bool,
     model: ValueModel,
-    /// Whether a field of a DBRef in a path counts as a positional operator, as below [`feature::DBREF_UPDATES`].
-    rejects_dbref_paths: bool,
+    semantics: Semantics,
 }
 
 #[derive(Debug, Clone)]
@@ -180,7 +179,7 @@ impl Update {
     /// The update as `apply` evaluates it at a feature level.
     #[must_use]
     pub fn at_level(self, level: u64) -> Update {
-        Update { rejects_dbref_paths: level < feature::DBREF_UPDATES, ..self }
+        Update { semantics: Semantics::Level(level), ..self }
     }
 
     /// Whether it is a whole new document.
@@ -216,7 +215,7 @@ impl Update {
             collation: Collation::default(),
             bytes: 0,
             has_replicated_operators: true,
-            rejects_dbref_paths: false,
+            semantics: Semantics::Latest,
             model,
         }
     }
@@ -246,8 +245,7 @@ impl Update {
         for (path, value) in fixed {
             changes.insert(path.text(), "filter", Action::Set(value.bytes().into()), self.model)?;
         }
-        let seed =
-            Update { rejects_dbref_paths: self.rejects_dbref_paths, ..Update::of(Form::Changes(changes), self.model) };
+        let seed = Update { semantics: self.semantics, ..Update::of(Form::Changes(changes), self.model) };
         let start = seed.applied(b"{}", &Filter::all(self.model), time, true)?;
         self.applied(&start, &Filter::all(self.model), time, true)
     }

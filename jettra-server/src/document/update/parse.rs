@@ -93,7 +93,20 @@ impl Update {
     /// # Errors
     /// As [`Update::parse`].
     pub fn parse_filtered(text: &[u8], array_filters: &[u8], model: ValueModel) -> Result<Update> {
-        let (top, bytes) = (Place::root(model), text.len() + array_filters.len());
+        Update::parse_at(text, array_filters, Place::root(model))
+    }
+
+    /// Like [`Update::parse_filtered`] inside `apply`, with the semantics of a feature level.
+    ///
+    /// # Errors
+    /// As [`Update::parse`].
+    pub fn parse_replicated(text: &[u8], array_filters: &[u8], level: u64, model: ValueModel) -> Result<Update> {
+        Ok(Update::parse_at(text, array_filters, Place::at_level(model, level))?.at_level(level))
+    }
+
+    fn parse_at(text: &[u8], array_filters: &[u8], top: Place) -> Result<Update> {
+        let model = top.model;
+        let bytes = text.len() + array_filters.len();
         let (array_filters, mut used) =
             (ArrayFilters::parse(model.value(array_filters), &top.below("arrayFilters"))?, BTreeSet::new());
         let json = json::compact(text, model)

@@ -8,6 +8,7 @@ use crate::document::ValueModel;
 use crate::document::compose::ObjectWriter;
 use crate::document::options::CollectionOptions;
 use crate::error::{CollectionFault, Result};
+use crate::feature;
 use crate::query::source::Source;
 use crate::query::{Budget, Pinned};
 use crate::service::activity::subject::Subject;
@@ -32,7 +33,7 @@ pub async fn convert(
         return Err(CollectionFault::NotInTransaction.error("a collection cannot be converted in a transaction"));
     }
     if model.value(&cap).members().any(|(name, _)| !matches!(&*name, "capped" | "size" | "max"))
-        || CollectionOptions::parse(model.value(&cap))?.cap.is_none()
+        || CollectionOptions::parse(model.value(&cap), feature::LEVEL)?.cap.is_none()
     {
         return Err(CollectionFault::InvalidOptions.error("a conversion takes only capped: true, size and max"));
     }

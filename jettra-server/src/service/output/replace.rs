@@ -36,7 +36,12 @@ pub(super) fn swap_in(
 ) -> Result<()> {
     let (db, name) = writer.namespace.clone();
     let staging = CollectionName::parse(&new_staging_name(writer.cluster.consensus()?.id()))?;
-    let create = Op::Collection { db: db.clone(), name: staging.clone(), action: CollectionAction::Create { options } };
+    let validator_level = target.options().and_then(|options| options.validator_level());
+    let create = Op::Collection {
+        db: db.clone(),
+        name: staging.clone(),
+        action: CollectionAction::Create { options, validator_level },
+    };
     // Only the replacement belongs in the audit log.
     writer.call.is_step = true;
     let replaced = writer.propose(create, None).and_then(|created| {

@@ -231,8 +231,8 @@ impl Target {
             self.capped_documents.get_or_insert_with(|| CappedDocuments::new(&self.service.query_memory));
         }
         self.expected.add_collection(&name);
-        let create =
-            Op::Collection { db: db.clone(), name: name.clone(), action: CollectionAction::Create { options: json } };
+        let action = CollectionAction::Create { options: json, validator_level: options.validator_level() };
+        let create = Op::Collection { db: db.clone(), name: name.clone(), action };
         if self.staging.collection().is_none() {
             return self.run(create);
         }

@@ -57,7 +57,9 @@ pub(super) fn evaluate(stage: &mut Stage<'_>, command: &Modify) -> Result<Evalua
     search.filter =
         Filter::parse_replicated(&command.filter, stage.core.feature_level, model).map_err(|_| declined())?;
     let update = match &command.update {
-        Some(Edit::Update(update, filters)) => Some(Update::parse_filtered(update, filters, model)?),
+        Some(Edit::Update(update, filters)) => {
+            Some(Update::parse_replicated(update, filters, stage.core.feature_level, model)?)
+        }
         Some(Edit::Computed(assignments)) => Some(Update::decode_computed(assignments, model).map_err(|_| declined())?),
         None => None,
     };

@@ -22,7 +22,7 @@ pub(super) fn run(stage: &mut Stage<'_>, names: Names<'_>, action: &CollectionAc
         return Err(Error::invalid_name(format!("{name} is reserved: it has no options and cannot be replaced")).into());
     }
     let changed = match action {
-        CollectionAction::Create { options } => create(stage, names, options),
+        CollectionAction::Create { options, validator_level } => create(stage, names, options, *validator_level),
         CollectionAction::Alter { changes, index } => alter(stage, names, changes, index.as_ref()),
         CollectionAction::Replace { from, created_at } => {
             replace(stage, names, &CollectionName::of_the_log(from)?, *created_at)
@@ -45,24 +45,35 @@ fn options_json<'a>(stage: &'a Stage<'_>, collection: CollectionId) -> &'a str {
     stage.core.catalog.options(collection).map_or("{}", |stored| stored.options.json())
 }
 
+fn validator_level(stage: &Stage<'_>, collection: CollectionId) -> Option<u64> {
+    stage.core.catalog.options(collection)?.options.validator_level()
+}
+
 fn not_json(error: impl std::fmt::Display) -> Error {
     Error::bad_request(format!("the options are not JSON: {error}"))
 }
 
-fn create(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str) -> Result<bool> {
+fn create(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, validator_level: Option<u64>) -> Result<bool> {
     let existed = find(stage, (db, name)).is_some();
     let collection = collection_for_writing(stage, db, name)?;
     let model = stage.core.catalog.model(db.as_str()).unwrap_or_default();
-    let options = CollectionOptions::parse(model.value(&json::compact(text.as_bytes(), model).map_err(not_json)?))?;
+    let json = json::compact(text.as_bytes(), model).map_err(not_json)?;
+    let options = CollectionOptions::parse_stored(model.value(&json), validator_level)?;
+
     if existed && options_json(stage, collection) != options.json() {
         let message = format!("collection {db}.{name} already exists with other options: alter or drop it");
         return Err(CollectionFault::Exists.error(message).into());
     }
-    if !existed && options.view.is_none() && !options.collation.is_simple() {
+    if existed {
+        // Programs repeat this command at every start, so it does not count as setting the validator again.
+        return Ok(false);
+    }
+
+    if options.view.is_none() && !options.collation.is_simple() {
         super::indexes::create(stage, db, name, &IndexDefinition::of_collated_ids(&options.collation, model)?)?;
     }
     store(stage, (db, name), collection, options)?;
-    Ok(!existed)
+    Ok(true)
 }
 
 fn alter(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, index: Option<&IndexChange>) -> Result<bool> {
@@ -70,8 +81,9 @@ fn alter(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, index: Option
         find(stage, (db, name)).ok_or_else(|| Error::not_found(format!("database {db} has no collection {name}")))?;
     let model = stage.core.catalog.model(db.as_str()).unwrap_or_default();
     let current = stage.core.catalog.options(collection).map(|stored| &*stored.options);
-    let options =
-        CollectionOptions::changed(current, model.value(&json::compact(text.as_bytes(), model).map_err(not_json)?))?;
+    let changes = json::compact(text.as_bytes(), model).map_err(not_json)?;
+    let options = CollectionOptions::changed(current, model.value(&changes), stage.core.feature_level)?;
+
     let has_new_options = store(stage, (db, name), collection, options)?;
     let has_new_index =
         index.map_or(Ok(false), |change| index_changes::alter(stage, (db, name), collection, change))?;
@@ -85,7 +97,9 @@ fn store(
     collection: CollectionId,
     options: CollectionOptions,
 ) -> Result<bool> {
-    if options_json(stage, collection) == options.json() {
+    if options_json(stage, collection) == options.json()
+        && validator_level(stage, collection) == options.validator_level()
+    {
         return Ok(false);
     }
     let (id, old_bytes) = match stage.core.catalog.options(collection) {
@@ -97,6 +111,7 @@ fn store(
         collection: id_text(collection.0),
         model: options.model,
         options: options.json().to_owned(),
+        validator_level: options.validator_level(),
     };
     save_doc(stage, id.0, &doc)?;
     Arc::make_mut(&mut stage.core.catalog).set_options(collection, StoredOptions { id, options: Arc::new(options) });
@@ -127,7 +142,9 @@ fn replace(
 fn check_output(stage: &Stage<'_>, (db, name): Names<'_>, output: Option<CollectionId>) -> Result<()> {
     let conflict = |why: &str| Err(Error::conflict(format!("$out left {db}/{name} unchanged: {why}")).into());
     let Some(output) = output else { return conflict("its temporary collection was dropped; run the pipeline again") };
-    let settings = |collection| (options_json(stage, collection), definitions(stage, collection));
+    let settings = |collection| {
+        (options_json(stage, collection), validator_level(stage, collection), definitions(stage, collection))
+    };
     if find(stage, (db, name)).is_some_and(|target| settings(target) != settings(output)) {
         return conflict("its options or indexes changed in the meantime; run the pipeline again");
     }
@@ -148,6 +165,7 @@ fn check_copy(
     let is_current = find(stage, (db, name)).zip(copy).is_some_and(|(original, copy)| {
         stage.stats(original).mark() == digest
             && options_json(stage, original) == options
+            && validator_level(stage, original) == validator_level(stage, copy)
             && definitions(stage, original) == definitions(stage, copy)
     });
     if is_current {

@@ -7,7 +7,12 @@ use serde::{Deserialize, Serialize};
 #[serde(rename_all = "snake_case")]
 pub enum CollectionAction {
     /// Creates the collection, unless it exists with the same options.
-    Create { options: String },
+    Create {
+        options: String,
+        /// The feature level whose semantics the validator has. It is absent for level 9.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        validator_level: Option<u64>,
+    },
     /// Changes options and an index together.
     Alter { changes: String, index: Option<IndexChange> },
     /// Drops the collection, if it exists, and gives its name to `from`.

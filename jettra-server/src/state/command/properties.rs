@@ -3,6 +3,7 @@
 
 use jettra_client::wire::EventKind;
 
+use super::collection::CollectionAction;
 use super::op::Op;
 use super::write::{Action, Write};
 use crate::document::ValueModel;
@@ -120,6 +121,9 @@ impl Op {
             Op::CreateDatabase { model: ValueModel::Bson, .. } => return feature::BSON,
             Op::CreateIndex { definition, .. } if definition.is_extended() => return feature::INDEX_TYPES,
             Op::CreateIndex { definition, .. } if !definition.model.is_json() => return feature::BSON,
+            Op::Collection { action: CollectionAction::Create { validator_level: Some(level), .. }, .. } => {
+                return *level;
+            }
             Op::Collection { .. } => return feature::COLLECTION_OPTIONS,
             Op::SetSettings(changes)
                 if [BACKUP_CONTINUOUS, BACKUP_BACKLOG, BACKUP_REMOVE_UPLOADED]

@@ -270,6 +270,11 @@ fn commands() -> Vec<Command> {
         ]
         .map(Command::new),
     );
+    commands.extend([None, Some(10)].map(|validator_level| {
+        let options = r#"{"validator":{"$expr":{"$lt":["$n","$cap"]}}}"#.to_owned();
+        let action = super::CollectionAction::Create { options, validator_level };
+        Command::new(Op::Collection { db: db(), name: "users".parse().unwrap(), action })
+    }));
     commands
 }
 
@@ -303,7 +308,7 @@ fn collection_commands_keep_their_encoding() {
     use super::{CollectionAction, IndexChange};
     let index = Some(IndexChange { name: "t".into(), expire_after: Some(5), hidden: None });
     for (action, json) in [
-        (CollectionAction::Create { options: "{}".into() }, r#"{"create":{"options":"{}"}}"#),
+        (CollectionAction::Create { options: "{}".into(), validator_level: None }, r#"{"create":{"options":"{}"}}"#),
         (
             CollectionAction::Alter { changes: "{}".into(), index },
             r#"{"alter":{"changes":"{}","index":{"name":"t","expire_after":5,"hidden":null}}}"#,

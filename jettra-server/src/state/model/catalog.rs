@@ -66,7 +66,14 @@ pub enum CatalogDoc {
     /// A collection of the database with the id `database`, in hexadecimal digits.
     Collection { database: String, name: String },
     /// The options of the collection with the id `collection`, as JSON text.
-    Options { collection: String, model: ValueModel, options: String },
+    Options {
+        collection: String,
+        model: ValueModel,
+        options: String,
+        /// The feature level whose semantics the validator has. It is absent for level 9.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        validator_level: Option<u64>,
+    },
     /// An index of the collection with the id `collection`, in hexadecimal digits.
     Index {
         collection: String,
@@ -114,8 +121,8 @@ impl Catalog {
                     names.insert(id, name);
                 }
                 CatalogDoc::Collection { database, name } => collections.push((CollectionId(id), database, name)),
-                CatalogDoc::Options { collection, model, options } => {
-                    let (collection, stored) = options_of_doc(id, &collection, model, &options)?;
+                CatalogDoc::Options { collection, model, options, validator_level } => {
+                    let (collection, stored) = options_of_doc(id, &collection, model, &options, validator_level)?;
                     catalog.set_options(collection, stored);
                 }
                 CatalogDoc::Index { collection, definition, progress, multikey, contents, due, backfill } => {
@@ -332,10 +339,12 @@ pub fn options_of_doc(
     collection: &str,
     model: ValueModel,
     json: &str,
+    validator_level: Option<u64>,
 ) -> Result<(CollectionId, StoredOptions), Halt> {
     let broken = |why: &str| Halt::damage(format!("the catalog's options {}: {why}", id_text(id)));
     let json = crate::document::json::compact(json.as_bytes(), model).map_err(|error| broken(&error.to_string()))?;
-    let options = CollectionOptions::parse(model.value(&json)).map_err(|error| broken(error.message()))?;
+    let options = CollectionOptions::parse_stored(model.value(&json), validator_level)
+        .map_err(|error| broken(error.message()))?;
     let collection = parse_id(collection).ok_or_else(|| broken("an id is invalid"))?;
     Ok((CollectionId(collection), StoredOptions { id: CollectionId(id), options: Arc::new(options) }))
 }

@@ -211,8 +211,8 @@ impl Saved {
                     database: parse_id(&database).ok_or_else(broken)?,
                     name,
                 },
-                CatalogDoc::Options { collection, model, options } => {
-                    let (collection, stored) = options_of_doc(number, &collection, model, &options)?;
+                CatalogDoc::Options { collection, model, options, validator_level } => {
+                    let (collection, stored) = options_of_doc(number, &collection, model, &options, validator_level)?;
                     Saved::Options { id: stored.id, collection, changed_at: state.rev, options: stored.options }
                 }
                 // Existing documents violate a failed index.

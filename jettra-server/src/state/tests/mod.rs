@@ -25,6 +25,7 @@ mod rules;
 mod salvage;
 mod scrub;
 mod size_limits;
+mod validator_levels;
 mod value_models;
 mod window;
 

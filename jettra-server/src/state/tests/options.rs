@@ -13,7 +13,7 @@ fn op(action: CollectionAction) -> Op {
 
 fn with_options(options: &str) -> Replica {
     let mut replica = Replica::at_level(feature::LEVEL);
-    replica.run(op(CollectionAction::Create { options: options.to_owned() })).unwrap();
+    replica.run(op(CollectionAction::Create { options: options.to_owned(), validator_level: None })).unwrap();
     replica
 }
 

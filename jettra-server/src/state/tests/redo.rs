@@ -106,7 +106,8 @@ fn a_record_is_rejected_by_a_state_that_it_does_not_continue() {
 fn a_replay_follows_caps_and_retention_without_loading_the_catalog_for_each_change() {
     let mut replica = recording();
     let copy = restored(&replica.state);
-    let action = CollectionAction::Create { options: r#"{"capped":true,"size":4096}"#.to_owned() };
+    let action =
+        CollectionAction::Create { options: r#"{"capped":true,"size":4096}"#.to_owned(), validator_level: None };
     replica.run(Op::Collection { db: database("db"), name: collection("c"), action }).unwrap();
     let retention = serde_json::from_value(json!({ "maxVersions": 0 })).unwrap();
     replica.run(Op::History(HistoryOp::SetRetention { db: "db".into(), col: "c".into(), retention })).unwrap();

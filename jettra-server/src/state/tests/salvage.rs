@@ -115,7 +115,10 @@ fn replicas_at_different_checkpoints_fill_each_others_gaps() {
 #[test]
 fn a_capped_collection_still_evicts_its_oldest_documents() {
     let mut original = Replica::at_level(feature::LEVEL);
-    let action = CollectionAction::Create { options: r#"{"capped":true,"size":4096,"max":4}"#.to_owned() };
+    let action = CollectionAction::Create {
+        options: r#"{"capped":true,"size":4096,"max":4}"#.to_owned(),
+        validator_level: None,
+    };
     original.run(Op::Collection { db: database("db"), name: collection("c"), action }).unwrap();
     original.run(Op::Batch(IDS.iter().rev().map(|id| write("db", "c", save(id, "{}"))).collect())).unwrap();
     for lost in [&[][..], &["c"]] {

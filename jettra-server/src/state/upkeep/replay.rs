@@ -157,8 +157,10 @@ fn follow_definition(stage: &mut Stage<'_>, Effect { kind, target, id, data }: &
 
 /// Adopts a catalog document if it caps a collection or lifts its cap.
 fn follow_cap(core: &mut Core, id: u64, body: &[u8]) -> Result<(), Halt> {
-    if let CatalogDoc::Options { collection, model, options } = system::parse(body, "a document of the catalog")? {
-        let (collection, stored) = options_of_doc(id, &collection, model, &options)?;
+    if let CatalogDoc::Options { collection, model, options, validator_level } =
+        system::parse(body, "a document of the catalog")?
+    {
+        let (collection, stored) = options_of_doc(id, &collection, model, &options, validator_level)?;
         if stored.order() != core.catalog.options(collection).and_then(|known| known.order()) {
             Arc::make_mut(&mut core.catalog).set_options(collection, stored);
         }

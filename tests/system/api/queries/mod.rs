@@ -1,5 +1,6 @@
 //! Queries as clients ask them: literal requests and literal answers, with and without the help of indexes.
 
+mod expressions;
 mod large;
 mod rejected;
 

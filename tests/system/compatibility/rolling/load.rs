@@ -1,5 +1,5 @@
 //! Client load for a rolling upgrade. It covers the commands whose evaluation depends on the feature level: rules,
-//! indexes, transactions, restores, and writes through the MongoDB port.
+//! validators, indexes, transactions, restores, and writes through the MongoDB port.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -30,6 +30,7 @@ enum Workload {
     Transactions,
     Restores,
     Mongo,
+    Validators,
 }
 
 struct Worker {
@@ -54,7 +55,9 @@ impl Load {
         let stop = Arc::new(AtomicBool::new(false));
         let all = [Workload::Saves, Workload::Rules, Workload::Indexes, Workload::Transactions, Workload::Restores];
         let mongo = (!nodes.mongo.is_empty()).then_some(Workload::Mongo);
-        let workers = all.into_iter().chain(mongo).map(|workload| {
+        let level = cluster.nodes[0].get("/api/cluster").await.ok()["featureLevel"].as_u64().unwrap();
+        let validators = (level >= jettra_server::feature::COLLECTION_OPTIONS).then_some(Workload::Validators);
+        let workers = all.into_iter().chain(mongo).chain(validators).map(|workload| {
             let iterations = Arc::new(AtomicU64::new(0));
             let task = tokio::spawn(nodes.clone().run(workload, iterations.clone(), stop.clone()));
             Worker { workload, iterations, task }
@@ -160,6 +163,7 @@ impl Nodes {
                 Workload::Saves => self.save(n).await,
                 Workload::Mongo => self.mongo.iteration(n).await,
                 Workload::Rules => self.rules(n).await,
+                Workload::Validators => self.validators(n).await,
                 Workload::Indexes => self.indexes(n).await,
                 Workload::Transactions | Workload::Restores => self.until_complete(workload, n).await,
             }
@@ -189,6 +193,27 @@ impl Nodes {
             let key = format!("{rule}-{n}");
             let first = self.send(n, &key, Method::POST, path, &invalid).await.error(code);
             assert_eq!(self.send(n + 1, &key, Method::POST, path, &invalid).await.error(code), first);
+        }
+    }
+
+    /// Sets a validator whose meaning depends on the feature level. The digests show whether all nodes decided alike.
+    async fn validators(&self, n: u64) {
+        let post = async |step: &str, path: &str, body: Value| {
+            self.send(n, &format!("validator-{step}-{n}"), Method::POST, path, &body).await
+        };
+        let insert = async |step: &str, document: Value| post(step, "/api/doc?db=validated&col=c", document).await;
+        let command = "db.runCommand({collMod: 'c', validator: {$expr: {$or: [{$toDate: '$s'}, '$l.0']}}})";
+
+        post("database", "/api/dbs", json!({ "name": "validated", "model": "bson" })).await.ok();
+        insert("valid", json!({ "s": "2024-06-15" })).await.ok();
+        post("set", "/api/command?db=validated", json!({ "command": command })).await.ok();
+
+        insert("invalid", json!({ "s": "never" })).await.error("validation_failed");
+        for (step, document) in [("date", json!({ "s": "2024/06/15" })), ("path", json!({ "l": [0] }))] {
+            let response = insert(step, document).await;
+            if response.success().is_err() {
+                response.error("validation_failed");
+            }
         }
     }
 

@@ -27,13 +27,17 @@ pub(crate) use compare::{Constants, Relation};
 pub(crate) use library::FUNCTIONS;
 pub(crate) use like::{LIKE, Like};
 pub(crate) use numbers::Arithmetic;
+#[cfg(test)]
+pub(crate) use replicated::names as replicated_names;
 
 use super::arguments::{Arguments, Operator, Run, Takes, list};
 use super::{Call, Coercion, Evaluated, Expression, Node, Prepared};
 use crate::document::path::Path;
+use crate::document::semantics::Semantics;
 use crate::document::table::Entry;
 use crate::document::{Collation, Value, ValueModel};
 use crate::error::{Error, Result};
+use crate::feature;
 use operands::Strict;
 
 /// An SQL operator or function.
@@ -105,6 +109,8 @@ impl Term {
             arguments: operands.into_iter().map(|operand| Some(operand.0)).collect(),
             prepared: Prepared::Sql(definition.strict.map_or(parameter, Parameter::Strict)),
             coercion: Coercion::None,
+            // `apply` runs some SQL operators, and no later level has changed one.
+            semantics: Semantics::Level(feature::SQL_MODIFY),
         })))
     }
 

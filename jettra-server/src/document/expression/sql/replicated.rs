@@ -78,6 +78,11 @@ impl Expression {
     }
 }
 
+#[cfg(test)]
+pub(crate) fn names() -> impl Iterator<Item = &'static str> {
+    OPERATORS.iter().map(|definition| definition.operator.name).chain(FUNCTION_NAMES)
+}
+
 fn definition(name: &str) -> Option<&'static Definition> {
     if FUNCTION_NAMES.contains(&name) {
         return table::find(FUNCTIONS, name).map(|function| &function.value);

@@ -1,0 +1,36 @@
+//! The closed list of the operators that `apply` knows at each feature level. Any other operator exists only in queries.
+//!
+//! A released list never changes, and neither do the results, errors and costs of its operators at that level. A
+//! correction asks [`Semantics::has`] for a new level. `tests/golden/operators.txt` pins every level.
+
+use crate::document::semantics::Semantics;
+use crate::feature;
+
+/// Each feature level with the operators that it added.
+static LEVELS: &[(u64, &[&str])] = &[(feature::COLLECTION_OPTIONS, LEVEL_9)];
+
+/// `$rand` is listed because stored errors name it. A validator rejects it, and so must any other user in `apply`.
+#[rustfmt::skip]
+const LEVEL_9: &[&str] = &[
+    "$add", "$subtract", "$multiply", "$divide", "$mod", "$abs", "$ceil", "$floor", "$round", "$trunc", "$sqrt", "$pow",
+    "$exp", "$ln", "$log10", "$log", "$sin", "$cos", "$tan", "$asin", "$acos", "$atan", "$atan2", "$sinh", "$cosh",
+    "$tanh", "$asinh", "$acosh", "$atanh", "$degreesToRadians", "$radiansToDegrees", "$rand", "$bitAnd", "$bitOr",
+    "$bitXor", "$bitNot", "$binarySize", "$bsonSize", "$tsSecond", "$tsIncrement", "$cmp", "$eq", "$ne", "$gt", "$gte",
+    "$lt", "$lte", "$and", "$or", "$not", "$ifNull", "$cond", "$switch", "$concat", "$toLower", "$toUpper",
+    "$strcasecmp", "$substrCP", "$substrBytes", "$substr", "$strLenCP", "$strLenBytes", "$indexOfCP", "$indexOfBytes",
+    "$split", "$trim", "$ltrim", "$rtrim", "$replaceOne", "$replaceAll", "$regexMatch", "$regexFind", "$regexFindAll",
+    "$size", "$arrayElemAt", "$first", "$last", "$firstN", "$lastN", "$minN", "$maxN", "$in", "$indexOfArray", "$slice",
+    "$concatArrays", "$reverseArray", "$sortArray", "$range", "$zip", "$filter", "$map", "$reduce", "$sum", "$avg",
+    "$min", "$max", "$stdDevPop", "$stdDevSamp", "$setUnion", "$setIntersection", "$setDifference", "$setEquals",
+    "$setIsSubset", "$allElementsTrue", "$anyElementTrue", "$let", "$getField", "$setField", "$unsetField",
+    "$mergeObjects", "$objectToArray", "$arrayToObject", "$type", "$isNumber", "$isArray", "$toString", "$toBool",
+    "$toInt", "$toLong", "$toDouble", "$toDecimal", "$toDate", "$toObjectId", "$convert", "$year", "$month",
+    "$dayOfMonth", "$dayOfWeek", "$dayOfYear", "$week", "$isoWeekYear", "$isoWeek", "$isoDayOfWeek", "$hour", "$minute",
+    "$second", "$millisecond", "$dateToParts", "$dateFromParts", "$dateAdd", "$dateSubtract", "$dateDiff", "$dateTrunc",
+    "$dateToString", "$dateFromString",
+];
+
+pub(super) fn exists(operator: &str, semantics: Semantics) -> bool {
+    semantics == Semantics::Latest
+        || LEVELS.iter().any(|(level, operators)| semantics.has(*level) && operators.contains(&operator))
+}

@@ -1,0 +1,20 @@
+//! The version of the query language under which a filter, update, expression or pattern is parsed and evaluated.
+
+/// Selects the operators that exist, and their results, errors and costs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Semantics {
+    /// Those of this release. Only for work that a single node does, such as a query.
+    Latest,
+    /// Those of a feature level, which are the same in every release. `apply` uses no others.
+    Level(u64),
+}
+
+impl Semantics {
+    /// Whether the change with this constant of [`crate::feature`] applies.
+    pub fn has(self, feature: u64) -> bool {
+        match self {
+            Semantics::Latest => true,
+            Semantics::Level(level) => level >= feature,
+        }
+    }
+}
