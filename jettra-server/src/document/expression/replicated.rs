@@ -1,4 +1,4 @@
-//! The closed list of the operators that `apply` knows at each feature level. Any other operator exists only in queries.
+//! The closed list of the operators that `apply` knows at each feature level. Others exist only in queries.
 //!
 //! A released list never changes, and neither do the results, errors and costs of its operators at that level. A
 //! correction asks [`Semantics::has`] for a new level. `tests/golden/operators.txt` pins every level.

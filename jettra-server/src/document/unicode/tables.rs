@@ -3,7 +3,7 @@
 //!
 //! A set is an inversion list: the code points at which membership begins and ends, in turn.
 
-/// A case mapping for several characters: the first and last code point, the stride, and the distance to the other case.
+/// A range of case mappings: the first and last code point, the stride, and the distance to the other case.
 pub type Run = (u32, u32, u32, i32);
 
 /// The property Alphabetic, and the general category N.
