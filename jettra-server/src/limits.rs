@@ -102,6 +102,10 @@ pub const LOGINS: usize = 10_000;
 
 /// How long a registration or a promotion is waited for before it goes on in the background.
 pub const JOIN: Duration = Duration::from_secs(30);
+/// The time to open a connection to another node, including the name lookup, TLS and any proxy.
+pub const PEER_CONNECT: Duration = Duration::from_secs(30);
+/// The silence after which a registration or the formation of a cluster treats a node as unreachable.
+pub const PEER_FIRST_CONTACT: Duration = Duration::from_secs(15);
 
 /// Open cursors of one node, and likewise its open change streams.
 pub const CURSORS: usize = 20_000;

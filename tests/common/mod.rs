@@ -5,7 +5,7 @@
 //! - `wait`: [`eventually`]: wait for a condition, never for a time
 //! - `http`: requests and answers, and what the contract says of every answer
 //! - `host`: small disks, wrong clocks and other facilities that need root or a package
-//! - `slow_disk`: a preloaded library that delays `fsync`
+//! - `slow_disk`, `slow_resolver`: libraries that delay `fsync` and name lookups; `preload` builds them
 //! - `node`: one `jettra-server` process: start, kill, stop, freeze, restart
 //! - `cluster`: several of them, registered with one another
 //! - `writers`: clients that write without pause and remember what was acknowledged
@@ -21,7 +21,9 @@ mod cluster;
 mod host;
 mod http;
 mod node;
+mod preload;
 mod slow_disk;
+mod slow_resolver;
 mod wait;
 mod writers;
 
@@ -30,6 +32,7 @@ pub use host::{SmallDisk, faketime, require_root};
 pub use http::{Answer, Http, send};
 pub use node::{Node, Whereabouts, free_ports, member_config, program, run_to_end, signal};
 pub use slow_disk::slow_fsync_library;
+pub use slow_resolver::slow_resolver_library;
 pub use wait::{SECOND, eventually};
 pub use writers::{Acknowledged, Writers};
 

@@ -1,9 +1,8 @@
 //! Slow disks: an `LD_PRELOAD` library that delays `fsync` and `fdatasync`.
 
-use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::path::PathBuf;
-use std::process::Command;
-use std::sync::OnceLock;
+
+use super::preload::compile;
 
 const SOURCE: &str = r#"
 #define _GNU_SOURCE
@@ -34,28 +33,5 @@ int fdatasync(int fd) { delay(); return syscall(SYS_fdatasync, fd); }
 /// Set `LD_PRELOAD` to this path and `SLOW_FSYNC_FILE` to a file that contains a delay in milliseconds. The file is read
 /// on every sync, so the delay can change while the process runs. A missing or empty file means no delay.
 pub fn slow_fsync_library() -> PathBuf {
-    static LIBRARY: OnceLock<PathBuf> = OnceLock::new();
-    LIBRARY.get_or_init(compile).clone()
-}
-
-fn compile() -> PathBuf {
-    let mut hasher = DefaultHasher::new();
-    SOURCE.hash(&mut hasher);
-    let dir = option_env!("CARGO_TARGET_TMPDIR").map_or_else(std::env::temp_dir, PathBuf::from);
-    let library = dir.join(format!("slow-fsync-{:x}.so", hasher.finish()));
-    if library.exists() {
-        return library;
-    }
-    std::fs::create_dir_all(&dir).unwrap();
-    // Built aside and renamed, because several test processes may get here together.
-    let scratch = tempfile::tempdir_in(&dir).unwrap();
-    std::fs::write(scratch.path().join("slow.c"), SOURCE).unwrap();
-    let output = Command::new("cc")
-        .args(["-shared", "-fPIC", "-O2", "-o", "slow.so", "slow.c"])
-        .current_dir(scratch.path())
-        .output()
-        .expect("cc is needed for this test: install a C compiler");
-    assert!(output.status.success(), "cc failed: {}", String::from_utf8_lossy(&output.stderr));
-    std::fs::rename(scratch.path().join("slow.so"), &library).unwrap();
-    library
+    compile(SOURCE)
 }

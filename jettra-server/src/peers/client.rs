@@ -9,6 +9,7 @@ use reqwest::Upgraded;
 use serde::de::DeserializeOwned;
 use tokio::io::{ReadHalf, WriteHalf};
 
+use super::connection::explain;
 use super::directory::Peer;
 use super::slot::Session;
 use super::unauthenticated::{HANDSHAKE, MAX_UNAUTHENTICATED_BYTES, read_bounded};
@@ -121,7 +122,7 @@ impl Peer {
         let sequence = session.next();
         let sealed = session.key.seal_call(path, sequence, head);
         let request = self.request(&session, sequence, path).header("connection", "upgrade").header("upgrade", LINE);
-        let response = request.body(sealed).send().await.map_err(|e| self.transport(&e))?;
+        let response = self.pool.send(request.body(sealed.into())).await?;
         if response.status().as_u16() != 101 {
             let decoded = self.decode_response(&session, sequence, response, MAX_UNAUTHENTICATED_BYTES).await;
             if let Err(PeerError::NotLetIn(e)) = &decoded
@@ -131,7 +132,7 @@ impl Peer {
             }
             return Err(decoded.err().unwrap_or_else(|| self.no_answer("the connection was not upgraded".into())));
         }
-        let (read, write) = tokio::io::split(response.upgrade().await.map_err(|e| self.transport(&e))?);
+        let (read, write) = tokio::io::split(response.upgrade().await.map_err(|e| self.no_answer(explain(&e)))?);
         Ok(Line {
             sender: Sender::new(write, session.key.stream(sequence)),
             receiver: Receiver::new(read, session.key.answers(sequence), &[], MAX_UNAUTHENTICATED_BYTES),
@@ -172,12 +173,11 @@ impl Peer {
         path: &str,
         body: reqwest::Body,
     ) -> Result<reqwest::Response, PeerError> {
-        self.request(session, sequence, path).body(body).send().await.map_err(|e| self.transport(&e))
+        self.pool.send(self.request(session, sequence, path).body(body)).await
     }
 
-    fn request(&self, session: &Session, sequence: u64, path: &str) -> reqwest::RequestBuilder {
-        let request = self.peers.http().client.post(format!("{}{path}", self.target.url));
-        let request = request.header("content-type", "application/octet-stream");
+    fn request(&self, session: &Session, sequence: u64, path: &str) -> hyper::http::request::Builder {
+        let request = self.pool.endpoint.post(path, "application/octet-stream");
         request.header(PEER_HEADER, format!("{};{sequence}", session.name))
     }
 

@@ -1,15 +1,18 @@
 //! The addresses of the other nodes, and a client for each.
 
 use std::collections::HashMap;
-use std::net::SocketAddr;
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use rustls::ClientConfig;
+use tokio::net::TcpStream;
 
+use super::PeerError;
 use super::clocks::Clocks;
 use super::hearing::Hearing;
+use super::pool::{Pool, SharedTls, Wait};
 use super::round_trips::RoundTrips;
 use super::secret::Secrets;
 use super::slot::Slot;
@@ -33,7 +36,9 @@ pub(super) struct Caller {
 
 /// Clients of the other nodes, created on first use.
 pub struct Peers {
-    http: RwLock<Http>,
+    tls: SharedTls,
+    /// The connections by URL. They outlast sessions.
+    pools: Mutex<HashMap<String, Arc<Pool>>>,
     caller: RwLock<Caller>,
     /// The log index by which this node was removed, according to an authenticated member.
     removed: Mutex<Option<u64>>,
@@ -54,11 +59,28 @@ pub struct Peer {
     pub(super) peers: Arc<Peers>,
     pub(super) target: Target,
     pub(super) slot: Arc<Slot>,
+    pub(super) pool: Arc<Pool>,
 }
 
 impl Peer {
     fn new(peers: Arc<Peers>, target: Target) -> Self {
-        Peer { peers, target, slot: Arc::default() }
+        Peer { pool: peers.pool(&target.url), peers, target, slot: Arc::default() }
+    }
+
+    /// Waits for a connection even if its setup is slow. Use it before a call whose failure is not simply retried.
+    pub(crate) async fn make_contact(&self) -> Result<(), PeerError> {
+        self.pool.give_back(self.pool.take(Wait::FirstContact).await?);
+        Ok(())
+    }
+
+    /// The time that the latest lookup of the peer's name has taken.
+    pub(crate) fn lookup_time(&self) -> Duration {
+        self.pool.endpoint.resolver.delay()
+    }
+
+    /// The time that new connections take, if they are repeatedly slow.
+    pub(crate) fn slow_setup(&self) -> Option<Duration> {
+        self.pool.slow_setup()
     }
 
     /// The node that this client calls.
@@ -75,13 +97,6 @@ struct Address {
     proved: Option<String>,
 }
 
-/// The HTTP client and its TLS configuration.
-#[derive(Clone)]
-pub(super) struct Http {
-    pub(super) client: reqwest::Client,
-    pub(super) tls: Arc<ClientConfig>,
-}
-
 /// At this size the cache of clients is cleared.
 const MAX_CLIENTS: usize = 256;
 
@@ -89,10 +104,11 @@ impl Peers {
     /// A set of clients without cluster or secret yet, which calls by `https` with `tls`.
     ///
     /// # Errors
-    /// When the HTTP client cannot be set up.
+    /// None at present.
     pub fn new(tls: Arc<ClientConfig>) -> std::result::Result<Self, reqwest::Error> {
         Ok(Peers {
-            http: RwLock::new(Self::http_with(tls)?),
+            tls: Arc::new(RwLock::new(tls)),
+            pools: Mutex::default(),
             caller: RwLock::default(),
             removed: Mutex::default(),
             table: Mutex::default(),
@@ -103,41 +119,32 @@ impl Peers {
         })
     }
 
-    fn http_with(tls: Arc<ClientConfig>) -> std::result::Result<Http, reqwest::Error> {
-        let client = reqwest::Client::builder()
-            .tls_backend_preconfigured(ClientConfig::clone(&tls))
-            .http1_only()
-            .no_proxy()
-            // Its other address, ::1, might be somebody else's.
-            .resolve("localhost", SocketAddr::from(([127, 0, 0, 1], 0)))
-            .tcp_nodelay(true)
-            .redirect(reqwest::redirect::Policy::none())
-            .pool_max_idle_per_host(128)
-            .connect_timeout(Duration::from_secs(1))
-            .build()?;
-        Ok(Http { client, tls })
-    }
-
-    /// Uses `tls` for new connections. Open connections are not affected.
+    /// Uses `tls` for further calls. Calls in flight and replication streams are not affected.
     pub fn set_tls(&self, tls: Arc<ClientConfig>) {
-        match Self::http_with(tls) {
-            Ok(http) => *self.http.write() = http,
-            Err(e) => {
-                tracing::warn!(
-                    error = %e,
-                    "failed to apply the new certificates; calls to other nodes still use the previous ones"
-                )
-            }
-        }
-    }
-
-    pub(super) fn http(&self) -> Http {
-        self.http.read().clone()
+        *self.tls.write() = tls;
     }
 
     /// The TLS configuration for calls to other nodes.
     pub fn tls(&self) -> Arc<ClientConfig> {
-        self.http.read().tls.clone()
+        self.tls.read().clone()
+    }
+
+    fn pool(&self, url: &str) -> Arc<Pool> {
+        let mut pools = self.pools.lock();
+        if pools.len() >= MAX_CLIENTS {
+            pools.retain(|_, pool| Arc::strong_count(pool) > 1);
+        }
+        pools.entry(url.to_owned()).or_insert_with(|| Pool::new(url, self.tls.clone())).clone()
+    }
+
+    /// The addresses of the host of `url`. The lookup outlasts the caller's timeout, and serves the next call.
+    pub(crate) async fn resolve(&self, url: &str) -> Result<Vec<IpAddr>, String> {
+        self.pool(url).endpoint.resolver.addresses().await
+    }
+
+    /// Opens a bare TCP connection to `url`, without waiting for a slow resolver if its addresses are known.
+    pub(crate) async fn connect_tcp(&self, url: &str) -> std::io::Result<TcpStream> {
+        self.pool(url).endpoint.connect().await
     }
 
     /// Sets the identity that this node presents, and discards the cached clients with their sessions.

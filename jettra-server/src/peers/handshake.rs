@@ -8,6 +8,7 @@ use jettra_client::wire::ErrorCode;
 
 use super::directory::Peer;
 use super::own_process::OwnProcess;
+use super::pool::Wait;
 use super::proof::{Handshake, Nonce, same};
 use super::secret::Secrets;
 use super::slot::Session;
@@ -47,7 +48,10 @@ impl Peer {
         opening.await
     }
 
-    async fn open(&self) -> Result<Arc<Session>, PeerError> {
+    /// A handshake that also measures the peer's clock. Its timeout starts when a connection is available.
+    async fn timed_handshake(&self) -> Result<(Option<Arc<Session>>, NodeInfo), PeerError> {
+        self.pool.give_back(self.pool.take(Wait::Call).await?);
+
         let began = Instant::now();
         let outcome = tokio::time::timeout(HANDSHAKE, self.handshake()).await;
         let outcome = outcome.unwrap_or_else(|_| Err(self.no_answer("timed out after 2 s".into())));
@@ -55,6 +59,11 @@ impl Peer {
             // The peer read its clock about halfway through the second round trip.
             self.peers.clocks.note(self.target.raft_id, node.clock_ms, began + began.elapsed() * 3 / 4);
         }
+        outcome
+    }
+
+    async fn open(&self) -> Result<Arc<Session>, PeerError> {
+        let outcome = self.timed_handshake().await;
         self.note_other(&outcome);
         let mut state = self.slot.state.lock();
         state.opening = None;
@@ -108,7 +117,7 @@ impl Peer {
         };
         // A starting peer may acquire its secret between two calls. Its nonce stays valid then.
         if !identity.secret
-            && let Some(mut process) = OwnProcess::greet(&self.target.url, self.peers.tls()).await?
+            && let (mut process, IdentityAnswer { secret: false, .. }) = OwnProcess::open(self).await?
         {
             return Ok((None, process.who(&caller.cluster, caller.raft_id, self.target.raft_id).await?));
         }

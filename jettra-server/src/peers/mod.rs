@@ -24,6 +24,7 @@
 //! # Layout
 //!
 //! - [`Peers`], [`Peer`]: the calling side; `handshake`, `slot`: opening and caching its session
+//! - `pool`: its connections; `connection`, `resolver`: opening one
 //! - [`Sessions`]: the called side; [`Pace`]: the rate limit on proofs
 //! - [`Handshake`], [`Key`]: proofs and encryption; [`Line`]: a message stream on a dedicated connection
 //! - `unauthenticated`, `own_process`: calls without a session; `socket_owner`: the owner of a local connection
@@ -31,6 +32,7 @@
 
 mod client;
 mod clocks;
+mod connection;
 mod directory;
 mod failure;
 mod handshake;
@@ -38,7 +40,9 @@ mod hearing;
 mod line;
 mod own_process;
 mod pace;
+mod pool;
 mod proof;
+mod resolver;
 mod round_trips;
 mod seal;
 mod secret;

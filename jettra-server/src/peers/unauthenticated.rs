@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use jettra_client::tls_failure::{self, Caller};
 use jettra_client::wire::ErrorBody;
 use serde::de::DeserializeOwned;
 
@@ -24,27 +23,8 @@ impl Peer {
     /// See [`PeerError`].
     pub async fn ask<T: DeserializeOwned>(&self, path: &str, body: &impl serde::Serialize) -> Result<T, PeerError> {
         let body = serde_json::to_vec(body).map_err(|e| self.no_answer(e.to_string()))?;
-        let request = self.peers.http().client.post(format!("{}{path}", self.target.url));
-        let request = request.header("content-type", "application/json").timeout(HANDSHAKE).body(body);
-        let response = request.send().await.map_err(|e| match e.is_timeout() && !e.is_connect() {
-            true => self.no_answer(format!("timed out after {} s", HANDSHAKE.as_secs())),
-            false => self.transport(&e),
-        })?;
-        let status = response.status().as_u16();
-        let answer = read_bounded(response, MAX_UNAUTHENTICATED_BYTES).await.map_err(|e| self.no_answer(e))?;
-        parse_unauthenticated(&self.target.url, status, &answer)
-    }
-
-    pub(super) fn transport(&self, e: &reqwest::Error) -> PeerError {
-        let mut why = e.to_string();
-        let mut source = std::error::Error::source(e);
-        while let Some(cause) = source {
-            why = cause.to_string();
-            source = cause.source();
-        }
-        let why = tls_failure::explain(&why, Caller::Node).unwrap_or(why);
-        let url = self.target.url.clone();
-        if e.is_connect() { PeerError::Unreachable { url, why } } else { PeerError::NoAnswer { url, why } }
+        let request = self.pool.endpoint.post(path, "application/json").body(body.into());
+        read_unauthenticated(&self.target.url, self.pool.send(request), HANDSHAKE).await
     }
 
     pub(super) fn no_answer(&self, why: String) -> PeerError {
@@ -52,12 +32,23 @@ impl Peer {
     }
 }
 
-/// Parses an unauthenticated response from `url`.
-pub(super) fn parse_unauthenticated<T: DeserializeOwned>(
+/// Waits up to `limit` for an unauthenticated response from `url`, and parses it.
+pub(super) async fn read_unauthenticated<T: DeserializeOwned>(
     url: &str,
-    status: u16,
-    answer: &[u8],
+    response: impl Future<Output = Result<reqwest::Response, PeerError>>,
+    limit: Duration,
 ) -> Result<T, PeerError> {
+    let no_answer = |why: String| PeerError::NoAnswer { url: url.to_owned(), why };
+    let read = async {
+        let response = response.await?;
+        let status = response.status().as_u16();
+        let body = read_bounded(response, MAX_UNAUTHENTICATED_BYTES).await.map_err(no_answer)?;
+        parse_unauthenticated(url, status, &body)
+    };
+    tokio::time::timeout(limit, read).await.map_err(|_| no_answer(format!("timed out after {} s", limit.as_secs())))?
+}
+
+fn parse_unauthenticated<T: DeserializeOwned>(url: &str, status: u16, answer: &[u8]) -> Result<T, PeerError> {
     if status != 200 {
         return Err(match serde_json::from_slice::<ErrorBody>(answer).map(Error::from) {
             Ok(error) if error.has_cause(Cause::PeerRefused) => PeerError::NotLetIn(error),

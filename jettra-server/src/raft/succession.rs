@@ -21,6 +21,7 @@ use tokio::net::TcpStream;
 
 use super::consensus::Consensus;
 use crate::feature;
+use crate::peers::Peers;
 
 /// The delay between the campaigns of successive voters, which avoids split votes.
 const CAMPAIGN_STAGGER: Duration = Duration::from_millis(30);
@@ -39,7 +40,7 @@ impl Consensus {
         let is_agreed = self.state().feature_level() >= feature::SUCCESSION;
         let is_free = picture.leader == Some(leader) && voters.contains(&self.id()) && !self.is_quiet();
         let Some(url) = url.filter(|_| is_agreed && is_free) else { return };
-        if !has_exited(&url).await {
+        if !has_exited(&self.peers, &url).await {
             return;
         }
         let promised = self.promised();
@@ -120,8 +121,8 @@ pub async fn refuses(url: &str) -> bool {
 
 /// Whether the process at `url` seems to have exited: its port refuses connections, or a proxy in front of it accepts
 /// and then closes them. A running node waits for a request. A wrong result costs a pre-vote and is never unsafe.
-async fn has_exited(url: &str) -> bool {
-    let read = async { connect(url).await?.read(&mut [0]).await };
+async fn has_exited(peers: &Peers, url: &str) -> bool {
+    let read = async { peers.connect_tcp(url).await?.read(&mut [0]).await };
     match tokio::time::timeout(PROBE_TIMEOUT, read).await {
         Ok(Ok(bytes)) => bytes == 0,
         Ok(Err(e)) => matches!(e.kind(), ErrorKind::ConnectionRefused | ErrorKind::ConnectionReset),

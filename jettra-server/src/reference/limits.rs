@@ -159,6 +159,8 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Size of the audit log", Bytes(Private("state/model/audit.rs", "MAX_BYTES"))),
         ("Cluster events in one response", Count(size(limits::EVENTS))),
         ("Wait for a registration or promotion before it continues in the background", time(limits::JOIN)),
+        ("Opening a connection to another node", time(limits::PEER_CONNECT)),
+        ("Wait for the first response of a node during a registration or bootstrap", time(limits::PEER_FIRST_CONTACT)),
         ("Graceful shutdown, after `DrainMs`", time(limits::STOP_PROMISED)),
     ]),
 ];

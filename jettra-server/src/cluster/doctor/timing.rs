@@ -1,4 +1,4 @@
-//! Round trips and fsyncs that are too slow for the configured timeouts.
+//! Round trips, connections and fsyncs that are too slow for the configured timeouts.
 
 use super::finding::Found;
 use super::input::{HealthInput, MemberHealth};
@@ -8,6 +8,8 @@ use crate::cluster::status::report::{RaftReport, Report};
 const MAX_PERCENT: u64 = 80;
 /// The fewest fsyncs whose mean is meaningful.
 const MIN_FSYNCS: u64 = 3;
+/// Name lookups and connections are reported from this duration on.
+const SLOW_SETUP_MS: u64 = 2_000;
 
 fn reports(input: &HealthInput) -> impl Iterator<Item = (&MemberHealth, &Report, &RaftReport)> {
     input.members.iter().filter_map(|member| {
@@ -41,6 +43,38 @@ pub(super) fn round_trips(input: &HealthInput, found: &mut Vec<Found>) {
             suggestion(link.round_trip_ms)
         ),
     });
+}
+
+/// Slow name lookups and slow connection setup.
+pub(super) fn connections(input: &HealthInput, found: &mut Vec<Found>) {
+    for (member, _, raft) in reports(input) {
+        let Some(setup) = &raft.slowest_setup else { continue };
+        let (what, next) = if setup.lookup_ms >= SLOW_SETUP_MS {
+            (
+                format!("{} needs {} ms to resolve the host name of {}", member.id, setup.lookup_ms, setup.url),
+                format!(
+                    "check the DNS servers in /etc/resolv.conf on {}, or list the members in /etc/hosts",
+                    member.id
+                ),
+            )
+        } else if setup.connect_ms >= SLOW_SETUP_MS {
+            (
+                format!("{} needs {} ms to open a connection to {}", member.id, setup.connect_ms, setup.url),
+                "check the proxies, load balancers and firewalls between the two nodes".to_owned(),
+            )
+        } else {
+            continue;
+        };
+
+        found.push(Found {
+            key: format!("connection setup {}", member.id),
+            since: None,
+            what,
+            works: "everything, once the connections are open".to_owned(),
+            at_risk: "a node that starts, moves or loses its connections is out of contact for that long".to_owned(),
+            next,
+        });
+    }
 }
 
 /// A vote counts only if it is saved and answered within the shortest election timeout.

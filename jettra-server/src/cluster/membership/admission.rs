@@ -122,7 +122,7 @@ impl Admission {
         let is_ours = is_configured
             || match address {
                 Some(ip) => is_of_this_machine(ip, local),
-                None => self.is_name_of_this_machine(bare, local).await,
+                None => self.is_name_of_this_machine(url, bare, local).await,
             };
         if !is_ours {
             return Err(refused());
@@ -131,13 +131,13 @@ impl Admission {
         Ok(())
     }
 
-    async fn is_name_of_this_machine(&self, name: &str, local: SocketAddr) -> bool {
+    async fn is_name_of_this_machine(&self, url: &str, name: &str, local: SocketAddr) -> bool {
         if self.was_reached_as(name) {
             return true;
         }
-        let resolved = tokio::time::timeout(RESOLVE, tokio::net::lookup_host((name, 0))).await;
+        let resolved = tokio::time::timeout(RESOLVE, self.local.peers.resolve(url)).await;
         let Ok(Ok(addresses)) = resolved else { return false };
-        addresses.take(16).any(|address| is_of_this_machine(address.ip().to_canonical(), local))
+        addresses.iter().any(|address| is_of_this_machine(address.to_canonical(), local))
     }
 
     fn note_reached(&self, host: &str) {

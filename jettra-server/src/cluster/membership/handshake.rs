@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::join::JoinRequest;
 use crate::cluster::local::node::LocalNode;
 use crate::error::{Error, Refusal, Result};
-use crate::peers::{NodeInfo, OwnProcess, Peer, PeerError, RPC_VERSION, Secret, Target};
+use crate::peers::{IdentityAnswer, NodeInfo, OwnProcess, Peer, PeerError, RPC_VERSION, Secret, Target};
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 
@@ -27,6 +27,7 @@ pub async fn identify_replacement(local: &LocalNode, consensus: &Consensus, old:
 
 async fn identify(local: &LocalNode, consensus: &Consensus, url: &str) -> Result<NodeInfo> {
     let stranger = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
+    stranger.make_contact().await.map_err(|e| cannot_register(url, e))?;
     let info = stranger.who().await.map_err(|e| cannot_register(url, e))?;
     check_joiner(local, consensus, url, &info)?;
     if info.raft_id.is_none() && !stranger.is_proved() {
@@ -137,7 +138,7 @@ pub async fn send_membership(
     }
     let url = &peer.target().url;
     let secret = shareable_secret(local, url).map_err(PeerError::Refused)?;
-    let Some(mut process) = OwnProcess::greet(url, local.peers.tls()).await? else {
+    let (mut process, IdentityAnswer { secret: false, .. }) = OwnProcess::open(peer).await? else {
         return Err(PeerError::Unproved(format!(
             "{url} acquired a cluster secret during the registration: register it again"
         )));

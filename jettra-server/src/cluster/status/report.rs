@@ -84,6 +84,8 @@ pub struct RaftReport {
     pub election_min_ms: u64,
     /// The member with the longest measured round trip.
     pub slowest_link: Option<Link>,
+    /// The member to which a new connection or a name lookup takes longest.
+    pub slowest_setup: Option<Setup>,
     /// The size of the log on disk.
     pub log_bytes: u64,
     /// The size that the log exceeds only if it cannot be purged.
@@ -102,6 +104,18 @@ pub struct Link {
     pub peer: String,
     /// The round-trip time in milliseconds.
     pub round_trip_ms: u64,
+}
+
+/// The time to open a connection to another member.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Setup {
+    /// The member's URL.
+    pub url: String,
+    /// The duration of the latest name lookup.
+    pub lookup_ms: u64,
+    /// The time until a new connection carries a response; 0 unless it is repeatedly slow.
+    pub connect_ms: u64,
 }
 
 /// What is known of another node.
@@ -184,7 +198,12 @@ impl Reports {
         let link = |doc: MemberDoc| {
             Some(Link { round_trip_ms: ms(self.local.peers.round_trips.get(doc.raft_id)?), peer: doc.id })
         };
+        let setups = consensus.state().members().into_iter().filter(|doc| doc.raft_id != consensus.id()).map(|doc| {
+            let peer = self.local.peers.member(doc.raft_id, &doc.url);
+            Setup { url: doc.url, lookup_ms: ms(peer.lookup_time()), connect_ms: peer.slow_setup().map_or(0, ms) }
+        });
         RaftReport {
+            slowest_setup: setups.max_by_key(|setup| setup.lookup_ms.max(setup.connect_ms)),
             heartbeat_ms: ms(self.local.options().raft.heartbeat),
             election_min_ms: ms(self.local.options().raft.election_min),
             slowest_link: consensus

@@ -75,7 +75,7 @@ pub struct Consensus {
     /// See [`lease`].
     lease: Duration,
     contact: Contact,
-    peers: Arc<Peers>,
+    pub(super) peers: Arc<Peers>,
     followers: Arc<Followers>,
     candidates: Arc<Candidates>,
     /// Until then a node with earlier state votes for nobody, not even itself, and serves no lease read.

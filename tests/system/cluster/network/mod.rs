@@ -6,6 +6,7 @@ mod catching_up;
 mod elections;
 mod proxy;
 mod recreated_databases;
+mod slow_setup;
 mod stale_reads;
 
 use serde_json::{Value, json};

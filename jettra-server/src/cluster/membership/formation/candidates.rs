@@ -105,7 +105,7 @@ async fn run_round(survey: &Survey, rivals: &mut BTreeSet<String>) -> Verdict {
 async fn has_cluster(local: &LocalNode, url: &str) -> bool {
     let peer = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
     if local.identity.secrets().is_none() {
-        return peer.has_secret().await;
+        return peer.make_contact().await.is_ok() && peer.has_secret().await;
     }
     match peer.who().await {
         Ok(info) => info.cluster_id.is_some(),

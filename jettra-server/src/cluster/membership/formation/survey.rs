@@ -141,16 +141,18 @@ impl Survey {
 
     pub(super) async fn ask(&self, url: &str) -> Result<FormationStatus, PeerError> {
         let local = &self.local;
+        let peer = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
         let request = FormationRequest { node: local.member(), phase: self.phase() };
         if local.identity.secrets().is_some() {
-            let peer = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
+            // A candidate that took a slow peer for an absent one would create a second cluster.
+            peer.make_contact().await?;
             match peer.call_json(PATH, &request, TIMEOUT).await {
                 // A crash can leave a generated secret without a membership.
                 Err(PeerError::Unproved(_) | PeerError::NotLetIn(_)) if local.identity.may_share_secret() => {}
                 response => return response,
             }
         }
-        let (mut process, _) = OwnProcess::open(url, local.peers.tls()).await?;
+        let (mut process, _) = OwnProcess::open(&peer).await?;
         process.tell(PATH, &request, TIMEOUT).await
     }
 }
