@@ -59,6 +59,8 @@ pub const INDEX_CONTENTS: u64 = 9;
 pub const ESTIMATED_BUILDS: u64 = 9;
 /// From this level on, the index builds of a collection share one pass over its documents.
 pub const SHARED_BUILDS: u64 = 9;
+/// From this level on, there is the setting `scrubIntervalMs`.
+pub const SCRUB_INTERVAL: u64 = 10;
 /// From this level on, an index may be hashed, wildcard, text, geospatial or hidden.
 pub const INDEX_TYPES: u64 = 9;
 /// From this level on, a `bson` database records each write of a transaction, with the versions that the same command

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
+use bytes::Bytes;
 use openraft::{EntryPayload, Membership};
 
 use super::log::{LogId, LogStore, Member, Position, Vote, ends_and, entries_from};
@@ -40,6 +41,20 @@ pub fn replay(state: &State, dir: &Path) -> Result<u64, String> {
     }
     apply_entries(state, &batch).map_err(|e| e.to_string())?;
     Ok(count)
+}
+
+/// Adds the readable commands of the log in `dir` to `commands`, by index. Its entries replace those already there.
+///
+/// # Errors
+/// I/O errors.
+pub fn read_commands(dir: &Path, commands: &mut BTreeMap<u64, Bytes>) -> Result<(), String> {
+    for (index, entry) in entries_from(dir, 0).map_err(|e| format!("{} cannot be read: {e}", dir.display()))? {
+        match entry.payload {
+            EntryPayload::Normal(command) => commands.insert(index, command.0),
+            _ => commands.remove(&index),
+        };
+    }
+    Ok(())
 }
 
 /// Describes the mismatch, if any, between the state and the log in `dir`. For an installed snapshot, the next start resolves

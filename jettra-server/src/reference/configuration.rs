@@ -32,6 +32,7 @@ pub const SETTINGS: &[(&str, &str)] = &[
     ("maxEventBytes", "Total size of those entries"),
     ("eventMs", "Time for which a cluster event is retained"),
     ("digestCheckMs", "Interval between comparisons of the members' data"),
+    ("scrubIntervalMs", "Interval at which each node verifies its disk; 0 pauses the scrub"),
     ("backupEveryMs", "Interval between scheduled backups, at least 10 s; 0 turns them off"),
     ("backupKeep", "Number of scheduled backups to retain"),
     ("backupContinuous", "1 archives all changes between scheduled backups"),
@@ -60,7 +61,7 @@ pub fn all_settings() -> Map<String, Value> {
         scram_verifiers: 1,
         ..Settings::default()
     };
-    all.with_window().to_map()
+    all.with_window().with_scrub_interval().to_map()
 }
 
 /// `value` in the unit that the name of its key or setting implies.
@@ -116,7 +117,7 @@ fn the_page_lists_every_key_and_setting() {
     let rows = KEYS.iter().map(|key| key_row(key));
     check_region("configuration.md", "keys", &table(["Key, variable, flag", "Values", "Default", "Description"], rows));
 
-    let (all, defaults) = (all_settings(), Settings::default().with_window().to_map());
+    let (all, defaults) = (all_settings(), Settings::default().with_window().with_scrub_interval().to_map());
     assert!(all.keys().eq(SETTINGS.iter().map(|(name, _)| name)), "describe every setting in SETTINGS: {all:?}");
     let rows = SETTINGS.iter().map(|&(name, description)| {
         let (values, default) = match all[name].as_u64() {

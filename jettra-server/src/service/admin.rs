@@ -79,10 +79,14 @@ pub async fn settings(service: &Service, context: &Context) -> Result<(Arc<Setti
 
 fn effective_settings(service: &Service) -> Result<Arc<Settings>> {
     let state = service.cluster.state()?;
-    Ok(match state.oldest_restorable() {
-        Some(_) => Arc::new(Settings::clone(&state.settings()).with_window()),
-        None => state.settings(),
-    })
+    let mut settings = Settings::clone(&state.settings());
+    if state.oldest_restorable().is_some() {
+        settings = settings.with_window();
+    }
+    if state.feature_level() >= crate::feature::SCRUB_INTERVAL {
+        settings = settings.with_scrub_interval();
+    }
+    Ok(Arc::new(settings))
 }
 
 /// Changes the named settings. Returns all settings and the log index of the change.

@@ -117,6 +117,8 @@ pub const METRICS: &[Metric] = &[
         help: "When this node found the corruption that its last start repaired, in seconds since 1970." },
     Metric { name: "jettra_scrub_keys_total", kind: Kind::Counter,
         help: "Keys verified by the scrub." },
+    Metric { name: "jettra_scrub_bytes_total", kind: Kind::Counter,
+        help: "Bytes of files whose checksums the scrub has verified." },
     Metric { name: "jettra_scrub_passes_total", kind: Kind::Counter,
         help: "Completed scrub passes." },
     Metric { name: "jettra_scrub_progress", kind: Kind::Gauge,

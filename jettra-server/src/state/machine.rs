@@ -10,7 +10,7 @@ use parking_lot::{Mutex, RwLock};
 use super::apply;
 use super::command::Op;
 use super::model::{
-    Applied, DigestCheck, Halt, Ledger, LogEntry, META_FORMAT, Outcome, ReclaimCursors, STATE_FORMAT, Scrub,
+    Applied, DigestCheck, Halt, Ledger, LogEntry, META_FORMAT, Outcome, ReclaimCursors, STATE_FORMAT, ScrubTracker,
 };
 use super::pins::{Pin, Pins};
 use super::positions::DirectoryCache;
@@ -47,7 +47,7 @@ struct Inner {
     /// The results of the last `digest_check` commands, oldest first.
     checks: Mutex<VecDeque<DigestCheck>>,
     /// The progress of the scrub.
-    scrub: Mutex<Scrub>,
+    scrub: Mutex<Option<ScrubTracker>>,
     /// See [`Stage::queue_fronts`].
     queue_fronts: Mutex<BTreeMap<CollectionId, String>>,
     /// See [`Stage::expiry_cursors`].
@@ -196,7 +196,7 @@ impl State {
         let view = self.view();
         let mut stage = Stage::new(&self.0.store, &view, self.0.pins.revisions());
         stage.has_system_garbage = self.0.has_system_garbage.load(Ordering::Relaxed);
-        stage.scrub.clone_from(&self.0.scrub.lock().tracker);
+        stage.scrub.clone_from(&self.0.scrub.lock());
         let mut queue_fronts = self.0.queue_fronts.lock();
         stage.queue_fronts = std::mem::take(&mut queue_fronts);
         let mut expiry_cursors = self.0.expiry_cursors.lock();
@@ -215,12 +215,16 @@ impl State {
         *expiry_cursors = std::mem::take(&mut stage.expiry_cursors);
         *highest_ids = std::mem::take(&mut stage.highest_ids);
         self.0.has_system_garbage.store(stage.has_system_garbage, Ordering::Relaxed);
-        let (checks, scrub) = (std::mem::take(&mut stage.checks), stage.scrub.take());
+        let checks = std::mem::take(&mut stage.checks);
+        let mut scrub = stage.scrub.take();
         let (batch, view) = stage.finish();
+        if let Some(tracker) = &mut scrub {
+            tracker.note_writes(&batch);
+        }
         self.0.unreclaimed.lock().add(&batch);
         self.0.store.apply(batch)?;
         *self.0.view.write() = Arc::new(view);
-        self.0.scrub.lock().tracker = scrub;
+        *self.0.scrub.lock() = scrub;
         let mut kept = self.0.checks.lock();
         kept.extend(checks);
         let surplus = kept.len().saturating_sub(MAX_DIGEST_CHECKS);
@@ -315,7 +319,7 @@ impl State {
         &self.0.checks
     }
 
-    pub(super) fn scrubbing(&self) -> &Mutex<Scrub> {
+    pub(super) fn scrub_tracker(&self) -> &Mutex<Option<ScrubTracker>> {
         &self.0.scrub
     }
 

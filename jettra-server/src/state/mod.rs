@@ -80,7 +80,7 @@ pub use pins::Pin;
 pub use read::{
     AsOf, Changes, ChangesLimit, CollectionView, Doc, Expander, Importer, InsertionOrder, Past, Saved, Tally, Wanted,
 };
-pub use salvage::{Loss, salvage};
-pub use upkeep::{Backlog, Difference, HistorySweep, Replay, SCRUB_STEP, Scrubbed, compare};
+pub use salvage::{Loss, SalvagedLog, salvage};
+pub use upkeep::{Backlog, Difference, HistorySweep, Replay, SCRUB_STEP, Scrub, Scrubbed, compare};
 
 pub use crate::storage::keys::CollectionId;

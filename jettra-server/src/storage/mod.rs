@@ -10,6 +10,7 @@
 //!   [`ReadAhead`]: long ones, on two threads
 //! - [`records`]: keys and values in the chunks of a snapshot or backup
 //! - [`Remains`]: the readable records of a corrupt store
+//! - `direct`: reads that bypass the page cache
 //! - `open`, `format`: which engine a directory was made with, and its store
 //!
 //! # What a store promises
@@ -25,12 +26,13 @@
 
 mod ahead;
 mod batch;
+mod direct;
 mod fjall;
 mod format;
 mod inline_key;
 pub mod keys;
 #[cfg(test)]
-mod memory;
+pub mod memory;
 mod open;
 pub mod records;
 mod salvage;
@@ -41,6 +43,8 @@ mod store;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod suite;
+#[cfg(test)]
+mod uncached_tests;
 
 use std::io;
 use std::ops::Bound;
@@ -142,6 +146,15 @@ impl ChunkLimit {
     pub const ONE: ChunkLimit = ChunkLimit { pairs: 1, bytes: 0 };
 }
 
+/// The result of one step of [`Engine::check_files`].
+#[derive(Debug, Default)]
+pub struct FileCheck {
+    /// The bytes that match their checksums.
+    pub bytes: usize,
+    /// The position of the next step; `None` at the end.
+    pub next: Option<Vec<u8>>,
+}
+
 /// The order of a scan.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Order {
@@ -159,6 +172,16 @@ pub trait Engine: Send + Sync + 'static {
 
     /// The first pairs between the bounds, in `order`, as many as `limit` allows: fewer mean that there are no more.
     fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>>;
+
+    /// An ascending [`Engine::chunk`] that neither uses nor fills the engine's cache.
+    fn chunk_uncached(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, limit: ChunkLimit) -> Result<Vec<Pair>> {
+        self.chunk(from, to, Order::Ascending, limit)
+    }
+
+    /// Reads about `max_bytes` of the files from the disk, and verifies their checksums. The first position is empty.
+    fn check_files(&self, _position: &[u8], _max_bytes: usize) -> Result<FileCheck> {
+        Ok(FileCheck::default())
+    }
 
     /// Carries out a batch and returns when it is on disk. After a crash all of it is there or nothing. Readers may see a
     /// part of it meanwhile. No key is empty or starts with the byte 255: engines have use for those.

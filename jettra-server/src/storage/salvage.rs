@@ -109,7 +109,7 @@ pub(super) fn contains(range: &KeyRange, key: &[u8]) -> bool {
 }
 
 #[cfg(test)]
-mod tests {
+pub(super) mod tests {
     use super::*;
 
     const COUNT: u32 = 3_000;
@@ -137,7 +137,7 @@ mod tests {
     }
 
     /// Flips a bit in each copy of `needle` in the files of `dir`.
-    fn corrupt(dir: &Path, needle: &[u8]) {
+    pub fn corrupt(dir: &Path, needle: &[u8]) {
         for path in std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
             let mut bytes = std::fs::read(&path).unwrap();
             let found: Vec<usize> = (0..bytes.len()).filter(|at| bytes[*at..].starts_with(needle)).collect();

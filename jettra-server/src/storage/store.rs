@@ -20,7 +20,9 @@ use parking_lot::{Mutex, RwLock};
 
 use super::batch::{Batch, Write};
 use super::scan::{Scan, as_slice};
-use super::{ChunkLimit, Engine, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Urgency, is_empty_range, keys};
+use super::{
+    ChunkLimit, Engine, FileCheck, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Urgency, is_empty_range, keys,
+};
 use crate::sys::supervise::DropGuard;
 
 /// What a key in memory takes beside its bytes, about: its place in the map, whose leaves are two thirds full where keys come in no
@@ -37,6 +39,9 @@ const WORTH_RELEASING_IF_QUIET: u64 = 1 << 20;
 
 /// Waits until what the state may hold already is safe elsewhere, too.
 type Before = Box<dyn Fn() -> std::io::Result<()> + Send + Sync>;
+
+/// Reads a chunk of the engine.
+type ReadChunk<'a> = &'a dyn Fn(Bound<&[u8]>, Bound<&[u8]>, ChunkLimit) -> Result<Vec<Pair>>;
 
 /// An ordered store of bytes: one writer, any number of readers.
 pub struct Store {
@@ -273,6 +278,29 @@ impl Store {
     /// The first pairs between the bounds, in `order`; fewer than `limit` allows mean that there are no more. A scan in
     /// several such steps is *not* a view at one instant: revisions in the values decide what a consistent view shows.
     pub fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>> {
+        self.chunk_with(&|from, to, limit| self.engine.chunk(from, to, order, limit), from, to, order, limit)
+    }
+
+    /// An ascending [`Store::chunk`] that neither uses nor fills the engine's cache.
+    pub fn chunk_uncached(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, limit: ChunkLimit) -> Result<Vec<Pair>> {
+        let read: ReadChunk<'_> = &|from, to, limit| self.engine.chunk_uncached(from, to, limit);
+        self.chunk_with(read, from, to, Order::Ascending, limit)
+    }
+
+    /// See [`Engine::check_files`]. Blocks.
+    pub fn check_files(&self, position: &[u8], max_bytes: usize) -> Result<FileCheck> {
+        self.works()?;
+        self.keep(self.engine.check_files(position, max_bytes))
+    }
+
+    fn chunk_with(
+        &self,
+        read: ReadChunk<'_>,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        order: Order,
+        limit: ChunkLimit,
+    ) -> Result<Vec<Pair>> {
         self.works()?;
         let (mut from, mut to) = (from.map(<[u8]>::to_vec), to.map(<[u8]>::to_vec));
         let (mut chunk, mut left) = (Vec::new(), limit);
@@ -283,7 +311,7 @@ impl Store {
             if is_empty_range(bounds.0, bounds.1) {
                 return Ok(chunk);
             }
-            let (reached, is_buffered) = self.merge(bounds, order, step, &mut left, &mut chunk)?;
+            let (reached, is_buffered) = self.merge(read, bounds, order, step, &mut left, &mut chunk)?;
             // Longer steps only where nothing else ends them.
             step = if is_buffered { step.saturating_mul(8).min(LONGEST_STEP).max(limit.pairs) } else { limit.pairs };
             let is_full = left.pairs == 0 || (left.bytes == 0 && !chunk.is_empty());
@@ -326,6 +354,7 @@ impl Store {
     /// where there may be more, and whether it was the buffer that had so much.
     fn merge(
         &self,
+        read: ReadChunk<'_>,
         (from, to): (Bound<&[u8]>, Bound<&[u8]>),
         order: Order,
         step: usize,
@@ -334,7 +363,7 @@ impl Store {
     ) -> Result<(Option<Vec<u8>>, bool)> {
         let (stored, stored_end, fresh, frozen) = loop {
             let points = self.buffer.read().points;
-            let stored = self.keep(self.engine.chunk(from, to, order, *left))?;
+            let stored = self.keep(read(from, to, *left))?;
             let end = stored.last().filter(|_| left.is_reached_by(&stored)).map(|(key, _)| key.to_vec());
             // The engine first: so of the buffer only what lies among these few keys is copied.
             let (from, to) = match (end.as_deref(), order) {

@@ -154,6 +154,17 @@ pub fn salvage_advice(data_dir: &Path) -> String {
     format!("copy what is readable: jettra-server salvage {dir} [directories of other members] --into <new directory>")
 }
 
+/// The way to a working cluster if all members wait for each other's state.
+pub fn salvage_steps(data_dir: &Path) -> String {
+    format!(
+        "If every member reports this, none has a healthy copy and waiting does not help. In that case delete nothing, \
+         stop all members, bring their data directories to this machine and {}. Start this node on the new directory, \
+         then start the others with empty directories and \"Bootstrap\": false, and register them. See \"Every member \
+         is corrupt\" in docs/operate/recovery.md",
+        salvage_advice(data_dir)
+    )
+}
+
 /// `text` as one word of a shell's command line.
 pub fn shell_word(text: &str) -> String {
     let plain = |c: char| c.is_ascii_alphanumeric() || "/._-:".contains(c);

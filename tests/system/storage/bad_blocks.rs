@@ -1,5 +1,8 @@
 //! A running node reads a bad block, and its log no longer reaches back to that data.
 
+use std::os::unix::fs::FileExt as _;
+use std::path::Path;
+
 use bson::doc;
 use serde_json::{Value, json};
 
@@ -8,10 +11,10 @@ use super::restart::{purge_log_beyond, run, store};
 use crate::common::{Cluster, LIMIT, Node, eventually, free_ports};
 use crate::mongodb::wire::Connection;
 
-const COUNT: usize = 600;
-const ALL: &str = "/api/query?db=shop&col=orders&limit=0";
+pub(super) const COUNT: usize = 600;
+pub(super) const ALL: &str = "/api/query?db=shop&col=orders&limit=0";
 
-fn order(n: usize) -> Value {
+pub(super) fn order(n: usize) -> Value {
     json!({ "_id": format!("{n:04}"), "n": n, "code": code(n), "text": "x".repeat(200) })
 }
 
@@ -20,11 +23,11 @@ fn code(n: usize) -> String {
     blake3::hash(&n.to_be_bytes()).to_string()
 }
 
-fn path(n: usize) -> String {
+pub(super) fn path(n: usize) -> String {
     format!("/api/doc?db=shop&col=orders&id={n:04}")
 }
 
-async fn fill(nodes: &[Node]) {
+pub(super) async fn fill(nodes: &[Node]) {
     nodes[0].post("/api/index", json!({ "database": "shop", "collection": "orders", "field": "n" })).await.ok();
     let orders: Value = (0..COUNT).map(order).collect();
     let index = nodes[0].post("/api/docs?db=shop&col=orders", orders).await.number("x-jettra-index");
@@ -34,18 +37,24 @@ async fn fill(nodes: &[Node]) {
 }
 
 /// Kills the node and flips one bit of order `n`.
-fn corrupt(node: &mut Node, n: usize) {
+pub(super) fn corrupt(node: &mut Node, n: usize) {
     node.kill();
-    let (code, mut flips) = (code(n), 0);
-    for table in std::fs::read_dir(store(node).join("tree/tables")).unwrap().map(|entry| entry.unwrap().path()) {
-        let mut bytes = std::fs::read(&table).unwrap();
-        if let Some(at) = bytes.windows(12).position(|text| *text == code.as_bytes()[8..20]) {
-            bytes[at] ^= 1;
-            std::fs::write(table, bytes).unwrap();
-            flips += 1;
-        }
-    }
-    assert!(flips > 0, "order {n} is in no table");
+    assert!(flip_bit(&store(node), n) > 0, "order {n} is in no table");
+}
+
+/// Flips one bit in each table that has an intact copy of order `n`, and returns their number. The node may be running.
+pub(super) fn flip_bit(store: &Path, n: usize) -> usize {
+    let code = code(n);
+    let flip = |table: &Path| {
+        let bytes = std::fs::read(table).ok()?;
+        let at = bytes.windows(12).position(|text| *text == code.as_bytes()[8..20])?;
+        std::fs::File::options().write(true).open(table).ok()?.write_all_at(&[bytes[at] ^ 1], at as u64).ok()
+    };
+    std::fs::read_dir(store.join("tree/tables"))
+        .into_iter()
+        .flatten()
+        .filter_map(|table| flip(&table.ok()?.path()))
+        .count()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -97,6 +106,13 @@ async fn one_member_repairs_itself_and_three_corrupt_ones_are_salvaged_without_l
 async fn a_standalone_node_stays_stopped_and_its_salvage_lists_the_lost_documents() {
     let mut node = Node::standalone(json!({ "LogRetainBytes": 1 << 20, "MongoPort": free_ports(1) })).await;
     fill(std::slice::from_ref(&node)).await;
+    let segments = std::fs::read_dir(node.dir().join("data/log")).unwrap().map(|entry| entry.unwrap().path());
+    let first_segment = segments.filter(|path| path.extension().is_some_and(|end| end == "wal")).min().unwrap();
+    eventually(2 * LIMIT, "the log segment with the orders is deleted", async || {
+        node.put("/api/doc?db=shop&col=filler&id=1", json!({ "text": "x".repeat(1 << 20) })).await.ok();
+        if first_segment.exists() { Err("it exists".to_owned()) } else { Ok(()) }
+    })
+    .await;
     corrupt(&mut node, 300);
     node.launch();
     // A compaction may find the block before the driver does.
@@ -125,4 +141,30 @@ async fn a_standalone_node_stays_stopped_and_its_salvage_lists_the_lost_document
     let expected: Value = (0..COUNT).filter(|n| !lost.contains_key(&format!("{n:04}"))).map(order).collect();
     assert_eq!(read_through_repair(&node, ALL).await, expected);
     assert_eq!(node.get(&format!("{ALL}&sort=n")).await.ok(), expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_salvage_takes_lost_documents_from_a_partly_purged_log() {
+    let mut node = Node::standalone(json!({ "LogRetainBytes": 1 << 20 })).await;
+    let index = node.put("/api/doc?db=shop&col=filler&id=1", "{}").await.number("x-jettra-index");
+    purge_log_beyond(&node, index).await;
+    node.configure("LogRetainBytes", 64 << 20);
+    node.restart().await;
+    node.post("/api/docs?db=shop&col=orders", (0..COUNT).map(order).collect::<Value>()).await.ok();
+    // A graceful stop writes a checkpoint, unless the disk is slow at that moment.
+    eventually(2 * LIMIT, "the orders are in a table", async || {
+        if !node.is_running() {
+            node.start().await;
+            node.catch_up().await;
+        }
+        node.stop_gracefully().await;
+        if flip_bit(&store(&node), 300) > 0 { Ok(()) } else { Err("they are not".to_owned()) }
+    })
+    .await;
+
+    let (code, printed) = run(&node, "salvage data --into new").await;
+    assert!(code == 0 && printed.contains("no document is lost"), "{printed}");
+    node.configure("DataDir", "new");
+    node.start().await;
+    assert_eq!(read_through_repair(&node, ALL).await, (0..COUNT).map(order).collect::<Value>());
 }

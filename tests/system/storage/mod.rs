@@ -1,5 +1,6 @@
 //! Corruption, disk space, restarts, backups and disaster recovery.
 
+mod all_corrupt;
 pub mod archive_forks;
 pub mod archive_recovery;
 mod backup;
@@ -16,6 +17,7 @@ mod restore;
 mod retention;
 mod schedule;
 mod schedule_changes;
+mod scrub;
 mod unattended;
 mod undo;
 mod undo_obstacles;

@@ -24,6 +24,7 @@ const FINDINGS: &[Finding] = &[
     replication::learners,
     replication::oversized_logs,
     timing::round_trips,
+    timing::connections,
     timing::votes,
     machines::fsyncs,
     machines::clocks,
@@ -49,6 +50,7 @@ pub fn diagnose(input: &HealthInput) -> Vec<Found> {
         }
         Standing::Removed { index, data_dir } => return vec![non_member::removed(input, *index, data_dir)],
         Standing::Founds { reason } => return vec![non_member::founds(input, reason)],
+        Standing::Repairs => return vec![non_member::repairs(input)],
         Standing::Starts => return vec![non_member::starts(input)],
         Standing::Member | Standing::Alone => {}
     }

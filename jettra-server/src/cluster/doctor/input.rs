@@ -51,6 +51,8 @@ pub enum Standing {
     Alone,
     /// It opens its stores.
     Starts,
+    /// It is replacing its corrupt or lost state.
+    Repairs,
     /// It waits to be registered.
     Waits { url: String },
     /// It waits for the other founders.

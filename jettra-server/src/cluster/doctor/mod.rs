@@ -121,6 +121,8 @@ impl Doctor {
                     Some(reason) => Standing::Founds { reason },
                     None => Standing::Waits { url: self.local.url().to_owned() },
                 }
+            } else if self.local.lifecycle.is_repairing() {
+                Standing::Repairs
             } else {
                 Standing::Starts
             };

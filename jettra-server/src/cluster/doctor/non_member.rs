@@ -2,6 +2,7 @@
 
 use super::finding::Found;
 use super::input::HealthInput;
+use crate::sys::fatal::salvage_steps;
 
 pub(super) fn waits(input: &HealthInput, url: &str) -> Found {
     Found {
@@ -52,5 +53,16 @@ pub(super) fn starts(input: &HealthInput) -> Found {
         next: "wait a moment; if this persists, read the node's log and check its readiness, using its own port: \
              curl http://localhost:8080/readyz"
             .to_owned(),
+    }
+}
+
+pub(super) fn repairs(input: &HealthInput) -> Found {
+    Found {
+        key: "repairs".to_owned(),
+        since: None,
+        what: format!("{} is replacing its corrupt or lost state", input.asked),
+        works: "probes".to_owned(),
+        at_risk: "the cluster has one member fewer until this node has a healthy copy".to_owned(),
+        next: format!("start any stopped members and wait. {}", salvage_steps(input.data_dir.as_ref())),
     }
 }

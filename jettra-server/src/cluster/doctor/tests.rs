@@ -345,6 +345,7 @@ fn each_thing_that_is_wrong_is_found_and_told_with_the_next_step() {
             |s| (report(s, 1).fsyncs, report(s, 1).fsync_all_us) = (4, 4_000_000),
             &[("node2 needs 1000 ms to vote", "ElectionMinMs to 2000")],
         ),
+        ("a node that waits for a state", |s| s.standing = Standing::Repairs, &[("is replacing its", "salvage")]),
         ("a node that starts", |s| s.standing = Standing::Starts, &[("is opening its stores", "/readyz")]),
     ];
     for (name, change, wanted) in cases {

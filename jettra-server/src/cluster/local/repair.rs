@@ -24,7 +24,7 @@ use super::incident::Incident;
 use super::node::LocalNode;
 use crate::peers::Target;
 use crate::raft::{Envelope, LogStore, StateStore, fetch, mark_damaged, snapshot_index_in};
-use crate::sys::fatal::{FatalError, Kind, salvage_advice};
+use crate::sys::fatal::{FatalError, Kind, salvage_steps};
 
 /// The first and the longest pause between two rounds of requests. A failed transfer may have read most of the sender's disk.
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
@@ -139,8 +139,8 @@ pub async fn fetch_state(
                 }
             }
             if failures != logged {
-                let (why, advice) = (failures.join("; "), salvage_advice(&local.options().data_dir));
-                tracing::warn!(why, "failed to fetch the state; retrying. If no member has a healthy copy, {advice}");
+                let steps = salvage_steps(&local.options().data_dir);
+                tracing::warn!(why = failures.join("; "), "failed to fetch the state; retrying. {steps}");
                 logged = failures;
             }
             tokio::time::sleep(pause).await;

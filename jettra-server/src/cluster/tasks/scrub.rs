@@ -1,4 +1,4 @@
-//! Verifies all data on this node's disk about once a day. Corruption starts a repair.
+//! Verifies all data on this node's disk once per `scrubIntervalMs`. Corruption starts a repair.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -6,38 +6,98 @@ use std::time::{Duration, Instant};
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use crate::raft::Consensus;
-use crate::state::{SCRUB_STEP, Scrubbed};
+use crate::state::{SCRUB_STEP, Scrub, Scrubbed, State};
 
-/// A node that has just started has better things to do.
-const FIRST: Duration = Duration::from_secs(60);
-/// From the beginning of one pass to that of the next.
-const EVERY: Duration = Duration::from_secs(24 * 60 * 60);
-/// Keys that a second of a pass reads, at least and at most.
-const RATE: (f64, f64) = (200.0, 20_000.0);
-/// States of a document that are expected, at most: few are written so often.
-const MOST_VERSIONS: u32 = 10;
-/// Between two looks at an engine that is busy with something long.
-const BUSY: Duration = Duration::from_millis(500);
+/// The pause after the start of the node and after each pass, unless the interval is shorter.
+const REST: Duration = Duration::from_secs(60);
+/// The longest sleep, after which a changed setting takes effect.
+const POLL: Duration = Duration::from_secs(1);
+const MIN_KEYS_PER_SECOND: f64 = 200.0;
+const MAX_KEYS_PER_SECOND: f64 = 20_000.0;
+/// The bytes of a file that count as one key.
+const BYTES_PER_KEY: usize = 16 << 10;
+/// The pause after a step is at least this multiple of its duration, which limits the scrub to a fifth of a core.
+const PAUSE_FACTOR: u32 = 4;
+/// The most previous versions per document that the estimate assumes.
+const MAX_VERSIONS: u32 = 10;
 
-/// Keys a second, so that a pass over so many takes half a day.
-fn rate(keys: u64) -> f64 {
-    (keys as f64 / (EVERY.as_secs_f64() / 2.0)).clamp(RATE.0, RATE.1)
+/// The keys per second at which a pass takes half of the interval.
+fn rate(keys: u64, interval: Duration) -> f64 {
+    (2.0 * keys as f64 / interval.as_secs_f64()).clamp(MIN_KEYS_PER_SECOND, MAX_KEYS_PER_SECOND)
 }
 
-/// How far the pass that is under way has come.
+/// Schedules the passes and their steps.
 pub(super) struct Passes {
-    /// Before the next step.
+    scrub: Option<Scrub>,
+    /// The start of the latest pass.
+    began: Option<Instant>,
+    last_step: Step,
     pause: Duration,
-    began: Instant,
-    /// Keys that were read.
+    /// The keys that the latest pass has checked.
     read: u64,
-    /// Keys that there are, about: as the last pass read, or documents with all the states that are kept, if that is more.
+    /// An estimate of all keys.
     expected: u64,
+}
+
+struct Step {
+    ended: Instant,
+    took: Duration,
+    keys: usize,
 }
 
 impl Default for Passes {
     fn default() -> Self {
-        Passes { pause: FIRST, began: Instant::now(), read: 0, expected: 0 }
+        let last_step = Step { ended: Instant::now(), took: Duration::ZERO, keys: 0 };
+        Passes { scrub: None, began: None, last_step, pause: POLL, read: 0, expected: 0 }
+    }
+}
+
+impl Passes {
+    /// When the next step is due; `None` if the scrub is turned off.
+    fn next_step(&self, interval: Duration) -> Option<Instant> {
+        let Step { ended, took, keys } = self.last_step;
+        if interval.is_zero() {
+            return None;
+        }
+        if self.scrub.is_none() {
+            return Some(ended + REST.min(interval)).max(self.began.map(|began| began + interval));
+        }
+
+        let paced = Duration::from_secs_f64(keys as f64 / rate(self.expected, interval));
+        Some(ended + paced.max((PAUSE_FACTOR * took).min(REST)))
+    }
+
+    fn begin(&mut self, state: &State) -> Scrub {
+        let per_document = u64::from(state.settings().max_versions.min(MAX_VERSIONS) + 2);
+        self.expected = self.read.max(state.scrub_records(per_document));
+        self.read = 0;
+        self.began = Some(Instant::now());
+        Scrub::new(state)
+    }
+
+    fn record(&mut self, scrubbed: Scrubbed, took: Duration) {
+        let keys = match scrubbed {
+            Scrubbed::Bytes(bytes) => {
+                metrics::counter!("jettra_scrub_bytes_total").increment(bytes as u64);
+                bytes.div_ceil(BYTES_PER_KEY)
+            }
+            Scrubbed::Keys(keys) => {
+                metrics::counter!("jettra_scrub_keys_total").increment(keys as u64);
+                keys
+            }
+            Scrubbed::Pass => {
+                let took = self.began.map(|began| began.elapsed()).unwrap_or_default();
+                tracing::info!(keys = self.read, took = ?took, "scrub complete; no corruption found");
+                metrics::counter!("jettra_scrub_passes_total").increment(1);
+                metrics::gauge!("jettra_scrub_last_pass_seconds").set(took.as_secs_f64());
+                self.expected = self.read;
+                0
+            }
+        };
+
+        self.read += keys as u64;
+        self.last_step = Step { ended: Instant::now(), took, keys };
+        metrics::gauge!("jettra_scrub_progress").set((self.read as f64 / self.expected.max(1) as f64).min(1.0));
     }
 }
 
@@ -49,36 +109,29 @@ impl PeriodicTask for Passes {
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
-        // An installed snapshot is another state, whose pass begins at its beginning.
         let state = consensus.state();
-        if state.is_busy() {
-            self.pause = BUSY;
+        if let Some(outdated) = self.scrub.take_if(|scrub| !scrub.is_of(&state)) {
+            // This may close the replaced store, which blocks.
+            tokio::task::spawn_blocking(move || drop(outdated));
+            self.began = None;
+        }
+
+        let due = self.next_step(state.settings().scrub_interval()).filter(|_| !state.is_busy());
+        self.pause = due.map_or(POLL, |due| due.saturating_duration_since(Instant::now()).min(POLL));
+        if !self.pause.is_zero() {
             return;
         }
-        if self.read == 0 {
-            self.began = Instant::now();
-            let kept = u64::from(state.settings().max_versions.min(MOST_VERSIONS) + 2);
-            self.expected = self.expected.max(state.scrub_records(kept));
-        }
-        let step = tokio::task::spawn_blocking(move || state.scrub(SCRUB_STEP)).await;
-        match step {
-            Ok(Ok(Scrubbed::Keys(keys))) => {
-                self.read += keys as u64;
-                metrics::counter!("jettra_scrub_keys_total").increment(keys as u64);
-                metrics::gauge!("jettra_scrub_progress").set((self.read as f64 / self.expected.max(1) as f64).min(1.0));
-                self.pause = Duration::from_secs_f64(keys as f64 / rate(self.expected));
-            }
-            Ok(Ok(Scrubbed::Pass)) => {
-                let took = self.began.elapsed();
-                tracing::info!(keys = self.read, took = ?took, "scrub complete; no corruption found");
-                metrics::counter!("jettra_scrub_passes_total").increment(1);
-                metrics::gauge!("jettra_scrub_last_pass_seconds").set(took.as_secs_f64());
-                self.pause = EVERY.saturating_sub(took).max(FIRST);
-                (self.expected, self.read) = (self.read, 0);
+
+        let mut scrub = self.scrub.take().unwrap_or_else(|| self.begin(&state));
+        let started = Instant::now();
+        match tokio::task::spawn_blocking(move || scrub.step(SCRUB_STEP).map(|scrubbed| (scrub, scrubbed))).await {
+            Ok(Ok((scrub, scrubbed))) => {
+                self.scrub = (scrubbed != Scrubbed::Pass).then_some(scrub);
+                self.record(scrubbed, started.elapsed());
             }
             Ok(Err(halt)) => {
                 consensus.store().fail(&halt);
-                self.pause = EVERY;
+                self.pause = REST;
             }
             Err(e) => cx.local.lifecycle.fail(e.to_string()),
         }
@@ -89,12 +142,26 @@ impl PeriodicTask for Passes {
 mod tests {
     use super::*;
 
+    const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
     #[test]
-    fn a_pass_takes_a_day_at_most_where_it_can_and_costs_little() {
-        assert_eq!(rate(0), 200.0);
-        for documents in [1_000_000, 100_000_000] {
-            assert!(documents as f64 / rate(documents) < 24.0 * 3600.0);
+    fn a_pass_fits_into_its_interval_within_the_limits_of_the_rate() {
+        assert_eq!(rate(0, DAY), 200.0);
+        for keys in [1_000_000, 100_000_000] {
+            assert!(keys as f64 / rate(keys, DAY) < DAY.as_secs_f64());
         }
-        assert_eq!(rate(u64::MAX), 20_000.0);
+        assert_eq!(rate(u64::MAX, DAY), 20_000.0);
+    }
+
+    #[test]
+    fn the_interval_schedules_the_passes_and_zero_turns_them_off() {
+        let mut passes = Passes::default();
+        let start = passes.last_step.ended;
+        assert_eq!(passes.next_step(Duration::ZERO), None);
+        assert_eq!(passes.next_step(DAY), Some(start + REST));
+        assert_eq!(passes.next_step(POLL), Some(start + POLL));
+
+        passes.began = Some(start);
+        assert_eq!(passes.next_step(DAY), Some(start + DAY));
     }
 }

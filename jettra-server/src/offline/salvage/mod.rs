@@ -13,7 +13,7 @@ use super::recover::backup::{check_is_empty, create_workshop, move_in};
 use super::recover::{NewCluster, RESTORE_ADVICE, begin_in, behind};
 use crate::cluster::identity::{self, Identity};
 use crate::raft::{Position, Survey, offline, state_in_use};
-use crate::state::{State, salvage};
+use crate::state::{SalvagedLog, State, salvage};
 use crate::storage::{Options, Remains, Store, detect_engine};
 use crate::sys::{checksummed, files, stdio};
 
@@ -114,7 +114,21 @@ fn create(args: &SalvageArgs) -> Result<Report, String> {
     Ok(report)
 }
 
-/// Builds the state of the newest checkpoint in `workshop`.
+/// Combines the logs. If they differ at an index, the newest log counts.
+fn read_logs(replicas: &[Replica]) -> Result<SalvagedLog, String> {
+    let mut replicas: Vec<&Replica> = replicas.iter().collect();
+    replicas.sort_by_key(|replica| replica.log.last_position());
+
+    let mut log = SalvagedLog::default();
+    for replica in replicas {
+        let Some(last) = replica.log.last_position() else { continue };
+        offline::read_commands(&replica.dir.join("log"), &mut log.commands)?;
+        log.replayable = if replica.log.damage().is_none() { replica.log.first_index()..last.index + 1 } else { 0..0 };
+    }
+    Ok(log)
+}
+
+/// Builds the state of a checkpoint in `workshop`.
 fn salvage_state(replicas: &[Replica], workshop: &Path, report: &mut Report) -> Result<State, String> {
     let (scratch, mut remains) = (workshop.join("scratch"), Vec::new());
     let stores: Vec<PathBuf> = replicas.iter().flat_map(Replica::stores).collect();
@@ -132,7 +146,8 @@ fn salvage_state(replicas: &[Replica], workshop: &Path, report: &mut Report) -> 
     options.engine = stores.iter().find_map(|store| detect_engine(store)).unwrap_or(options.engine);
     let store = Arc::new(Store::open(&workshop.join("state/1"), &options).map_err(|e| e.to_string())?);
     let level = replicas.iter().map(|replica| replica.identity.feature_level).max().unwrap_or(1);
-    let salvaged = salvage(remains, store, level, |collection, body| report.add_orphan(collection, body));
+    let salvaged =
+        salvage(remains, &read_logs(replicas)?, store, level, |collection, body| report.add_orphan(collection, body));
     let (state, losses) =
         salvaged.map_err(|e| if e.is_damage() { format!("{e}: {RESTORE_ADVICE}") } else { e.to_string() })?;
     report.collections = losses;

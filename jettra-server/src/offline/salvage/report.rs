@@ -29,7 +29,14 @@ pub(super) struct Report {
     pub log_problems: Vec<String>,
     /// The number of documents in each file of a collection whose name is lost.
     orphans: BTreeMap<String, u64>,
+    /// The file with the unconfirmed versions of each collection.
+    unconfirmed: BTreeMap<String, String>,
     pub collections: Vec<Loss>,
+}
+
+/// A document as one line. In JSON, a line break can only be white space.
+fn line(body: &[u8]) -> Vec<u8> {
+    body.iter().copied().filter(|byte| !b"\r\n".contains(byte)).chain([b'\n']).collect()
 }
 
 impl Report {
@@ -45,13 +52,20 @@ impl Report {
         let path = self.folder.join(&name);
         *self.orphans.entry(name).or_default() += 1;
         let file = File::options().create(true).append(true).open(&path);
-        file.and_then(|mut file| file.write_all(&[body, b"\n"].concat()))
-            .map_err(|e| StorageError::io(&path, &e).into())
+        file.and_then(|mut file| file.write_all(&line(body))).map_err(|e| StorageError::io(&path, &e).into())
     }
 
     /// Counts the documents and writes the report.
     pub fn finish(&mut self, state: &State) -> io::Result<()> {
         self.documents = state.held(&state.pin(), None).iter().map(|held| held.stats.count).sum();
+        for (n, loss) in self.collections.iter().filter(|loss| !loss.unconfirmed.is_empty()).enumerate() {
+            let name = format!("unconfirmed-{}.ndjson", n + 1);
+            std::fs::write(
+                self.folder.join(&name),
+                loss.unconfirmed.iter().flat_map(|body| line(body)).collect::<Vec<u8>>(),
+            )?;
+            self.unconfirmed.insert(loss.collection.clone(), name);
+        }
         std::fs::write(self.folder.join(FILE), serde_json::to_vec_pretty(self)?)
     }
 
@@ -74,6 +88,10 @@ impl Report {
                 folder.join(name).display(),
                 count_of(*count, "document")
             );
+        }
+        for (collection, name) in &self.unconfirmed {
+            let file = folder.join(name);
+            say!("{} has unconfirmed documents of {collection} from the log: review and import them", file.display());
         }
         for problem in &self.log_problems {
             say!("recent writes may be lost: {problem}");

@@ -11,7 +11,7 @@ use crate::document::names::MAX_DOCUMENT_ID;
 use crate::document::{CollectionName, DatabaseName, DocumentId, Filter};
 use crate::feature;
 use crate::state::model::staging_name;
-use crate::state::model::{BACKUP_BACKLOG, BACKUP_CONTINUOUS, BACKUP_REMOVE_UPLOADED, SCRAM_VERIFIERS};
+use crate::state::model::{BACKUP_BACKLOG, BACKUP_CONTINUOUS, BACKUP_REMOVE_UPLOADED, SCRAM_VERIFIERS, Settings};
 
 impl Op {
     /// Whether the operation adds data, and so is rejected while a disk is nearly full. The others free space, or are
@@ -123,6 +123,9 @@ impl Op {
             Op::CreateIndex { definition, .. } if !definition.model.is_json() => return feature::BSON,
             Op::Collection { action: CollectionAction::Create { validator_level: Some(level), .. }, .. } => {
                 return *level;
+            }
+            Op::SetSettings(changes) if changes.contains_key(Settings::SCRUB_INTERVAL) => {
+                return feature::SCRUB_INTERVAL;
             }
             Op::Collection { .. } => return feature::COLLECTION_OPTIONS,
             Op::SetSettings(changes)

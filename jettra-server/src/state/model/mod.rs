@@ -71,7 +71,7 @@ pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};
 pub use options::StoredOptions;
 pub use outcome::{Answer, Outcome, WriteResult};
 pub use policy::{DEFAULT_POLICY, Dropped, InheritedLimits, Policies, Policy};
-pub use progress::{CollectionScrub, ReclaimCursors, Scrub};
+pub use progress::{ReclaimCursors, ScrubTracker};
 pub use redo::{Effect, EffectKind, Redo, RedoWriter, checksum};
 pub use retention::{RetentionRule, Verdict, VersionWalk};
 pub use role::UserRole;

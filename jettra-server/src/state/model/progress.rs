@@ -1,9 +1,10 @@
 //! The progress of the reclaimer and the scrub. It is not persisted.
 
-use std::collections::VecDeque;
+use std::ops::Bound;
 
 use super::stats::Stats;
-use crate::storage::keys::CollectionId;
+use crate::storage::Batch;
+use crate::storage::keys::{self, CollectionId};
 
 /// The keys up to which the reclaimer has emptied each key space. New keys start with a later revision or time, so the
 /// next step can start here instead of scanning the engine's tombstones.
@@ -16,38 +17,50 @@ pub struct ReclaimCursors {
     pub within: Vec<u8>,
 }
 
-/// The progress of one scrub pass.
-#[derive(Debug, Default)]
-pub struct Scrub {
-    /// Whether a pass is in progress.
-    pub begun: bool,
-    /// Collections still to read.
-    pub todo: VecDeque<CollectionId>,
-    /// The current collection.
-    pub tracker: Option<CollectionScrub>,
-    /// Key spaces still to read.
-    pub others: VecDeque<u8>,
-    /// The current key space, the last key that was read, and the key at which to stop.
-    pub other: Option<(u8, Vec<u8>, Vec<u8>)>,
+/// The scrub's position in a collection or an index, and the effects of concurrent writes.
+#[derive(Debug, Clone)]
+pub struct ScrubTracker {
+    id: CollectionId,
+    /// The last key that was read; at first the prefix of all keys.
+    pub cursor: Vec<u8>,
+    /// The last key to read. Greater ones are counted when they are written, so appends cannot prolong the scrub.
+    pub last: Vec<u8>,
+    /// The lowest and the highest unread key that was written during the scrub's current read.
+    pub written: Option<(Vec<u8>, Vec<u8>)>,
+    /// For `id` and then for its indexes: the net effect of the writes to records that the scrub will not read.
+    pub changes: Vec<(CollectionId, Stats)>,
 }
 
-/// The scrub's position in a collection, and the current statistics of the documents that it has passed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct CollectionScrub {
-    pub collection: CollectionId,
-    /// The id of the last document that was read.
-    pub cursor: Option<String>,
-    /// The greatest id at the start. Greater ones are counted when they are written, so appends cannot prolong the
-    /// scrub.
-    pub end: Option<String>,
-    pub sum: Stats,
-}
+impl ScrubTracker {
+    /// A tracker for which all keys with `prefix` are unread.
+    pub fn new(id: CollectionId, prefix: Vec<u8>, indexes: impl Iterator<Item = CollectionId>) -> Self {
+        debug_assert_eq!(prefix.len(), keys::ENTRY_KEY);
+        let last = keys::after_prefix(&prefix).unwrap_or_default();
+        let changes = std::iter::once(id).chain(indexes).map(|id| (id, Stats::default())).collect();
+        ScrubTracker { id, cursor: prefix, last, written: None, changes }
+    }
 
-impl CollectionScrub {
-    /// Whether the scrub will not read this document, so that a write must update `sum`.
-    pub fn has_passed(&self, collection: CollectionId, id: &str) -> bool {
-        let behind = || self.cursor.as_deref().is_some_and(|cursor| id <= cursor);
-        let beyond = || self.end.as_deref().is_none_or(|end| id > end);
-        self.collection == collection && (behind() || beyond())
+    /// The sum that a write to the collection or index `target` must update, if any. `suffix` is the written key
+    /// without its prefix, and `document` is the id of the document to which it belongs.
+    pub fn change_for(&mut self, target: CollectionId, suffix: &[u8], document: &str) -> Option<&mut Stats> {
+        let (_, change) = self.changes.iter_mut().find(|(id, _)| *id == target)?;
+        let position = if target == self.id { suffix } else { document.as_bytes() };
+        let key = [&self.cursor[..keys::ENTRY_KEY], position].concat();
+        (key <= self.cursor || key > self.last).then_some(change)
+    }
+
+    /// Extends `written` by the keys of `batch`.
+    pub fn note_writes(&mut self, batch: &Batch) {
+        if self.cursor == self.last {
+            return;
+        }
+
+        let mut unread = batch.range(Bound::Excluded(&self.cursor), Bound::Included(&self.last)).map(|(key, _)| key);
+        let Some(first) = unread.next() else { return };
+        let last = unread.next_back().unwrap_or(first);
+        self.written = Some(match self.written.take() {
+            Some((lowest, highest)) => (lowest.min(first.to_vec()), highest.max(last.to_vec())),
+            None => (first.to_vec(), last.to_vec()),
+        });
     }
 }

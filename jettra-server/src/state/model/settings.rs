@@ -1,5 +1,7 @@
 //! The replicated cluster settings.
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -61,6 +63,9 @@ pub struct Settings {
     pub event_ms: u64,
     /// The interval between comparisons of the replicas' digests.
     pub digest_check_ms: u64,
+    /// The interval between the starts of two scrub passes, if it was set; 0 pauses the scrub.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scrub_interval_ms: Option<u64>,
     /// The interval between scheduled backups; 0 disables them.
     #[serde(skip_serializing_if = "is_zero")]
     pub backup_every_ms: u64,
@@ -115,6 +120,7 @@ impl Default for Settings {
             max_event_bytes: 8 * MIB,
             event_ms: 365 * DAY_MS,
             digest_check_ms: 5 * 60 * 1000,
+            scrub_interval_ms: None,
             backup_every_ms: 0,
             backup_keep: 0,
             backup_continuous: 0,
@@ -148,6 +154,7 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     ("maxEventBytes", 64 << 10, 1 << 30),
     ("eventMs", 60_000, 3_650 * DAY_MS),
     ("digestCheckMs", 1_000, DAY_MS),
+    (Settings::SCRUB_INTERVAL, 0, 365 * DAY_MS),
     (BACKUP_EVERY, 0, 365 * DAY_MS),
     (BACKUP_KEEP, 0, 1_000),
     (BACKUP_CONTINUOUS, 0, 1),
@@ -232,6 +239,20 @@ impl Settings {
         self.recovery_window_bytes.unwrap_or(DEFAULT_WINDOW_BYTES)
     }
 
+    /// The name of [`Self::scrub_interval_ms`].
+    pub const SCRUB_INTERVAL: &str = "scrubIntervalMs";
+
+    /// The effective value of [`Self::scrub_interval_ms`].
+    pub fn scrub_interval(&self) -> Duration {
+        Duration::from_millis(self.scrub_interval_ms.unwrap_or(DAY_MS))
+    }
+
+    /// These settings with the default of the scrub's interval spelled out.
+    pub fn with_scrub_interval(mut self) -> Settings {
+        self.scrub_interval_ms.get_or_insert(DAY_MS);
+        self
+    }
+
     /// Whether `maxChangeRevisions` overrides the recovery window.
     pub fn lowers_changes(&self) -> bool {
         self.max_change_revisions < DEFAULT_CHANGE_REVISIONS
@@ -309,7 +330,7 @@ mod tests {
             backup_backlog_bytes: 1,
             backup_remove_uploaded: 1,
             scram_verifiers: 1,
-            ..Settings::default().with_window()
+            ..Settings::default().with_window().with_scrub_interval()
         }
         .to_map();
         let names: Vec<&str> = BOUNDS.iter().map(|(name, ..)| *name).collect();

@@ -25,9 +25,16 @@ pub struct Stats {
 
 impl Stats {
     pub fn add(&mut self, id: &str, rev: u64, body: &[u8]) {
-        self.count += 1;
-        self.bytes += body.len() as u64;
-        self.digest = self.digest.wrapping_add(hash(id, rev, body));
+        *self = self.plus(Stats { count: 1, bytes: body.len() as u64, digest: hash(id, rev, body) });
+    }
+
+    /// The wrapping sum, so either side may be a net decrease.
+    pub fn plus(self, other: Stats) -> Stats {
+        Stats {
+            count: self.count.wrapping_add(other.count),
+            bytes: self.bytes.wrapping_add(other.bytes),
+            digest: self.digest.wrapping_add(other.digest),
+        }
     }
 
     pub fn remove(&mut self, id: &str, rev: u64, body: &[u8]) {

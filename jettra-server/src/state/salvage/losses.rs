@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 
+use bytes::Bytes;
 use serde::Serialize;
 
 use super::sources::Sources;
@@ -39,6 +40,9 @@ pub struct Loss {
     pub id_ranges: Vec<[Option<String>; 2]>,
     /// The affected documents that an index or the change log names.
     pub documents: BTreeMap<String, Defect>,
+    /// Later versions that follow from the log, but whose writes may have been rejected or had another result.
+    #[serde(skip)]
+    pub unconfirmed: Vec<Bytes>,
 }
 
 impl Loss {
@@ -71,6 +75,7 @@ pub(super) fn find(sources: &Sources, state: &State) -> Result<BTreeMap<Collecti
             salvaged: salvaged.count,
             id_ranges: remains.gaps(&prefix).map(|(from, to)| [id(from), id(to)]).collect(),
             documents: BTreeMap::new(),
+            unconfirmed: Vec::new(),
         };
         for index in view.core.catalog.indexes(collection).iter().filter(|index| index.is_kept()) {
             name_from_index(sources, collection, index.id, &mut loss)?;

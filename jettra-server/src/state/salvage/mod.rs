@@ -1,11 +1,14 @@
 //! Builds a consistent state from the readable records of corrupt replicas.
 //!
 //! - `sources`: chooses the best version of each document
+//! - `from_log`, `logged_writes`: recover further versions from the log
 //! - `losses`: compares the result with the recorded digests
 //!
-//! Documents come from any replica, and everything else from the one with the newest checkpoint. Digests are computed again.
+//! Documents come from any replica, and everything else from the checkpoint of one. Digests are computed again.
 //! Indexes that the corruption may have affected are rebuilt, and affected documents lose their previous versions.
 
+mod from_log;
+mod logged_writes;
 mod losses;
 mod sources;
 
@@ -14,6 +17,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+pub use self::from_log::SalvagedLog;
 pub use self::losses::Loss;
 use self::sources::Sources;
 use super::apply;
@@ -34,14 +38,19 @@ use crate::storage::{Batch, Remains, Store};
 /// I/O errors; nothing is readable.
 pub fn salvage(
     replicas: Vec<Remains>,
+    log: &SalvagedLog,
     store: Arc<Store>,
     feature_level: u64,
     mut orphan: impl FnMut(CollectionId, &[u8]) -> Result<(), Halt>,
 ) -> Result<(State, Vec<Loss>), Halt> {
-    let sources = Sources::new(replicas)?;
+    let mut sources = Sources::new(replicas, &log.replayable)?;
     let mut builder = Builder { sources: &sources, store: &store, stats: BTreeMap::new() };
     builder.copy_system(feature_level)?;
     let core = View::load(&store)?.core;
+    let stats = builder.stats;
+
+    let mut unconfirmed = from_log::recover(&mut sources, &core, log)?;
+    let mut builder = Builder { sources: &sources, store: &store, stats };
     let collections = core.catalog.collection_ids();
     let has_catalog = builder.is_intact(system::CATALOG)?;
     sources.for_each_document(&[keys::CURRENT], |collection, id, version| match version.body() {
@@ -69,7 +78,9 @@ pub fn salvage(
     }
     builder.stats.iter().try_for_each(|(id, stats)| builder.put(&keys::stats(*id), stats.encode()))?;
     let state = State::open(store)?;
-    let losses = losses::find(&sources, &state)?.into_values().collect();
+    let losses = losses::find(&sources, &state)?.into_iter();
+    let losses =
+        losses.map(|(id, loss)| Loss { unconfirmed: unconfirmed.remove(&id).unwrap_or_default(), ..loss }).collect();
     for (collection, is_capped) in unindexed {
         state.reindex(collection)?;
         if is_capped {

@@ -3,7 +3,7 @@
 use std::ops::Bound;
 
 use super::Stage;
-use crate::state::model::{EffectKind, Halt, Lives, Note};
+use crate::state::model::{EffectKind, Halt, Lives, Note, Stats};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, Order};
 
@@ -22,14 +22,24 @@ impl Stage<'_> {
         spans.spans.insert(0, (self.rev, 0));
         // The length of an id fits into 16 bits.
         spans.id_length = id.len() as u16;
-        let mut stats = self.stats(index);
-        stats.add("", 0, &place[keys::ENTRY_KEY..]);
-        self.set_stats(index, stats);
+        self.count_entry(index, &place, id, Stats::add);
         self.rewind_expiry_cursor(index, &place);
         self.gaps.fill(&place);
         self.redo.record(EffectKind::Enter, index, id, key);
         self.put(place, spans.encode());
         Ok(())
+    }
+
+    /// Applies `update` to the statistics of an index, and to the scrub's sum if the scrub has passed the entry.
+    fn count_entry(&mut self, index: CollectionId, place: &[u8], id: &str, update: fn(&mut Stats, &str, u64, &[u8])) {
+        let entry = &place[keys::ENTRY_KEY..];
+        let mut stats = self.stats(index);
+        update(&mut stats, "", 0, entry);
+        self.set_stats(index, stats);
+
+        if let Some(change) = self.scrub.as_mut().and_then(|tracker| tracker.change_for(index, entry, id)) {
+            update(change, "", 0, entry);
+        }
     }
 
     /// Keeps the expiry cursor at or before a new entry.
@@ -42,9 +52,7 @@ impl Stage<'_> {
     /// Adds an index entry without a lookup. The entry must never have existed.
     pub fn enter_first(&mut self, index: CollectionId, key: &[u8], id: &str) {
         let place = keys::entry(index, key, id);
-        let mut stats = self.stats(index);
-        stats.add("", 0, &place[keys::ENTRY_KEY..]);
-        self.set_stats(index, stats);
+        self.count_entry(index, &place, id, Stats::add);
         self.rewind_expiry_cursor(index, &place);
         self.gaps.fill(&place);
         self.redo.record(EffectKind::Enter, index, id, key);
@@ -65,9 +73,7 @@ impl Stage<'_> {
         let Some((_, gone)) = lives.spans.first_mut().filter(|(_, gone)| *gone == 0) else { return Ok(()) };
         *gone = self.rev;
         self.redo.record(EffectKind::Leave, index, id, key);
-        let mut stats = self.stats(index);
-        stats.remove("", 0, &place[keys::ENTRY_KEY..]);
-        self.set_stats(index, stats);
+        self.count_entry(index, &place, id, Stats::remove);
         lives.spans.retain(|span| self.is_pinned_in(*span));
         if lives.spans.is_empty() {
             self.delete(place);

@@ -18,8 +18,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::model::{
-    CollectionScrub, DigestCheck, Envelope, Halt, META_APPLIED, Meta, RedoWriter, ReplacedVersion, Saves, Stats,
-    StatsMap,
+    DigestCheck, Envelope, Halt, META_APPLIED, Meta, RedoWriter, ReplacedVersion, Saves, ScrubTracker, Stats, StatsMap,
 };
 use super::versions::Versions;
 use super::view::{Core, View};
@@ -97,8 +96,8 @@ pub struct Stage<'a> {
     /// The results of this run's `digest_check` commands.
     pub checks: Vec<DigestCheck>,
     /// The scrub's progress, which writes to already scrubbed documents must update.
-    pub scrub: Option<CollectionScrub>,
-    scrub_before: Option<CollectionScrub>,
+    pub scrub: Option<ScrubTracker>,
+    scrub_before: Option<ScrubTracker>,
     /// The last entry that was removed from each queue. A search starts there to skip the engine's tombstones.
     pub queue_fronts: BTreeMap<CollectionId, String>,
     /// The first entry of each expiry index that may be live. A search starts there to skip dead entries.

@@ -128,16 +128,18 @@ impl Stage<'_> {
 
     /// Subtracts a replaced version from the scrub's sum, if the scrub has passed it.
     fn scrub_out(&mut self, collection: CollectionId, id: &str, rev: u64, body: &[u8]) {
-        if let Some(tracker) = self.scrub.as_mut().filter(|tracker| tracker.has_passed(collection, id)) {
-            tracker.sum.remove(id, rev, body);
+        if let Some(change) = self.scrub.as_mut().and_then(|tracker| tracker.change_for(collection, id.as_bytes(), id))
+        {
+            change.remove(id, rev, body);
         }
     }
 
     /// Adds a new version to the scrub's sum, if the scrub has passed it.
     fn scrub_in(&mut self, collection: CollectionId, id: &str, body: &[u8]) {
         let rev = self.rev;
-        if let Some(tracker) = self.scrub.as_mut().filter(|tracker| tracker.has_passed(collection, id)) {
-            tracker.sum.add(id, rev, body);
+        if let Some(change) = self.scrub.as_mut().and_then(|tracker| tracker.change_for(collection, id.as_bytes(), id))
+        {
+            change.add(id, rev, body);
         }
     }
 

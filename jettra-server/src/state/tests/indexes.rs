@@ -7,7 +7,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::document::IndexDefinition;
-use crate::storage::{ChunkLimit, Order};
+use crate::storage::Order;
 
 fn definition(json: &str) -> Box<IndexDefinition> {
     Box::new(IndexDefinition::parse(json.as_bytes()).unwrap())
@@ -136,7 +136,7 @@ proptest! {
                     check(&other, &other.pin());
                     other.verify().unwrap();
                 }
-                Step::Scrub => while let Scrubbed::Keys(_) = replica.state.scrub(ChunkLimit { pairs: 5, bytes: 1 << 20 }).unwrap() {},
+                Step::Scrub => scrub::scrub(&replica.state).map(drop).unwrap(),
             }
             check(&replica.state, &replica.state.pin());
             pins.iter().for_each(|pin| check(&replica.state, pin));

@@ -24,6 +24,7 @@ mod restore_space;
 mod rules;
 mod salvage;
 mod scrub;
+mod scrub_indexes;
 mod size_limits;
 mod validator_levels;
 mod value_models;

@@ -43,14 +43,18 @@ fn is_document(key: &[u8], ids: &[&str]) -> bool {
 
 /// The salvaged replica, its losses and the number of orphans. It must pass a scrub and fit in a snapshot.
 fn salvaged(replicas: Vec<Remains>, level: u64) -> (Replica, Vec<Loss>, usize) {
+    salvaged_with(replicas, &SalvagedLog::default(), level)
+}
+
+fn salvaged_with(replicas: Vec<Remains>, log: &SalvagedLog, level: u64) -> (Replica, Vec<Loss>, usize) {
     let (store, mut orphans) = (Arc::new(Store::in_memory()), 0);
     let count = |_, _: &[u8]| {
         orphans += 1;
         Ok(())
     };
-    let (state, losses) = salvage(replicas, store.clone(), level, count).unwrap();
+    let (state, losses) = salvage(replicas, log, store.clone(), level, count).unwrap();
     state.finish_salvage().unwrap();
-    while !matches!(state.scrub(SCRUB_STEP).unwrap(), Scrubbed::Pass) {}
+    scrub::scrub(&state).unwrap();
     let mut importer = Importer::new(Arc::new(Store::in_memory())).unwrap();
     state.export(&state.pin()).map(Result::unwrap).for_each(|(key, value)| importer.put(key, value).unwrap());
     importer.finish().unwrap();
@@ -127,5 +131,90 @@ fn a_capped_collection_still_evicts_its_oldest_documents() {
             replica.save("db", "c", id, "{}");
         }
         assert_eq!(IDS.map(|id| replica.body("db", "c", id).is_some()), [true, true, false, false]);
+    }
+}
+
+/// Runs the operations, of which some may fail, and returns their log.
+fn run_logged(replica: &mut Replica, ops: Vec<Op>) -> SalvagedLog {
+    let first = replica.index + 1;
+    let mut log = SalvagedLog { replayable: first..first + ops.len() as u64, ..SalvagedLog::default() };
+    for command in ops.into_iter().map(Command::new) {
+        replica.apply(&command);
+        log.commands.insert(replica.index, command.encode(replica.now_ms));
+    }
+    log
+}
+
+fn increment(id: &str) -> Op {
+    Op::Modify(Box::new(Modify {
+        db: database("db"),
+        col: collection("c"),
+        model: ValueModel::Json,
+        filter: json!({ "_id": id }).to_string().into(),
+        access: Access::Id(id.to_owned()),
+        update: Some(Edit::Update(r#"{"$inc":{"v":100}}"#.into(), "[]".into())),
+        upsert_id: Some(doc_id(id)),
+        returns: None,
+        max_bson_bytes: None,
+    }))
+}
+
+fn write_op(action: Action) -> Op {
+    Op::Write(write("db", "c", action))
+}
+
+#[test]
+fn lost_documents_are_recovered_from_the_log_before_the_checkpoint() {
+    let lost = ["a", "b", "e", "f"];
+    let mut original = filled(feature::LEVEL);
+    let ops = vec![
+        Op::Batch(vec![write("db", "c", save("a", r#"{"v":10}"#)), write("db", "c", save("e", r#"{"v":11}"#))]),
+        write_op(update("a", r#"{"patched":true}"#)),
+        write_op(delete("b")),
+        increment("e"),
+        increment("f"),
+        Op::Write(Write { condition: Some(Condition::Absent), ..write("db", "c", save("a", r#"{"v":12}"#)) }),
+    ];
+    let log = run_logged(&mut original, ops);
+    assert!(original.body("db", "c", "e").unwrap().contains("111"));
+
+    for has_changes in [true, false] {
+        let remains = remains_of(&original, |key| is_document(key, &lost) || !has_changes && key[0] == keys::CHANGES);
+        let (replica, losses, _) = salvaged_with(vec![remains], &log, feature::LEVEL);
+        assert!(losses.is_empty(), "{losses:?}");
+        assert_eq!(lost.map(|id| replica.body("db", "c", id)), lost.map(|id| original.body("db", "c", id)));
+    }
+}
+
+#[test]
+fn a_salvage_never_stores_a_rejected_write_from_the_log() {
+    let mut original = filled(feature::LEVEL);
+    // The second write violates the unique index.
+    let log = run_logged(&mut original, vec![write_op(save("a", r#"{"v":10}"#)), write_op(save("a", r#"{"v":7}"#))]);
+
+    let mut remains = remains_of(&original, |key| is_document(key, &["a", "b"]));
+    let (replica, losses, _) = salvaged_with(vec![remains], &log, feature::LEVEL);
+    assert_eq!(json!(losses[0].documents), json!({ "b": "missing" }));
+    assert_eq!(replica.body("db", "c", "a"), original.body("db", "c", "a"));
+
+    remains = remains_of(&original, |key| is_document(key, &["a"]));
+    remains.add_gap((Bound::Included(vec![keys::CHANGES]), Bound::Excluded(vec![keys::GARBAGE])));
+    let (replica, losses, _) = salvaged_with(vec![remains], &log, feature::LEVEL);
+    assert_eq!((replica.body("db", "c", "a"), losses[0].unconfirmed.len()), (None, 1));
+}
+
+#[test]
+fn an_earlier_checkpoint_without_losses_is_preferred_if_the_log_continues_it() {
+    let mut original = filled(feature::LEVEL);
+    let checkpoint = original.index;
+    let older = [(); 2].map(|()| remains_of(&original, |key| is_document(key, &["b"])));
+    let log = run_logged(&mut original, vec![Op::Write(write("db", "new", save("x", "{}")))]);
+
+    let expected = [(log, checkpoint, 0), (SalvagedLog::default(), original.index, 1)];
+    for (older, (log, index, lost)) in older.into_iter().zip(expected) {
+        let newer = remains_of(&original, |key| key.starts_with(&keys::current_prefix(system::CATALOG)));
+        let (replica, losses, _) = salvaged_with(vec![older, newer], &log, feature::LEVEL);
+        assert_eq!((replica.index, losses.len()), (index, lost));
+        assert_eq!(replica.body("db", "c", "b"), original.body("db", "c", "b"));
     }
 }

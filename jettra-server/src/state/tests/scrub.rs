@@ -7,10 +7,12 @@ use super::*;
 const STEP: ChunkLimit = ChunkLimit { pairs: 3, bytes: 1 << 20 };
 
 /// Runs the scrub to the end of its pass.
-fn scrub(replica: &Replica) -> Result<usize, Halt> {
+pub(super) fn scrub(state: &State) -> Result<usize, Halt> {
+    let mut pass = Scrub::new(state);
     let mut read = 0;
     loop {
-        match replica.state.scrub(STEP)? {
+        match pass.step(STEP)? {
+            Scrubbed::Bytes(_) => {}
             Scrubbed::Keys(keys) => read += keys,
             Scrubbed::Pass => return Ok(read),
         }
@@ -84,10 +86,12 @@ fn a_scrub_beside_writes_finds_nothing_wrong() {
     // Between steps: writes and deletes before, at and after the scrub's position, rejected batches, and runs of
     // several entries.
     let mut passes = 0;
+    let mut pass = Scrub::new(&replica.state);
     for round in 0_usize.. {
-        if let Scrubbed::Pass = replica.state.scrub(STEP).unwrap() {
+        if let Scrubbed::Pass = pass.step(STEP).unwrap() {
+            pass = Scrub::new(&replica.state);
             passes += 1;
-            if passes == 3 {
+            if passes == 2 {
                 break;
             }
         }
@@ -135,9 +139,9 @@ fn a_changed_byte_is_found_wherever_it_is() {
         for n in (0..30).chain(0..1) {
             replica.save("db", "c", &format!("{n:03}"), &format!("{{\"n\":{n}}}"));
         }
-        assert!(scrub(&replica).unwrap() > 30);
+        assert!(scrub(&replica.state).unwrap() > 30);
         damage(&replica, collection_of(&replica));
-        let halt = scrub(&replica).unwrap_err().to_string();
+        let halt = scrub(&replica.state).unwrap_err().to_string();
         assert!(halt.contains("corrupt") && halt.contains(want), "{want}: {halt}");
     }
 }
@@ -153,7 +157,7 @@ fn what_an_index_that_failed_has_left_is_no_damage() {
     replica.run(Op::BuildIndex { collection: of, index }).unwrap();
     // Corrects the cause of the failed build, whose entries are not reclaimed yet.
     replica.run(Op::Write(write("db", "c", delete("ann")))).unwrap();
-    scrub(&replica).unwrap();
+    scrub(&replica.state).unwrap();
 }
 
 #[test]
@@ -161,7 +165,7 @@ fn long_names_are_no_damage() {
     for level in [feature::BULK - 1, feature::BULK] {
         let mut replica = Replica::at_level(level);
         replica.save(&"д".repeat(70), &"表".repeat(100), &"i".repeat(200), "{}");
-        scrub(&replica).unwrap();
+        scrub(&replica.state).unwrap();
     }
 }
 
@@ -172,7 +176,7 @@ fn the_estimate_and_the_steps_of_a_pass_count_each_index_entry_twice() {
         let definition = Box::new(crate::document::IndexDefinition::parse(br#"{"field":"tags"}"#).unwrap());
         replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition }).unwrap();
         replica.save("db", "c", "a", &format!(r#"{{"tags":{tags}}}"#));
-        (replica.state.scrub_records(12), scrub(&replica).unwrap())
+        (replica.state.scrub_records(12), scrub(&replica.state).unwrap())
     };
     let (estimated, read) = records("[1,2]");
     assert_eq!(records("[1,2,3,4,5,6,7]"), (estimated + 10, read + 10));

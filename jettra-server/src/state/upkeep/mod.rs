@@ -23,4 +23,4 @@ pub use backlog::Backlog;
 pub use digests::{Difference, compare};
 pub use history::HistorySweep;
 pub use replay::Replay;
-pub use scrub::{SCRUB_STEP, Scrubbed};
+pub use scrub::{SCRUB_STEP, Scrub, Scrubbed};

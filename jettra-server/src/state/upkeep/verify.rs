@@ -19,11 +19,16 @@ pub struct Verified {
 }
 
 impl State {
-    /// Reads every record and recomputes the digests. The state must not be written meanwhile. Blocks.
+    /// Verifies the files, reads every record and recomputes the digests. Nothing may write meanwhile. Blocks.
     ///
     /// # Errors
     /// A record is invalid, or a collection does not match its digest.
     pub fn verify(&self) -> Result<Verified, Halt> {
+        let mut next = Some(Vec::new());
+        while let Some(position) = next {
+            next = self.store().check_files(&position, usize::MAX)?.next;
+        }
+
         let mut found = Verified::default();
         let mut counted: BTreeMap<CollectionId, Stats> = BTreeMap::new();
         for pair in self.store().scan(Bound::Unbounded, Bound::Unbounded) {

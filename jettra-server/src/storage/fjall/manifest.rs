@@ -18,8 +18,7 @@
 
 use std::collections::BTreeSet;
 use std::fs;
-use std::io::{self, Cursor, Write as _};
-use std::os::unix::fs::FileExt as _;
+use std::io::{self, Cursor, Read, Seek, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
 use bytes::{Buf as _, BufMut as _};
@@ -101,18 +100,21 @@ fn check(tree: &Path, marked: Option<u64>) -> Result<()> {
     }
     levels_of(&bytes).unwrap_or_default().iter().flatten().flatten().try_for_each(|table| {
         let path = table_path(tree, table.id);
-        check_section_count(&path).map_err(|e| StorageError::io(&path, &e))
+        patiently(|| check_section_count(&mut fs::File::open(&path)?)).map_err(|e| StorageError::io(&path, &e))
     })
 }
 
 /// The library allocates for a table's list of sections before it verifies that list, so a flipped bit in the count would abort
 /// the process. A table ends with the position and the length of the list, which starts with a magic number and the count.
-fn check_section_count(table: &Path) -> io::Result<()> {
-    let file = patiently(|| fs::File::open(table))?;
-    let length = file.metadata()?.len();
-    let (mut position, mut count) = ([0; 8], [0; 4]);
-    file.read_exact_at(&mut position, length.saturating_sub(16))?;
-    file.read_exact_at(&mut count, u64::from_le_bytes(position).min(length) + 4)?;
+pub(super) fn check_section_count(table: &mut (impl Read + Seek)) -> io::Result<()> {
+    let length = table.seek(SeekFrom::End(0))?;
+    let mut position = [0; 8];
+    table.seek(SeekFrom::Start(length.saturating_sub(16)))?;
+    table.read_exact(&mut position)?;
+
+    let mut count = [0; 4];
+    table.seek(SeekFrom::Start(u64::from_le_bytes(position).min(length) + 4))?;
+    table.read_exact(&mut count)?;
     if u64::from(u32::from_le_bytes(count)) > length.saturating_sub(u64::from_le_bytes(position)) {
         return Err(io::Error::new(io::ErrorKind::InvalidData, "the list of its sections is corrupt"));
     }

@@ -2,7 +2,7 @@
 //!
 //! - `mod`: the engine
 //! - `tree`, `tables`: the open tree, and reads over its tables; `extents`: the runs that a read can skip
-//! - `newest`: merges the runs of a scan
+//! - `newest`: merges the runs of a scan; `uncached`: scans and checks that bypass the cache
 //! - `compaction`: merges what was written, on a thread of its own
 //! - `rewrite`, `garbage`: compactions that need little free disk space, and which tables they pick
 //! - `tombstones`: compactions of the ranges in which deleted keys slow scans
@@ -38,6 +38,7 @@ mod tables;
 mod tests;
 mod tombstones;
 mod tree;
+mod uncached;
 
 use std::ops::Bound;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -53,7 +54,8 @@ use self::compaction::Compaction;
 use self::tombstones::DeletedRanges;
 use self::tree::{Settings, Tree};
 use super::{
-    Batch, ChunkLimit, Engine, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Urgency, is_empty_range, keys,
+    Batch, ChunkLimit, Engine, FileCheck, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Urgency, is_empty_range,
+    keys,
 };
 use crate::sys::fatal::Kind;
 use crate::sys::fd_limit;
@@ -151,6 +153,31 @@ impl Engine for FjallEngine {
             }
             Ok(chunk)
         })
+    }
+
+    fn chunk_uncached(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, limit: ChunkLimit) -> Result<Vec<Pair>> {
+        debug_assert!(cut(from).is_none() && cut(to).is_none() && !is_empty_range(from, to));
+        self.tree.read("scan", |tables| {
+            let mut chunk = Vec::new();
+            let mut bytes = 0;
+            for item in uncached::scan(tables, from, to) {
+                let item = item?;
+                if item.is_tombstone() {
+                    continue;
+                }
+
+                bytes += item.key.user_key.len() + item.value.len();
+                chunk.push((item.key.user_key.into(), item.value.into()));
+                if chunk.len() >= limit.pairs || bytes >= limit.bytes {
+                    break;
+                }
+            }
+            Ok(chunk)
+        })
+    }
+
+    fn check_files(&self, position: &[u8], max_bytes: usize) -> Result<FileCheck> {
+        self.tree.read("verifying a table", |tables| uncached::check(tables, position, max_bytes))
     }
 
     fn bytes_to_merge(&self) -> u64 {

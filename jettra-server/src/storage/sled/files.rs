@@ -26,10 +26,10 @@ pub(super) struct Mark {
 }
 
 /// What lies in sled's metadata directory.
-struct Files {
-    snapshot: Option<(u64, PathBuf)>,
+pub(super) struct Files {
+    pub snapshot: Option<(u64, PathBuf)>,
     /// Those after the snapshot, oldest first.
-    logs: Vec<(u64, PathBuf)>,
+    pub logs: Vec<(u64, PathBuf)>,
 }
 
 impl Mark {
@@ -59,7 +59,7 @@ impl Mark {
 }
 
 impl Files {
-    fn of(tree: &Path) -> io::Result<Files> {
+    pub fn of(tree: &Path) -> io::Result<Files> {
         let mut files = Files { snapshot: None, logs: Vec::new() };
         let entries = match fs::read_dir(tree.join("metadata")) {
             Ok(entries) => entries,
@@ -138,7 +138,7 @@ fn readable(bytes: &[u8]) -> u64 {
 
 /// The length of the frame that `bytes` begin with, if it is whole: 6 bytes of length, 2 of its checksum, the content,
 /// 4 bytes of checksum over all before.
-fn frame(bytes: &[u8]) -> Option<usize> {
+pub(super) fn frame(bytes: &[u8]) -> Option<usize> {
     let head: [u8; 8] = bytes.get(..8)?.try_into().ok()?;
     if (crc_fast::crc32_iso_hdlc(&head[..6]) as u16).to_le_bytes() != head[6..] {
         return None;

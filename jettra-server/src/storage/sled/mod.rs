@@ -3,6 +3,7 @@
 //! - `mod`: the engine, and its handles on the library
 //! - `values`, `large`: values read and put together; how large ones are kept apart
 //! - `files`: whether sled's own files are whole
+//! - `leaves`, `uncached`: reads of those files that bypass the library and its cache
 //! - `failure`: what the library's errors and panics mean; `salvage`: reads a corrupt store
 //!
 //! What its source says (1.0.0-alpha.124), and what follows from it here:
@@ -33,7 +34,9 @@
 mod failure;
 mod files;
 mod large;
+mod leaves;
 pub(super) mod salvage;
+mod uncached;
 mod values;
 
 use std::fs;
@@ -51,9 +54,12 @@ use parking_lot::{Mutex, RwLock};
 use self::failure::{kind_of, panicked, without_places};
 use self::files::Mark;
 use self::large::{Head, Stored};
+use self::leaves::LeafMap;
 use self::values::whole;
 use super::batch::Write;
-use super::{Batch, ChunkLimit, Engine, Order, Pair, Result, StorageError, Urgency, is_empty_range, mark_path};
+use super::{
+    Batch, ChunkLimit, Engine, FileCheck, Order, Pair, Result, StorageError, Urgency, is_empty_range, mark_path,
+};
 use crate::sys::fatal::Kind;
 use crate::sys::fd_limit;
 
@@ -114,6 +120,8 @@ pub struct SledEngine {
     failure: RwLock<Option<StorageError>>,
     /// The durable mark on disk.
     mark: Mutex<Option<Mark>>,
+    /// Filled by the first uncached read; locked after `writer`.
+    leaves: Mutex<LeafMap>,
 }
 
 struct Handles {
@@ -139,6 +147,7 @@ impl SledEngine {
             has_large: AtomicBool::new(false),
             failure: RwLock::new(None),
             mark: Mutex::new(None),
+            leaves: Mutex::default(),
         };
         // The pieces of large values sort last.
         let last = engine.with("last", |tree| tree.last())?;
@@ -350,6 +359,14 @@ impl Engine for SledEngine {
         let idle = self.handles.read().as_ref().map(|handles| std::mem::take(&mut *handles.pool.lock()));
         drop(idle);
         Ok(due > 0)
+    }
+
+    fn chunk_uncached(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, limit: ChunkLimit) -> Result<Vec<Pair>> {
+        self.scan_leaves(from, to, limit)
+    }
+
+    fn check_files(&self, position: &[u8], max_bytes: usize) -> Result<FileCheck> {
+        self.check_leaves(position, max_bytes)
     }
 
     fn path(&self) -> &Path {
