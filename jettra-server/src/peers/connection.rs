@@ -14,6 +14,7 @@ use jettra_client::tls_failure::{self, Caller};
 use reqwest::{Body, Response};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
+use serde::de::IgnoredAny;
 use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
@@ -122,16 +123,15 @@ impl Endpoint {
     }
 
     /// Waits for the response to a request without effect, which shows that the connection has passed all proxies.
-    pub async fn probe(&self, connection: &mut Connection) -> io::Result<()> {
+    /// Returns whether the connection can be reused. A server that is not a node may close it without notice.
+    pub async fn probe(&self, connection: &mut Connection) -> io::Result<bool> {
         let body = serde_json::to_vec(&IdentityRequest { nonce: Nonce::random().as_str().to_owned() })?;
         let request = self.post("/raft/rpc/identity", "application/json").body(body.into());
         let response = connection.send(request.map_err(io::Error::other)?).await.map_err(io::Error::other)?;
 
-        // If either step fails, the connection closes and the pool discards it.
-        if read_bounded(response, MAX_UNAUTHENTICATED_BYTES).await.is_ok() {
-            connection.sender.ready().await.ok();
-        }
-        Ok(())
+        let body = read_bounded(response, MAX_UNAUTHENTICATED_BYTES).await;
+        let is_json = body.is_ok_and(|body| serde_json::from_slice::<IgnoredAny>(&body).is_ok());
+        Ok(is_json && connection.sender.ready().await.is_ok())
     }
 }
 

@@ -210,7 +210,7 @@ impl Pool {
 
             let mut state = self.state.lock();
             if !state.is_promising(wait) || started.elapsed() >= PEER_FIRST_CONTACT {
-                return Err(self.timed_out());
+                return Err(self.timed_out(&state, wait));
             }
             self.start_attempts(&mut state);
         }
@@ -258,7 +258,9 @@ impl Pool {
         match opened {
             Ok(Ok(connection)) => {
                 state.measure(&attempt, needs_probe);
-                state.offer(connection);
+                if let Some(connection) = connection {
+                    state.offer(connection);
+                }
                 if !state.waiting.is_empty() {
                     self.start_attempts(&mut state);
                 }
@@ -275,7 +277,8 @@ impl Pool {
         }
     }
 
-    async fn open(&self, number: u64, needs_probe: bool) -> std::io::Result<Connection> {
+    /// Returns `None` if the probe got a response but has used up the connection.
+    async fn open(&self, number: u64, needs_probe: bool) -> std::io::Result<Option<Connection>> {
         let stream = self.endpoint.connect().await?;
         if let Some(attempt) = self.state.lock().attempts.get_mut(&number) {
             attempt.is_accepted = true;
@@ -283,13 +286,16 @@ impl Pool {
 
         let tls = self.tls.read().clone();
         let mut connection = self.endpoint.establish(stream, tls).await?;
-        if needs_probe {
-            self.endpoint.probe(&mut connection).await?;
-        }
-        Ok(connection)
+        let is_usable = !needs_probe || self.endpoint.probe(&mut connection).await?;
+        Ok(is_usable.then_some(connection))
     }
 
-    fn timed_out(&self) -> PeerError {
+    fn timed_out(&self, state: &State, wait: Wait) -> PeerError {
+        if wait == Wait::FirstContact && state.attempts.values().any(|attempt| attempt.is_accepted) {
+            let why = format!("timed out after {} s", PEER_FIRST_CONTACT.as_secs());
+            return PeerError::NoAnswer { url: self.url.clone(), why };
+        }
+
         let step = if self.endpoint.resolver.is_blocking() { "the host name lookup" } else { "the connection" };
         self.unreachable(format!("{step} timed out"))
     }
