@@ -1,13 +1,13 @@
 //! Views: a scan of one becomes its pipeline, followed by the filter, the sort and the page of the scan. The optimizer
 //! then moves those towards the indexes of the source.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 
 use super::exec::{self, Access, Collections, Executor};
-use super::logical::{Input, Operator, Pipeline, Plan, Scan, SortKey};
+use super::logical::{Dependencies, Input, Operator, Pipeline, Plan, Scan, SortKey};
 use super::memory::Budget;
 use super::source::{Found, Items};
 use crate::document::index_fault::IndexFault;
@@ -90,6 +90,25 @@ impl Collections for WithViews {
     fn is_scalar(&self, collection: &str, path: &Path) -> bool {
         !self.is_view(collection) && self.stored.is_scalar(collection, path)
     }
+
+    fn is_random(&self, collection: &str) -> bool {
+        let mut pending = vec![collection.to_owned()];
+        let mut visited = HashSet::new();
+        while let Some(name) = pending.pop() {
+            let Some(options) = (self.options_of)(&name) else { continue };
+            let Some(view) = &options.view else { continue };
+            if !visited.insert(name) {
+                continue;
+            }
+
+            let dependencies = dependencies(view, options.model);
+            if dependencies.is_random {
+                return true;
+            }
+            pending.extend(dependencies.collections);
+        }
+        false
+    }
 }
 
 fn expand(scan: &Scan, view: &ViewDefinition, pipeline: Pipeline) -> Result<Plan> {
@@ -139,7 +158,7 @@ fn too_deep(name: &str) -> Error {
 pub fn check_view(name: &str, options: &CollectionOptions, options_of: &OptionsOf) -> Result<()> {
     let (Some(view), model) = (&options.view, options.model) else { return Ok(()) };
     Pipeline::parse_view(&view.pipeline, model)?;
-    let mut level = sources(view, model);
+    let mut level = dependencies(view, model).collections;
     let conflicts = |other: Arc<CollectionOptions>| other.view.is_some() && other.collation != options.collation;
     if let Some(other) = level.iter().find(|source| options_of(source).is_some_and(conflicts)) {
         let message = format!("the view {name} must have the collation of the view {other}, which it reads");
@@ -151,27 +170,12 @@ pub fn check_view(name: &str, options: &CollectionOptions, options_of: &OptionsO
         if level.iter().any(|source| source == name) {
             return Err(CollectionFault::ViewCycle.error(format!("the view {name} would depend on itself")));
         }
-        let next = level.iter().filter_map(|source| Some(sources(options_of(source)?.view.as_ref()?, model)));
-        level = next.flatten().collect();
+        let next = level.iter().filter_map(|source| Some(dependencies(options_of(source)?.view.as_ref()?, model)));
+        level = next.flat_map(|view| view.collections).collect();
     }
     if level.is_empty() { Ok(()) } else { Err(too_deep(name)) }
 }
 
-/// The collections that a view reads directly.
-fn sources(view: &ViewDefinition, model: ValueModel) -> Vec<String> {
-    let (mut names, mut pipelines) = (vec![view.source.to_string()], vec![model.value(&view.pipeline)]);
-    while let Some(pipeline) = pipelines.pop() {
-        for (stage, operand) in pipeline.elements().flat_map(Value::members) {
-            match &*stage {
-                "$facet" => pipelines.extend(operand.members().map(|(_, inner)| inner)),
-                "$lookup" | "$graphLookup" | "$unionWith" => {
-                    names
-                        .push(operand.member("from").or(operand.member("coll")).unwrap_or(operand).text().into_owned());
-                    pipelines.extend(operand.member("pipeline"));
-                }
-                _ => {}
-            }
-        }
-    }
-    names
+fn dependencies(view: &ViewDefinition, model: ValueModel) -> Dependencies {
+    Dependencies::of(view.source.as_str(), model.value(&view.pipeline))
 }

@@ -13,6 +13,7 @@ mod documents;
 mod import_export;
 mod indexes;
 mod language;
+mod lookups;
 mod openapi;
 mod planner;
 mod queries;

@@ -44,6 +44,11 @@ pub trait Collections: Send + Sync {
     fn is_scalar(&self, _collection: &str, _path: &Path) -> bool {
         false
     }
+
+    /// Whether two equal scans may return different rows, because the collection is a view that draws random numbers.
+    fn is_random(&self, _collection: &str) -> bool {
+        false
+    }
 }
 
 /// Collections that a function opens by name.

@@ -15,7 +15,7 @@ use crate::document::path::Path;
 use crate::document::{Filter, Sort, order_key};
 use crate::error::Result;
 use crate::query::logical::bind::{self, Variable};
-use crate::query::logical::{Input, Lookup, Plan, Scan, bound_pipeline};
+use crate::query::logical::{Dependencies, Input, Lookup, Plan, Scan, bound_pipeline};
 use crate::query::memory::Reservation;
 
 /// The memory for results whose keys may recur.
@@ -30,14 +30,24 @@ pub(super) fn run(
     start: StartPlan,
     cache_memory: Reservation,
 ) -> Rows {
-    let mut foreign = Foreign { executor, start, cache: HashMap::new(), cache_memory, searches: 0, table: None };
+    let is_random = is_random(&lookup, &executor);
+    let mut foreign =
+        Foreign { executor, start, is_random, cache: HashMap::new(), cache_memory, searches: 0, table: None };
     Box::new(input.map(move |row| foreign.join(&lookup, row?.document()).map(Row::Document)))
+}
+
+fn is_random(Lookup { operands, pipeline }: &Lookup, executor: &Executor) -> bool {
+    let stages = operands.template.as_ref().map_or(&b"[]"[..], |template| &template.json);
+    let dependencies = Dependencies::of(&operands.from, pipeline.model.value(stages));
+    dependencies.is_random || dependencies.collections.iter().any(|name| executor.collections.is_random(name))
 }
 
 /// The foreign side of a `$lookup`.
 struct Foreign {
     executor: Executor,
     start: StartPlan,
+    /// Whether each document needs its own draw, so that no result may be cached.
+    is_random: bool,
     cache: HashMap<Vec<u8>, Vec<u8>>,
     cache_memory: Reservation,
     searches: usize,
@@ -88,7 +98,10 @@ impl Foreign {
         write_array((self.start)(Plan { input, pipeline }, &self.executor)?, &mut matches, &mut memory)?;
         let joined = operands.into.apply(document, Some(&matches), memory.consumer().name())?;
         let bytes = matches.capacity() + key.capacity() + 64;
-        if self.cache_memory.bytes() + bytes <= MAX_CACHED_BYTES && self.cache_memory.try_grow(bytes)? {
+        if !self.is_random
+            && self.cache_memory.bytes() + bytes <= MAX_CACHED_BYTES
+            && self.cache_memory.try_grow(bytes)?
+        {
             self.cache.insert(key, matches);
         }
         Ok(joined)
@@ -113,7 +126,8 @@ impl Foreign {
             }
             (None, None) => false,
         };
-        if !is_useful {
+        // The table of one draw would hide the rows of the next.
+        if !is_useful || self.executor.collections.is_random(&operands.from) {
             return Ok(None);
         }
         let documents = self.executor.scan(&Scan::new(&operands.from, Filter::all(model)))?;

@@ -30,7 +30,10 @@ pub(super) fn run(
             }
             SortKey::Value => collation.push_key(&mut key, Some(row.document()), false, model),
             SortKey::Appended => key.extend_from_slice(row.columns().last().map_or(&[], |key| key)),
-            SortKey::Random { seed, .. } => key.extend_from_slice(&next_random(seed).to_be_bytes()),
+            SortKey::Random { seed } => {
+                let state = seed.get_or_insert_with(fresh_seed);
+                key.extend_from_slice(&next_random(state).to_be_bytes());
+            }
         }
         sorter.push(&key, row.document())?;
     }
@@ -106,4 +109,9 @@ pub(super) fn next_random(state: &mut u64) -> u64 {
     value = (value ^ (value >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
     value = (value ^ (value >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
     value ^ (value >> 31)
+}
+
+/// A starting state for [`next_random`].
+pub(super) fn fresh_seed() -> u64 {
+    u64::from_le_bytes(crate::sys::random::bytes())
 }

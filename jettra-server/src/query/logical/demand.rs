@@ -26,6 +26,5 @@ pub enum Demand {
     /// Any `size` random documents will do.
     Sample {
         size: usize,
-        seed: u64,
     },
 }

@@ -1,7 +1,7 @@
 //! Logical plans: what a query computes, whichever language it was written in.
 //!
 //! - `plan`: a scan and its stages. Joins, unions and facets contain further plans
-//! - `demand`: what the stages need from the scan
+//! - `demand`: what the stages need from the scan; `dependencies`: their other inputs
 //! - `parse`: the table of pipeline stages; `bind`: variables of `let`
 //! - `shape`, `projection`, `columns`: the fields of a result; `positions`: of those that are removed and set again
 //! - `group`, `accumulator`, `ranking`: groups and their values
@@ -14,6 +14,7 @@ pub(super) mod bind;
 mod collate;
 mod columns;
 mod demand;
+mod dependencies;
 mod geo_near;
 mod graph;
 mod group;
@@ -34,6 +35,7 @@ pub use accumulator::{Accumulator, Summary};
 pub use bind::Variables;
 pub use columns::{Column, Output};
 pub use demand::Demand;
+pub(super) use dependencies::Dependencies;
 pub(super) use graph::GraphLookup;
 pub use group::Group;
 pub use join::Join;

@@ -16,8 +16,8 @@ pub enum SortKey {
     Value,
     /// The key that [`Operator::Output`](super::Operator::Output) appended.
     Appended,
-    /// Random numbers. If the user has chosen the seed, every plan must select the same rows.
-    Random { seed: u64, is_repeatable: bool },
+    /// Random numbers. With a seed, every plan must select the same rows; without one, each run draws its own.
+    Random { seed: Option<u64> },
 }
 
 /// One term of SQL's `ORDER BY`. A missing field and null are both NULL.

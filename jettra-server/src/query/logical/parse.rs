@@ -1,6 +1,5 @@
 //! From JSON to stages. Whatever is wrong is named with the place where it stands.
 
-use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -451,21 +450,18 @@ fn whole(name: &str, json: Value<'_>, least: usize, at: &Place) -> Result<usize>
     whole.ok_or_else(|| at.error(format!("{name} takes an integer of at least {least}, not {}", quoted(json))))
 }
 
-/// Without a seed each pipeline has its own.
 fn sample(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
-    let (mut size, mut seed) = (None, RandomState::new().hash_one(0));
+    let mut size = None;
+    let mut seed = None;
     for (name, operand) in json.members() {
         let here = at.below(&name);
         match &*name {
             "size" => size = Some(whole("size", operand, 1, &here)?),
-            "seed" => seed = whole("seed", operand, 0, &here)? as u64,
+            "seed" => seed = Some(whole("seed", operand, 0, &here)? as u64),
             _ => return Err(here.error(format!("$sample has no argument {}; it takes size and seed", shown(&name)))),
         }
     }
     let size =
         size.ok_or_else(|| at.error("$sample takes {\"size\":…}, and \"seed\" for the same documents each time"))?;
-    Ok(vec![Operator::Sort {
-        key: SortKey::Random { seed, is_repeatable: json.member("seed").is_some() },
-        limit: Some(size),
-    }])
+    Ok(vec![Operator::Sort { key: SortKey::Random { seed }, limit: Some(size) }])
 }

@@ -254,6 +254,17 @@ impl Pipeline {
         self.stages.first().is_some_and(|stage| matches!(stage.operator, Operator::Documents(_)))
     }
 
+    /// Whether each result has an `_id` of its own, which names the group or the input row that it comes from.
+    /// `input_has_ids` says the same of the input.
+    pub fn identifies_rows(&self, input_has_ids: bool) -> bool {
+        self.stages.iter().fold(input_has_ids, |has_ids, stage| match &stage.operator {
+            Operator::Group(_) => true,
+            Operator::Unwind(_) => false,
+            Operator::Skip(_) | Operator::Limit(_) => has_ids,
+            operator => has_ids && operator.preserves(std::iter::once("_id")),
+        })
+    }
+
     /// Applies a projection, or a pipeline from [`Pipeline::parse_update`], to one document.
     ///
     /// # Errors

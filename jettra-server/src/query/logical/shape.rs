@@ -1,7 +1,7 @@
 //! `$project`, `$addFields` and `$unset`: the fields of a document that are kept, removed or set.
 //!
 //! An existing field keeps its position when it is set. New fields come last, in the order of the stage. A path through
-//! an array applies to each element.
+//! an array applies to each element, except in [`Shape::putting`].
 
 use std::collections::HashMap;
 
@@ -35,6 +35,8 @@ pub struct Shape {
     others_stay: bool,
     /// Whether any member, also further inside, gets a value.
     sets: bool,
+    /// Whether an array in place of the object is replaced, like a scalar, instead of being shaped element by element.
+    replaces_arrays: bool,
     parts: Vec<(Box<str>, Part)>,
     /// The positions of the parts after the first [`SEARCHED_PARTS`], by name.
     positions: HashMap<Box<str>, usize>,
@@ -83,7 +85,7 @@ impl Collate for Shape {
 
 impl Shape {
     fn new(others_stay: bool, model: ValueModel) -> Shape {
-        Shape { others_stay, sets: false, parts: Vec::new(), positions: HashMap::new(), model }
+        Shape { others_stay, sets: false, replaces_arrays: false, parts: Vec::new(), positions: HashMap::new(), model }
     }
 
     /// That of `$project`.
@@ -137,9 +139,10 @@ impl Shape {
         Shape::new(true, at.model).with(parts.collect::<Result<_>>()?)
     }
 
-    /// Puts what it is given at a path.
+    /// Stores the result of a stage, such as the matches of `$lookup`, at exactly one position. As in MongoDB, an object
+    /// replaces every other value along the path.
     pub fn putting(path: Path, model: ValueModel) -> Shape {
-        let mut shape = Shape::new(true, model);
+        let mut shape = Shape { replaces_arrays: true, ..Shape::new(true, model) };
         // The first path can meet no other.
         let _is_first = shape.insert(&path, Part::GetsGiven);
         shape
@@ -190,7 +193,8 @@ impl Shape {
             }
             let others_stay = shape.others_stay;
             let place = known.unwrap_or_else(|| {
-                shape.push(name, Part::Inside(Shape::new(others_stay, shape.model)));
+                let inside = Shape { replaces_arrays: shape.replaces_arrays, ..Shape::new(others_stay, shape.model) };
+                shape.push(name, Part::Inside(inside));
                 shape.parts.len() - 1
             });
             shape = match shape.parts.get_mut(place) {
@@ -335,7 +339,7 @@ impl Shape {
     fn write(&self, value: &[u8], source: Source<'_>, out: &mut Vec<u8>) -> Result<()> {
         match self.model.value(value).kind() {
             Kind::Object => self.write_object(value, source, out)?,
-            Kind::Array => {
+            Kind::Array if !self.replaces_arrays => {
                 let mut array = ArrayWriter::new(out);
                 for element in self.model.value(value).elements().filter(|element| self.shows(element)) {
                     self.write(&element, source, array.element())?;

@@ -41,9 +41,7 @@ fn demand(stages: &[Stage]) -> Option<Demand> {
         }
         Operator::Values(path) if is_distinct => Some(Demand::Values(path.clone())),
         Operator::Project(projection, _) => projection.demand(),
-        Operator::Sort { key: SortKey::Random { seed, is_repeatable: false }, limit } => {
-            Some(Demand::Sample { size: (*limit)?, seed: *seed })
-        }
+        Operator::Sort { key: SortKey::Random { seed: None }, limit } => Some(Demand::Sample { size: (*limit)? }),
         // The sort key of `SELECT DISTINCT` comes from the first of equal rows.
         Operator::Output(output, order) if is_distinct => {
             let Output::Columns(columns) = &**output else { return None };

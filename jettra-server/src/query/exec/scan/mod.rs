@@ -27,7 +27,7 @@ use self::race::{Outcome, Progress};
 pub use self::reader::Work;
 use self::reader::{FETCH_COST, Hit, Reader, items};
 use self::unordered::Collector;
-use super::sort::next_random;
+use super::sort::{fresh_seed, next_random};
 use crate::document::Sort;
 use crate::document::extended::id;
 use crate::document::index::PRIMARY;
@@ -189,9 +189,9 @@ fn without_scan(reader: &Reader, planner: &Planner<'_>) -> Result<Option<Items<H
             let budget = budget.clone();
             Some(Box::new((0..source.count()).map(move |_| budget.step().map(|()| Hit::default()))))
         }
-        Demand::Sample { size, seed } if size as u64 <= (source.about() / (2 * FETCH_COST)).min(MAX_SAMPLE) => {
-            // The stage that shuffles the sample starts from `seed` itself.
-            let (mut positions, mut state) = (BTreeSet::new(), !seed);
+        Demand::Sample { size } if size as u64 <= (source.about() / (2 * FETCH_COST)).min(MAX_SAMPLE) => {
+            let mut positions = BTreeSet::new();
+            let mut state = fresh_seed();
             while positions.len() < size {
                 positions.insert(next_random(&mut state) % source.about());
             }
