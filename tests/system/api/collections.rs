@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 
 use crate::common::{Answer, Node};
 
-const DATABASES: [&str; 2] = ["plain", "typed"];
+pub(super) const DATABASES: [&str; 2] = ["plain", "typed"];
 const PASSWORD: &str = "a long test password";
 
-async fn start() -> (Node, JettraClient) {
+pub(super) async fn start() -> (Node, JettraClient) {
     let node = Node::standalone(json!({})).await;
     node.post("/api/dbs", json!({ "name": "typed", "model": "bson" })).await.ok();
     let client = JettraClient::builder().url(node.url()).build().unwrap();
@@ -17,11 +17,11 @@ async fn start() -> (Node, JettraClient) {
 }
 
 /// `db` may be followed by further parameters.
-async fn run(node: &Node, db: &str, command: &str) -> Answer {
+pub(super) async fn run(node: &Node, db: &str, command: &str) -> Answer {
     node.post(&format!("/api/command?db={db}"), json!({ "command": command })).await
 }
 
-async fn run_all(node: &Node, db: &str, commands: &[&str]) {
+pub(super) async fn run_all(node: &Node, db: &str, commands: &[&str]) {
     for command in commands {
         run(node, db, command).await.ok();
     }
@@ -31,12 +31,12 @@ fn numbers(rows: &[Value]) -> Vec<u64> {
     rows.iter().map(|row| row["n"].as_u64().unwrap()).collect()
 }
 
-async fn query(node: &Node, db: &str, command: &str) -> Vec<u64> {
+pub(super) async fn query(node: &Node, db: &str, command: &str) -> Vec<u64> {
     numbers(run(node, db, command).await.ok().as_array().unwrap())
 }
 
 /// Inserts documents whose ids are not in the order of `n`.
-async fn insert(node: &Node, db: &str, range: std::ops::Range<u64>) {
+pub(super) async fn insert(node: &Node, db: &str, range: std::ops::Range<u64>) {
     let documents: Value =
         range.map(|n| json!({ "_id": format!("k{}", n * 7_919 % 10_007), "n": n, "g": n % 3 })).collect();
     node.post(&format!("/api/docs?db={db}&col=c"), documents).await.ok();

@@ -14,6 +14,7 @@ mod import_export;
 mod indexes;
 mod language;
 mod lookups;
+mod merge_retries;
 mod openapi;
 mod planner;
 mod queries;

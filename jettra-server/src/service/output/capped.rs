@@ -42,7 +42,8 @@ pub async fn convert(
     writer.call.bypasses_validation = true;
     let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, namespace) };
     let converted = view::compute(service, context, scope, Subject::Other("command"), move |_, executor| {
-        writer.check_target()?;
+        let (state, _) = writer.snapshot()?;
+        writer.check_target(&state)?;
         copy(&mut writer, &cap, &executor.budget).map(|()| writer.index)
     });
     let index = converted.await?.value;

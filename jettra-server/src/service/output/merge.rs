@@ -1,249 +1,141 @@
-//! `$merge`: combines each result with the stored document that has its key.
+//! `$merge`: writes the results in batches, each exactly once.
 //!
 //! A batch is written on the condition that the documents that it read are unchanged, and is computed again otherwise.
-
-use std::collections::HashMap;
-use std::sync::Arc;
+//!
+//! A retry of an idempotent request runs the pipeline on a new snapshot. Each batch therefore stores a digest of its
+//! results in its outcome, and the retry skips them only if it has produced the same ones. The request's own key records
+//! the completion.
 
 use bytes::Bytes;
 
-use super::writer::{BATCH_BYTES, Writer, fill};
-use crate::document::compose::MergedObject;
-use crate::document::filter::{self, Operand, Test};
-use crate::document::index::duplicate_key;
-use crate::document::path::Path;
-use crate::document::place::quoted;
-use crate::document::sort::SortPart;
-use crate::document::update::Update;
-use crate::document::value::Kind;
-use crate::document::{Collate, Collation, Filter, IdentifiedDocument, Value};
-use crate::error::{Cause, CollectionFault, Error, Result};
-use crate::query::exec::Executor;
-use crate::query::logical::{Merge, Pipeline, Scan, WhenMatched, WhenNotMatched};
+use super::merge_batch;
+use super::writer::{Writer, fill};
+use crate::error::{Cause, Error, Result};
+use crate::feature;
+use crate::query::Budget;
+use crate::query::logical::{Merge, Pipeline, WhenMatched};
 use crate::query::source::Items;
-use crate::query::{Budget, Database};
 use crate::service::shared::internal;
-use crate::state::{Action, Answer, CollectionView, Condition, Index, Op, Write, upsert_conflict};
+use crate::state::{Answer, Op};
 
-pub(super) fn run(writer: &mut Writer, merge: &Merge, mut rows: Items<Bytes>, budget: &Budget) -> Result<()> {
-    if let WhenMatched::Update(update) = &merge.when_matched {
-        Pipeline::parse_update(&update.bound(writer.model.value(b"null"))?, writer.model)?;
-    }
-    let (mut pending, mut done, mut limit) = (Vec::new(), 0, usize::MAX);
-    fill(&mut pending, &mut rows)?;
-    loop {
-        let size = pending.len().min(limit);
-        match write_batch(writer, merge, (&pending[..size], done), budget) {
-            Ok(count) => {
-                // An earlier attempt of the request may have written more than is pending.
-                let drained = pending.drain(..count.min(pending.len())).count();
-                rows.by_ref().take(count - drained).try_for_each(|row| row.map(drop))?;
-                (done, limit) = (done + count, limit.saturating_mul(2));
-            }
-            // A smaller batch is less likely to conflict again.
-            Err(error) if error.has_cause(Cause::RevisionMismatch) => limit = size.div_ceil(2),
-            Err(error) => return Err(error),
+/// One attempt of a `$merge`.
+pub(super) struct Attempt<'a> {
+    pub writer: &'a mut Writer,
+    pub merge: &'a Merge,
+    pub budget: &'a Budget,
+    /// Whether `_id` identifies a result. Its other fields may then differ in a retry, as they do if the target is the source.
+    pub has_ids: bool,
+}
+
+/// A batch that this attempt or an earlier one has written.
+struct WrittenBatch {
+    count: usize,
+    /// `None` without an idempotency key, below feature level 8, or if a node of version 0.3 wrote the batch.
+    digest: Option<String>,
+}
+
+impl Attempt<'_> {
+    pub fn run(mut self, mut rows: Items<Bytes>) -> Result<()> {
+        let model = self.writer.model;
+        if let WhenMatched::Update(update) = &self.merge.when_matched {
+            Pipeline::parse_update(&update.bound(model.value(b"null"))?, model)?;
         }
-        fill(&mut pending, &mut rows)?;
-        if pending.is_empty() {
-            return Ok(());
-        }
-    }
-}
 
-/// Writes some of the results that follow the first `done`, and returns their number.
-fn write_batch(writer: &mut Writer, merge: &Merge, (rows, done): (&[Bytes], usize), budget: &Budget) -> Result<usize> {
-    budget.check()?;
-    let (state, pin) = writer.snapshot()?;
-    let key = writer.key.clone().map(|key| key.step(&format!("merge {done}")));
-    let outcome = match writer.earlier(&state, key.as_ref())? {
-        Some(earlier) => earlier,
-        None => {
-            let (db, col) = &writer.namespace;
-            let stored = state.collection_at(db, col.as_str(), &pin);
-            let index = unique_index(stored.indexes(), &merge.on)?;
-            let executor = Arc::new(Database::at(state, db.clone(), pin, writer.model)).executor(budget.clone());
-            let batch = Batch { writer, merge, stored, index, executor, writes: Vec::new(), by_key: HashMap::new() };
-            let (count, writes) = batch.compute(rows)?;
-            if writes.is_empty() && (key.is_none() || count == 0) {
-                return Ok(count);
-            }
-            writer.propose(Op::Amend { matched: count as u64, writes, search: None, returned: None }, key)?
-        }
-    };
-    match outcome.into_result()? {
-        Answer::Amended { matched, .. } => Ok(matched as usize),
-        _ => Err(internal("a batch of $merge returned a result of the wrong kind")),
-    }
-}
-
-/// The name of the index that makes the paths a key; `None` for `_id`.
-fn unique_index(indexes: &[Arc<Index>], on: &[Path]) -> Result<Option<String>> {
-    if on.iter().all(Path::is_id) {
-        return Ok(None);
-    }
-    let mut definitions = indexes.iter().filter(|index| index.is_ready()).map(|index| &index.definition);
-    let found = definitions.find(|index| {
-        index.unique
-            && index.filter.is_none()
-            && index.keys.len() == on.len()
-            && index.keys.iter().all(|key| on.contains(&key.path))
-    });
-    found.map(|index| Some(index.name.clone())).ok_or_else(|| {
-        let paths = on.iter().map(Path::text).collect::<Vec<_>>().join(", ");
-        CollectionFault::MergeNotUnique.error(format!("$merge needs a unique index on {paths} in its target"))
-    })
-}
-
-/// The writes of one command.
-struct Batch<'a> {
-    writer: &'a Writer,
-    merge: &'a Merge,
-    stored: CollectionView,
-    index: Option<String>,
-    executor: Executor,
-    writes: Vec<Write>,
-    /// The position in `writes` of the document that has a key.
-    by_key: HashMap<Vec<Vec<u8>>, usize>,
-}
-
-impl Batch<'_> {
-    /// The number of results that are covered, and their writes. The results before a failing one are written first.
-    fn compute(mut self, rows: &[Bytes]) -> Result<(usize, Vec<Write>)> {
-        let (mut count, mut bytes) = (0, 0);
-        for row in rows {
-            self.executor.budget.step()?;
-            match self.add(row) {
-                Ok(Some(size)) => (count, bytes) = (count + 1, bytes + size),
-                Err(error) if count == 0 => return Err(error),
-                Ok(None) | Err(_) => break,
-            }
-            if bytes >= BATCH_BYTES {
+        let mut pending = Vec::new();
+        let mut done = 0;
+        let mut limit = usize::MAX;
+        loop {
+            fill(&mut pending, &mut rows)?;
+            // An earlier attempt may have had more results, so a request with a key also looks beyond its last one.
+            if pending.is_empty() && done > 0 && self.writer.key.is_none() {
                 break;
             }
-        }
-        Ok((count, self.writes))
-    }
 
-    /// Adds the write for a result, and returns the bytes that it touches. `None` leaves the result to the next batch.
-    fn add(&mut self, row: &Bytes) -> Result<Option<usize>> {
-        let (model, new) = (self.writer.model, self.writer.document(row)?);
-        let values = self.key(model.value(&new.json))?;
-        let key: Vec<_> = values.iter().map(|value| self.collation().key(*value)).collect();
-        // A generated id must not replace that of a matched document.
-        let result = model.value(if model.value(row).member("_id").is_some() { &new.json } else { row });
-        if let Some(&n) = self.by_key.get(&key) {
-            let Some(old) = self.writes[n].action.document().cloned().filter(|_| self.index.is_none()) else {
-                return Ok(None);
+            let size = pending.len().min(limit);
+            let batch = match self.write_batch(&pending[..size], done) {
+                Ok(Some(batch)) => batch,
+                Ok(None) => break,
+                // A smaller batch is less likely to conflict again.
+                Err(error) if error.has_cause(Cause::RevisionMismatch) => {
+                    limit = size.div_ceil(2);
+                    continue;
+                }
+                Err(error) => return Err(error),
             };
-            self.writes[n].action = self.matched(&old, result)?;
-            return Ok(Some(old.len() + row.len()));
+            debug_assert!(batch.count > 0, "a batch makes progress");
+
+            // The batch of an earlier attempt may be longer than the pending results.
+            let buffered = batch.count.min(pending.len());
+            let covered = pending.drain(..buffered).map(Ok).chain(rows.by_ref().take(batch.count - buffered));
+            let digest = self.digest(covered)?;
+            if batch.digest.is_some_and(|stored| stored != digest) {
+                return Err(self.changed_results());
+            }
+
+            done += batch.count;
+            limit = limit.saturating_mul(2);
         }
-        let (action, condition, old) = match (self.find(&new, &values)?, self.merge.when_not_matched) {
-            (Some((rev, old)), _) => (self.matched(&old, result)?, Condition::Rev(rev), old),
-            (None, WhenNotMatched::Insert) => (Action::Save(self.inserted(&new)?), Condition::Absent, Bytes::new()),
-            (None, WhenNotMatched::Discard) => return Ok(Some(0)),
-            (None, WhenNotMatched::Fail) => {
-                let message = format!("$merge found no document in its target for {}", quoted(row));
-                return Err(CollectionFault::MergeUnmatched.error(message));
+
+        if let Some(key) = self.writer.key.clone() {
+            let completion = Op::Amend { matched: done as u64, writes: Vec::new(), search: None, returned: None };
+            self.writer.propose(completion, Some(key))?;
+        }
+        Ok(())
+    }
+
+    /// Writes some of `rows`, which follow the first `done` results. Returns `None` if nothing is left to write.
+    fn write_batch(&mut self, rows: &[Bytes], done: usize) -> Result<Option<WrittenBatch>> {
+        self.budget.check()?;
+        let (state, pin) = self.writer.snapshot()?;
+        // A concurrent attempt may have overtaken this one.
+        if self.writer.is_complete(&state)? {
+            return Ok(None);
+        }
+
+        let key = self.writer.key.clone().map(|key| key.step(&format!("merge {done}")));
+        let outcome = match self.writer.earlier(&state, key.as_ref())? {
+            Some(earlier) => earlier,
+            None => {
+                let stores_digest = key.is_some() && state.feature_level() >= feature::MODIFY;
+                let (count, writes) = merge_batch::compute(self.writer, self.merge, state, pin, rows, self.budget)?;
+                if count == 0 {
+                    return Ok(None);
+                }
+                if writes.is_empty() && key.is_none() {
+                    return Ok(Some(WrittenBatch { count, digest: None }));
+                }
+
+                let covered = rows[..count].iter().cloned().map(Ok);
+                let returned = if stores_digest { Some(self.digest(covered)?.into()) } else { None };
+                self.writer.propose(Op::Amend { matched: count as u64, writes, search: None, returned }, key)?
             }
         };
-        let bytes = old.len() + action.document().map_or(0, Bytes::len);
-        if action.document() != Some(&old) {
-            let (db, col) = self.writer.namespace.clone();
-            self.by_key.insert(key, self.writes.len());
-            self.writes.push(Write { db, col, action, condition: Some(condition) });
-        }
-        Ok(Some(bytes))
-    }
 
-    /// The collation under which keys are unique.
-    fn collation(&self) -> &Collation {
-        let mut indexes = self.stored.indexes().iter().map(|index| &index.definition);
-        let unique = indexes.find(|index| self.index.as_ref().map_or(index.is_built_in(), |name| *name == index.name));
-        unique.map_or(Collation::SIMPLE, |index| index.collation())
-    }
-
-    fn key<'v>(&self, document: Value<'v>) -> Result<Vec<Value<'v>>> {
-        let value = |path: &Path| {
-            let value = path.names().try_fold(document, |value, name| value.member(name));
-            value.filter(|value| !matches!(value.kind(), Kind::Null | Kind::Undefined | Kind::Array)).ok_or_else(|| {
-                let message =
-                    format!("$merge needs a value at {path} that is neither null nor an array: {}", quoted(document));
-                CollectionFault::MergeKey.error(message)
-            })
-        };
-        self.merge.on.iter().map(value).collect()
-    }
-
-    /// The stored document with a key, and its revision.
-    fn find(&self, new: &IdentifiedDocument, key: &[Value<'_>]) -> Result<Option<(u64, Bytes)>> {
-        if self.index.is_none() && self.collation().is_simple() {
-            return self.stored.document_with_rev(new.id.as_str()).map_err(internal);
-        }
-        let equal =
-            |(path, value): (&Path, &Value<'_>)| Test::At(path.clone(), filter::Condition::Equal(Operand::new(*value)));
-        let filter = Filter::new(Test::All(self.merge.on.iter().zip(key).map(equal).collect()), self.writer.model);
-        let scan =
-            Scan { collation: Some(self.collation().clone()), ..Scan::new(self.writer.namespace.1.as_str(), filter) };
-        let found = self.executor.scan(&scan)?.next().transpose()?;
-        found.map_or(Ok(None), |found| self.stored.document_with_rev(&found.id).map_err(internal))
-    }
-
-    fn matched(&self, old: &Bytes, result: Value<'_>) -> Result<Action> {
-        let model = self.writer.model;
-        let content = match &self.merge.when_matched {
-            WhenMatched::Merge => self.merged(model.value(old), result)?,
-            WhenMatched::Replace => Bytes::copy_from_slice(&result),
-            WhenMatched::KeepExisting => old.clone(),
-            WhenMatched::Update(update) => {
-                let mut stages = Pipeline::parse_update(&update.bound(result)?, model)?;
-                stages.collate(&update.collation);
-                stages.transform(old.clone())?
+        match outcome.into_result()? {
+            Answer::Amended { matched, document, .. } => {
+                Ok(Some(WrittenBatch { count: matched as usize, digest: document }))
             }
-            WhenMatched::Fail => return Err(self.duplicate(model.value(old))),
-        };
-        // A replacement keeps the `_id`, and fails for another one.
-        let json =
-            if content == old { content } else { Update::replacement(model.value(&content)).apply(old, 0)?.into() };
-        Ok(Action::updating(
-            self.writer.document(&json)?,
-            matches!(self.merge.when_matched, WhenMatched::Replace),
-            model,
+            _ => Err(internal("a batch of $merge returned a result of the wrong kind")),
+        }
+    }
+
+    /// A hash that identifies a sequence of results, as a JSON string.
+    fn digest(&self, rows: impl Iterator<Item = Result<Bytes>>) -> Result<String> {
+        let mut hasher = blake3::Hasher::new();
+        for row in rows {
+            let row = row?;
+            let result = self.writer.model.value(&row);
+            let identity = result.member("_id").filter(|_| self.has_ids).unwrap_or(result);
+            hasher.update(&identity).update(b"\n");
+        }
+        Ok(format!("\"{}\"", hasher.finalize()))
+    }
+
+    fn changed_results(&self) -> Error {
+        let (db, col) = &self.writer.namespace;
+        Error::conflict(format!(
+            "an earlier attempt of this $merge wrote a part of its results to {db}/{col}, and the pipeline now gives \
+             other results, so it cannot continue: check the target, and merge the rest in a new request"
         ))
-    }
-
-    fn inserted(&self, new: &IdentifiedDocument) -> Result<IdentifiedDocument> {
-        let model = self.writer.model;
-        if self.index.is_some() && self.stored.document(new.id.as_str()).map_err(internal)?.is_some() {
-            return Err(upsert_conflict(new, model));
-        }
-        match self.merge.when_matched {
-            WhenMatched::Merge | WhenMatched::KeepExisting => {
-                self.writer.document(&self.merged(model.value(b"{}"), model.value(&new.json))?)
-            }
-            _ => Ok(new.clone()),
-        }
-    }
-
-    /// Sets the fields of `result` in `old`. As with an upsert of `$set`, a `bson` database adds them by name after the key.
-    fn merged(&self, old: Value<'_>, result: Value<'_>) -> Result<Bytes> {
-        let (mut object, mut fields) = (MergedObject::default(), Vec::from_iter(result.members()));
-        if old.model().is_bson() {
-            let is_key = |name: &str| self.merge.on.iter().any(|path| path.names().next() == Some(name));
-            fields.sort_by_cached_key(|(name, _)| (!is_key(name), name.clone()));
-        }
-        old.members().chain(fields).try_for_each(|(name, value)| object.set(&name, value))?;
-        Ok(object.to_json().into())
-    }
-
-    fn duplicate(&self, old: Value<'_>) -> Error {
-        let id = old.member("_id").map(quoted).unwrap_or_default();
-        let error =
-            Error::conflict(format!("$merge matched the document {id}, and whenMatched is fail")).with("id", id);
-        let error = self.index.iter().fold(error, |error, name| error.because(Cause::IndexConflict, name.clone()));
-        let keys: Vec<_> =
-            self.merge.on.iter().map(|path| SortPart { path: path.clone(), is_descending: false }).collect();
-        if old.model().is_bson() { duplicate_key(error, &keys, old) } else { error }
     }
 }

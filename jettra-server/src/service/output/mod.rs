@@ -1,10 +1,11 @@
 //! Pipelines that write their result. The pipeline reads one revision, so it never sees its own output.
 //!
-//! - `writer`: the commands on the target; `replace`: `$out`; `merge`: `$merge`
+//! - `writer`: the commands on the target; `replace`: `$out`; `merge`, `merge_batch`: `$merge`
 //! - `capped`: the conversion to a capped collection
 
 pub(super) mod capped;
 mod merge;
+mod merge_batch;
 mod replace;
 mod writer;
 
@@ -36,15 +37,23 @@ pub(super) async fn run(
     access::check_write(&context.principal, &namespace.0, &namespace.1)?;
     let mut writer = Writer::new(service, context, namespace, model)?;
     let subject = Subject::Aggregate(scan.clone(), pipeline.clone());
-    let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, (db, CollectionName::parse(&scan.collection)?)) };
+    let source = CollectionName::parse(&scan.collection)?;
+    let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, (db.clone(), source.clone())) };
     let written = view::compute(service, context, scope, subject, move |_, executor| {
-        writer.check_target()?;
+        let (state, _) = writer.snapshot()?;
+        if writer.is_complete(&state)? {
+            return Ok(writer.index);
+        }
+        writer.check_target(&state)?;
+
+        // The rows of a view may share an id.
+        let has_ids = pipeline.identifies_rows(state.check_stored(&db, &source).is_ok());
         let collation = scan.collation.clone().unwrap_or_else(|| executor.default_collation(&scan.collection));
         let rows = exec::run(Plan { input: Input::Scan(scan), pipeline }, executor)?;
         match target.merge.clone() {
             Some(mut merge) => {
                 merge.collate(&collation);
-                merge::run(&mut writer, &merge, rows, &executor.budget)
+                merge::Attempt { writer: &mut writer, merge: &merge, budget: &executor.budget, has_ids }.run(rows)
             }
             None => replace::run(&mut writer, rows, &executor.budget),
         }?;

@@ -12,9 +12,6 @@ use crate::state::{Action, CollectionAction, CollectionView, Condition, HistoryO
 
 pub(super) fn run(writer: &mut Writer, rows: Items<Bytes>, budget: &Budget) -> Result<()> {
     let ((state, pin), (db, name)) = (writer.snapshot()?, writer.namespace.clone());
-    if let Some(earlier) = writer.earlier(&state, writer.key.as_ref())? {
-        return earlier.result.map(drop);
-    }
     let target = state.collection_at(&db, name.as_str(), &pin);
     if target.options().is_some_and(|options| options.cap.is_some()) {
         return Err(CollectionFault::CappedOutput

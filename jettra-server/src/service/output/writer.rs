@@ -68,8 +68,15 @@ impl Writer {
         Ok((state.clone(), state.pin()))
     }
 
-    pub fn check_target(&mut self) -> Result<()> {
-        let (state, _) = self.snapshot()?;
+    /// Whether another attempt of the request has completed it. Fails with the stored error of that attempt.
+    pub fn is_complete(&self, state: &State) -> Result<bool> {
+        match self.earlier(state, self.key.as_ref())? {
+            Some(earlier) => earlier.result.map(|_| true),
+            None => Ok(false),
+        }
+    }
+
+    pub fn check_target(&self, state: &State) -> Result<()> {
         let (db, col) = &self.namespace;
         if state.value_model(db).is_some_and(|model| model != self.model) {
             let model = self.model.as_str();
