@@ -176,6 +176,9 @@ async fn run_counted(command: &Command, request: &Request<'_>) -> Result<Reply> 
         Kind::Write => Class::Write,
         _ => Class::Command,
     };
+    if command.kind == Kind::Read && request.names_oplog() {
+        Box::pin(request.reject_missing_oplog()).await?;
+    }
     let (started, _active) = (Instant::now(), counters.active[class as usize].enter());
     let reply = request.service.with_current_models(&request.context, || (command.run)(request)).await?;
     let collection = fields.first().and_then(|(_, name)| name.as_str()).filter(|_| command.kind != Kind::Public);

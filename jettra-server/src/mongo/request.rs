@@ -41,6 +41,26 @@ impl<'a> Request<'a> {
         Ok((self.database()?, collection(self.fields)?))
     }
 
+    /// Whether the command's collection is the one in which MongoDB keeps its replication log.
+    pub fn names_oplog(&self) -> bool {
+        let collection = self.fields.first().and_then(|(_, name)| name.as_str());
+        collection == Some("oplog.rs") && self.fields.get("$db").and_then(RawBsonRef::as_str) == Some("local")
+    }
+
+    /// Fails unless a user has created an ordinary collection under the name of the oplog. A program that tails an empty
+    /// oplog would wait for changes forever.
+    pub async fn reject_missing_oplog(&self) -> Result<()> {
+        let (db, name) = self.namespace()?;
+        let (names, _) = catalog::collections(self.service, &self.context, &db).await?;
+        if names.contains(&name) {
+            return Ok(());
+        }
+        Err(fail(
+            Cause::NOT_SUPPORTED,
+            "the oplog is not supported by JettraDB: use change streams, such as db.watch()",
+        ))
+    }
+
     /// The value model for reading a database. A missing one is read as an empty `bson` database.
     pub async fn model(&self, db: &DatabaseName) -> ValueModel {
         self.service.model(&self.context, db).await.unwrap_or(ValueModel::Bson)

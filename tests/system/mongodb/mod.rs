@@ -30,6 +30,7 @@ mod late_copies;
 mod login;
 mod long_ids;
 mod names;
+mod oplog;
 mod parsing;
 mod replica_set;
 mod sessions;
