@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use self::load::Load;
 use self::network::{Network, Partition};
-use super::released::{Release, V0_1, V0_2};
+use super::released::{Release, V0_1, V0_2, V0_3};
 use crate::common::{Cluster, LIMIT, SECOND, eventually, free_ports, send};
 
 /// Three nodes of a release that are not started yet.
@@ -207,4 +207,16 @@ async fn soak_released_d274d63_upgrade_under_load_with_a_rollback() {
 #[ignore = "builds the release from git history, unless JETTRA_SERVER_D274D63 names its binary"]
 async fn soak_released_d274d63_new_leader_with_two_old_followers() {
     new_leader_with_two_old_followers(&V0_2).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
+async fn soak_released_2094c82a_upgrade_under_load_with_a_rollback() {
+    upgrade_under_load_with_a_rollback(&V0_3).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
+async fn soak_released_2094c82a_new_leader_with_two_old_followers() {
+    new_leader_with_two_old_followers(&V0_3).await;
 }
