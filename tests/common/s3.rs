@@ -27,6 +27,11 @@ impl S3Server {
         self.dir.path().join("backups")
     }
 
+    #[allow(dead_code, reason = "only the fault harness uses it")]
+    pub fn address(&self) -> std::net::SocketAddr {
+        self.address.parse().unwrap()
+    }
+
     pub async fn resume(&mut self) {
         let mut command = Command::new(std::env::var_os("RCLONE").unwrap_or_else(|| "rclone".into()));
         // Tests change the bucket's files directly. With a cache time of zero, rclone's expiry timer would use a whole core.

@@ -32,11 +32,13 @@ pub enum Environment {
     SlowDisks,
     SlowReplica,
     TightDisks,
+    /// Continuous backup to an S3 server.
+    Bucket,
 }
 
 impl Environment {
-    const ALL: [Environment; 6] =
-        [Self::Local, Self::Zones, Self::Regions, Self::SlowDisks, Self::SlowReplica, Self::TightDisks];
+    const ALL: [Environment; 7] =
+        [Self::Local, Self::Zones, Self::Regions, Self::SlowDisks, Self::SlowReplica, Self::TightDisks, Self::Bucket];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -46,6 +48,7 @@ impl Environment {
             Self::SlowDisks => "slow-disks",
             Self::SlowReplica => "slow-replica",
             Self::TightDisks => "tight-disks",
+            Self::Bucket => "bucket",
         }
     }
 
@@ -58,7 +61,7 @@ impl Environment {
     pub fn write_bound(self) -> Duration {
         Duration::from_secs(match self {
             Self::Local => 8,
-            Self::Zones | Self::TightDisks => 12,
+            Self::Zones | Self::TightDisks | Self::Bucket => 12,
             Self::Regions | Self::SlowReplica => 15,
             Self::SlowDisks => 25,
         })
@@ -107,7 +110,8 @@ impl Environment {
     }
 
     pub fn workload(self) -> workload::Options {
-        let unpaced = workload::Options { scenarios: true, ..workload::Options::default() };
+        let unpaced =
+            workload::Options { scenarios: true, has_schedule: self == Self::Bucket, ..workload::Options::default() };
         if !self.is_paced() {
             return unpaced;
         }
@@ -125,6 +129,7 @@ impl Environment {
             Self::SlowDisks => &["kill leader"],
             Self::SlowReplica => &["backlog", "flood"],
             Self::TightDisks => &["fill and drop"],
+            Self::Bucket => &["returning member", "archive gap", "slow bucket", "bucket outage"],
         }
     }
 

@@ -22,6 +22,7 @@
 //! - `planted`: bugs on purpose, which must be found
 //! - `history`: what was asked and answered, and what watchers were told; `updates`: the same for counters and jobs
 //! - `clients`: who asks, one kind a file; `watchers`: who is told changes; `workload`: all of them at work
+//! - `archive`: continuous backup to S3, and its checks
 //! - `ending`: what all nodes hold in the end
 //! - `checks`: what must hold of a history, one check a file
 //! - `small`, `compose`, `restarted_voter`: single scenarios; `measurements`: failover times
@@ -31,8 +32,12 @@
 mod common;
 #[path = "../common/mongo/mod.rs"]
 mod mongo;
+#[path = "../common/s3.rs"]
+#[allow(dead_code, reason = "shared with the system tests")]
+mod s3;
 
 mod apart;
+mod archive;
 mod availability;
 mod checks;
 mod clients;

@@ -36,6 +36,8 @@ impl Places {
             _ => SMALL_MIB + minutes * SMALL_GROWTH_MIB,
         };
         let (small_disk, clock, with_clock) = (seed.below(nodes), seed.below(nodes), seed.chance(50));
+        // The retention check compares the times of backups with the harness's clock.
+        let with_clock = with_clock && environment != Environment::Bucket;
         Places { environment, disk_mebibytes, small_disk, clock: with_clock.then_some(clock), mounts: Vec::new() }
     }
 

@@ -24,6 +24,8 @@ pub struct Verdict {
     pub only: Vec<String>,
     /// What clients were told, and what checks found in it; none where it could not be looked at.
     pub report: Option<Report>,
+    /// A summary of the checks of continuous backup, if they ran and passed.
+    pub archive: Option<String>,
     pub failovers: Vec<Duration>,
     pub healings: Vec<Duration>,
     pub outages: Outages,
@@ -87,6 +89,9 @@ impl fmt::Display for Verdict {
             self.largest_log >> 20,
             self.environment.log_bound() >> 20
         )?;
+        if let Some(summary) = &self.archive {
+            writeln!(f, "continuous backup: {summary}")?;
+        }
         if let Some(report) = &self.report {
             write!(f, "{report}")?;
         }

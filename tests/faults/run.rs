@@ -11,6 +11,7 @@ use serde_json::json;
 use tempfile::TempDir;
 use tokio::task::JoinSet;
 
+use crate::archive::{Archive, Policy};
 use crate::availability::Outages;
 use crate::checks::{self, check};
 use crate::clients::{backups, indexed, prepare_updates};
@@ -118,7 +119,14 @@ impl Run {
         let settings = environment.settings(options.election);
         let mut places = Places::choose(environment, options.nodes, options.length, &seed);
         let updates = has_mongo_listener();
+        let archive = match environment {
+            Environment::Bucket => Some(Archive::start(options.nodes, &seed).await),
+            _ => None,
+        };
         let prepare = |place, node: &mut Node| {
+            if let Some(archive) = &archive {
+                archive.admit(place, node);
+            }
             places.prepare(place, node);
             if updates {
                 node.configure("MongoPort", free_ports(1));
@@ -133,8 +141,16 @@ impl Run {
         if updates {
             prepare_updates(&machines.directory).await;
         }
-        let world = Arc::new(World::new(environment, machines, network, places, timeline.entry(0, "outage")));
+        let mut world = World::new(environment, machines, network, places, timeline.entry(0, "outage"));
+        world.archive = archive;
+        let world = Arc::new(world);
+
         let mut monitors = JoinSet::new();
+        if let Some(archive) = &world.archive {
+            archive.set_policy(&world.machines, Policy::SHORTEST).await.unwrap();
+            let world = world.clone();
+            monitors.spawn(async move { world.archive().monitor(&world.machines).await });
+        }
         monitors.spawn(world.availability.clone().watch());
         monitors.spawn(resources::watch_logs(world.clone()));
         let wanted = |kind: &dyn Fault| match options.only.is_empty() {
@@ -155,6 +171,7 @@ impl Run {
             faults: BTreeMap::new(),
             only: options.only.clone(),
             report: None,
+            archive: None,
             failovers: Vec::new(),
             healings: Vec::new(),
             outages: Outages::default(),
@@ -400,6 +417,15 @@ impl Run {
         self.verdict.report = Some(report);
     }
 
+    async fn check_archive(&mut self) {
+        let Some(archive) = &self.world.archive else { return };
+        let check = std::panic::AssertUnwindSafe(archive.check(&self.world.machines, &mut self.seed));
+        match check.catch_unwind().await.unwrap_or_else(|panic| Err(said(&*panic))) {
+            Ok(summary) => self.verdict.archive = Some(summary),
+            Err(failure) => self.verdict.failures.push(format!("continuous backup: {failure}")),
+        }
+    }
+
     async fn end(mut self) -> Verdict {
         self.monitors.shutdown().await;
         self.verdict.outages = self.world.availability.outages();
@@ -407,6 +433,7 @@ impl Run {
         if self.verdict.holds() {
             let (workload, allowance) = (self.world.environment.workload(), self.world.starvation.allowance());
             self.verdict.failures.extend(backups::are_current(self.world.machine(0), &workload, allowance).await.err());
+            self.check_archive().await;
         } else {
             self.world.lift_environment();
         }

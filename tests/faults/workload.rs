@@ -31,6 +31,8 @@ pub struct Options {
     pub transactions: usize,
     /// Whether indexes over arrays, restores and scheduled backups are exercised too.
     pub scenarios: bool,
+    /// Whether the environment manages the backup schedule, so that clients must leave it alone.
+    pub has_schedule: bool,
     /// Whether the counters, the job queue and the MongoDB clients run. They need [`clients::prepare_updates`].
     pub updates: bool,
 }
@@ -45,6 +47,7 @@ impl Default for Options {
             pace: Duration::from_millis(40),
             transactions: 4,
             scenarios: false,
+            has_schedule: false,
             updates: false,
         }
     }

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
+use crate::archive::Archive;
 use crate::availability::{Availability, Exemption};
 use crate::environment::Environment;
 use crate::machines::{self, Leader, Machine, Machines};
@@ -32,6 +33,10 @@ pub enum Claim {
     Clock,
     /// The free space of all disks.
     Space,
+    /// The links to the bucket, and the size of the backlog.
+    Bucket,
+    /// The backup schedule.
+    Schedule,
 }
 
 /// What a run must have for a fault to be possible.
@@ -49,6 +54,8 @@ pub enum Need {
     /// A leader that can commit megabytes per second and has the space for them.
     BulkWrites,
     TightDisks,
+    /// Continuous backup to a bucket.
+    Archive,
 }
 
 pub struct World {
@@ -56,6 +63,8 @@ pub struct World {
     pub machines: Machines,
     pub network: Network,
     pub places: Places,
+    /// Present in the environment `bucket`.
+    pub archive: Option<Archive>,
     pub starvation: Arc<Starvation>,
     pub availability: Arc<Availability>,
     /// The nodes' longest election time-out.
@@ -98,6 +107,7 @@ impl World {
             machines,
             network,
             places,
+            archive: None,
             starvation,
             election,
             next_version: machines::program_from("FAULTS_NEXT_PROGRAM"),
@@ -120,7 +130,12 @@ impl World {
             Need::SelfRepair => self.size() >= 3 && machines::has_flag("--probe-port"),
             Need::BulkWrites => matches!(self.environment, Environment::Zones | Environment::SlowReplica),
             Need::TightDisks => self.environment == Environment::TightDisks,
+            Need::Archive => self.archive.is_some(),
         }
+    }
+
+    pub fn archive(&self) -> &Archive {
+        self.archive.as_ref().expect("the environment has a bucket")
     }
 
     pub fn links(&self) -> &Links {

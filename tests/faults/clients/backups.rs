@@ -27,7 +27,7 @@ pub struct Backups {
 impl Client for Backups {
     async fn step(&mut self, desk: &mut Desk) {
         let Some(url) = desk.node().map(|target| target.url) else { return };
-        if !self.is_scheduled {
+        if !self.is_scheduled && !desk.work.options.has_schedule {
             let schedule = json!({ "every": format!("{}s", interval(&desk.work.options).as_secs()), "keep": 2 });
             let answer = desk.request(Method::PUT, &url, SCHEDULE, schedule).await;
             self.is_scheduled = answer.is_some_and(|answer| answer.status == 200);

@@ -5,6 +5,7 @@
 
 mod aimed;
 mod bit_flips;
+mod bucket;
 mod clock;
 mod disk;
 mod emptied;
@@ -135,6 +136,7 @@ pub fn all() -> Vec<Box<dyn Fault>> {
     all.extend(others);
     all.extend(outages::all());
     all.extend(volume::all());
+    all.extend(bucket::all());
     all.push(Box::new(bit_flips::BitFlips::default()));
     all
 }

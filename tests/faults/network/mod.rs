@@ -14,14 +14,17 @@
 //! - `space`: a node's network namespace and its devices; `hub`: takes packets and passes them on
 //! - `caller`: which node a connection comes from; `stream`: one connection between two nodes; `proxies`: the doors by
 //!   which nodes reach one another
+//! - `gateway`: the links to a server outside the cluster
 
 mod caller;
+mod gateway;
 mod hub;
 mod links;
 mod proxies;
 mod space;
 mod stream;
 
+pub use gateway::Gateway;
 pub use links::{Hold, Links, Pair, Quality};
 
 use crate::common::Node;

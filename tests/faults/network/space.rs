@@ -25,7 +25,9 @@ impl Space {
             File::open("/proc/thread-self/ns/net").map(Space)
         })??;
         let peers = space.within(|| open(place))??;
-        let (device, near, far) = (format!("clients{place}"), format!("10.78.{place}.1"), format!("10.78.{place}.2"));
+        let device = format!("clients{place}");
+        let near = harness_address(place);
+        let far = format!("10.78.{place}.2");
         // An earlier run's may not be gone yet.
         drop(ip(&["link", "del", &device]));
         ip(&["link", "add", &device, "type", "veth", "peer", "name", "clients", "netns", &space.path()])?;
@@ -56,6 +58,11 @@ impl Space {
 /// The address of the node at `place`.
 pub fn address(place: usize) -> Ipv4Addr {
     Ipv4Addr::new(10, 77, 0, u8::try_from(place + 1).expect("fewer nodes than addresses"))
+}
+
+/// The address of the harness, as the node at `place` sees it.
+pub fn harness_address(place: usize) -> Ipv4Addr {
+    Ipv4Addr::new(10, 78, u8::try_from(place).expect("fewer nodes than addresses"), 1)
 }
 
 /// The place of an address.

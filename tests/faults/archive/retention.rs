@@ -1,0 +1,172 @@
+//! Checks that no file leaves the bucket while the schedule still needs it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs::File;
+use std::path::Path;
+
+use serde_json::Value;
+
+use super::ledger::Point;
+
+/// A deletion that was sent under one policy may arrive this long after the next one took effect.
+const IN_FLIGHT_MS: u64 = 15_000;
+/// The server judges a backup by the whole seconds in its name, which it chooses before the backup's revision.
+const NAME_PRECISION_MS: u64 = 2_000;
+
+#[derive(Debug, Clone, Copy)]
+pub struct Policy {
+    pub every_seconds: u64,
+    pub keep: usize,
+}
+
+impl Policy {
+    /// The policy under which backups expire soonest.
+    pub const SHORTEST: Policy = Policy { every_seconds: 10, keep: 2 };
+
+    /// Whether these backups have the required number and reach back far enough.
+    fn is_met_by(&self, backups: &[Point], now_ms: u64) -> bool {
+        let period_ms = (self.keep as u64 - 1) * self.every_seconds * 1_000;
+        let covers_period = |backup: &Point| backup.time_ms + period_ms <= now_ms + NAME_PRECISION_MS;
+        backups.len() >= self.keep && backups.iter().any(covers_period)
+    }
+}
+
+/// The files of a bucket. Unlike Amazon S3, rclone shows uploads in progress.
+#[derive(Default)]
+pub struct Listing {
+    /// Complete full backups, by name.
+    backups: BTreeMap<String, Point>,
+    /// The first and the last revision of each segment.
+    segments: BTreeSet<(u64, u64)>,
+}
+
+impl Listing {
+    pub fn read(folder: &Path) -> Listing {
+        // A segment expires after its backup, so in this order a listing cannot show the reverse.
+        let archives = names(folder).into_iter().filter(|name| name.starts_with("_archive_"));
+        let segments = archives.flat_map(|archive| names(&folder.join(archive)));
+        let segments = segments.filter_map(|name| segment_range(&name)).collect();
+
+        let backups = names(folder).into_iter().filter(|name| name.ends_with(".zip"));
+        let backups = backups.filter_map(|name| backup_point(&folder.join(&name)).map(|point| (name, point))).collect();
+        Listing { backups, segments }
+    }
+}
+
+fn names(folder: &Path) -> Vec<String> {
+    let entries = std::fs::read_dir(folder).into_iter().flatten().flatten();
+    entries.map(|entry| entry.file_name().into_string().unwrap()).collect()
+}
+
+fn segment_range(name: &str) -> Option<(u64, u64)> {
+    let mut numbers = name.strip_suffix(".redo")?.split('-').map(|number| number.parse().ok());
+    Some((numbers.next()??, numbers.next()??))
+}
+
+fn backup_point(path: &Path) -> Option<Point> {
+    let mut zip = zip::ZipArchive::new(File::open(path).ok()?).ok()?;
+    let manifest: Value = serde_json::from_reader(zip.by_name("manifest.json").ok()?).ok()?;
+    Some(Point { rev: manifest["rev"].as_u64()?, time_ms: manifest["time"].as_u64()? })
+}
+
+#[derive(Default)]
+pub struct RetentionCheck {
+    /// Each policy, and the time until which a deletion may follow from it.
+    policies: Vec<(Policy, u64)>,
+    previous: Listing,
+    deleted: BTreeSet<String>,
+    violations: Vec<String>,
+}
+
+impl RetentionCheck {
+    /// Notes a policy that may take effect from now on.
+    pub fn propose(&mut self, policy: Policy) {
+        self.policies.push((policy, u64::MAX));
+    }
+
+    /// Notes that the last proposed policy has replaced the others.
+    pub fn confirm(&mut self, now_ms: u64) {
+        for (_, until_ms) in self.policies.iter_mut().rev().skip(1) {
+            *until_ms = (*until_ms).min(now_ms + IN_FLIGHT_MS);
+        }
+    }
+
+    pub fn observe(&mut self, current: Listing, now_ms: u64) {
+        self.policies.retain(|(_, until_ms)| now_ms <= *until_ms);
+        self.check_backups(&current, now_ms);
+        self.check_segments(&current);
+        self.previous = current;
+    }
+
+    fn check_backups(&mut self, current: &Listing, now_ms: u64) {
+        for name in current.backups.keys() {
+            if self.deleted.remove(name) {
+                self.violations.push(format!("{name} was uploaded again after it had expired"));
+            }
+        }
+
+        for (name, gone) in self.previous.backups.iter().filter(|(name, _)| !current.backups.contains_key(*name)) {
+            let newer: Vec<_> = current.backups.values().copied().filter(|backup| backup.rev >= gone.rev).collect();
+            if !self.policies.iter().any(|(policy, _)| policy.is_met_by(&newer, now_ms)) {
+                let policies = &self.policies;
+                self.violations.push(format!("{name} was deleted at {now_ms}, leaving {newer:?} under {policies:?}"));
+            }
+            self.deleted.insert(name.clone());
+        }
+    }
+
+    fn check_segments(&mut self, current: &Listing) {
+        for &(first, last) in self.previous.segments.difference(&current.segments) {
+            // Without a successor, or with a replacement, it may have been an aborted upload.
+            let has_successor = self.previous.segments.iter().any(|next| next.0 == last + 1);
+            let is_replaced = current.segments.iter().any(|other| (other.0..=other.1).contains(&last));
+            let is_needed = current.backups.values().any(|backup| backup.rev < last);
+            if has_successor && is_needed && !is_replaced {
+                self.violations
+                    .push(format!("the segment of revisions {first} to {last} was deleted before its backup"));
+            }
+        }
+    }
+
+    /// A summary, or the violations.
+    pub fn result(&self) -> Result<String, String> {
+        if self.violations.is_empty() {
+            return Ok(format!("{} backups expired, none early", self.deleted.len()));
+        }
+        Err(self.violations.join("\n"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Backups at these seconds, which are also their revisions, and segments from `first_segment` on.
+    fn listing(seconds: &[u64], first_segment: u64) -> Listing {
+        let backups = seconds.iter().map(|&rev| (rev.to_string(), Point { rev, time_ms: rev * 1_000 })).collect();
+        Listing { backups, segments: (first_segment..100).map(|rev| (rev, rev)).collect() }
+    }
+
+    /// Whether these listings may follow each other at second 100, long after `keep` was raised to 3.
+    fn accepts<const N: usize>(listings: [Listing; N]) -> bool {
+        let mut check = RetentionCheck::default();
+        check.propose(Policy::SHORTEST);
+        check.propose(Policy { every_seconds: 10, keep: 3 });
+        check.confirm(0);
+        for listing in listings {
+            check.observe(listing, 100_000);
+        }
+        check.result().is_ok()
+    }
+
+    #[test]
+    fn only_files_that_the_current_policy_does_not_need_may_be_deleted() {
+        let before = || listing(&[70, 80, 90, 100], 70);
+        assert!(accepts([before(), listing(&[80, 90, 100], 81)]));
+
+        assert!(!accepts([before(), listing(&[90, 100], 70)]), "a stale policy");
+        assert!(!accepts([before(), listing(&[80, 90, 100], 82)]), "a needed segment");
+        assert!(!accepts([before(), listing(&[80, 90, 100], 70), before()]), "an expired backup returns");
+        assert!(!accepts([listing(&[70, 98, 99, 100], 70), listing(&[98, 99, 100], 70)]), "a burst");
+    }
+}
