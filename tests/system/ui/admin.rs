@@ -5,6 +5,7 @@ use crate::common::{Cluster, SECOND, eventually};
 use serde_json::json;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
 async fn a_backup_is_made_checked_and_restored_and_a_user_is_kept() {
     work(false).await;
 }
