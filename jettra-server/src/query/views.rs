@@ -13,7 +13,7 @@ use super::source::{Found, Items};
 use crate::document::index_fault::IndexFault;
 use crate::document::options::{CollectionOptions, ViewDefinition};
 use crate::document::path::Path;
-use crate::document::{Collation, Filter, Sort, Value, ValueModel};
+use crate::document::{Collation, Filter, Sort, ValueModel};
 use crate::error::{CollectionFault, Error, Result, ValueFault};
 
 /// The number of views that may be defined on each other.
