@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::update_many;
+use super::update_parts;
 use super::update_sequence::{Progress, UpdateSequence};
 use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{Context, Namespace, Service, access, documents};
@@ -304,7 +305,7 @@ impl Bulk {
         let (namespace, written) = (self.namespace.clone(), result.summary.written());
         let count = |done| result.summary.add(n, is_delete, done);
         let done = match may_split {
-            true => Box::pin(update_many::run_in_parts(service, &context, namespace, spec, count)).await,
+            true => Box::pin(update_parts::run_in_parts(service, &context, namespace, spec, count)).await,
             false => update_many::run(service, &context, namespace, spec).await.map(count),
         };
         let Err(error) = done else { return Ok(()) };

@@ -58,6 +58,7 @@ mod ttl_report;
 pub mod undo;
 pub mod update_many;
 mod update_one;
+mod update_parts;
 mod update_sequence;
 pub mod update_spec;
 pub mod users;

@@ -96,29 +96,6 @@ pub async fn find_and_modify(
     Ok(result)
 }
 
-/// Like [`run`], in as many commands as the matching documents need. `applied` gets the result of each command, which
-/// stays applied if a later one fails.
-pub(super) async fn run_in_parts(
-    service: &Service,
-    context: &Context,
-    namespace: Namespace,
-    spec: UpdateSpec,
-    mut applied: impl FnMut(UpdateResult),
-) -> Result<()> {
-    let mut spec = UpdateSpec { may_split: context.transaction.is_none(), ..spec };
-    let (mut step, mut parts, mut operation) = (context.clone(), 0_u64, None);
-    loop {
-        let mut part = run_part(service, &step, namespace.clone(), spec.clone(), &mut operation).await?;
-        let continuation = part.document.take();
-        applied(part);
-        let Some(token) = continuation else { return Ok(()) };
-        let after = Cursor::parse(&spec.model.value(&token).text(), &Filter::all(spec.model), &spec.modification.sort)?;
-        (spec.after, spec.modification.is_upsert) = (Some(after), false);
-        parts += 1;
-        step = context.step(service, &format!("part {parts}"));
-    }
-}
-
 /// Updates or deletes the documents that `spec` selects, atomically.
 pub(super) async fn run(
     service: &Service,
@@ -130,7 +107,7 @@ pub(super) async fn run(
 }
 
 /// The first part that needs a search registers `operation`, so that one kill stops all later parts.
-async fn run_part(
+pub(super) async fn run_part(
     service: &Service,
     context: &Context,
     (db, col): Namespace,
