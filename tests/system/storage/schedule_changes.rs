@@ -61,6 +61,10 @@ async fn turning_backups_off_is_reported_until_it_is_acknowledged() {
     doctor_says(&node, "scheduled backups were turned off; copying backups").await;
     metric_is(&node, 3).await;
 
+    // The change may be intended, so it must not fail a script that checks the cluster's health.
+    let report = node.get("/api/cluster/doctor").await.ok();
+    assert!(!report["findings"].to_string().contains("turned off"), "{report}");
+
     assert_eq!(node.patch(SCHEDULE, json!({ "acknowledge": true })).await.ok()["warnings"], Value::Null);
     assert!(!node.get("/api/cluster/doctor").await.ok().to_string().contains("turned off"));
     metric_is(&node, 0).await;

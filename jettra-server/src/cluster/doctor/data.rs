@@ -28,23 +28,6 @@ pub(super) fn missing_backups(input: &HealthInput, found: &mut Vec<Found>) {
     }));
 }
 
-pub(super) fn reduced_schedule(input: &HealthInput, found: &mut Vec<Found>) {
-    let reductions = &input.backups.reductions;
-    let Some(since) = reductions.values().min() else { return };
-
-    found.push(Found {
-        key: "reduced backup schedule".to_owned(),
-        since: Some(*since),
-        what: reductions.keys().map(ToString::to_string).collect::<Vec<_>>().join("; "),
-        works: "everything else, including restores from the existing backups".to_owned(),
-        at_risk: "less can be restored after an accident than before this change".to_owned(),
-        next: format!(
-            "set the lost fields again with alter backup schedule, or confirm that the change is intended: {}",
-            shell(input, "alter backup schedule acknowledge")
-        ),
-    });
-}
-
 pub(super) fn unreadable_backups(input: &HealthInput, found: &mut Vec<Found>) {
     found.extend(alarms(input, BACKUP_UNREADABLE).map(|alarm| {
         Found {
@@ -60,7 +43,7 @@ pub(super) fn unreadable_backups(input: &HealthInput, found: &mut Vec<Found>) {
 }
 
 pub(super) fn interrupted_archive(input: &HealthInput, found: &mut Vec<Found>) {
-    let count = input.backups.interruptions;
+    let count = input.archive_interruptions;
     if count < 2 {
         return;
     }

@@ -32,7 +32,6 @@ const FINDINGS: &[Finding] = &[
     machines::certificates,
     machines::backups,
     data::missing_backups,
-    data::reduced_schedule,
     data::unreadable_backups,
     data::interrupted_archive,
     data::archive,

@@ -1,12 +1,9 @@
 //! The input of the health checks: one node's observation of the cluster.
 
-use std::collections::BTreeMap;
-
 use jettra_client::wire::{ClusterEvent, Quorum};
 
 use crate::cluster::local::split_brain::Claim;
 use crate::cluster::status::report::Report;
-use crate::cluster::status::schedule_changes::Reduction;
 use crate::peers::Other;
 use crate::raft::Replication;
 
@@ -26,20 +23,12 @@ pub struct HealthInput {
     pub members: Vec<MemberHealth>,
     /// Alarms of the journal that are not over.
     pub alarms: Vec<ClusterEvent>,
-    pub backups: BackupInput,
+    /// How often the archive was interrupted within the last interval of the backup schedule.
+    pub archive_interruptions: usize,
     /// Another cluster that counts this node as its member.
     pub claim: Option<Claim>,
     /// Where this node keeps its data.
     pub data_dir: String,
-}
-
-/// The recent history of the backup schedule.
-#[derive(Debug, Clone, Default)]
-pub struct BackupInput {
-    /// The unacknowledged reductions, each with its time.
-    pub reductions: BTreeMap<Reduction, u64>,
-    /// How often the archive was interrupted within the schedule's last interval.
-    pub interruptions: usize,
 }
 
 /// What a node is in its cluster.

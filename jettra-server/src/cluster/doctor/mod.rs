@@ -31,13 +31,12 @@ use serde_json::json;
 
 use self::diagnose::diagnose;
 use self::finding::FirstSeen;
-use self::input::{BackupInput, HealthInput, MemberHealth, Standing};
+use self::input::{HealthInput, MemberHealth, Standing};
 use super::local::node::LocalNode;
 use super::status::alarms::{concerns, open_alarms};
 use super::status::events::recent_events;
 use super::status::extra_backups::interruptions;
 use super::status::report::Reports;
-use super::status::schedule_changes::reductions;
 use super::status::view::{MemberState, observe};
 use crate::error::Result;
 use crate::raft::Envelope;
@@ -108,7 +107,7 @@ impl Doctor {
             leaderless_since: None,
             members: Vec::new(),
             alarms: Vec::new(),
-            backups: BackupInput::default(),
+            archive_interruptions: 0,
             claim: match identity.membership {
                 Some(_) => self.local.split_brain.fence().cloned(),
                 None => self.local.split_brain.claim_on_empty_node(),
@@ -177,10 +176,9 @@ impl Doctor {
         let open = open_alarms(&events).into_iter().filter(|(key, _)| concerns(key, &present));
         input.alarms = open.map(|(_, event)| event).collect();
 
-        input.backups.reductions = reductions(&events, now_ms);
         let settings = consensus.state().settings();
         if settings.is_backup_continuous() {
-            input.backups.interruptions = interruptions(&events, settings.backup_every_ms, now_ms);
+            input.archive_interruptions = interruptions(&events, settings.backup_every_ms, now_ms);
         }
         input
     }

@@ -1,13 +1,33 @@
 //! Notices: conditions that may be intended, and so do not make a cluster unhealthy.
 
-use jettra_client::wire::Finding;
+use jettra_client::wire::{ClusterEvent, Finding};
 
+use crate::cluster::status::events::recent_events;
+use crate::cluster::status::schedule_changes::reductions;
 use crate::cluster::status::type_losses::{self, TypeLoss};
 use crate::raft::Consensus;
+use crate::sys::clock::now_ms;
 
 /// The notices in this node's copy of the replicated state.
 pub(super) async fn all(consensus: &Consensus) -> Vec<Finding> {
-    type_losses::recorded(consensus).await.into_values().map(lost_types).collect()
+    let schedule = reduced_schedule(&recent_events(consensus).await);
+    let types = type_losses::recorded(consensus).await.into_values().map(lost_types);
+    schedule.into_iter().chain(types).collect()
+}
+
+fn reduced_schedule(events: &[ClusterEvent]) -> Option<Finding> {
+    let reductions = reductions(events, now_ms());
+
+    Some(Finding {
+        since: *reductions.values().min()?,
+        what: reductions.keys().map(ToString::to_string).collect::<Vec<_>>().join("; "),
+        works: "everything else, including restores from the existing backups".to_owned(),
+        at_risk: "less can be restored after an accident than before this change".to_owned(),
+        next: "set the lost fields again with alter backup schedule, or confirm that the change is intended: \
+               alter backup schedule acknowledge"
+            .to_owned(),
+        collection: None,
+    })
 }
 
 fn lost_types(TypeLoss { database, collection, since }: TypeLoss) -> Finding {

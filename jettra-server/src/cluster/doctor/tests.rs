@@ -73,7 +73,7 @@ fn healthy(voters: u64) -> HealthInput {
         leaderless_since: None,
         members: (1..=voters).map(member).collect(),
         alarms: Vec::new(),
-        backups: Default::default(),
+        archive_interruptions: 0,
         claim: None,
         data_dir: "/var/lib/jettra".to_owned(),
     }
