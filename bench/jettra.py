@@ -12,7 +12,7 @@ import subprocess
 import time
 
 import clusters
-from system import NODES, System, address
+from system import NODES, System, address, start_relay
 
 # A node's ports, as offsets from the cluster's first port.
 OFFSETS = {"http": 0, "mongo": 3, "relay": 6}
@@ -59,9 +59,8 @@ class Jettra(System):
         with open(f"{folder}/config.json", "w", encoding="utf-8") as file:
             json.dump(config, file)
         if self.delay_ms:
-            ends = [address(self.port(node, "relay")), address(self.port(node, "http"))]
-            relay = [self.generator, "relay", *ends, str(self.delay_ms)]
-            self.relays.append(subprocess.Popen(relay, start_new_session=True))
+            relay = start_relay(self.generator, self.port(node, "relay"), self.port(node, "http"), self.delay_ms)
+            self.relays.append(relay)
         command = [*self.launcher, self.server]
         with open(f"{folder}.log", "wb") as log:
             self.nodes.append(

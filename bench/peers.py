@@ -10,11 +10,11 @@ from typing import Any
 
 import clusters
 import processes
-from system import NODES, System, address
+from system import NODES, System, address, start_relay
 
 
 class MongoDB(System):
-    """A replica set whose first member is always the primary."""
+    """A replica set whose first member is always the primary. `delay_ms` applies between the members only."""
 
     name = "MongoDB"
     protocols = ("mongo",)
@@ -23,21 +23,26 @@ class MongoDB(System):
     # The election timeout must exceed the time for which the members are suspended.
     SETTINGS = {"electionTimeoutMillis": 3_600_000, "heartbeatTimeoutSecs": 3600, "chainingAllowed": False}
 
-    def __init__(self, program: str, generator: str) -> None:
+    def __init__(self, program: str, generator: str, delay_ms: int = 0) -> None:
         self.program, self.generator = program, generator
+        self.delay_ms = delay_ms
+        self.relays: list[subprocess.Popen[bytes]] = []
         self.version = clusters.version(program).replace("db version v", "MongoDB ")
         self.nodes: list[subprocess.Popen[bytes]] = []
 
     def start(self, folder: str) -> None:
-        self.first_port: int = clusters.free_ports(len(NODES))
+        self.first_port: int = clusters.free_ports(2 * len(NODES))
+        ports = [self.port(node) + (len(NODES) if self.delay_ms else 0) for node in NODES]
         for node in NODES:
+            if self.delay_ms:
+                self.relays.append(start_relay(self.generator, ports[node], self.port(node), self.delay_ms))
             os.makedirs(f"{folder}/{node}")
             command = [self.program, "--replSet", "bench", "--bind_ip", "127.0.0.1", "--port", str(self.port(node))]
             command += ["--dbpath", f"{folder}/{node}", "--logpath", f"{folder}/{node}.log", *self.OPTIONS]
             self.nodes.append(subprocess.Popen(command, stdout=subprocess.DEVNULL, start_new_session=True))
         for node in NODES:
             clusters.wait_for("a member of MongoDB", lambda node=node: self.admin({"ping": 1}, node))
-        members = [{"_id": node, "host": address(self.port(node)), "priority": int(node == 0)} for node in NODES]
+        members = [{"_id": node, "host": address(ports[node]), "priority": int(node == 0)} for node in NODES]
         config = {"_id": "bench", "members": members, "settings": self.SETTINGS}
         clusters.wait_for("the replica set of MongoDB", lambda: self.admin({"replSetInitiate": config}))
         # With the long timeout, the first election does not start by itself.
@@ -62,9 +67,9 @@ class MongoDB(System):
         return [node.pid for node in self.nodes]
 
     def stop(self) -> None:
-        for node in self.nodes:
-            node.kill()
-            node.wait()
+        for process in self.nodes + self.relays:
+            process.kill()
+            process.wait()
 
 
 class Etcd(System):

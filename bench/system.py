@@ -1,9 +1,14 @@
-"""The interface between `run` and a three-node cluster on loopback."""
+"""The interface between a benchmark and a three-node cluster on loopback."""
 
 from __future__ import annotations
 
+import argparse
+import os
+import shutil
+import subprocess
 from abc import ABC, abstractmethod
 
+import clusters
 import processes
 
 NODES = range(3)
@@ -11,6 +16,23 @@ NODES = range(3)
 
 def address(port: int) -> str:
     return f"127.0.0.1:{port}"
+
+
+def program(text: str) -> str:
+    """Parses an option that names an executable."""
+    if path := shutil.which(text):
+        return os.path.abspath(path)
+    raise argparse.ArgumentTypeError(f"{text} is not an executable file")
+
+
+def build_generator() -> str:
+    location = ["--manifest-path", "bench/Cargo.toml", "--target-dir", "target/bench"]
+    return clusters.build("--profile", "dist", *location)["bench-load"]
+
+
+def start_relay(generator: str, port: int, destination: int, delay_ms: int) -> subprocess.Popen[bytes]:
+    command = [generator, "relay", address(port), address(destination), str(delay_ms)]
+    return subprocess.Popen(command, start_new_session=True)
 
 
 class System(ABC):
