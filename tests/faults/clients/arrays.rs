@@ -2,6 +2,7 @@
 //!
 //! Two transactions find a range empty, and each inserts a document that matches it. An array can match although none
 //! of its elements lies in the range. Each round uses a new index, because plans change once an index has held an array.
+//! Some rounds have no usable index, like concurrent sign-ups with the same address.
 
 use std::time::Duration;
 
@@ -11,7 +12,7 @@ use super::{Client, Desk};
 use crate::history::ScenarioKind;
 
 const DATABASE: &str = "arrays";
-const RANGE: &str = r#"hint=hour&filter={"hour":{"$gte":9,"$lte":12}}"#;
+const RANGE: &str = r#"filter={"hour":{"$gte":9,"$lte":12}}"#;
 
 pub struct Arrays;
 
@@ -29,7 +30,11 @@ impl Client for Arrays {
 
 /// Returns `None` if a fault got in the way.
 async fn play(desk: &mut Desk, url: &str, collection: &str) -> Option<Result<(), String>> {
-    desk.submit(url, "/api/index", json!({ "database": DATABASE, "collection": collection, "field": "hour" })).await?;
+    let is_indexed = desk.seed.chance(70);
+    let field = if is_indexed { "hour" } else { "other" };
+    let hint = if is_indexed { "&hint=hour" } else { "" };
+    desk.submit(url, "/api/index", json!({ "database": DATABASE, "collection": collection, "field": field })).await?;
+
     let namespace = format!("db={DATABASE}&col={collection}");
     let array = desk.seed.pick(&[json!([8, 13]), json!([1, 30, 2]), json!([10, 20])]).clone();
     let mut documents = [json!({ "_id": "array", "hour": array }), json!({ "_id": "scalar", "hour": 10 })];
@@ -40,7 +45,7 @@ async fn play(desk: &mut Desk, url: &str, collection: &str) -> Option<Result<(),
     for document in &documents {
         let url = desk.node()?.url;
         let tx = desk.submit(&url, "/api/tx/begin", Value::Null).await?["txID"].as_str()?.to_owned();
-        let found = desk.fetch(&url, &format!("/api/query?{namespace}&{RANGE}&tx={tx}")).await?;
+        let found = desk.fetch(&url, &format!("/api/query?{namespace}&{RANGE}{hint}&tx={tx}")).await?;
         if found != json!([]) {
             return Some(Err(format!("{collection} is new and contains {found}")));
         }
@@ -54,7 +59,7 @@ async fn play(desk: &mut Desk, url: &str, collection: &str) -> Option<Result<(),
         }
     }
     let reader = desk.node()?.url;
-    let found = desk.fetch(&reader, &format!("/api/query?{namespace}&{RANGE}")).await?;
+    let found = desk.fetch(&reader, &format!("/api/query?{namespace}&{RANGE}{hint}")).await?;
     let ids: Vec<&Value> = found.as_array()?.iter().map(|document| &document["_id"]).collect();
     Some(if ids.len() > 1 {
         Err(format!("two transactions found the range of {collection} empty, and it now contains {found}"))

@@ -39,7 +39,8 @@ impl Worker {
         let (version, expected_claim) = if desk.seed.chance(50) { ("before", 0) } else { ("after", tag) };
         let update = json!({ "$set": { "claim": tag }, "$inc": { "claims": 1 } });
         let options = json!({ "sort": { "number": 1 }, "returnDocument": version });
-        let text = format!("db.{COLLECTION}.findOneAndUpdate({{claim: 0}}, {update}, {options})");
+        let filter = *desk.seed.pick(&["{claim: 0}", "{claim: {$in: [-1, 0]}}"]);
+        let text = format!("db.{COLLECTION}.findOneAndUpdate({filter}, {update}, {options})");
         let mut command = self.commands.command(desk, &text);
         let parse = |job: &Value| match job {
             Value::Null => Some(None),

@@ -12,7 +12,7 @@ use std::sync::atomic::Ordering;
 use serde_json::{Value, json};
 
 pub use self::http::Transactions;
-pub use self::mongo::MongoTransactions;
+pub use self::mongo::{MongoTransactions, run_alone};
 use super::Desk;
 use super::wire::{self, Http};
 use crate::history::{ACCOUNTS, End, Read, Receipt, Row, Rows, Transacted};

@@ -5,11 +5,15 @@ use std::time::Duration;
 use bson::{Bson, Document, doc};
 
 use super::{COLLECTION, Transport, rows, run};
-use crate::clients::mongo::{Failure, Session, to_json};
+use crate::clients::mongo::{DATABASE, Failure, Session, to_json};
 use crate::clients::{Client, Desk};
 use crate::directory::Target;
 use crate::history::{End, Protocol, Row, Rows, Transacted};
 use crate::mongo::{Reply, in_transaction};
+use crate::updates;
+
+const MAX_ATTEMPTS: usize = 3;
+const MAX_THINK_TIME: Duration = Duration::from_millis(50);
 
 pub struct MongoTransactions {
     database: &'static str,
@@ -35,13 +39,35 @@ impl Client for MongoTransactions {
             since: desk.work.newest(),
             ..Transacted::default()
         };
-        self.session.number += 1;
-        let mut transaction = Transaction { session: &mut self.session, database, target, is_first: true, token: None };
+        let mut transaction = Transaction::begin(&mut self.session, database, target);
         if !run(desk, &mut transaction, done).await {
             // As in a driver, the result of an abort is ignored.
             transaction.finish(desk, "abortTransaction").await.ok();
         }
     }
+}
+
+/// Runs `command` alone in a transaction, and retries it in the same session as a driver does. Now and then it abandons
+/// a retry, like a client that dies while it holds a lease.
+pub async fn run_alone(desk: &mut Desk, session: &mut Session, command: Document) -> updates::Reply<Reply> {
+    let Some(target) = desk.node() else { return updates::Reply::Rejected("no node".to_owned()) };
+
+    for attempt in 0..MAX_ATTEMPTS {
+        let mut transaction = Transaction::begin(session, DATABASE, target.clone());
+        let Some(reply) = transaction.execute(desk, command.clone()).await else { break };
+        if attempt > 0 && desk.seed.chance(5) {
+            *session = Session::new();
+            break;
+        }
+
+        tokio::time::sleep(desk.seed.between(Duration::ZERO, MAX_THINK_TIME)).await;
+        match transaction.commit(desk, MAX_ATTEMPTS).await {
+            End::Acknowledged => return updates::Reply::Done(reply),
+            End::Unknown => return updates::Reply::Unknown("the commit is in doubt".to_owned()),
+            _ => {}
+        }
+    }
+    updates::Reply::Rejected("not committed".to_owned())
 }
 
 struct Transaction<'a> {
@@ -53,7 +79,12 @@ struct Transaction<'a> {
     token: Option<Bson>,
 }
 
-impl Transaction<'_> {
+impl<'a> Transaction<'a> {
+    fn begin(session: &'a mut Session, database: &'static str, target: Target) -> Self {
+        session.number += 1;
+        Transaction { session, database, target, is_first: true, token: None }
+    }
+
     async fn send(&mut self, desk: &Desk, db: &str, command: Document) -> Result<Reply, Failure> {
         let is_first = std::mem::take(&mut self.is_first);
         let command = in_transaction(command, &self.session.id, self.session.number, is_first);

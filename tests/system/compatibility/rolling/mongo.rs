@@ -1,9 +1,10 @@
-//! The workload on the MongoDB port: retryable writes of typed values, index builds and transactions.
+//! The workload on the MongoDB port: retryable writes of typed values, index builds, transactions and contention.
 
 use std::time::{Duration, Instant};
 
 use bson::oid::ObjectId;
 use bson::{DateTime, Decimal128, Document, doc};
+use futures_util::future::join_all;
 
 use crate::common::{Cluster, LIMIT};
 use crate::mongodb::wire::{Connection, Reply, code, in_transaction, retryable, session_id};
@@ -14,6 +15,8 @@ const DEADLINE: Duration = Duration::from_secs(90);
 const RETRY_DELAY: Duration = Duration::from_millis(150);
 /// `PrimarySteppedDown`, `ShutdownInProgress`, `ExceededTimeLimit` and `TemporarilyUnavailable`.
 const TEMPORARY: [i64; 4] = [189, 91, 262, 365];
+/// The clients that compete for one document in each iteration.
+const RIVALS: u64 = 3;
 
 /// The MongoDB listeners of a cluster.
 #[derive(Clone)]
@@ -83,6 +86,36 @@ impl Ports {
         if self.try_run(n, in_transaction(pair, &session, 1, true)).await.is_some_and(|reply| reply.is_ok()) {
             self.try_run(n, in_transaction(doc! { "commitTransaction": 1 }, &session, 1, false)).await;
         }
+
+        join_all((0..RIVALS).map(|rival| self.compete(n + rival))).await;
+    }
+
+    /// Increments one field of the totals with a pipeline, and another in a transaction that leaves a receipt.
+    async fn compete(&self, node: u64) {
+        let pipeline = vec![doc! { "$set": { "views": { "$add": [{ "$ifNull": ["$views", 0] }, 1] } } }];
+        let view = doc! { "update": "totals", "updates": [{ "q": { "n": { "$gt": 0 } }, "u": pipeline }] };
+        let view = retryable(view, &session_id(), 1);
+        // Releases give up under contention.
+        let deadline = Instant::now() + DEADLINE;
+        while self.run(node, view.clone()).await.code() == Some(code::WRITE_CONFLICT) {
+            assert!(Instant::now() < deadline, "{view} keeps conflicting");
+        }
+
+        let session = session_id();
+        let statements = [
+            doc! { "findAndModify": "totals", "query": { "_id": 1 }, "update": { "$inc": { "sold": 1 } } },
+            doc! { "insert": "receipts", "documents": [{ "_id": ObjectId::new() }] },
+            doc! { "commitTransaction": 1 },
+        ];
+        'attempts: for number in 1..=3 {
+            for (position, statement) in statements.iter().enumerate() {
+                let command = in_transaction(statement.clone(), &session, number, position == 0);
+                if !self.try_run(node, command).await.is_some_and(|reply| reply.is_ok()) {
+                    continue 'attempts;
+                }
+            }
+            return;
+        }
     }
 
     /// Asserts that every node has the writes of each iteration exactly once, with their types.
@@ -94,6 +127,10 @@ impl Ports {
             assert_eq!(count(doc! { "count": "totals", "query": { "n": iterations } }).await, 1);
             let paired = count(doc! { "count": "pairs" }).await;
             assert!(paired > 0 && paired % 2 == 0, "{paired}");
+
+            let sold = count(doc! { "count": "receipts" }).await;
+            let totals = doc! { "views": iterations * RIVALS.cast_signed(), "sold": sold };
+            assert_eq!(count(doc! { "count": "totals", "query": totals }).await, 1);
         }
     }
 }
