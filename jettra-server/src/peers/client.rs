@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use jettra_client::wire::{ErrorBody, ErrorCode};
 use reqwest::Upgraded;
 use serde::de::DeserializeOwned;
@@ -35,7 +36,7 @@ impl Peer {
                 other => other,
             }
         });
-        let answer = again.await.unwrap_or_else(|_| Err(self.silent(limit)));
+        let answer = again.boxed().await.unwrap_or_else(|_| Err(self.silent(limit)));
         if let Err(PeerError::Unreachable { .. } | PeerError::NotLetIn(_) | PeerError::Unproved(_)) = &answer {
             // A member that is unreachable at its new URL may be back at its registered one.
             self.peers.forget_move(self.target.raft_id, &self.target.url);

@@ -1,5 +1,6 @@
 //! Databases and collections. Each function also returns the log index that its result reflects.
 
+use futures_util::FutureExt as _;
 use jettra_client::wire::DatabaseInfo;
 
 use super::access::{ADMINISTER, CHANGE_SCHEMA};
@@ -66,7 +67,7 @@ pub async fn create_database(
 pub async fn ensure_database(service: &Service, context: &Context, db: &DatabaseName) -> Result<ValueModel> {
     context.principal.may_use(db.as_str())?;
     if service.needs_barrier(context, db, true) {
-        Box::pin(service.wait_until_readable(context)).await?;
+        service.wait_until_readable(context).boxed().await?;
     }
     if let Some(existing) = service.local_model(context, db) {
         return Ok(existing);
@@ -81,7 +82,7 @@ pub async fn ensure_database(service: &Service, context: &Context, db: &Database
     }
     db.check_creatable()?;
     let context = Context { idempotency_key: Ok(None), ..context.clone() };
-    Box::pin(change(service, &context, Op::CreateDatabase { name: db.clone(), engine: None, model })).await?;
+    change(service, &context, Op::CreateDatabase { name: db.clone(), engine: None, model }).boxed().await?;
     service.check_models(&context)?;
     Ok(model)
 }

@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use serde::{Deserialize, Serialize};
 
 use super::activity::subject::Subject;
@@ -152,7 +153,7 @@ pub async fn get(service: &Service, context: &Context, namespace: Namespace, id:
     }
     match service.cluster.state()?.collection_options(&namespace.0, namespace.1.as_str()) {
         Some(options) if options.view.is_some() => {
-            Box::pin(get_from_view(service, context, namespace, &id, options.model)).await
+            get_from_view(service, context, namespace, &id, options.model).boxed().await
         }
         _ => Ok(found),
     }

@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
 
 use super::{Context, Service, relay};
@@ -62,7 +63,7 @@ impl Service {
         if col.check_in(ValueModel::Json).is_ok() {
             return Ok(());
         }
-        col.check_in(Box::pin(self.model(context, db)).await.unwrap_or(context.call.models.default_model()))
+        col.check_in(self.model(context, db).boxed().await.unwrap_or(context.call.models.default_model()))
     }
 
     /// Whether this node must catch up before it looks up the model of `db`.
@@ -89,7 +90,7 @@ impl Service {
                 Ok(done) => return Ok(done),
                 Err(error) => error,
             };
-            if restarts == MAX_RESTARTS || !Box::pin(self.is_caused_by_outdated_model(context, &error)).await? {
+            if restarts == MAX_RESTARTS || !self.is_caused_by_outdated_model(context, &error).boxed().await? {
                 return Err(error);
             }
             context.call.models.clear();
@@ -137,6 +138,6 @@ impl Service {
     /// Tries to catch up for at most `limit`. The operation itself reports a failure of the cluster.
     async fn refresh_catalog(&self, context: &Context, limit: Duration) {
         let consistency = context.read_options.clone().unwrap_or_default().consistency();
-        Box::pin(tokio::time::timeout(limit, self.cluster.ready_to_read(&context.call, consistency, None))).await.ok();
+        tokio::time::timeout(limit, self.cluster.ready_to_read(&context.call, consistency, None)).boxed().await.ok();
     }
 }

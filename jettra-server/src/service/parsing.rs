@@ -5,6 +5,7 @@
 
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::response_budget::{BudgetPermit, ResponseBudget};
@@ -85,7 +86,7 @@ impl ParseBudget {
             .saturating_mul(PARSED_BYTES_PER_BYTE)
             .saturating_add(cost.patterns.saturating_mul(PATTERN_BYTES));
         let busy = |_| Error::busy("other large queries use the memory for parsed requests: try again in a moment");
-        Box::pin(self.0.acquire(bytes, timeout)).await.map(Some).map_err(busy)
+        self.0.acquire(bytes, timeout).boxed().await.map(Some).map_err(busy)
     }
 }
 

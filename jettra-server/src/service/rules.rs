@@ -1,6 +1,7 @@
 //! Validation rules: the checks and indexes that a new rule needs before it is written.
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 
 use super::indexes::{self, CreationStatus};
 use super::parsing::off_runtime;
@@ -88,15 +89,10 @@ pub(super) async fn create_needed_indexes(service: &Service, call: &Call, writes
             }
             let definition = needed.definition_beside(known.iter().map(|(index, _)| &*index.definition))?;
             let place = format!("{col}.{}", definition.field());
-            let (status, _) = Box::pin(indexes::build(
-                service,
-                call,
-                None,
-                (write.db.clone(), col),
-                definition,
-                crate::limits::INDEX_BUILD,
-            ))
-            .await?;
+            let (status, _) =
+                indexes::build(service, call, None, (write.db.clone(), col), definition, crate::limits::INDEX_BUILD)
+                    .boxed()
+                    .await?;
             if status != CreationStatus::Created {
                 let message =
                     format!("the index on {place} is still being built, and these rules need it: try again later");

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
 
 use super::call::Call;
@@ -90,7 +91,7 @@ impl Forwarder {
                         }
                     };
                     // In a box, or each write on the leader would carry the room for it.
-                    match Box::pin(sent).await {
+                    match sent.boxed().await {
                         Ok(done) => return Ok(Reached::There(done)),
                         Err(PeerError::Refused(e)) if !never_begun(&e) && (!repeatable || !may_repeat(&e)) => {
                             return Err(if doubt { Error::in_doubt(e.message()) } else { e });

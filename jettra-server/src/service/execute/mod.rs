@@ -7,6 +7,8 @@ mod write;
 
 pub use self::outcome::{Outcome, WriteSummary};
 pub use self::read::Delivery;
+use futures_util::FutureExt as _;
+
 use super::context::Context;
 use super::output;
 use super::shared::Service;
@@ -28,7 +30,7 @@ pub async fn execute(
     if let Operation::Aggregate { scan, pipeline } = &operation
         && let Some(target) = pipeline.target.clone()
     {
-        let index = Box::pin(output::run(service, context, database, (scan.clone(), pipeline.clone()), target)).await?;
+        let index = output::run(service, context, database, (scan.clone(), pipeline.clone()), target).boxed().await?;
         return Ok(if matches!(delivery, Delivery::Cursor(_)) {
             Outcome::Cursor(None)
         } else {
@@ -36,8 +38,8 @@ pub async fn execute(
         });
     }
     if operation.writes() {
-        Box::pin(write::execute(service, context, database, operation)).await
+        write::execute(service, context, database, operation).boxed().await
     } else {
-        Box::pin(read::execute(service, context, database, operation, delivery)).await
+        read::execute(service, context, database, operation, delivery).boxed().await
     }
 }

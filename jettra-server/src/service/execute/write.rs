@@ -1,6 +1,7 @@
 //! Operations that change documents, indexes or collections.
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
 
 use super::outcome::{Outcome, WriteSummary};
@@ -54,7 +55,7 @@ pub(super) async fn execute(
             let bulk = Bulk { namespace: (db, collection), model, is_ordered, may_split };
             return bulk.run(service, context, operations).await.map(Outcome::Bulk);
         }
-        operation => (Box::pin(change_schema(service, context, (db, model), operation)).await?, None),
+        operation => (change_schema(service, context, (db, model), operation).boxed().await?, None),
     };
     let Some(Returned { rows, index }) = rows else { return Ok(Outcome::Write(summary)) };
     let mut out = Vec::new();
