@@ -28,6 +28,9 @@ pub const LEVEL: u64 = 10;
 
 /// From this level on, `apply` finds and changes a single document itself.
 pub const MODIFY: u64 = 8;
+/// From this level on, commands may carry pipelines, SQL conditions, `$expr` and collations, and `modify` may merge
+/// index ranges or scan a small collection.
+pub const EXTENDED_MODIFY: u64 = 10;
 /// From this level on, the `modify` commands of a bulk write share log entries.
 pub const SEQUENCES: u64 = 9;
 /// From this level on, `$currentDate` gives each updated document its own BSON timestamp.

@@ -1,14 +1,11 @@
 //! What an update statement does to each document.
 
-use bytes::Bytes;
-
 use super::scalar::Scalar;
+use crate::document::ValueModel;
 use crate::document::compose::ObjectWriter;
-use crate::document::filter::Filter;
 use crate::document::path::Path;
-use crate::document::update::{Update, UpdateTime};
+use crate::document::update::Update;
 use crate::document::value::{Kind, Value};
-use crate::document::{Collate, Collation, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::logical::Pipeline;
 
@@ -28,14 +25,6 @@ pub enum Change {
     Filtered { operators: Vec<u8>, array_filters: Vec<u8> },
     /// Stages that compute the new document, as a JSON array.
     Pipeline(Vec<u8>),
-}
-
-/// A [`Change`], parsed once for all documents of a statement.
-#[derive(Clone)]
-pub enum Editor {
-    Update(Update),
-    Assignments(Assignments),
-    Pipeline(Pipeline),
 }
 
 impl Change {
@@ -61,17 +50,15 @@ impl Change {
     ///
     /// # Errors
     /// `bad_request`, or `too_large` for too many path components.
-    pub fn editor(&self, model: ValueModel) -> Result<Editor> {
+    pub fn editor(&self, model: ValueModel) -> Result<Update> {
         if let Change::Operators(operators) | Change::Filtered { operators, .. } = self {
             check_path_components(model.value(operators))?;
         }
         match self {
-            Change::Operators(json) | Change::Replacement(json) => Update::parse(json, model).map(Editor::Update),
-            Change::Filtered { operators, array_filters } => {
-                Update::parse_filtered(operators, array_filters, model).map(Editor::Update)
-            }
-            Change::Assignments(assignments) => Ok(Editor::Assignments(assignments.clone())),
-            Change::Pipeline(json) => Pipeline::parse_update(json, model).map(Editor::Pipeline),
+            Change::Operators(json) | Change::Replacement(json) => Update::parse(json, model),
+            Change::Filtered { operators, array_filters } => Update::parse_filtered(operators, array_filters, model),
+            Change::Assignments(assignments) => Ok(assignments.update().clone()),
+            Change::Pipeline(json) => Ok(Update::pipeline(Pipeline::parse_update(json, model)?, model)),
         }
     }
 }
@@ -98,58 +85,6 @@ fn check_path_components(operators: Value<'_>) -> Result<()> {
         }
     }
     Ok(())
-}
-
-impl Collate for Editor {
-    fn collate(&mut self, collation: &Collation) {
-        match self {
-            Editor::Update(update) => update.collate(collation),
-            Editor::Assignments(assignments) => assignments.0.collate(collation),
-            Editor::Pipeline(pipeline) => pipeline.collate(collation),
-        }
-    }
-}
-
-impl Editor {
-    /// Whether `apply` may evaluate it.
-    pub fn is_replicable(&self) -> bool {
-        match self {
-            Editor::Update(update) => update.is_replicable(),
-            Editor::Assignments(assignments) => assignments.update().is_replicable(),
-            Editor::Pipeline(_) => false,
-        }
-    }
-
-    /// Whether a collation may change its result.
-    pub fn compares_values(&self) -> bool {
-        !matches!(self, Editor::Update(update) if !update.compares_values())
-    }
-
-    /// The new version of a document that `filter` selected. `time` is the value of `$currentDate`.
-    ///
-    /// # Errors
-    /// `bad_request` if the change does not fit the document or changes its `_id`.
-    pub fn apply(&self, document: &Bytes, filter: &Filter, time: UpdateTime) -> Result<Vec<u8>> {
-        match self {
-            Editor::Update(update) => update.apply_matched(document, filter, time),
-            Editor::Assignments(assignments) => assignments.update().apply(document, time.ms),
-            Editor::Pipeline(pipeline) => {
-                Update::replacement(filter.model().value(&pipeline.transform(document.clone())?))
-                    .apply(document, time.ms)
-            }
-        }
-    }
-
-    /// The document that an upsert inserts if nothing matches `filter`.
-    ///
-    /// # Errors
-    /// As [`Editor::apply`], and if the equalities of the filter contradict each other.
-    pub fn upserted(&self, filter: &Filter, time: UpdateTime) -> Result<Vec<u8>> {
-        match self {
-            Editor::Update(update) => update.upserted(filter, time),
-            Editor::Assignments(_) | Editor::Pipeline(_) => self.apply(&Update::seed(filter)?.into(), filter, time),
-        }
-    }
 }
 
 /// The assignments of a `SET`, of which at least one reads the document.

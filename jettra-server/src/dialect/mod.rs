@@ -27,7 +27,7 @@ mod text;
 
 use serde_json::value::RawValue;
 
-pub use change::{Change, Editor};
+pub use change::Change;
 pub use operation::{
     BulkOperation, BulkOperations, CollectionChange, Condition, Find, Index, IndexChoice, Modification, Operation,
     ParseCost, Returning, Statement,

@@ -23,7 +23,7 @@ use crate::error::{Error, Result};
 use crate::query::Budget;
 use crate::query::exec::Executor;
 pub use crate::query::logical::IndexChoice;
-use crate::query::logical::{FindProjection, Input, Output, Pipeline, Plan, Scan};
+use crate::query::logical::{Column, FindProjection, Input, Output, Pipeline, Plan, Scan};
 use crate::state::Image;
 
 /// A query or a write, checked as far as it can be without the documents. JSON in it is compact and checked.
@@ -355,6 +355,16 @@ impl Condition {
         })
     }
 
+    /// Whether [`Condition::check_names`] has anything to check.
+    pub fn has_ambiguities(&self) -> bool {
+        !self.ambiguities.is_empty()
+    }
+
+    /// The `WHERE` clause, if the condition is SQL.
+    pub fn sql_expression(&self) -> Option<&Expression> {
+        self.lowered.as_deref()
+    }
+
     /// Checks the ambiguous words of the statement against the documents of its collection.
     ///
     /// # Errors
@@ -427,6 +437,12 @@ impl Collate for Returning {
 }
 
 impl Returning {
+    /// The expressions of its named columns.
+    pub fn expressions(&self) -> impl Iterator<Item = &Expression> {
+        let columns = if let Output::Columns(columns) = &self.output { &columns[..] } else { &[] };
+        columns.iter().filter_map(|column| if let Column::Named(_, value) = column { Some(value) } else { None })
+    }
+
     /// The row for a document, as a JSON object.
     ///
     /// # Errors

@@ -22,6 +22,7 @@
 //! - [`metadata`]: the score or distance of a search result
 //! - `patch`, [`update`]: a change of some of its fields, as in RFC 7396 and as in MongoDB
 //! - [`collation`]: the order of strings in a language; `index_collation`: that of an index
+//! - `reshape`: the stages that change one document; [`environment`]: the collation, time and seed in a command
 //! - [`difference`]: the fields that an update changed
 //! - [`compose`]: objects and arrays that are made of others; [`statistics`]: sums and deviations; `zone`: time zones
 //! - [`table`]: operator tables; [`place`]: positions in error messages; `pattern`: regular expressions
@@ -35,6 +36,7 @@ pub mod date_literal;
 mod date_string;
 pub mod decimal;
 pub mod difference;
+pub mod environment;
 mod expiry;
 pub mod expression;
 pub mod extended;
@@ -70,6 +72,7 @@ mod pattern;
 pub mod place;
 pub mod projection;
 mod regex_cost;
+pub(crate) mod reshape;
 pub mod rule;
 pub mod schema;
 pub(crate) mod semantics;
@@ -93,6 +96,7 @@ mod zone;
 
 pub use body::{Document, IdentifiedDocument, too_large};
 pub use collation::{Collate, Collation};
+pub use environment::Environment;
 pub use filter::Filter;
 pub use index::IndexDefinition;
 pub use model::ValueModel;

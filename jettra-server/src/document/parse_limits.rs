@@ -65,6 +65,17 @@ impl ParseLimits {
     pub const REPLICATED_BSON: ParseLimits =
         ParseLimits { filter_bytes: 4 << 20, list_values: 100_000, ..Self::REPLICATED };
 
+    /// For the filters and pipelines of [`crate::feature::EXTENDED_MODIFY`], which are parsed for every command.
+    pub const STATEMENT: ParseLimits = ParseLimits {
+        list_values: 100_000,
+        expression_bytes: 256 << 10,
+        total_parts: 100_000,
+        compiled_pattern_bytes: &[4 << 10, 32 << 10],
+        total_compiled_bytes: 128 << 10,
+        position_bytes: 512,
+        ..Self::REPLICATED
+    };
+
     pub fn replicated(model: ValueModel) -> &'static ParseLimits {
         if model.is_bson() { &Self::REPLICATED_BSON } else { &Self::REPLICATED }
     }

@@ -1,6 +1,6 @@
 //! The position of a value within a filter, expression or pipeline, and the error messages that name it.
 
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use super::model::ValueModel;
@@ -21,6 +21,24 @@ pub(crate) struct Together {
     parts: AtomicUsize,
     /// The value of `$$NOW` in milliseconds since 1970, fixed at its first use.
     pub now_ms: OnceLock<u64>,
+    /// The seed of `$rand` inside `apply`, and the number of values that were drawn.
+    seed: Option<(u64, AtomicU64)>,
+}
+
+impl Together {
+    /// For expressions that every replica must evaluate alike.
+    pub fn fixed(now_ms: u64, seed: u64) -> Together {
+        Together { now_ms: now_ms.into(), seed: Some((seed, AtomicU64::new(0))), ..Together::default() }
+    }
+
+    /// The next 64 bits for `$rand`.
+    pub fn random(&self) -> u64 {
+        let Some((seed, draws)) = &self.seed else { return u64::from_le_bytes(crate::sys::random::bytes()) };
+
+        let input = [*seed, draws.fetch_add(1, Ordering::Relaxed)].map(u64::to_le_bytes);
+        let hash = blake3::hash(input.as_flattened());
+        u64::from_le_bytes(std::array::from_fn(|n| hash.as_bytes()[n]))
+    }
 }
 
 /// Where in a filter something stands: `$or.1.age`.

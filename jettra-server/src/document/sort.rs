@@ -8,6 +8,7 @@ use super::metadata::Meta;
 use super::model::ValueModel;
 use super::names::{shown, shown_in};
 use super::path::Path;
+use super::steps::{Shape, StepBudget, VALUE_STEPS};
 use super::unicode;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
@@ -194,6 +195,18 @@ impl Sort {
         let mut key = Vec::with_capacity(32);
         self.push_values(&mut key, document);
         key
+    }
+
+    /// Like [`Sort::values`] inside `apply`.
+    pub(crate) fn values_within(&self, document: &[u8], budget: &StepBudget) -> Result<Vec<u8>> {
+        let shape = Shape::of(document);
+
+        for part in &self.parts {
+            budget.charge(2 * shape.walk(&part.path))?;
+            let found = Shape::at(&part.path, self.model.value(document));
+            budget.charge(self.collation.scale(2 * found.scan() * (1 + found.depth)) + found.values * VALUE_STEPS)?;
+        }
+        Ok(self.values(document))
     }
 
     /// Appends bytes that sort as what stands at the paths.

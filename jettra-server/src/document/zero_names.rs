@@ -20,7 +20,7 @@ pub fn error(name: &str) -> Error {
 }
 
 /// Rejects a value that has more such names than `old`.
-pub(super) fn check_added(new: &[u8], old: &[u8]) -> Result<()> {
+pub(crate) fn check_added(new: &[u8], old: &[u8]) -> Result<()> {
     match find(new).last() {
         Some(name) if find(new).count() > find(old).count() => Err(error(&name)),
         _ => Ok(()),

@@ -4,7 +4,7 @@
 //!
 //! - [`access`]: the roles that operations require; every operation checks them itself
 //! - [`execute`]: runs the queries and updates of every entry point; [`queries`] and [`statements`] parse them from text
-//! - [`documents`], [`update_spec`], [`update_many`], `update_one`, `update_sequence`, [`bulk_write`], [`query`], [`cursors`], [`transactions`]: reads and writes
+//! - [`documents`], [`update_spec`], [`update_many`], `update_one`, `modify_command`, `update_sequence`, [`bulk_write`], [`query`], [`cursors`], [`transactions`]: reads and writes
 //! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
 //! - [`options`], [`tail`], `output`: collection options, following a capped collection, and `$out` and `$merge`
@@ -37,6 +37,7 @@ pub mod indexes;
 pub mod limit_table;
 pub mod metric_table;
 mod models;
+mod modify_command;
 pub mod options;
 mod output;
 pub mod parsing;

@@ -111,11 +111,11 @@ pub(super) async fn run_part(
     service: &Service,
     context: &Context,
     (db, col): Namespace,
-    spec: UpdateSpec,
+    mut spec: UpdateSpec,
     operation: &mut Option<Arc<Tracked>>,
 ) -> Result<UpdateResult> {
     access::check_write(&context.principal, &db, &col)?;
-    if let Some(result) = update_one::run(service, context, (&db, &col), &spec).await? {
+    if let Some(result) = update_one::run(service, context, (&db, &col), &mut spec).await? {
         return Ok(result);
     }
     let spec = Arc::new(spec);
@@ -251,6 +251,11 @@ async fn attempt(
         return Ok(UpdateResult { rows: Some(rows), document, ..UpdateResult::new(matched, &[], index) });
     }
     operation.set_committing();
+    if let (1, [write]) = (matched, &writes[..])
+        && let Some(result) = update_one::run_found(service, context, spec, write, search.as_ref()).await?
+    {
+        return Ok(result);
+    }
     rules::prepare_new(service, &context.call, &writes).await?;
     let is_stored = key.is_some() && service.cluster.state()?.feature_level() >= feature::MODIFY;
     let op = Op::Amend { matched, writes, search, returned: document.clone().filter(|_| is_stored) };
@@ -348,7 +353,7 @@ impl UpdateSpec {
             let id = DocumentId::parse(&found.id)?;
             let rev = rev_of(&found.id)?;
             let time = time.after(gathered.matched + 1);
-            let changed = editor.as_ref().map(|editor| editor.apply(&found.body, condition.filter(), time));
+            let changed = editor.as_ref().map(|editor| editor.apply_matched(&found.body, condition.filter(), time));
             let changed = changed.transpose()?.map(Bytes::from);
             if let Some(returning) = &self.returning {
                 gathered.rows.push(returning.row(changed.as_ref().unwrap_or(&found.body), &budget)?);
@@ -431,7 +436,10 @@ impl UpdateSpec {
         {
             return Ok(None);
         }
-        let filter = self.modification.condition.filter().replicable(state.feature_level());
+        let filter = self.modification.condition.filter();
+        // `$text` and `$near` need their index.
+        let without_search = filter.has_search().then(|| filter.replicable(state.feature_level()));
+        let may_match = |body: &Bytes| without_search.as_ref().unwrap_or(filter).matches(body).unwrap_or(true);
         let known: HashSet<&str> = gathered.writes.iter().map(|write| write.action.id().as_str()).collect();
         let (mut position, upto) = (Position::after(rev), state.applied().rev);
         while position < Position::after(upto) {
@@ -440,7 +448,7 @@ impl UpdateSpec {
             let Changes::Run { changes, through } = step else { return Err(overtaken(rev)) };
             for changed in changes {
                 let is_missing = match (&changed.change, &changed.doc) {
-                    (state::Change::Saved { id }, Some(body)) => filter.matches(body)? && !known.contains(id.as_str()),
+                    (state::Change::Saved { id }, Some(body)) => !known.contains(id.as_str()) && may_match(body),
                     (state::Change::Renamed { .. }, _) => true,
                     _ => false,
                 };
@@ -450,7 +458,7 @@ impl UpdateSpec {
             }
             position = through;
         }
-        Ok(Some(Search::new(upto, &filter)))
+        Ok(Some(Search::at_level(upto, filter, state.feature_level())))
     }
 }
 

@@ -8,7 +8,8 @@ use serde::{Deserialize, Serialize};
 
 use super::documents::unexpected_result;
 use super::parsing::ParseCost;
-use crate::dialect::{Change, Editor, Modification, Returning};
+use crate::dialect::{Change, Modification, Returning};
+use crate::document::update::Update;
 use crate::document::{Collate, Collation, ValueModel};
 use crate::error::Result;
 use crate::query::Cursor;
@@ -71,7 +72,7 @@ pub struct UpdateSpec {
     pub(super) model: ValueModel,
     pub(super) modification: Modification,
     /// The parsed change. Its error is reported only after the checks of access and of earlier attempts.
-    pub(super) editor: Option<Result<Arc<Editor>>>,
+    pub(super) editor: Option<Result<Arc<Update>>>,
     pub(super) returning: Option<Returning>,
     /// The version of a single document to return.
     pub(super) image: Option<Image>,
@@ -124,7 +125,7 @@ impl UpdateSpec {
     }
 
     /// The parsed change; `None` for a delete.
-    pub(super) fn editor(&self) -> Result<Option<Arc<Editor>>> {
+    pub(super) fn editor(&self) -> Result<Option<Arc<Update>>> {
         self.editor.clone().transpose()
     }
 }

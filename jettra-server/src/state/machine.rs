@@ -14,8 +14,7 @@ use super::model::{
 };
 use super::pins::{Pin, Pins};
 use super::positions::DirectoryCache;
-use super::stage::Gaps;
-use super::stage::Stage;
+use super::stage::{Gaps, ScanCache, Stage};
 use super::timeline::Timeline;
 use super::view::View;
 use crate::document::steps::StepBudget;
@@ -54,6 +53,8 @@ struct Inner {
     expiry_cursors: Mutex<BTreeMap<CollectionId, Vec<u8>>>,
     /// See [`Stage::gaps`]; taken after `writer`.
     gaps: Mutex<Gaps>,
+    /// See [`Stage::scan_cache`]; taken after `writer`.
+    scan_cache: Mutex<ScanCache>,
     /// See [`Stage::has_system_garbage`].
     has_system_garbage: AtomicBool,
     /// The writes since the last [`State::reclaim_owed`].
@@ -86,6 +87,7 @@ impl State {
             queue_fronts: Mutex::default(),
             expiry_cursors: Mutex::default(),
             gaps: Mutex::default(),
+            scan_cache: Mutex::default(),
             has_system_garbage,
             unreclaimed: Mutex::default(),
             highest_ids: Mutex::default(),
@@ -205,12 +207,15 @@ impl State {
         stage.highest_ids = std::mem::take(&mut highest_ids);
         let mut gaps = self.0.gaps.lock();
         stage.gaps = std::mem::take(&mut gaps);
+        let mut scan_cache = self.0.scan_cache.lock();
+        stage.scan_cache = std::mem::take(&mut scan_cache);
         stage.without_tombstones = Arc::clone(&self.0.ledger.lock().without_tombstones);
         let outcome = write(&mut stage)?;
         for (collection, bytes) in &stage.archived {
             self.0.ledger.lock().account(*collection).added_bytes += bytes;
         }
         *gaps = std::mem::take(&mut stage.gaps);
+        *scan_cache = std::mem::take(&mut stage.scan_cache);
         *queue_fronts = std::mem::take(&mut stage.queue_fronts);
         *expiry_cursors = std::mem::take(&mut stage.expiry_cursors);
         *highest_ids = std::mem::take(&mut stage.highest_ids);

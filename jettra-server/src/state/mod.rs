@@ -63,7 +63,7 @@ mod view;
 
 pub use apply::{MAX_TOUCHED_BYTES, UNMETERED_STEPS, is_operation_error, upsert_conflict};
 pub use command::{
-    Access, Action, By, CollectionAction, Command, Condition, Edit, HistoryOp, Image, IndexBy, IndexChange,
+    Access, Action, By, CollectionAction, Command, Condition, Edit, Extension, HistoryOp, Image, IndexBy, IndexChange,
     KeyRejection, Models, Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Write,
     stamp,
 };

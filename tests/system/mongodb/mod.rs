@@ -10,7 +10,7 @@
 //! - `replica_set`: discovery and failover; `names`: collection names; `unique`: duplicate keys
 //! - `users`: the user commands; `counters`: statistics
 //! - `type_loss`: typed values in `json` databases
-//! - `bulk_writes`: statements that share log entries
+//! - `bulk_writes`: statements that share log entries; `single_updates`: contended updates of one document
 //! - `explain`: plans and hints; `long_ids`: long values of `_id`
 //! - `cursors`: snapshots and ownership; `suspended`: their memory and their end
 //! - `sizes`: limits as BSON; `streams`: change events; `arguments`: options and DBRefs
@@ -34,6 +34,7 @@ mod oplog;
 mod parsing;
 mod replica_set;
 mod sessions;
+mod single_updates;
 mod sizes;
 mod stages;
 mod streams;

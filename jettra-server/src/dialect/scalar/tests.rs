@@ -29,7 +29,7 @@ fn change(assignments: &str, model: ValueModel) -> Result<Change> {
 
 fn value(expression: &str, model: ValueModel) -> Result<String> {
     let change = change(&format!("v = {expression}"), model)?;
-    let document = change.editor(model)?.apply(
+    let document = change.editor(model)?.apply_matched(
         &Bytes::from(TYPED),
         &Filter::all(model),
         crate::document::update::UpdateTime::of_ms(0),

@@ -19,6 +19,8 @@ use super::value::{Kind, Value};
 pub const VERSION: &str = "icu4x-2.4.1/cldr-49";
 /// Collating a value in `apply` is charged like scanning it this many times. That also limits the memory of its sort key.
 pub(super) const COLLATION_SCANS: u64 = 512;
+/// The same for an estimate that already assumes several passes over each value.
+const ESTIMATE_FACTOR: u64 = 64;
 
 /// An order of strings. The default is the simple one, by code points.
 #[derive(Clone, Default)]
@@ -55,6 +57,11 @@ impl Collation {
     /// Whether it is the order of code points.
     pub fn is_simple(&self) -> bool {
         self.0.is_none()
+    }
+
+    /// Adapts an estimate of steps to comparisons under this collation.
+    pub(super) fn scale(&self, steps: u64) -> u64 {
+        if self.is_simple() { steps } else { steps.saturating_mul(ESTIMATE_FACTOR) }
     }
 
     /// The options as a JSON object, including the defaults of the locale.

@@ -4,14 +4,13 @@ use std::f64::consts::PI;
 
 use dec::{Context, Decimal128};
 
-use super::Evaluated;
 use super::arguments::{Arguments, Operator, list, named, null, number};
+use super::{Evaluated, Prepared};
 use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
 use crate::document::place::quoted;
 use crate::document::value::Kind;
 use crate::error::{Result, ValueFault};
-use crate::sys::random;
 
 pub(super) static OPERATORS: &[Operator] = &[
     list("$sqrt", 1, 1, "The square root", |args| unary(args, NOT_NEGATIVE, libm::sqrt, Some(|cx, x| cx.sqrt(x)))),
@@ -44,7 +43,8 @@ pub(super) static OPERATORS: &[Operator] = &[
         scaled(args, 180.0 / PI, "57.29577951308232087679815481410517")
     }),
     named("$rand", &[], 0, "A new random number from 0 to below 1", |args| {
-        float(args, (u64::from_le_bytes(random::bytes()) >> 11) as f64 / (1_u64 << 53) as f64, &[])
+        let Prepared::Random(source) = &args.call.prepared else { return Err(args.error("has no source")) };
+        float(args, (source.random() >> 11) as f64 / (1_u64 << 53) as f64, &[])
     }),
 ];
 

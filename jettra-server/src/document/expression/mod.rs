@@ -120,6 +120,7 @@ enum Prepared {
     Pattern(Arc<Pattern>),
     ComputedPattern(patterns::LastPattern),
     Order(ElementOrder),
+    Random(Arc<Together>),
     Sql(sql::Parameter),
 }
 
@@ -149,6 +150,11 @@ impl Expression {
     /// The collation of its comparisons.
     pub fn collation(&self) -> &Collation {
         &self.collation
+    }
+
+    /// The value of `$$NOW`, if this expression or one that was parsed with it uses the variable.
+    pub(super) fn now_ms(&self) -> Option<u64> {
+        self.together.now_ms.get().copied()
     }
 
     /// Parses an expression (checked, compact JSON) that stands at `at`.

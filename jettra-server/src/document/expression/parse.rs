@@ -168,6 +168,7 @@ impl Parser {
         let prepared = match operator.takes {
             Takes::Pattern => patterns::prepare(&arguments, &here)?,
             Takes::Order => Prepared::Order(order(operand, &here)?),
+            _ if operator.name == "$rand" => Prepared::Random(at.together.clone()),
             _ => Prepared::None,
         };
         let coercion = coercion(operator, &arguments, at);

@@ -9,7 +9,7 @@ use crate::feature;
 /// Each feature level with the operators that it added.
 static LEVELS: &[(u64, &[&str])] = &[(feature::COLLECTION_OPTIONS, LEVEL_9)];
 
-/// `$rand` is listed because stored errors name it. A validator rejects it, and so must any other user in `apply`.
+/// A validator rejects `$rand`. Any other user in `apply` must give it a seed through an `Environment`.
 #[rustfmt::skip]
 const LEVEL_9: &[&str] = &[
     "$add", "$subtract", "$multiply", "$divide", "$mod", "$abs", "$ceil", "$floor", "$round", "$trunc", "$sqrt", "$pow",

@@ -67,7 +67,7 @@ impl Operand {
 
 impl Condition {
     /// The values that it compares with, without those of nested conditions.
-    fn operands(&self) -> &[Operand] {
+    pub(super) fn operands(&self) -> &[Operand] {
         match self {
             Condition::Equal(operand) | Condition::Compare(_, operand) => std::slice::from_ref(operand),
             Condition::In(operands) => operands,

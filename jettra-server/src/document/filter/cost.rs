@@ -72,13 +72,36 @@ impl Cost {
     }
 }
 
-/// The paths that a test reads, each with the cost of its condition. Expressions are not evaluated inside `apply`.
+/// The paths that a test reads, each with the cost of its condition. Expressions charge for themselves.
 fn conditions(test: &Test) -> Vec<(&Path, Cost)> {
     match test {
         Test::All(tests) | Test::Any(tests) => tests.iter().flat_map(conditions).collect(),
         Test::Not(test) => conditions(test),
         Test::At(path, condition) => vec![(path, Cost::of(condition))],
         Test::Expression(_) | Test::Schema(_) | Test::Search(_) => Vec::new(),
+    }
+}
+
+/// The cost of a filter if each condition reads the whole document.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Rate {
+    scans: u64,
+    per_value: u64,
+}
+
+impl Rate {
+    pub fn of(test: &Test) -> Rate {
+        let mut rate = Rate { scans: 0, per_value: 0 };
+
+        for (path, cost) in conditions(test) {
+            rate.scans += cost.walks.max(1) * path.names().len() as u64 + cost.scans;
+            rate.per_value += cost.per_value;
+        }
+        rate
+    }
+
+    pub fn steps(self, document: Shape) -> u64 {
+        self.scans.saturating_mul(document.scan()).saturating_add(self.per_value.saturating_mul(document.values))
     }
 }
 

@@ -1,7 +1,8 @@
 //! Filters: which documents are meant. One kind for queries, counts, watches, partial indexes, updates and aggregation.
 //!
 //! A filter is parsed once (`parse`) and then looks at raw JSON; no tree is made of a document. `implies` says whether
-//! whatever passes one filter passes another, `show` writes it as JSON again.
+//! whatever passes one filter passes another, `show` writes it as JSON again. `logged` is its form in a command, and
+//! `metered` evaluates that form inside `apply`.
 
 mod bits;
 mod collate;
@@ -9,7 +10,9 @@ mod cost;
 mod dates;
 mod evaluate;
 mod implies;
+mod logged;
 mod memory;
+mod metered;
 mod operand;
 mod parse;
 mod position;
@@ -22,6 +25,8 @@ mod tests;
 
 pub(crate) use dates::{DateCondition, DateOperands, sorted};
 pub(crate) use implies::{implies, needs_one_of};
+pub use logged::LoggedFilter;
+pub use metered::MeteredFilter;
 pub(crate) use operand::{Comparison, Operand, TypeName, has_null, is_nan};
 #[cfg(test)]
 pub(crate) use parse::reference;
@@ -61,7 +66,7 @@ pub(crate) enum Test {
     Expression(Box<Expression>),
     /// `$text` or `$near`.
     Search(std::sync::Arc<Search>),
-    /// The document satisfies a `$jsonSchema`. Like an expression, it is never part of a replicated search.
+    /// The document satisfies a `$jsonSchema`. It is never part of a replicated search.
     Schema(std::sync::Arc<JsonSchema>),
 }
 
@@ -184,7 +189,7 @@ impl Filter {
         self.test.has(&|condition| matches!(condition, Condition::Regex(_)))
     }
 
-    /// Whether it has a condition that no command carries to `apply`.
+    /// Whether it has a condition that [`Filter::parse_replicated`] must not get.
     pub fn has_local_condition(&self) -> bool {
         self.test.has(&Condition::is_local) || self.has_search()
     }
@@ -199,8 +204,8 @@ impl Filter {
         self.test.has_expression()
     }
 
-    /// The conjuncts that `apply` can evaluate at feature level `level`. The result matches every document that this
-    /// filter matches.
+    /// The conjuncts that a command can carry without an environment; see also [`Filter::logged`]. The result matches
+    /// every document that this filter matches.
     pub fn replicable(&self, level: u64) -> Filter {
         let parts = self.conjuncts().into_iter().map(|test| Filter::new(test.clone(), self.model));
         let parts = parts.filter(|part| !part.has_local_condition() && !part.has_expression());

@@ -2,14 +2,16 @@
 
 use super::file::Case;
 use crate::document::expression::Expression;
+use crate::document::filter::MeteredFilter;
 use crate::document::options::CollectionOptions;
 use crate::document::place::Place;
 use crate::document::rule::Rules;
-use crate::document::steps::{Shape, StepBudget};
-use crate::document::update::{Update, UpdateTime};
+use crate::document::steps::StepBudget;
+use crate::document::update::{Update, UpdatePipeline, UpdateTime};
 use crate::document::work::Work;
-use crate::document::{Filter, Value, ValueModel, json};
+use crate::document::{Environment, Filter, Value, ValueModel, json};
 use crate::error::{Error, Result};
+use crate::feature;
 
 const PLACEHOLDER: &str = r#""?""#;
 
@@ -54,6 +56,7 @@ fn parse(kind: &str, source: &str, model: ValueModel, level: u64) -> Result<Prog
         "filter" => filter(source, level),
         "update" => update(source, level),
         "sql" => Ok(modification(Update::decode_computed(&source, model)?.at_level(level), Filter::all(model), level)),
+        "statement" => statement(source, level),
         "rule" => rule(source, level),
         _ => panic!("unknown kind of case: {kind}"),
     }
@@ -83,8 +86,7 @@ fn filter(source: Value<'_>, level: u64) -> Result<Program> {
         if filter.has_local_condition() {
             return Ok("declined".to_owned());
         }
-        filter.charge(budget, document, Shape::of(document))?;
-        Ok(filter.matches(document)?.to_string())
+        Ok(MeteredFilter::basic(filter.clone()).matches(document, budget)?.to_string())
     }))
 }
 
@@ -109,9 +111,38 @@ fn modification(update: Update, filter: Filter, level: u64) -> Program {
         if !filter.matches(document)? {
             return Ok(text(&update.upserted(&filter, time)?));
         }
-        budget.charge(update.steps(Shape::of(document)))?;
-        Ok(text(&update.apply_matched(document, &filter, time)?))
+        Ok(text(&update.apply_within(document, &filter, time, budget)?))
     })
+}
+
+/// The source is `[filter, pipeline or operators, collation?]`. It upserts if the document does not match.
+fn statement(source: Value<'_>, level: u64) -> Result<Program> {
+    if level < feature::EXTENDED_MODIFY {
+        return Ok(Box::new(|_, _| Ok("not applicable".to_owned())));
+    }
+    let model = source.model();
+    let parts: Vec<String> = source.elements().map(|part| text(&part)).collect();
+    let environment = Environment { collation: parts.get(2).cloned(), now_ms: Some(1_600_000_000_456), seed: Some(5) };
+    let time = UpdateTime::at(1_700_000_000_123, 7, level);
+
+    let run = move |document: &[u8], budget: &StepBudget| {
+        let filter = MeteredFilter::parse(parts[0].as_bytes(), &environment, level, model, budget)?;
+        let change = parts[1].as_bytes();
+        let update = environment.parse(change.len(), level, model, budget, |at| match change {
+            [b'[', ..] => Ok(Update::pipeline(UpdatePipeline::parse(change, at)?, model).at_level(level)),
+            _ => Update::parse_replicated(change, b"[]", level, model),
+        })?;
+
+        if filter.matches(document, budget)? {
+            update.apply_within(document, filter.filter(), time, budget)
+        } else {
+            update.upserted_within(filter.filter(), time, budget)
+        }
+    };
+    // `apply` does not store the errors of a pipeline or a filter.
+    Ok(Box::new(move |document, budget| {
+        Ok(run(document, budget).map_or_else(|_| "failed".to_owned(), |new| text(&new)))
+    }))
 }
 
 /// The source is `{path: rule}`.

@@ -8,8 +8,10 @@ impl Collate for Update {
         self.collation = collation.clone();
         self.array_filters.collate(collation);
         self.assignments.iter_mut().for_each(|(_, value)| value.collate(collation));
-        if let Form::Changes(changes) = &mut self.form {
-            changes.collate(self.model, collation);
+        match &mut self.form {
+            Form::Changes(changes) => changes.collate(self.model, collation),
+            Form::Pipeline(pipeline) => pipeline.collate(collation),
+            Form::Replacement(_) => {}
         }
     }
 }
@@ -17,7 +19,7 @@ impl Collate for Update {
 impl Update {
     /// Whether a collation may change its result.
     pub fn compares_values(&self) -> bool {
-        matches!(&self.form, Form::Changes(changes) if changes.compare_values())
+        self.is_pipeline() || matches!(&self.form, Form::Changes(changes) if changes.compare_values())
     }
 }
 

@@ -6,6 +6,7 @@
 //! - `parse`: from JSON to what happens at which place
 //! - `apply`: from a document to the next one
 //! - `computed`: assignments whose values are expressions; `collate`: collations
+//! - `pipeline`: stages that compute the new document; `metered`: evaluation against a step budget
 //! - `arrays`: the operators on arrays; `time`: the value of `$currentDate`
 //! - `positional`: `$`, `$[]` and `$[name]` in paths; `changes`: the tree of paths
 
@@ -14,7 +15,9 @@ mod arrays;
 mod changes;
 mod collate;
 mod computed;
+mod metered;
 mod parse;
+mod pipeline;
 mod positional;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
@@ -31,6 +34,7 @@ pub(crate) use parse::reference;
 
 use apply::Context;
 use arrays::{Addition, Push, Removal};
+pub use pipeline::UpdatePipeline;
 use positional::ArrayFilters;
 pub use time::UpdateTime;
 
@@ -70,6 +74,7 @@ enum Form {
     /// The whole new document, perhaps without `_id`.
     Replacement(Box<[u8]>),
     Changes(Changes),
+    Pipeline(UpdatePipeline),
 }
 
 /// What happens to the members of an object, or to the elements of an array.
@@ -187,7 +192,7 @@ impl Update {
         matches!(self.form, Form::Replacement(_))
     }
 
-    /// Whether `apply` may evaluate it. Regular expressions and `$expr` depend on libraries that change between versions.
+    /// Whether `apply` may evaluate its operators and array filters. A pipeline qualifies if it parses at the level.
     pub fn is_replicable(&self) -> bool {
         self.has_replicated_operators && self.array_filters.is_replicable()
     }
@@ -207,6 +212,16 @@ impl Update {
         Update::of(Form::Replacement(json.into()), json.model())
     }
 
+    /// The update that replaces a document by the result of a pipeline.
+    pub fn pipeline(pipeline: UpdatePipeline, model: ValueModel) -> Update {
+        Update::of(Form::Pipeline(pipeline), model)
+    }
+
+    /// Whether it is a pipeline.
+    pub fn is_pipeline(&self) -> bool {
+        matches!(self.form, Form::Pipeline(_))
+    }
+
     fn of(form: Form, model: ValueModel) -> Update {
         Update {
             form,
@@ -220,20 +235,17 @@ impl Update {
         }
     }
 
-    /// The document from which an upsert starts: the equalities of its filter.
-    ///
-    /// # Errors
-    /// `bad_request` if two equalities contradict each other.
-    pub fn seed(filter: &Filter) -> Result<Vec<u8>> {
-        Update::of(Form::Changes(Changes::default()), filter.model()).upserted(filter, UpdateTime::of_ms(0))
-    }
-
     /// The new document where nothing passed `filter`: made of the filter's equalities and the update. It has an `_id`
     /// where one of them says so.
     ///
     /// # Errors
     /// As [`Update::apply`], and where two equalities contradict each other.
     pub fn upserted(&self, filter: &Filter, time: UpdateTime) -> Result<Vec<u8>> {
+        self.applied(&self.seed(filter, time)?, &Filter::all(self.model), time, true)
+    }
+
+    /// The document from which an upsert starts: the equalities of its filter.
+    fn seed(&self, filter: &Filter, time: UpdateTime) -> Result<Vec<u8>> {
         let mut fixed = Vec::new();
         equalities(&filter.test, &mut fixed);
         // The id comes first.
@@ -246,8 +258,12 @@ impl Update {
             changes.insert(path.text(), "filter", Action::Set(value.bytes().into()), self.model)?;
         }
         let seed = Update { semantics: self.semantics, ..Update::of(Form::Changes(changes), self.model) };
-        let start = seed.applied(b"{}", &Filter::all(self.model), time, true)?;
-        self.applied(&start, &Filter::all(self.model), time, true)
+        seed.applied(b"{}", &Filter::all(self.model), time, true)
+    }
+
+    /// Stores the result of a pipeline under the rules of a replacement.
+    fn replaced(&self, old: &[u8], new: &[u8]) -> Result<Vec<u8>> {
+        Update { semantics: self.semantics, ..Update::replacement(self.model.value(new)) }.apply(old, 0)
     }
 
     fn applied(&self, document: &[u8], filter: &Filter, time: UpdateTime, is_insert: bool) -> Result<Vec<u8>> {
@@ -258,6 +274,7 @@ impl Update {
                 Some(id) if self.model.value(json).member("_id").is_none() => with_id_first(&id, json),
                 _ => json.to_vec(),
             },
+            Form::Pipeline(pipeline) => return self.replaced(&document, &pipeline.run(&document, None)?),
             Form::Changes(changes) => {
                 let (padding, work, growth) = (&Cell::new(0), &Cell::new(0), &Cell::new(0));
                 let computed = &self.computed_values(document.bytes())?;

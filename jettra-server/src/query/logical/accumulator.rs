@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, HashSet};
 use bytes::Bytes;
 
 use super::ranking::{Keep, Rank, Ranking};
-use super::shape::placed;
 use crate::document::compose::{ArrayWriter, MergedObject};
 use crate::document::expression::{Evaluated, Expression};
 use crate::document::field_set::FieldSet;
 use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
 use crate::document::place::{Place, quoted, unknown};
+use crate::document::reshape::placed;
 use crate::document::sort::Sort;
 use crate::document::statistics::{Deviation, Sum};
 use crate::document::table::{self, Entry, entry};

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use super::plan::Operator;
-use super::shape::Shape;
 use crate::document::compose::ObjectWriter;
 use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Place, SearchForm, quoted};
@@ -11,6 +10,7 @@ use crate::document::geo::near::{Near, non_negative};
 use crate::document::metadata::Meta;
 use crate::document::names::shown;
 use crate::document::path::Path;
+use crate::document::reshape::Shape;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

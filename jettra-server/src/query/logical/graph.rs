@@ -1,10 +1,10 @@
 //! The operands of `$graphLookup`.
 
-use super::shape::Shape;
 use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Place, quoted};
 use crate::document::names::shown;
 use crate::document::path::Path;
+use crate::document::reshape::Shape;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

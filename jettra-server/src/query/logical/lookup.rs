@@ -1,11 +1,11 @@
 //! The operands of `$lookup`.
 
 use super::bind;
-use super::shape::Shape;
 use crate::document::expression::Expression;
 use crate::document::filter::{Condition, Filter, Operand, Place, Test, quoted, sorted};
 use crate::document::names::shown;
 use crate::document::path::Path;
+use crate::document::reshape::Shape;
 use crate::document::value::{Kind, Value};
 use crate::document::{ValueModel, numeric_id};
 use crate::error::Result;

@@ -3,7 +3,7 @@
 //! - `plan`: a scan and its stages. Joins, unions and facets contain further plans
 //! - `demand`: what the stages need from the scan; `dependencies`: their other inputs
 //! - `parse`: the table of pipeline stages; `bind`: variables of `let`
-//! - `shape`, `projection`, `columns`: the fields of a result; `positions`: of those that are removed and set again
+//! - `projection`, `columns`: the fields of a result; `positions`: of those that are removed and set again
 //! - `group`, `accumulator`, `ranking`: groups and their values
 //! - `order`, `join`, `lookup`, `graph`, `unwind`, `geo_near`: the operands of those stages
 //! - `target`: the operands of `$out` and `$merge`
@@ -27,10 +27,10 @@ mod positions;
 mod projection;
 mod ranking;
 mod redact;
-mod shape;
 mod target;
 mod unwind;
 
+pub(super) use crate::document::reshape::placed;
 pub use accumulator::{Accumulator, Summary};
 pub use bind::Variables;
 pub use columns::{Column, Output};
@@ -44,7 +44,6 @@ pub(super) use parse::bound_pipeline;
 pub(super) use plan::{Facets, Lookup};
 pub use plan::{IndexChoice, Input, Operator, Pipeline, Plan, Scan, Stage};
 pub use projection::FindProjection;
-pub(super) use shape::placed;
 pub use target::{Merge, Target, WhenMatched, WhenNotMatched};
 pub(super) use unwind::Unwind;
 #[cfg(test)]

@@ -13,7 +13,6 @@ use super::lookup::{LookupOperands, Template};
 use super::order::SortKey;
 use super::plan::{Input, Lookup, Operator, Pipeline, Plan, Stage};
 use super::positions;
-use super::shape::Shape;
 use super::target::Target;
 use super::unwind::Unwind;
 use crate::document::ValueModel;
@@ -23,8 +22,10 @@ use crate::document::index_fault::IndexFault;
 use crate::document::json;
 use crate::document::names::shown;
 use crate::document::parse_limits::OPERATOR_PARTS;
+use crate::document::reshape::{Shape, omits_id, parse_new_root, projects_id};
 use crate::document::sort::Sort;
 use crate::document::table::{self, Entry, entry};
+use crate::document::update::UpdatePipeline;
 use crate::document::value::{Kind, Value};
 use crate::error::{CollectionFault, Error, Result};
 use crate::limits::PARSED_BYTES_PER_BYTE;
@@ -165,7 +166,13 @@ impl Pipeline {
     ///
     /// # Errors
     /// As [`Pipeline::parse`].
-    pub fn parse_update(text: &[u8], model: ValueModel) -> Result<Pipeline> {
+    pub fn parse_update(text: &[u8], model: ValueModel) -> Result<UpdatePipeline> {
+        let parsed = UpdatePipeline::parse(text, &Place::query(model));
+        if parsed.is_ok() {
+            return parsed;
+        }
+
+        // Only the parser of all stages can tell an unknown stage from an unsupported one.
         let pipeline = Pipeline::parse(text, model)?;
         match pipeline.stages.iter().find(|stage| !matches!(stage.operator, Operator::Shape(_) | Operator::Replace(_)))
         {
@@ -178,7 +185,7 @@ impl Pipeline {
             None if pipeline.target.is_some() => {
                 Err(CollectionFault::InvalidOptions.error("an update pipeline cannot contain $out or $merge"))
             }
-            None => Ok(pipeline),
+            None => parsed,
         }
     }
 }
@@ -262,14 +269,6 @@ fn always(_: Value<'_>) -> bool {
 
 fn never(_: Value<'_>) -> bool {
     false
-}
-
-fn omits_id(operand: Value<'_>) -> bool {
-    operand.member("_id").is_none()
-}
-
-fn projects_id(operand: Value<'_>) -> bool {
-    operand.member("_id").is_none_or(|id| matches!(id.bytes(), b"1" | b"true" | br#""$_id""#))
 }
 
 fn groups_by_id(operand: Value<'_>) -> bool {
@@ -408,10 +407,7 @@ fn replace_with(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
 }
 
 fn replace_root(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
-    match json.member("newRoot") {
-        Some(root) if json.members().count() == 1 => replace_with(root, &at.below("newRoot")),
-        _ => Err(at.error(format!("$replaceRoot takes {{\"newRoot\":…}}, not {}", quoted(json)))),
-    }
+    Ok(vec![Operator::Replace(Arc::new(parse_new_root(json, at)?))])
 }
 
 fn sort(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {

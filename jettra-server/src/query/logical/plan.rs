@@ -13,15 +13,14 @@ use super::join::Join;
 use super::lookup::LookupOperands;
 use super::order::{OrderKey, SortKey};
 use super::projection::FindProjection;
-use super::shape::Shape;
 use super::target::Target;
 use super::unwind::Unwind;
 use crate::document::expression::Expression;
 use crate::document::field_set::FieldSet;
-use crate::document::filter::quoted;
 use crate::document::index_pattern::KeyPattern;
 use crate::document::metadata;
 use crate::document::path::Path;
+use crate::document::reshape::{Shape, replace_root};
 use crate::document::{Collate, Collation, Filter, Sort, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::cursor::Cursor;
@@ -265,7 +264,7 @@ impl Pipeline {
         })
     }
 
-    /// Applies a projection, or a pipeline from [`Pipeline::parse_update`], to one document.
+    /// Applies a projection to one document.
     ///
     /// # Errors
     /// `bad_request` if an expression cannot be evaluated, `too_large` if the result is too large.
@@ -343,14 +342,7 @@ impl Stage {
         match &self.operator {
             Operator::Shape(shape) => shape.apply(&document, None, at),
             Operator::Project(projection, filter) => projection.apply(document, filter),
-            Operator::Replace(expression) => match expression.evaluate(&document)? {
-                Some(root) if expression.model().value(&root).is_object() => Ok(root.into_owned().into()),
-                other => {
-                    let found = other.map_or_else(|| "missing".to_owned(), quoted);
-                    Err(Error::bad_request(format!("the new document would be {found}, which is not an object"))
-                        .with_location(at))
-                }
-            },
+            Operator::Replace(root) => replace_root(root, &document, at, None),
             _ => Err(Error::internal(format!("{at} cannot update a document"))),
         }
     }

@@ -7,12 +7,10 @@ use std::sync::Arc;
 
 use super::plan::{Operator, Stage};
 use crate::document::field_set::FieldSet;
-
-/// The comparisons of a removed field with a later stage, for one pipeline.
-const MAX_COMPARISONS: usize = 4_096;
+use crate::document::reshape::{MAX_PLACEHOLDER_CHECKS, sees_placeholder};
 
 pub(super) fn keep(stages: &mut [Stage]) {
-    let (mut comparisons, mut is_changed) = (0..MAX_COMPARISONS, false);
+    let (mut comparisons, mut is_changed) = (0..MAX_PLACEHOLDER_CHECKS, false);
     for n in 1..stages.len() {
         let (earlier, later) = stages.split_at_mut(n);
         is_changed |= changes_documents(&earlier[n - 1].operator);
@@ -44,16 +42,9 @@ fn changes_documents(operator: &Operator) -> bool {
 
 /// Whether an operator fills a placeholder at this path; `None` if the placeholder passes unseen.
 fn fills(operator: &Operator, path: &[&str]) -> Option<bool> {
-    let mut read = FieldSet::EMPTY;
     match operator {
-        Operator::Shape(shape) => shape.add_expression_inputs(&mut read),
-        _ => read = operator.inputs(read),
-    }
-    if read.names().is_none_or(|names| path.len() > 1 && names.iter().any(|name| **name == *path[0])) {
-        return Some(false);
-    }
-    match operator {
-        Operator::Shape(shape) => shape.fills(path),
+        Operator::Shape(shape) => shape.fills_unseen(path),
+        _ if sees_placeholder(&operator.inputs(FieldSet::EMPTY), path) => Some(false),
         Operator::Lookup(lookup) => lookup.operands.into.fills(path),
         Operator::Match(_) | Operator::Sort { .. } | Operator::Skip(_) | Operator::Limit(_) => None,
         _ => Some(false),

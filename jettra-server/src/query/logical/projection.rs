@@ -5,11 +5,11 @@ use std::sync::atomic::Ordering;
 use bytes::{Bytes, BytesMut};
 
 use super::demand::Demand;
-use super::shape::Shape;
 use crate::document::compose::ObjectWriter;
 use crate::document::filter::Place;
 use crate::document::metadata;
 use crate::document::projection::QueryProjection;
+use crate::document::reshape::Shape;
 use crate::document::value::Kind;
 use crate::document::{Collate, Collation, Filter, Value, ValueModel, json};
 use crate::error::Result;

@@ -1,11 +1,11 @@
 //! `$unwind`: a document for each element of an array.
 
-use super::shape::Shape;
 use crate::document::ValueModel;
 use crate::document::field_set::FieldSet;
 use crate::document::filter::{Place, quoted};
 use crate::document::names::shown;
 use crate::document::path::Path;
+use crate::document::reshape::Shape;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 

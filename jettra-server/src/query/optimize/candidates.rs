@@ -11,6 +11,7 @@ use super::special_path;
 use crate::document::filter::Test;
 use crate::document::index::PRIMARY;
 use crate::document::names::shown;
+use crate::document::path::Path;
 use crate::error::{Error, Result};
 use crate::query::logical::{Demand, IndexChoice, Scan};
 use crate::query::source::{Index, Source};
@@ -38,8 +39,17 @@ pub struct Planner<'a> {
 
 impl<'a> Planner<'a> {
     pub fn new(source: &'a dyn Source, scan: &'a Scan) -> Self {
+        Planner::assuming(source, scan, &|path| source.is_scalar(path))
+    }
+
+    /// A planner whose paths for `$expr` stay valid if a document gains an array before they are read.
+    pub fn for_later_state(source: &'a dyn Source, scan: &'a Scan) -> Self {
+        Planner::assuming(source, scan, &Path::is_id)
+    }
+
+    fn assuming(source: &'a dyn Source, scan: &'a Scan, is_scalar: &dyn Fn(&Path) -> bool) -> Self {
         debug_assert_eq!((scan.filter.model(), scan.sort.model()), (source.model(), source.model()));
-        let implied = Implied { model: source.model(), is_scalar: &|path| source.is_scalar(path) };
+        let implied = Implied { model: source.model(), is_scalar };
         let expressions = scan.filter.conjuncts().into_iter().filter(|test| test.has_expression());
         Planner { source, scan, implied: expressions.filter_map(|test| implied.by(test)).collect() }
     }
@@ -49,6 +59,11 @@ impl<'a> Planner<'a> {
         let (required, is_limited) = (conjuncts.len(), self.scan.row_goal().is_some());
         conjuncts.extend(self.implied.iter().flat_map(Test::conjuncts));
         plan(Request { conjuncts: &conjuncts, required, sort: &self.scan.sort, is_limited, max_values: MAX_VALUES })
+    }
+
+    /// The path through the ids.
+    pub fn primary_path(&self) -> Access {
+        self.with_request(by_id)
     }
 
     /// Every path that narrows or orders the scan, the most promising first.
@@ -110,7 +125,7 @@ impl<'a> Planner<'a> {
     fn hinted(&self) -> Result<Option<Vec<Access>>> {
         let Some(hint) = self.hint()? else { return Ok(None) };
         if hint == PRIMARY {
-            return Ok(Some(vec![self.with_request(by_id)]));
+            return Ok(Some(vec![self.primary_path()]));
         }
         let Some(index) = self.source.indexes().iter().find(|index| index.definition.name == hint) else {
             let known = self.source.indexes().iter().map(|index| index.definition.name.as_str());

@@ -1,78 +1,214 @@
 //! Plans the search of a single-document update that `apply` evaluates.
 
-use super::access::{Access, IndexAccess, Ties, single_id};
+use super::access::{Access, IndexAccess, KeyRange, Ties, single_id};
 use super::candidates::{Planner, find_small};
-use super::id_path;
+use crate::document::metadata::Meta;
 use crate::query::logical::Scan;
-use crate::query::source::Source;
-use crate::state;
+use crate::query::source::{Entry, Source};
+use crate::state::{self, Stats};
 use crate::storage::Order;
 use crate::sys::random::to_hex;
 
-/// Ranges that one command may name.
+/// Ranges and ids that one command may name.
 const MAX_RANGES: usize = 64;
+/// Index entries whose documents one command may have to sort.
+const MAX_SORTED: usize = 120;
+/// Entries before the first match in an index that only gives the order. The step budget allows twice as many.
+const MAX_SKIPPED: usize = 450;
+/// A scan is planned up to half of the limits of `apply`, so that concurrent inserts rarely make it decline.
+const SCAN_DOCUMENTS: u64 = state::Access::MAX_SCAN_DOCUMENTS / 2;
+const SCAN_BYTES: u64 = state::Access::MAX_SCAN_BYTES / 2;
+/// A collated comparison is charged so much more that a longer scan would exceed the step budget.
+const COLLATED_SCAN_DOCUMENTS: u64 = 250;
 
 /// The search for one document that matches a scan.
 pub struct Search<'a> {
     source: &'a dyn Source,
     scan: Scan,
+    /// The size of the collection; `None` below [`crate::feature::EXTENDED_MODIFY`], which has no merges and no scans.
+    size: Option<Stats>,
+}
+
+/// The parts of an access path that `apply` reads one after the other.
+#[derive(Default)]
+struct Streams {
+    /// Only the first match of each is needed.
+    ordered: Vec<state::Access>,
+    unordered: Vec<state::Access>,
 }
 
 impl<'a> Search<'a> {
-    /// Unless `is_ordered`, any matching document will do, and not only the first in the order of the scan.
-    pub fn new(source: &'a dyn Source, scan: Scan, is_ordered: bool) -> Self {
-        Search { source, scan: Scan { goal: is_ordered.then_some(1), ..scan } }
+    /// Unless `is_ordered`, any matching document will do, and not only the first in the order of the scan. The scan must
+    /// be collated.
+    pub fn new(source: &'a dyn Source, mut scan: Scan, is_ordered: bool, size: Option<Stats>) -> Self {
+        scan.goal = is_ordered.then_some(1);
+        // A document with a string as its id may be inserted before the command is applied.
+        scan.sort.has_collated_ids = !scan.sort.collation.is_simple() && !scan.sort.is_natural();
+        Search { source, scan, size }
     }
 
-    /// Whether [`Search::access`] may read the store, and so block.
-    pub fn may_block(&self) -> bool {
-        self.scan.filter.has_alternatives() || self.contenders().len() > 1
+    fn planner(&self) -> Planner<'_> {
+        Planner::for_later_state(self.source, &self.scan)
     }
 
     /// The only id that can match, if the filter names one.
     pub fn by_id(&self) -> Option<state::Access> {
-        let ids = id_path::ranges(&self.scan.filter.conjuncts(), self.source.model())?;
-        self.command(&Access::Documents { ids: ids.into(), order: None })
+        match self.planner().primary_path() {
+            Access::Documents { ids, .. } if ids.len() == 1 => single_id(&ids[0]).cloned().map(state::Access::Id),
+            _ => None,
+        }
     }
 
-    fn contenders(&self) -> Vec<Access> {
-        let mut paths = Planner::new(self.source, &self.scan).contenders().unwrap_or_default();
-        paths.retain(|path| path.is_narrowed() || path.as_index().is_some());
-        paths
-    }
-
-    /// Where `apply` finds the document. `None` if the best path needs a scan of the collection, a merge or a sort.
-    pub fn access(&self) -> Option<state::Access> {
+    /// Where `apply` finds the document; `None` if its work may be unbounded. Reads of the store go through `blocking`.
+    pub fn access(
+        &self,
+        blocking: impl FnOnce(&dyn Fn() -> Option<state::Access>) -> Option<state::Access>,
+    ) -> Option<state::Access> {
         // `apply` does not search in insertion order.
         if self.scan.sort.is_natural() && self.source.insertion_order().is_some() {
             return self.by_id();
         }
-        let mut paths = self.contenders();
-        paths.sort_by_cached_key(|path| self.command(path).is_none());
-        let small = (paths.len() > 1).then(|| find_small(self.source, &paths)).flatten();
-        self.command(paths.get(small.unwrap_or(0))?)
+        if self.scan.filter.has_alternatives() {
+            return blocking(&|| self.choose(&self.contenders()));
+        }
+
+        let paths = self.contenders();
+        match &paths[..] {
+            [] => self.full_scan(),
+            [path] => self.bounded(path).or_else(|| blocking(&|| self.choose(&paths))),
+            _ => blocking(&|| self.choose(&paths)),
+        }
     }
 
-    fn command(&self, path: &Access) -> Option<state::Access> {
-        match path {
-            Access::Documents { ids, .. } if ids.len() == 1 => single_id(&ids[0]).cloned().map(state::Access::Id),
-            Access::Index(access) if access.is_special() => None,
-            Access::Index(access) if access.ranges.len() <= MAX_RANGES => {
-                (self.scan.goal.is_none() || is_order_of_apply(access)).then(|| state::Access::Index {
-                    index: access.index.id,
-                    ranges: access.ranges.iter().map(|(from, to)| (to_hex(from), to.as_deref().map(to_hex))).collect(),
-                    is_descending: access.direction() == Order::Descending,
-                    is_multikey: access.index.is_multikey,
-                })
+    /// The paths other than a full scan, with the bounded ones first.
+    fn contenders(&self) -> Vec<Access> {
+        let mut paths = self.planner().contenders().unwrap_or_default();
+        paths.retain(|path| path.is_narrowed() || path.as_index().is_some());
+        paths.sort_by_cached_key(|path| self.bounded(path).is_none());
+        paths
+    }
+
+    /// Blocks.
+    fn choose(&self, paths: &[Access]) -> Option<state::Access> {
+        let small = if paths.len() > 1 { find_small(self.source, paths) } else { None };
+        let Some(path) = paths.get(small.unwrap_or(0)) else { return self.full_scan() };
+
+        match self.bounded(path) {
+            None if self.size.is_some() && self.has_few_entries(path) => self.combine(self.streams(path)?),
+            None => self.full_scan(),
+            Some(_) if self.size.is_some() && !path.is_narrowed() && self.starts_far_from_match(path) => {
+                self.full_scan()
             }
-            _ => None,
+            bounded => bounded,
         }
+    }
+
+    /// The access for a path that does not have to be read to its end.
+    fn bounded(&self, path: &Access) -> Option<state::Access> {
+        self.combine(self.streams(path).filter(|streams| streams.unordered.is_empty())?)
+    }
+
+    /// Whether a path has streams, and the unordered ones are short. Blocks.
+    fn has_few_entries(&self, path: &Access) -> bool {
+        let unordered = path.branches().iter().filter_map(Access::as_index).filter(|access| !is_order_of_apply(access));
+        let mut entries = unordered.flat_map(|access| {
+            let read =
+                |(from, to): &KeyRange| self.source.entries(access.index.id, from, to.as_deref(), Order::Ascending);
+            access.ranges.iter().flat_map(read)
+        });
+        self.streams(path).is_some() && entries.nth(MAX_SORTED).is_none()
+    }
+
+    /// Whether an index begins with many documents that do not match, such as the finished jobs of a queue. Blocks.
+    fn starts_far_from_match(&self, path: &Access) -> bool {
+        // Expressions and patterns could take any time.
+        let filter = self.scan.filter.replicable(crate::feature::LEVEL);
+        let is_skipped = |entry: &Entry| match self.source.document(&entry.id) {
+            Ok(Some(document)) => filter.matches(&document).is_ok_and(|matches| !matches),
+            _ => false,
+        };
+
+        path.as_index().is_some_and(|access| {
+            let entries = self.source.entries(access.index.id, &[], None, access.direction());
+            entries.map_while(Result::ok).take_while(is_skipped).nth(MAX_SKIPPED).is_some()
+        })
+    }
+
+    fn full_scan(&self) -> Option<state::Access> {
+        let size = self.size?;
+        let max_documents = if self.scan.sort.collation.is_simple() { SCAN_DOCUMENTS } else { COLLATED_SCAN_DOCUMENTS };
+        if size.count > max_documents || size.bytes > SCAN_BYTES || self.source.insertion_order().is_some() {
+            return None;
+        }
+
+        if self.scan.sort.is_by_id() {
+            return Some(state::Access::Scan);
+        }
+        self.combine(Streams { ordered: Vec::new(), unordered: vec![state::Access::Scan] })
+    }
+
+    fn streams(&self, path: &Access) -> Option<Streams> {
+        let mut streams = Streams::default();
+        let mut spare_ranges = MAX_RANGES;
+
+        for branch in path.branches() {
+            match branch {
+                Access::Documents { ids, .. } => {
+                    spare_ranges = spare_ranges.checked_sub(ids.len())?;
+                    for range in ids.iter() {
+                        streams.ordered.push(state::Access::Id(single_id(range)?.clone()));
+                    }
+                }
+                Access::Index(access) if !access.is_special() => {
+                    spare_ranges = spare_ranges.checked_sub(access.ranges.len())?;
+                    self.add_index(access, &mut streams);
+                }
+                _ => return None,
+            }
+        }
+        Some(streams)
+    }
+
+    fn add_index(&self, access: &IndexAccess, streams: &mut Streams) {
+        let stream = |ranges: &[KeyRange], direction: Order| state::Access::Index {
+            index: access.index.id,
+            ranges: ranges.iter().map(|(from, to)| (to_hex(from), to.as_deref().map(to_hex))).collect(),
+            is_descending: direction == Order::Descending,
+            is_multikey: access.index.is_multikey,
+        };
+
+        match &access.order {
+            _ if self.scan.goal.is_none() => streams.ordered.push(stream(&access.ranges, access.direction())),
+            Some(order) if is_order_of_apply(access) => {
+                streams.ordered.extend(order.streams.iter().map(|(_, ranges)| stream(ranges, order.direction)));
+            }
+            _ => streams.unordered.push(stream(&access.ranges, Order::Ascending)),
+        }
+    }
+
+    fn combine(&self, Streams { mut ordered, unordered }: Streams) -> Option<state::Access> {
+        if ordered.len() == 1 && unordered.is_empty() {
+            return ordered.pop();
+        }
+        self.size?;
+        if self.scan.goal.is_none() {
+            debug_assert!(unordered.is_empty());
+            return Some(state::Access::Any(ordered));
+        }
+
+        // A command cannot express a sort by metadata, or the stored order of ids under a collation.
+        let sort = &self.scan.sort;
+        let ignores_collation = sort.is_natural() && !sort.collation.is_simple();
+        if sort.parts.iter().any(|part| ignores_collation || Meta::of_sort(part).is_some()) {
+            return None;
+        }
+        Some(state::Access::Least { sort: String::from_utf8(sort.to_json()).ok()?, ordered, unordered })
     }
 }
 
-/// `apply` reads one range after the other, and equal keys by ascending id in either direction.
+/// `apply` reads the ranges of a stream one after the other, and equal keys by ascending id in either direction.
 fn is_order_of_apply(access: &IndexAccess) -> bool {
-    access.order.as_ref().filter(|order| order.streams.len() == 1).is_some_and(|order| match order.ties {
+    access.order.as_ref().is_some_and(|order| match order.ties {
         Ties::InOrder => order.direction == Order::Ascending || order.sorted.end < access.keys().len(),
         Ties::Reversed => order.direction == Order::Descending,
         Ties::SortIds(_) | Ties::SortDocuments => false,

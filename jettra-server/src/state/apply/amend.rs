@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use super::charge_read;
 use super::commit::visit_changes_since;
 use super::documents::writes;
-use crate::document::Filter;
-use crate::document::steps::Shape;
+use crate::document::filter::MeteredFilter;
+use crate::document::{CollectionName, DatabaseName, Filter};
 use crate::error::{Cause, Error};
 use crate::state::command::{Search, Write};
 use crate::state::model::{Answer, AnswerOrHalt, Change, Envelope};
@@ -21,7 +21,10 @@ pub(super) fn amend(
     returned: Option<&Bytes>,
 ) -> Result<Answer, AnswerOrHalt> {
     if let (Some(search), Some(first)) = (search, to_write.first()) {
-        check_no_phantoms(stage, search, first, to_write)?;
+        let filter = parse_filter(stage, search, &first.db);
+        let found = to_write.iter().map(|write| write.action.id().to_string()).collect();
+        let may_match = |document: &Envelope| may_match(stage, &filter, document);
+        check_no_phantoms(stage, &first.db, &first.col, search.since, found, may_match)?;
     }
     writes(stage, to_write).map(|answer| match answer {
         Answer::Written(written) => Answer::Amended {
@@ -33,16 +36,32 @@ pub(super) fn amend(
     })
 }
 
-/// Fails if a document that the search did not find matches it now. The found ones are guarded by their preconditions.
-fn check_no_phantoms(stage: &Stage<'_>, search: &Search, place: &Write, found: &[Write]) -> Result<(), AnswerOrHalt> {
-    let (db, col) = (place.db.as_str(), place.col.as_str());
+/// An unparsable filter matches everything, which is safe and deterministic.
+fn parse_filter(stage: &Stage<'_>, search: &Search, db: &DatabaseName) -> MeteredFilter {
+    let level = stage.core.feature_level;
+    let model = stage.core.catalog.model(db.as_str()).unwrap_or_default();
+
+    let parsed = match &search.environment {
+        Some(environment) => MeteredFilter::parse(&search.filter, environment, level, model, &stage.budget),
+        None => Filter::parse_replicated(&search.filter, level, model).map(MeteredFilter::basic),
+    };
+    parsed.unwrap_or_else(|_| MeteredFilter::basic(Filter::all(model)))
+}
+
+/// Fails if a document that was saved after revision `since` may match a search, unless it is among the `known` ones.
+pub(super) fn check_no_phantoms(
+    stage: &Stage<'_>,
+    db: &DatabaseName,
+    col: &CollectionName,
+    since: u64,
+    mut known: BTreeSet<String>,
+    may_match: impl Fn(&Envelope) -> bool,
+) -> Result<(), AnswerOrHalt> {
+    let db = db.as_str();
+    let col = col.as_str();
     let Some(collection) = stage.core.catalog.collection(db, col) else { return Ok(()) };
-    let model = stage.core.catalog.model(db).unwrap_or_default();
-    // An unparsable filter matches everything, which is safe and deterministic.
-    let filter = Filter::parse_replicated(&search.filter, stage.core.feature_level, model)
-        .unwrap_or_else(|_| Filter::all(model));
-    let mut known: BTreeSet<String> = found.iter().map(|write| write.action.id().to_string()).collect();
-    let is_complete = visit_changes_since(stage, search.since, |rev, changed| {
+
+    let is_complete = visit_changes_since(stage, since, |rev, changed| {
         let id = match &changed.change {
             Change::Renamed { db: to_db, col: to_col } if to_db == db && to_col == col => {
                 return Err(phantom_conflict(db, col, rev));
@@ -52,7 +71,7 @@ fn check_no_phantoms(stage: &Stage<'_>, search: &Search, place: &Write, found: &
         };
         if known.insert(id.clone())
             && let Some(document) = stage.live(collection, id)?
-            && may_match(stage, &filter, &document)
+            && may_match(&document)
         {
             return Err(phantom_conflict(db, col, rev));
         }
@@ -62,10 +81,9 @@ fn check_no_phantoms(stage: &Stage<'_>, search: &Search, place: &Write, found: &
 }
 
 /// Without the budget to tell, a document counts as a match: a retry has fewer changes to examine.
-fn may_match(stage: &Stage<'_>, filter: &Filter, document: &Envelope) -> bool {
+fn may_match(stage: &Stage<'_>, filter: &MeteredFilter, document: &Envelope) -> bool {
     let body = document.body().map_or(&[][..], |body| body);
-    let charged = charge_read(stage, Some(document)).and_then(|()| filter.charge(&stage.budget, body, Shape::of(body)));
-    charged.and_then(|()| filter.matches(body)).unwrap_or(true)
+    charge_read(stage, Some(document)).and_then(|()| filter.matches(body, &stage.budget)).unwrap_or(true)
 }
 
 fn phantom_conflict(db: &str, col: &str, rev: u64) -> AnswerOrHalt {

@@ -39,6 +39,7 @@ use crate::error::{Cause, Error};
 pub(super) use cluster::clear_backup_schedule;
 pub use documents::MAX_TOUCHED_BYTES;
 pub(super) use membership::only_members;
+pub(super) use modify::Program;
 pub use modify::upsert_conflict;
 pub(super) use requests::outcome_of;
 pub use sequence::is_operation_error;

@@ -61,7 +61,8 @@ fn index_by(text: &str) -> Result<IndexBy> {
 }
 
 fn search(record: &Record<'_>, since: u64) -> Result<Search> {
-    Ok(Search { since, filter: record.get("filter")?.to_vec() })
+    let environment = record.find("environment").map(|_| record.value("environment")).transpose()?;
+    Ok(Search { since, filter: record.get("filter")?.to_vec(), environment })
 }
 
 fn staging(record: &Record<'_>) -> Result<Staging> {
@@ -218,6 +219,7 @@ fn op(record: &Record<'_>) -> Result<Op> {
 fn modify(record: &Record<'_>) -> Result<Modify> {
     let update = match record.find("update") {
         Some(_) => Some(Edit::Update(record.slice("update")?, record.slice("array_filters")?)),
+        None if record.find("pipeline").is_some() => Some(Edit::Pipeline(record.slice("pipeline")?)),
         None => record.find("computed").map(|_| record.slice("computed").map(Edit::Computed)).transpose()?,
     };
     Ok(Modify {
@@ -230,6 +232,7 @@ fn modify(record: &Record<'_>) -> Result<Modify> {
         upsert_id: record.optional_text("upsert_id")?.map(|id| DocumentId::parse(&id)).transpose()?,
         returns: record.find("returns").map(|_| record.value("returns")).transpose()?,
         max_bson_bytes: record.find("max_bson_bytes").map(|_| record.value("max_bson_bytes")).transpose()?,
+        extension: record.find("extension").map(|_| record.value("extension")).transpose()?,
     })
 }
 

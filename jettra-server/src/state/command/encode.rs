@@ -181,6 +181,7 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
             if let Some(search) = search {
                 object.number("since", search.since);
                 object.raw("filter", &search.filter);
+                search.environment.iter().for_each(|environment| object.value("environment", environment));
             }
             batch(writes, object);
         }
@@ -328,11 +329,13 @@ fn modify_fields(modify: &Modify, object: &mut Object<'_>) {
             object.raw("array_filters", array_filters);
         }
         Some(Edit::Computed(assignments)) => object.raw("computed", assignments),
+        Some(Edit::Pipeline(stages)) => object.raw("pipeline", stages),
         None => {}
     }
     object.optional_text("upsert_id", modify.upsert_id.as_ref().map(|id| id.as_str()));
     modify.returns.iter().for_each(|image| object.value("returns", image));
     modify.max_bson_bytes.iter().for_each(|bytes| object.value("max_bson_bytes", bytes));
+    modify.extension.iter().for_each(|extension| object.value("extension", extension));
 }
 
 fn batch(writes: &[Write], object: &mut Object<'_>) {

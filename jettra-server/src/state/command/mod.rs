@@ -38,7 +38,7 @@ pub use decode::CommandError;
 pub use encode::stamp;
 pub use history::HistoryOp;
 pub use models::Models;
-pub use modify::{Access, Edit, Image, Modify};
+pub use modify::{Access, Edit, Extension, Image, Modify};
 pub use op::{IndexBy, NewUser, NodeChange, Op, Search};
 pub use reads::{Range, Ranges, Reads, Seen};
 pub use rejection::KeyRejection;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::Range;
-use crate::document::{CollectionName, DatabaseName, DocumentId, ValueModel};
+use crate::document::{CollectionName, DatabaseName, DocumentId, Environment, ValueModel};
 
 /// Updates, replaces, upserts or deletes the first document that matches a filter.
 #[derive(Debug, Clone, PartialEq)]
@@ -13,7 +13,7 @@ pub struct Modify {
     pub col: CollectionName,
     /// The value model in which the command was prepared.
     pub model: ValueModel,
-    /// The filter as JSON, without regular expressions or `$expr`.
+    /// The filter as JSON, without regular expressions. `$expr` needs an extension.
     pub filter: Bytes,
     /// Where the documents that may match are, in the order in which they are examined.
     pub access: Access,
@@ -25,14 +25,33 @@ pub struct Modify {
     pub returns: Option<Image>,
     /// The command is declined unless the documents that it writes and returns fit into this many bytes of BSON.
     pub max_bson_bytes: Option<usize>,
+    /// Present if the command needs [`crate::feature::EXTENDED_MODIFY`].
+    pub extension: Option<Box<Extension>>,
+}
+
+/// The parts of a [`Modify`] that feature level 10 added.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Extension {
+    /// The collation, time and seed of the statement.
+    #[serde(default, skip_serializing_if = "Environment::is_default")]
+    pub environment: Environment,
+    /// Whether the statement named its collation. Otherwise the command is declined if the collection has another one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_own_collation: bool,
+    /// An encoded SQL expression that must be true in addition to the filter.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub condition: Option<String>,
+    /// The encoded columns of `RETURNING`. The command is declined if one fails for the returned document.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub columns: Vec<String>,
+    /// The command is declined if the text of the new document is longer.
+    pub max_bytes: usize,
 }
 
 impl Modify {
     /// The length of its filter, its change and its index ranges.
     pub fn bytes(&self) -> usize {
-        let ranges = if let Access::Index { ranges, .. } = &self.access { &ranges[..] } else { &[] };
-        let ranges: usize = ranges.iter().map(|(from, to)| from.len() + to.as_ref().map_or(0, String::len)).sum();
-        self.filter.len() + self.update.as_ref().map_or(0, Edit::bytes) + ranges
+        self.filter.len() + self.update.as_ref().map_or(0, Edit::bytes) + self.access.bytes()
     }
 
     /// Whether it uses a form that only SQL statements need.
@@ -48,6 +67,8 @@ pub enum Edit {
     Update(Bytes, Bytes),
     /// Assignments from `Update::encode_computed`.
     Computed(Bytes),
+    /// The stages of an update pipeline, with the values of `let` in place.
+    Pipeline(Bytes),
 }
 
 impl Edit {
@@ -55,12 +76,12 @@ impl Edit {
     pub fn bytes(&self) -> usize {
         match self {
             Edit::Update(update, array_filters) => update.len() + array_filters.len(),
-            Edit::Computed(assignments) => assignments.len(),
+            Edit::Computed(json) | Edit::Pipeline(json) => json.len(),
         }
     }
 }
 
-/// The candidates of a [`Modify`].
+/// The candidates of a [`Modify`]. `Id`, `Index` and `Scan` are *streams*, which `Any` and `Least` combine.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
@@ -79,6 +100,69 @@ pub enum Access {
         /// Whether the ranges were planned for documents with several keys.
         is_multikey: bool,
     },
+    /// All documents in the order of their ids. The command is declined if the collection is large or capped.
+    Scan,
+    /// The first match of the first stream that has one.
+    Any(Vec<Access>),
+    /// The match that sorts first, with ties broken by id.
+    Least {
+        /// The order as JSON.
+        sort: String,
+        /// Streams in that order, which are read up to their first match.
+        ordered: Vec<Access>,
+        /// Streams that are read to their end.
+        unordered: Vec<Access>,
+    },
+    /// The document that the proposer has found. The command conflicts if it no longer matches.
+    Found {
+        /// Its id.
+        id: String,
+        /// The command also conflicts if another matching document was saved after this revision.
+        only_since: Option<u64>,
+    },
+}
+
+impl Access {
+    /// The documents of the largest collection that `apply` scans.
+    pub const MAX_SCAN_DOCUMENTS: u64 = 2_000;
+    /// The total size of those documents.
+    pub const MAX_SCAN_BYTES: u64 = 512 << 10;
+
+    /// Whether a command can have it without an [`Extension`].
+    pub fn is_basic(&self) -> bool {
+        matches!(self, Access::Id(_) | Access::EitherId(..) | Access::Index { .. })
+    }
+
+    /// The streams that it combines, or else itself.
+    pub fn streams(&self) -> impl Iterator<Item = &Access> {
+        let parts: [&[Access]; 2] = match self {
+            Access::Any(streams) => [streams, &[]],
+            Access::Least { ordered, unordered, .. } => [ordered, unordered],
+            single => [std::slice::from_ref(single), &[]],
+        };
+        parts.into_iter().flatten()
+    }
+
+    /// The ids of all candidates, if it names them.
+    pub fn ids(&self) -> Option<Vec<&str>> {
+        let mut ids = Vec::new();
+
+        for stream in self.streams() {
+            match stream {
+                Access::Id(id) | Access::Found { id, .. } => ids.push(id.as_str()),
+                Access::EitherId(first, second) => ids.extend([first.as_str(), second.as_str()]),
+                _ => return None,
+            }
+        }
+        Some(ids)
+    }
+
+    /// The length of its index ranges.
+    fn bytes(&self) -> usize {
+        let ranges =
+            self.streams().flat_map(|stream| if let Access::Index { ranges, .. } = stream { &ranges[..] } else { &[] });
+        ranges.map(|(from, to)| from.len() + to.as_ref().map_or(0, String::len)).sum()
+    }
 }
 
 /// A version of a changed document.

@@ -8,7 +8,9 @@ use super::reads::Reads;
 use super::write::Write;
 use super::{Command, Modify};
 use crate::document::ValueModel;
-use crate::document::{CollectionName, DatabaseName, Filter, IdentifiedDocument, IndexDefinition, NodeName};
+use crate::document::{
+    CollectionName, DatabaseName, Environment, Filter, IdentifiedDocument, IndexDefinition, NodeName,
+};
 use crate::state::model::ScramVerifier;
 use crate::state::model::{Audit, NewEvent, Settings, Staging, UserRole};
 use crate::storage::keys::CollectionId;
@@ -235,6 +237,8 @@ pub struct Search {
     pub since: u64,
     /// The filter, as JSON.
     pub filter: Vec<u8>,
+    /// Present if the filter needs [`crate::feature::EXTENDED_MODIFY`].
+    pub environment: Option<Box<Environment>>,
 }
 
 impl Search {
@@ -247,7 +251,17 @@ impl Search {
         if filter.len() > Self::FILTER {
             filter = b"{}".to_vec();
         }
-        Search { since, filter }
+        Search { since, filter, environment: None }
+    }
+
+    /// Like [`Search::new`], with as many conjuncts of the filter as `apply` can evaluate at a feature level.
+    pub fn at_level(since: u64, filter: &Filter, level: u64) -> Search {
+        if level < crate::feature::EXTENDED_MODIFY || !(filter.has_local_condition() || filter.has_expression()) {
+            return Search::new(since, &filter.replicable(level));
+        }
+
+        let (logged, _) = filter.logged(level);
+        Search { since, filter: logged.json.into_bytes(), environment: Some(Box::new(logged.environment)) }
     }
 }
 

@@ -113,8 +113,12 @@ impl Op {
     pub fn feature_level(&self) -> u64 {
         let plain = |db: &DatabaseName, col: &CollectionName| db.is_plain() && col.is_plain();
         let is_plain = match self {
+            Op::Modify(modify) if modify.extension.is_some() => return feature::EXTENDED_MODIFY,
+            Op::Amend { search: Some(search), .. } if search.environment.is_some() => return feature::EXTENDED_MODIFY,
             _ if self.has_long_id() => return feature::LONG_IDS,
-            Op::Sequence { .. } => return feature::SEQUENCES,
+            Op::Sequence { commands, .. } => {
+                return commands.iter().map(|command| command.op.feature_level()).fold(feature::SEQUENCES, u64::max);
+            }
             Op::Modify(modify) if modify.has_sql_form() => return feature::SQL_MODIFY,
             Op::Modify(modify) if modify.max_bson_bytes.is_some() => return feature::BSON_SIZES,
             Op::Modify(_) | Op::Amend { returned: Some(_), .. } => return feature::MODIFY,

@@ -59,6 +59,7 @@ fn commands() -> Vec<Command> {
         upsert_id: Some(id("u1")),
         returns: Some(Image::After),
         max_bson_bytes: None,
+        extension: None,
     };
     let mut commands = vec![
         Command { request: Some(key), op: Op::Write(write(save("u1"), Some(Condition::Absent))) },
@@ -254,6 +255,28 @@ fn commands() -> Vec<Command> {
                 returns: None,
                 ..modify.clone()
             })),
+            Op::Modify(Box::new(Modify {
+                access: Access::Least { sort: "{}".into(), ordered: Vec::new(), unordered: vec![Access::Scan] },
+                update: Some(Edit::Pipeline(r#"[{"$unset":"n"}]"#.into())),
+                extension: Some(Box::new(super::Extension {
+                    environment: crate::document::Environment {
+                        collation: Some(r#"{"locale":"en"}"#.into()),
+                        now_ms: Some(7),
+                        seed: Some(u64::MAX),
+                    },
+                    has_own_collation: true,
+                    condition: Some(r#"["field","a"]"#.into()),
+                    columns: vec![r#"["field","n"]"#.into()],
+                    max_bytes: 99,
+                })),
+                ..modify.clone()
+            })),
+            Op::Amend {
+                matched: 0,
+                writes: Vec::new(),
+                search: Some(Search::at_level(5, &Filter::parse(br#"{"$expr":"$a"}"#, ValueModel::Json).unwrap(), 10)),
+                returned: None,
+            },
             Op::Sequence {
                 commands: vec![Command {
                     request: Some(RequestKey::Key { principal: "ann".into(), key: "k".into(), hash: "h".into() }),

@@ -4,9 +4,11 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::document::update::{Update, UpdateTime};
-use crate::document::{CollectionName, DatabaseName, Document, Filter, ValueModel};
-use crate::state::command::{Access, Action, Edit, Modify, Op, Write};
+use crate::document::steps::StepBudget;
+use crate::document::update::UpdateTime;
+use crate::document::{CollectionName, DatabaseName, DocumentId, ValueModel};
+use crate::state::apply::Program;
+use crate::state::command::{Access, Action, Modify, Op, Write};
 use crate::state::model::Envelope;
 
 /// A document, by the names at the time of the command.
@@ -66,11 +68,7 @@ impl LoggedWrites {
     /// The documents that the entry names.
     pub fn addresses(&self) -> impl Iterator<Item = Address> {
         let modified = self.modifies.iter().flat_map(|modify| {
-            let ids = match &modify.access {
-                Access::Id(id) => vec![id],
-                Access::EitherId(one, other) => vec![one, other],
-                Access::Index { .. } => Vec::new(),
-            };
+            let ids = modify.access.ids().unwrap_or_default();
             ids.into_iter().map(|id| Address::new(&modify.db, &modify.col, id))
         });
         self.writes.keys().cloned().chain(modified)
@@ -104,29 +102,22 @@ impl LoggedWrites {
     }
 
     fn modified(&self, modify: &Modify, id: &str, old: Option<&Bytes>) -> Option<Body> {
-        let model = modify.model;
-        let filter = Filter::parse_replicated(&modify.filter, self.level, model).ok()?;
-        if matches!(&modify.access, Access::Id(other) if other != id)
-            || old.is_some_and(|old| !filter.matches(&model.value(old)).unwrap_or(false))
-        {
+        if matches!(&modify.access, Access::Id(other) | Access::Found { id: other, .. } if other != id) {
             return None;
         }
 
-        let update = match &modify.update {
-            Some(Edit::Update(update, filters)) => Update::parse_replicated(update, filters, self.level, model).ok()?,
-            Some(Edit::Computed(assignments)) => Update::decode_computed(assignments, model).ok()?,
-            None => return old.map(|_| None),
-        };
-        let update = update.at_level(self.level);
+        let budget = StepBudget::at_level(self.level);
+        let program = Program::parse(modify, self.level, &budget).ok()?;
         let time = UpdateTime::at(self.time_ms, self.rev, self.level);
-        if let Some(old) = old {
-            let new = Bytes::from(update.apply_matched(old, &filter, time).ok()?);
-            return (new != old).then_some(Some(new));
-        }
+        let Some(old) = old else {
+            let document = program.upserted(time).ok()??;
+            return (document.id.as_str() == id).then_some(Some(document.json));
+        };
 
-        let fresh = modify.upsert_id.as_ref()?;
-        let document = Document::parse_unlimited(&update.upserted(&filter, time).ok()?.into(), model).ok()?;
-        let document = document.with_own_id(|_| Ok(fresh.clone())).ok()?;
-        (document.id.as_str() == id).then_some(Some(document.json))
+        if !program.matches(old).ok()? {
+            return None;
+        }
+        let action = program.change(&DocumentId::parse(id).ok()?, old, time).ok()??;
+        Some(action.document().cloned())
     }
 }

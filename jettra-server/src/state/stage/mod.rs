@@ -9,6 +9,7 @@ mod gaps;
 mod history;
 mod index;
 mod queue;
+mod scan_cache;
 mod write;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,6 +31,7 @@ use crate::storage::{Batch, ChunkLimit, Order, Store, as_slice, is_empty_range};
 
 pub use gaps::Gaps;
 pub use queue::Queue;
+pub use scan_cache::ScanCache;
 
 /// The byte limit of the change log, per revision of `maxChangeRevisions`.
 const CHANGE_BYTES: u64 = 256;
@@ -104,6 +106,8 @@ pub struct Stage<'a> {
     pub expiry_cursors: BTreeMap<CollectionId, Vec<u8>>,
     /// Stretches of indexes that are known to have no live entry.
     pub gaps: Gaps,
+    /// The documents of recently scanned collections.
+    pub scan_cache: ScanCache,
     /// The value of the latest new index entry, with its id length and revision. The next entries usually share it.
     first_entry: Option<((u16, u64), Bytes)>,
     /// Keys from the first on and before the second that the store does not have. Only deletions reach it during a run.
@@ -177,6 +181,7 @@ impl<'a> Stage<'a> {
             queue_fronts: BTreeMap::new(),
             expiry_cursors: BTreeMap::new(),
             gaps: Gaps::default(),
+            scan_cache: ScanCache::default(),
             first_entry: None,
             unstored: Vec::new()..Vec::new(),
             highest_ids: BTreeMap::new(),

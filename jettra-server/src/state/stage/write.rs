@@ -151,6 +151,7 @@ impl Stage<'_> {
         kept: Kept,
         content: Content,
     ) {
+        self.scan_cache.invalidate(collection, id);
         if let Some(top) = self.highest_ids.get_mut(&collection).filter(|top| id > top.as_str()) {
             id.clone_into(top);
         }

@@ -14,6 +14,7 @@ mod inherited_history;
 mod journal;
 mod model;
 mod modify;
+mod modify_extended;
 mod options;
 mod positions;
 mod properties;

@@ -15,6 +15,7 @@ fn modify(filter: &'static str, access: Access, update: &'static str) -> Modify 
         upsert_id: None,
         returns: Some(Image::After),
         max_bson_bytes: None,
+        extension: None,
     }
 }
 

@@ -156,6 +156,7 @@ fn increment(id: &str) -> Op {
         upsert_id: Some(doc_id(id)),
         returns: None,
         max_bson_bytes: None,
+        extension: None,
     }))
 }
 

@@ -156,6 +156,7 @@ fn modify(update: &Value) -> Op {
         upsert_id: None,
         returns: Some(Image::After),
         max_bson_bytes: None,
+        extension: None,
     }))
 }
 

@@ -10,11 +10,12 @@
 use serde_json::{Value as Json, json};
 
 use super::{Arithmetic, Constants, Definition, FUNCTIONS, Parameter, Relation, Term, compare, logic, numbers};
-use crate::document::expression::{Expression, Node};
+use crate::document::expression::{Evaluated, Expression, Node};
 use crate::document::json::compact;
 use crate::document::path::Path;
-use crate::document::steps::Shape;
+use crate::document::steps::{Shape, StepBudget};
 use crate::document::{ValueModel, table};
+use crate::error::Result;
 use crate::feature;
 
 /// The deepest nesting of operators.
@@ -57,7 +58,7 @@ const RELATIONS: [(&str, Relation); 6] = [
 
 impl Expression {
     /// Its form in the log; `None` if `apply` may not evaluate it.
-    pub(in crate::document) fn encode(&self) -> Option<Json> {
+    pub(crate) fn encode(&self) -> Option<Json> {
         encode(&self.node, MAX_DEPTH, self.model)
     }
 
@@ -67,8 +68,15 @@ impl Expression {
     }
 
     /// The inverse of [`Expression::encode`]; `None` for malformed input.
-    pub(in crate::document) fn decode(form: &Json, model: ValueModel) -> Option<Expression> {
+    pub(crate) fn decode(form: &Json, model: ValueModel) -> Option<Expression> {
         Some(decode(form, MAX_DEPTH, model)?.into_expression(model))
+    }
+
+    /// Evaluates a result of [`Expression::decode`] inside `apply`.
+    pub(crate) fn evaluate_decoded<'a>(&'a self, document: &'a [u8], budget: &StepBudget) -> Result<Evaluated<'a>> {
+        let steps = self.steps(Shape::of(document));
+        budget.charge(if matches!(self.node, Node::Sql(_)) { self.collation.scale(steps) } else { steps })?;
+        self.evaluate(document)
     }
 
     /// An upper estimate of the steps to evaluate an encodable expression and to copy its result.

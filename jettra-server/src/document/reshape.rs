@@ -1,7 +1,9 @@
-//! `$project`, `$addFields` and `$unset`: the fields of a document that are kept, removed or set.
+//! `$project`, `$addFields`, `$unset` and `$replaceRoot`: the fields of a document that are kept, removed or set.
 //!
 //! An existing field keeps its position when it is set. New fields come last, in the order of the stage. A path through
 //! an array applies to each element, except in [`Shape::putting`].
+//!
+//! `apply` runs these stages for update pipelines, so their results and costs are replicated logic.
 
 use std::collections::HashMap;
 
@@ -18,6 +20,7 @@ use crate::document::model::caused_by;
 use crate::document::number::Number;
 use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::path::Path;
+use crate::document::steps::StepBudget;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation};
 use crate::error::{Error, Result, ValueFault};
@@ -27,6 +30,10 @@ use crate::limits;
 const SEARCHED_PARTS: usize = 16;
 /// Begins the name of a placeholder. No checked document contains an unescaped control character.
 const PLACEHOLDER: char = '\u{2}';
+/// The comparisons of a removed field with a later stage, for one pipeline.
+pub const MAX_PLACEHOLDER_CHECKS: usize = 4_096;
+/// Steps to read, copy and check one byte of a document.
+const BYTE_STEPS: u64 = 8;
 
 /// What becomes of an object's members.
 #[derive(Debug, Clone)]
@@ -61,9 +68,15 @@ struct Source<'a> {
     document: &'a [u8],
     given: Option<&'a [u8]>,
     at: &'a str,
+    /// `None` outside `apply`.
+    budget: Option<&'a StepBudget>,
 }
 
 impl Source<'_> {
+    fn charge(self, bytes: impl FnOnce() -> usize) -> Result<()> {
+        self.budget.map_or(Ok(()), |budget| budget.charge(BYTE_STEPS * bytes() as u64))
+    }
+
     /// Appends a computed value. Many fields, or one field in many array elements, must not outgrow the limit unchecked.
     fn append(self, out: &mut Vec<u8>, value: &[u8]) -> Result<()> {
         out.extend_from_slice(value);
@@ -223,8 +236,18 @@ impl Shape {
 
     /// The document in this shape; `at` says where the stage stands.
     pub fn apply(&self, document: &[u8], given: Option<&[u8]>, at: &str) -> Result<Bytes> {
+        self.write_document(Source { document, given, at, budget: None })
+    }
+
+    /// Like [`Shape::apply`] for a stage of an update, which has a budget inside `apply`.
+    pub(super) fn apply_within(&self, document: &[u8], at: &str, budget: Option<&StepBudget>) -> Result<Bytes> {
+        self.write_document(Source { document, given: None, at, budget })
+    }
+
+    fn write_document(&self, source: Source<'_>) -> Result<Bytes> {
+        let Source { document, given, at, .. } = source;
         let mut out = Vec::with_capacity(document.len() + given.map_or(0, <[u8]>::len) + 64);
-        self.write_object(document, Source { document, given, at }, &mut out)?;
+        self.write_object(document, source, &mut out)?;
         if self.sets {
             compose::check(&out).map_err(|error| placed(error, at))?;
         }
@@ -236,6 +259,8 @@ impl Shape {
     }
 
     fn write_object(&self, object: &[u8], source: Source<'_>, out: &mut Vec<u8>) -> Result<()> {
+        source.charge(|| object.len() + self.parts.iter().map(|(name, _)| name.len() + 4).sum::<usize>())?;
+
         let mut writer = ObjectWriter::new(out);
         let mut is_present = vec![false; if self.sets { self.parts.len() } else { 0 }];
         let (mut fields, mut found) = (Fields::of_object(object).into_iter().flatten(), 0);
@@ -289,7 +314,7 @@ impl Shape {
     }
 
     /// Makes the removal of each path that `is_set_later` accepts leave a placeholder.
-    pub(super) fn keep_positions(&mut self, above: &[&str], is_set_later: &mut dyn FnMut(&[&str]) -> bool) {
+    pub fn keep_positions(&mut self, above: &[&str], is_set_later: &mut dyn FnMut(&[&str]) -> bool) {
         for (name, part) in self.parts.iter_mut().filter(|_| self.others_stay) {
             let path = [above, &[name]].concat();
             match part {
@@ -301,13 +326,20 @@ impl Shape {
     }
 
     /// Whether it fills a placeholder at this path; `None` if the placeholder passes unchanged.
-    pub(super) fn fills(&self, path: &[&str]) -> Option<bool> {
+    pub fn fills(&self, path: &[&str]) -> Option<bool> {
         let Some((name, below)) = path.split_first().filter(|_| self.others_stay) else { return Some(false) };
         match &self.parts[self.position(name)?].1 {
             part if below.is_empty() => part.sets().then_some(true),
             Part::Inside(shape) => shape.fills(below),
             _ => Some(false),
         }
+    }
+
+    /// Like [`Shape::fills`], but false if one of its expressions could see the placeholder.
+    pub fn fills_unseen(&self, path: &[&str]) -> Option<bool> {
+        let mut read = FieldSet::EMPTY;
+        self.add_expression_inputs(&mut read);
+        if sees_placeholder(&read, path) { Some(false) } else { self.fills(path) }
     }
 
     /// The top-level fields that it needs in its input, given those that are needed in its output.
@@ -320,7 +352,7 @@ impl Shape {
     }
 
     /// Adds the top-level fields that its expressions read.
-    pub(super) fn add_expression_inputs(&self, fields: &mut FieldSet) {
+    fn add_expression_inputs(&self, fields: &mut FieldSet) {
         for (_, part) in &self.parts {
             match part {
                 Part::Gets(expression) => expression.add_inputs(fields),
@@ -340,6 +372,7 @@ impl Shape {
         match self.model.value(value).kind() {
             Kind::Object => self.write_object(value, source, out)?,
             Kind::Array if !self.replaces_arrays => {
+                source.charge(|| value.len())?;
                 let mut array = ArrayWriter::new(out);
                 for element in self.model.value(value).elements().filter(|element| self.shows(element)) {
                     self.write(&element, source, array.element())?;
@@ -360,11 +393,53 @@ impl Part {
 
     fn value<'a>(&'a self, source: Source<'a>) -> Result<Evaluated<'a>> {
         match self {
-            Part::Gets(expression) => expression.evaluate(source.document),
+            Part::Gets(expression) => evaluate(expression, source.document, source.budget),
             Part::GetsGiven => Ok(source.given.map(Into::into)),
             Part::Stays | Part::Goes | Part::LeavesPlaceholder | Part::Inside(_) => Ok(None),
         }
     }
+}
+
+fn evaluate<'a>(expression: &'a Expression, document: &'a [u8], budget: Option<&StepBudget>) -> Result<Evaluated<'a>> {
+    match budget {
+        Some(budget) => expression.evaluate_within(document, budget),
+        None => expression.evaluate(document),
+    }
+}
+
+/// Parses the operand of `$replaceRoot`.
+pub fn parse_new_root(json: Value<'_>, at: &Place) -> Result<Expression> {
+    match json.member("newRoot") {
+        Some(root) if json.members().count() == 1 => Expression::parse(root, &at.below("newRoot")),
+        _ => Err(at.error(format!("$replaceRoot takes {{\"newRoot\":…}}, not {}", quoted(json)))),
+    }
+}
+
+/// The document that `$replaceRoot` or `$replaceWith` computes.
+pub fn replace_root(root: &Expression, document: &[u8], at: &str, budget: Option<&StepBudget>) -> Result<Bytes> {
+    match evaluate(root, document, budget)? {
+        Some(new) if root.model().value(&new).is_object() => Ok(new.into_owned().into()),
+        other => {
+            let found = other.map_or_else(|| "missing".to_owned(), quoted);
+            Err(Error::bad_request(format!("the new document would be {found}, which is not an object"))
+                .with_location(at))
+        }
+    }
+}
+
+/// Whether a stage that reads these fields could see a placeholder at `path`.
+pub fn sees_placeholder(read: &FieldSet, path: &[&str]) -> bool {
+    read.names().is_none_or(|names| path.len() > 1 && names.iter().any(|name| **name == *path[0]))
+}
+
+/// Whether `$addFields` with this operand leaves `_id` as it is.
+pub fn omits_id(operand: Value<'_>) -> bool {
+    operand.member("_id").is_none()
+}
+
+/// Whether `$project` with this operand leaves `_id` as it is.
+pub fn projects_id(operand: Value<'_>) -> bool {
+    operand.member("_id").is_none_or(|id| matches!(id.bytes(), b"1" | b"true" | br#""$_id""#))
 }
 
 /// Collects what is said of each path. An object without operators speaks of the members inside. Where `choices` are

@@ -1,0 +1,134 @@
+//! The pipeline of an update, whose stages each turn one document into another.
+//!
+//! From [`crate::feature::EXTENDED_MODIFY`] on, `apply` runs these stages. Their list, results and costs are replicated
+//! logic. Their errors are not: `apply` declines a pipeline that fails.
+
+use bytes::Bytes;
+
+use crate::document::expression::Expression;
+use crate::document::parse_limits::OPERATOR_PARTS;
+use crate::document::place::Place;
+use crate::document::reshape::{self, MAX_PLACEHOLDER_CHECKS, Shape};
+use crate::document::steps::StepBudget;
+use crate::document::value::{Kind, Value};
+use crate::document::{Collate, Collation, json};
+use crate::error::Result;
+
+const MAX_STAGES: usize = 1_000;
+
+/// The parsed stages, each with its position for errors.
+#[derive(Debug, Clone)]
+pub struct UpdatePipeline(Vec<(String, Stage)>);
+
+#[derive(Debug, Clone)]
+enum Stage {
+    Shape(Shape),
+    Replace(Expression),
+}
+
+impl UpdatePipeline {
+    pub(crate) fn parse(text: &[u8], at: &Place) -> Result<UpdatePipeline> {
+        if text.len() > at.limits.expression_bytes {
+            return Err(at.error(format!("the pipeline exceeds {} bytes", at.limits.expression_bytes)));
+        }
+        let json = json::compact(text, at.model).map_err(|error| at.error(error.to_string()))?;
+        let json = at.model.value(&json);
+        if json.kind() != Kind::Array || json.elements().nth(MAX_STAGES).is_some() {
+            return Err(at.error(format!("a pipeline is an array of at most {MAX_STAGES} stages")));
+        }
+
+        let mut pipeline = UpdatePipeline(Vec::new());
+        let mut has_text_ids = at.has_text_ids;
+        for (n, json) in json.elements().enumerate() {
+            at.count_parts(OPERATOR_PARTS)?;
+            let mut members = json.members();
+            let (Some((name, operand)), None) = (members.next(), members.next()) else {
+                return Err(at.error("a stage is an object with one name"));
+            };
+
+            let here = Place { has_text_ids, ..at.below(&n.to_string()).below(&name) };
+            let (stage, keeps_id) = Stage::parse(&name, operand, &here)?;
+            has_text_ids &= keeps_id;
+            pipeline.0.push((here.text, stage));
+        }
+
+        if at.model.is_bson() {
+            pipeline.keep_positions();
+        }
+        Ok(pipeline)
+    }
+
+    /// Once a stage has changed the document, a field that is removed and set again returns to its position.
+    fn keep_positions(&mut self) {
+        let mut checks = 0..MAX_PLACEHOLDER_CHECKS;
+        let mut is_changed = false;
+
+        for n in 1..self.0.len() {
+            let (earlier, later) = self.0.split_at_mut(n);
+            let (_, stage) = &mut earlier[n - 1];
+            is_changed |= match stage {
+                Stage::Shape(shape) => shape.computes(),
+                Stage::Replace(root) => root.as_path().is_none(),
+            };
+
+            if is_changed && let Stage::Shape(removal) = stage {
+                removal.keep_positions(&[], &mut |path| {
+                    later.iter().zip(&mut checks).find_map(|((_, stage), _)| stage.fills(path)) == Some(true)
+                });
+            }
+        }
+    }
+
+    /// The document after all stages.
+    ///
+    /// # Errors
+    /// `bad_request` or `too_large` if an expression fails.
+    pub fn transform(&self, document: Bytes) -> Result<Bytes> {
+        self.run(&document, None)
+    }
+
+    pub(super) fn run(&self, document: &[u8], budget: Option<&StepBudget>) -> Result<Bytes> {
+        let mut output: Option<Bytes> = None;
+
+        for (at, stage) in &self.0 {
+            let input = output.as_deref().unwrap_or(document);
+            output = Some(match stage {
+                Stage::Shape(shape) => shape.apply_within(input, at, budget)?,
+                Stage::Replace(root) => reshape::replace_root(root, input, at, budget)?,
+            });
+        }
+        Ok(output.unwrap_or_else(|| Bytes::copy_from_slice(document)))
+    }
+}
+
+impl Stage {
+    /// Also returns whether the stage leaves `_id` as it is stored.
+    fn parse(name: &str, operand: Value<'_>, at: &Place) -> Result<(Stage, bool)> {
+        Ok(match name {
+            "$set" | "$addFields" => (Stage::Shape(Shape::add_fields(operand, at)?), reshape::omits_id(operand)),
+            "$project" => (Stage::Shape(Shape::project(operand, at)?), reshape::projects_id(operand)),
+            "$unset" => (Stage::Shape(Shape::unset(operand, at)?), true),
+            "$replaceWith" => (Stage::Replace(Expression::parse(operand, at)?), false),
+            "$replaceRoot" => (Stage::Replace(reshape::parse_new_root(operand, at)?), false),
+            _ => return Err(at.error("an update pipeline does not support this stage")),
+        })
+    }
+
+    fn fills(&self, path: &[&str]) -> Option<bool> {
+        match self {
+            Stage::Shape(shape) => shape.fills_unseen(path),
+            Stage::Replace(_) => Some(false),
+        }
+    }
+}
+
+impl Collate for UpdatePipeline {
+    fn collate(&mut self, collation: &Collation) {
+        for (_, stage) in &mut self.0 {
+            match stage {
+                Stage::Shape(shape) => shape.collate(collation),
+                Stage::Replace(root) => root.collate(collation),
+            }
+        }
+    }
+}

@@ -1,0 +1,213 @@
+//! Translates an update of a single document into a `modify` command, if `apply` can evaluate it.
+
+use std::borrow::Cow;
+
+use bytes::Bytes;
+
+use super::parsing::{ParseCost, off_runtime};
+use super::update_spec::UpdateSpec;
+use crate::dialect::Change;
+use crate::document::expression::Expression;
+use crate::document::extended::is_dbref_field;
+use crate::document::path::is_dollar_field;
+use crate::document::size::DocumentLimit;
+use crate::document::steps::StepBudget;
+use crate::document::{
+    Collate, Collation, CollectionName, DatabaseName, DocumentId, Environment, Filter, json, zero_names,
+};
+use crate::query::logical::Scan;
+use crate::state::{Access, Edit, Extension, Image, Modify, RULES, State};
+use crate::sys::{clock, random};
+use crate::{feature, query};
+
+/// The inputs of the translation.
+pub(super) struct ModifyBuilder<'a> {
+    pub state: &'a State,
+    pub db: &'a DatabaseName,
+    pub col: &'a CollectionName,
+    pub spec: &'a UpdateSpec,
+    pub limit: DocumentLimit,
+}
+
+impl ModifyBuilder<'_> {
+    /// The command. `found` is the result of a search on this node; without it, `apply` searches.
+    pub fn build(&self, found: Option<Access>) -> Option<Modify> {
+        let ModifyBuilder { state, db, col, spec, limit } = *self;
+        let modification = &spec.modification;
+        let condition = &modification.condition;
+
+        let level = if self.is_sql() { feature::SQL_MODIFY } else { feature::MODIFY };
+        let needs_reads = condition.has_subqueries() || (condition.has_ambiguities() && found.is_none());
+        // New rules need their indexes first.
+        if limit.feature_level < level || needs_reads || col.as_str() == RULES {
+            return None;
+        }
+
+        let default = state.collation(db, col.as_str());
+        let collation = condition.collation.as_ref().unwrap_or(&default);
+        let is_basic = self.is_basic(collation.is_simple() && default.is_simple());
+        if !is_basic && (!self.may_extend() || condition.filter().has_search() || condition.filter().has_regex()) {
+            return None;
+        }
+
+        let mut filter = Cow::Borrowed(condition.filter());
+        let planned_collation = if is_basic { Collation::SIMPLE } else { collation };
+        if !planned_collation.is_simple() {
+            filter.to_mut().collate(planned_collation);
+        }
+        let access = found.or_else(|| self.access(&filter, planned_collation))?;
+
+        let update = if modification.change.is_some() { Some(spec.edit(&limit)?) } else { None };
+        let (filter, extension) = if is_basic && access.is_basic() {
+            (filter.to_json(), None)
+        } else {
+            let (filter, extension) = self.extend(&filter, collation)?;
+            (filter, Some(Box::new(extension)))
+        };
+        if modification.is_upsert && has_special_names(&filter, &limit) {
+            return None;
+        }
+
+        let row_image = if update.is_some() { Image::After } else { Image::Before };
+        Some(Modify {
+            db: db.clone(),
+            col: col.clone(),
+            model: spec.model,
+            filter: filter.into(),
+            access,
+            update,
+            upsert_id: modification.is_upsert.then(|| DocumentId::generate(spec.model)).transpose().ok()?,
+            returns: if spec.returning.is_some() { Some(row_image) } else { spec.image },
+            max_bson_bytes: limit.max_bson_bytes.filter(|_| limit.feature_level >= feature::BSON_SIZES),
+            extension,
+        })
+    }
+
+    fn may_extend(&self) -> bool {
+        self.limit.feature_level >= feature::EXTENDED_MODIFY
+    }
+
+    fn is_sql(&self) -> bool {
+        let modification = &self.spec.modification;
+        !modification.condition.is_plain() || matches!(modification.change, Some(Change::Assignments(_)))
+    }
+
+    /// Whether the filter, the change and the result need no [`Extension`].
+    fn is_basic(&self, has_simple_collation: bool) -> bool {
+        let modification = &self.spec.modification;
+        let Some(filter) = modification.condition.exact_filter() else { return false };
+
+        self.spec.returning.is_none()
+            && !matches!(modification.change, Some(Change::Pipeline(_)))
+            && !filter.has_local_condition()
+            && !filter.has_expression()
+            && (has_simple_collation || !self.spec.compares_strings())
+    }
+
+    fn access(&self, filter: &Filter, collation: &Collation) -> Option<Access> {
+        let ModifyBuilder { state, db, col, spec, .. } = *self;
+        let modification = &spec.modification;
+
+        // Under a collation, a string may equal ids that are stored anywhere.
+        if collation.is_simple() {
+            if let Some(id) = filter.only_id() {
+                return Some(Access::Id(id.into()));
+            }
+            if let Some((first, second)) = filter.either_id().filter(|_| self.is_sql()) {
+                return Some(Access::EitherId(first.into(), second.into()));
+            }
+        }
+
+        let mut scan = Scan { limit: None, ..modification.scan(col, &modification.condition) };
+        if !collation.is_simple() {
+            scan.filter = filter.clone().into();
+            scan.sort.collate(collation);
+        }
+
+        // Without a sort, a `json` database changes the matching document with the least id.
+        let is_ordered = spec.model.is_json() || !modification.sort.parts.is_empty();
+        let source = query::Pinned::new(state.collection_at(db, col.as_str(), &state.pin()), spec.model);
+        let search = query::Search::new(&source, scan, is_ordered, self.may_extend().then(|| state.stats(db, col)));
+        if modification.is_many { search.by_id() } else { search.access(|probe| off_runtime(probe)) }
+    }
+
+    /// The filter as JSON, and the extension that completes it.
+    fn extend(&self, filter: &Filter, collation: &Collation) -> Option<(Vec<u8>, Extension)> {
+        debug_assert!(self.may_extend());
+        let modification = &self.spec.modification;
+        let encode = |expression: &Expression| expression.encode().map(|form| form.to_string());
+
+        // An expression in the projection must fail before the write.
+        if self.spec.fields.is_computed() {
+            return None;
+        }
+
+        let (logged, is_exact) = filter.logged(self.limit.feature_level);
+        let condition = if is_exact && modification.condition.exact_filter().is_some() {
+            None
+        } else {
+            Some(encode(modification.condition.sql_expression()?)?)
+        };
+
+        let mut environment = Environment { now_ms: logged.environment.now_ms, ..Environment::of(collation) };
+        if let Some(Change::Pipeline(stages)) = &modification.change {
+            environment.now_ms.get_or_insert_with(clock::now_ms);
+            if json::names(stages).any(|name| name == "$rand") {
+                environment.seed = Some(u64::from_le_bytes(random::bytes()));
+            }
+        }
+
+        let columns = self.spec.returning.iter().flat_map(|returning| returning.expressions());
+        let extension = Extension {
+            environment,
+            has_own_collation: modification.condition.collation.is_some(),
+            condition,
+            columns: columns.map(encode).collect::<Option<_>>()?,
+            max_bytes: self.limit.max_bytes,
+        };
+        Some((logged.json.into_bytes(), extension))
+    }
+}
+
+impl UpdateSpec {
+    /// The change as a command carries it; `None` for a delete, or if `apply` cannot evaluate it. The environment of a
+    /// pipeline needs a time and a seed.
+    pub(super) fn edit(&self, limit: &DocumentLimit) -> Option<Edit> {
+        let level = limit.feature_level;
+        let change = self.modification.change.as_ref()?;
+        let update = self.editor().ok()?.filter(|update| update.is_replicable())?;
+
+        match change {
+            Change::Assignments(_) => {
+                let json = update.encode_computed().filter(|_| update.is_encodable_at(level))?;
+                // `apply` does not check field names for zero bytes.
+                (!json.windows(6).any(|escape| escape == br"\u0000")).then(|| Edit::Computed(json.into()))
+            }
+            Change::Pipeline(stages) if level >= feature::EXTENDED_MODIFY => {
+                // The parser knows the operators and limits of the level.
+                let edit = Edit::Pipeline(Bytes::copy_from_slice(stages));
+                let parse = || edit.parse(&Environment::default(), level, self.model, &StepBudget::at_level(level));
+                ParseCost::of_change(change).run(parse).is_ok().then_some(edit)
+            }
+            _ => {
+                let (update, array_filters) = change.as_operators()?;
+                if has_special_names(update, limit) || has_special_names(array_filters, limit) {
+                    return None;
+                }
+                Some(Edit::Update(Bytes::copy_from_slice(update), Bytes::copy_from_slice(array_filters)))
+            }
+        }
+    }
+}
+
+/// Whether a part of an update has field names that `apply` does not check, or does not understand at this feature level.
+fn has_special_names(part: &[u8], limit: &DocumentLimit) -> bool {
+    (limit.needs_bson_names() && zero_names::may_add(limit.model.value(part)))
+        || (limit.feature_level < feature::DBREF_UPDATES && has_newer_syntax(part))
+}
+
+/// Whether a part of an update may have syntax that requires [`feature::DBREF_UPDATES`].
+fn has_newer_syntax(part: &[u8]) -> bool {
+    json::names(part).any(|name| name.split('.').any(is_dbref_field) || name.split('.').skip(1).any(is_dollar_field))
+        || ["$all", "$elemMatch"].into_iter().all(|operator| json::names(part).any(|name| name == operator))
+}

@@ -1,0 +1,204 @@
+//! Finds the document of a `modify`.
+//!
+//! Only live index entries and documents decide the result and the work that is charged, because replicas differ in the
+//! dead entries that they keep.
+
+use bytes::Bytes;
+
+use super::{Program, Result, declined};
+use crate::document::index_key::KEPT;
+use crate::document::{DocumentId, Sort};
+use crate::error::Cause;
+use crate::state::apply::LOOKUP_STEPS;
+use crate::state::apply::amend::check_no_phantoms;
+use crate::state::command::{Access, Range};
+use crate::state::model::{AnswerOrHalt, Envelope};
+use crate::state::stage::Stage;
+use crate::storage::Order;
+use crate::storage::keys::{self, CollectionId};
+use crate::sys::random::from_hex;
+
+/// Steps to seek the next entry of an index.
+const SEEK_STEPS: u64 = 16 * LOOKUP_STEPS;
+/// Steps to advance a scan by one document.
+const SCAN_STEPS: u64 = 64;
+
+/// The id and body of a matching document.
+pub(super) type Match = (DocumentId, Bytes);
+
+/// Receives a match, and returns whether the stream ends with it.
+type Visitor<'a> = &'a mut dyn FnMut(Match) -> Result<bool>;
+
+pub(super) struct Search<'a> {
+    pub program: &'a Program<'a>,
+    /// `None` if the collection does not exist.
+    pub collection: Option<CollectionId>,
+}
+
+impl Search<'_> {
+    pub fn find(&self, stage: &mut Stage<'_>) -> Result<Option<Match>> {
+        match &self.program.command.access {
+            Access::EitherId(first, second) => match (self.by_id(stage, first)?, self.by_id(stage, second)?) {
+                (Some(_), Some(_)) => Err(declined().into()),
+                (first, second) => Ok(first.or(second)),
+            },
+            Access::Found { id, only_since } => self.confirm(stage, id, *only_since).map(Some),
+            Access::Any(streams) => streams.iter().find_map(|stream| self.first(stage, stream).transpose()).transpose(),
+            Access::Least { sort, ordered, unordered } => self.least(stage, sort, ordered, unordered),
+            stream => self.first(stage, stream),
+        }
+    }
+
+    /// Checks that the result of the proposer's search is still valid.
+    fn confirm(&self, stage: &Stage<'_>, id: &str, only_since: Option<u64>) -> Result<Match> {
+        let command = self.program.command;
+        let outdated = || AnswerOrHalt::from(declined().because(Cause::RevisionMismatch, stage.rev));
+        let found = self.by_id(stage, id)?.ok_or_else(outdated)?;
+        let Some(since) = only_since else { return Ok(found) };
+
+        let may_match = |document: &Envelope| document.body().is_some_and(|body| self.test(body).unwrap_or(true));
+        match check_no_phantoms(stage, &command.db, &command.col, since, [id.to_owned()].into(), may_match) {
+            Err(AnswerOrHalt::Answer(_)) => Err(outdated()),
+            checked => checked.map(|()| found),
+        }
+    }
+
+    fn first(&self, stage: &mut Stage<'_>, stream: &Access) -> Result<Option<Match>> {
+        let mut first = None;
+        self.visit(stage, stream, &mut |found| {
+            first = Some(found);
+            Ok(true)
+        })?;
+        Ok(first)
+    }
+
+    fn least(
+        &self,
+        stage: &mut Stage<'_>,
+        sort: &str,
+        ordered: &[Access],
+        unordered: &[Access],
+    ) -> Result<Option<Match>> {
+        let Program { command, budget, .. } = self.program;
+        let environment = &command.extension.as_ref().ok_or_else(declined)?.environment;
+        let parse = |_: &_| Sort::parse(sort, command.model).map_err(|_| declined());
+        let sort = environment.parse(sort.len(), stage.core.feature_level, command.model, budget, parse)?;
+
+        let mut least: Option<(Vec<u8>, Match)> = None;
+        for (n, stream) in ordered.iter().chain(unordered).enumerate() {
+            self.visit(stage, stream, &mut |found| {
+                let key = sort.values_within(&found.1, budget)?;
+                if least.as_ref().is_none_or(|(known, (id, _))| (&key, found.0.as_str()) < (known, id.as_str())) {
+                    least = Some((key, found));
+                }
+                Ok(n < ordered.len())
+            })?;
+        }
+        Ok(least.map(|(_, found)| found))
+    }
+
+    /// Passes the matches of a stream to the visitor, and returns whether the visitor ended it.
+    fn visit(&self, stage: &mut Stage<'_>, stream: &Access, visitor: Visitor<'_>) -> Result<bool> {
+        let (index, ranges, is_descending, is_multikey) = match stream {
+            Access::Id(id) => return self.by_id(stage, id)?.map_or(Ok(false), visitor),
+            Access::Scan => return self.scan(stage, visitor),
+            Access::Index { index, ranges, is_descending, is_multikey } => {
+                (CollectionId(*index), ranges, *is_descending, *is_multikey)
+            }
+            _ => return Err(declined().into()),
+        };
+
+        let stored = self.collection.and_then(|collection| stage.core.catalog.index(collection, index));
+        if !stored.is_some_and(|index| index.is_ready() && index.is_multikey == is_multikey) {
+            return Err(declined().into());
+        }
+
+        for n in 0..ranges.len() {
+            let range = &ranges[if is_descending { ranges.len() - 1 - n } else { n }];
+            let (from, to) = places(index, range).ok_or_else(declined)?;
+            let is_done = match is_descending {
+                true => self.backward(stage, &from, to, visitor)?,
+                false => self.forward(stage, from, &to, visitor)?,
+            };
+            if is_done {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn scan(&self, stage: &mut Stage<'_>, visitor: Visitor<'_>) -> Result<bool> {
+        let Some(collection) = self.collection else { return Ok(false) };
+        let stats = stage.stats(collection);
+        let is_capped = stage.core.catalog.options(collection).is_some_and(|options| options.order().is_some());
+        if is_capped || stats.count > Access::MAX_SCAN_DOCUMENTS || stats.bytes > Access::MAX_SCAN_BYTES {
+            return Err(declined().into());
+        }
+
+        self.program.budget.charge(SCAN_STEPS * stats.count)?;
+        for (id, body) in stage.scan(collection)? {
+            if self.program.matches(body)? && visitor((DocumentId::parse(id)?, body.clone()))? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    fn forward(&self, stage: &mut Stage<'_>, mut from: Vec<u8>, to: &[u8], visitor: Visitor<'_>) -> Result<bool> {
+        while let Some((place, id)) = self.seek(stage, &from, to, Order::Ascending)? {
+            if let Some(found) = self.by_id(stage, &id)?
+                && visitor(found)?
+            {
+                return Ok(true);
+            }
+            from = place;
+            from.push(0);
+        }
+        Ok(false)
+    }
+
+    /// Takes the keys from the greatest down, and the documents of each key in ascending order of their ids.
+    fn backward(&self, stage: &mut Stage<'_>, from: &[u8], mut to: Vec<u8>, visitor: Visitor<'_>) -> Result<bool> {
+        while let Some((mut place, id)) = self.seek(stage, from, &to, Order::Descending)? {
+            let key = place[..place.len() - id.len()].to_vec();
+            place.push(0);
+            if self.forward(stage, key.clone(), &place, visitor)? {
+                return Ok(true);
+            }
+            to = key;
+        }
+        Ok(false)
+    }
+
+    fn seek(&self, stage: &mut Stage<'_>, from: &[u8], to: &[u8], order: Order) -> Result<Option<(Vec<u8>, String)>> {
+        self.program.budget.charge(SEEK_STEPS)?;
+        let entry = stage.first_live_entry((from, to), order)?;
+
+        // Keys that were truncated are not in order.
+        if entry.as_ref().is_some_and(|(place, id)| place.len() - id.len() - keys::ENTRY_KEY >= KEPT) {
+            return Err(declined().into());
+        }
+        Ok(entry)
+    }
+
+    fn by_id(&self, stage: &Stage<'_>, id: &str) -> Result<Option<Match>> {
+        let Some(collection) = self.collection else { return Ok(None) };
+        let Some(body) = stage.live(collection, id)?.and_then(Envelope::into_body) else { return Ok(None) };
+        Ok(if self.test(&body)? { Some((DocumentId::parse(id)?, body)) } else { None })
+    }
+
+    /// Charges for a document that was read from the store, and returns whether it matches.
+    fn test(&self, body: &[u8]) -> Result<bool> {
+        self.program.budget.charge(LOOKUP_STEPS + body.len() as u64)?;
+        Ok(self.program.matches(body)?)
+    }
+}
+
+/// The storage keys between which the entries of a range lie.
+fn places(index: CollectionId, (from, to): &Range<String>) -> Option<(Vec<u8>, Vec<u8>)> {
+    let end = match to {
+        Some(to) => keys::entry(index, &from_hex(to)?, ""),
+        None => keys::entry(CollectionId(index.0.checked_add(1)?), &[], ""),
+    };
+    Some((keys::entry(index, &from_hex(from)?, ""), end))
+}
