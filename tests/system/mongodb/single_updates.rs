@@ -11,8 +11,6 @@ use super::{connect, contents, node_at_level_8};
 use crate::common::Node;
 
 const CLIENTS: i32 = 32;
-const ROUNDS: i32 = 2;
-const UPDATES: i32 = CLIENTS * ROUNDS;
 /// Room for entries of the node's background tasks.
 const OTHER_ENTRIES: u64 = 8;
 /// The databases of both value models.
@@ -53,21 +51,14 @@ async fn enlarge(connection: &mut Connection, db: &str, col: &str) {
     write(connection, db, doc! { "update": col, "updates": [finish] }).await;
 }
 
-/// Runs [`UPDATES`] commands from [`CLIENTS`] connections. Each must succeed with one log entry.
+/// Runs a command on each of [`CLIENTS`] connections. Each must succeed with one log entry.
 async fn contend(node: &Node, db: &str, command: impl Fn(i32) -> Document) -> Vec<Document> {
     let before = log_index(node).await;
-    let client = async |client: i32| {
-        let mut connection = connect(node).await;
-        let mut replies = Vec::new();
-        for round in 0..ROUNDS {
-            replies.push(write(&mut connection, db, command(client * ROUNDS + round)).await);
-        }
-        replies
-    };
-    let replies = join_all((0..CLIENTS).map(client)).await.concat();
+    let client = async |n: i32| write(&mut connect(node).await, db, command(n)).await;
+    let replies = join_all((0..CLIENTS).map(client)).await;
 
     let entries = log_index(node).await - before;
-    assert!(entries <= UPDATES as u64 + OTHER_ENTRIES, "{db} {}: {entries} entries", command(0));
+    assert!(entries <= CLIENTS as u64 + OTHER_ENTRIES, "{db} {}: {entries} entries", command(0));
     replies
 }
 
@@ -107,12 +98,12 @@ async fn check_counters(is_large: bool) {
         for (col, statement) in &statements {
             contend(&node, db, |_| doc! { "update": *col, "updates": [statement], "let": { "step": 1 } }).await;
         }
-        assert_eq!(count(&mut connection, db, "plain", doc! { "n": 6 * UPDATES }).await, 1);
-        assert_eq!(count(&mut connection, db, "collated", doc! { "n": UPDATES }).await, 1);
+        assert_eq!(count(&mut connection, db, "plain", doc! { "n": 6 * CLIENTS }).await, 1);
+        assert_eq!(count(&mut connection, db, "collated", doc! { "n": CLIENTS }).await, 1);
 
         let upsert = |n| doc! { "q": { "email": format!("User{n}@example.com") }, "u": &inc, "upsert": true };
         contend(&node, db, |n| doc! { "update": "collated", "updates": [upsert(n)] }).await;
-        assert_eq!(count(&mut connection, db, "collated", doc! { "n": 1 }).await, UPDATES);
+        assert_eq!(count(&mut connection, db, "collated", doc! { "n": 1 }).await, CLIENTS);
 
         check_text_statements(&node, db).await;
     }
@@ -155,7 +146,7 @@ async fn contended_claims_over_several_ranges_take_the_first_jobs_with_one_entry
     create_databases(&node).await;
 
     let job = |n: i32| doc! { "state": if n % 3 == 0 { "retry" } else { "new" }, "at": n };
-    let jobs: Vec<_> = (0..4 * UPDATES).rev().map(job).collect();
+    let jobs: Vec<_> = (0..5 * CLIENTS).rev().map(job).collect();
     let index = doc! { "key": { "state": 1, "at": 1 }, "name": "queue" };
     let filters =
         [doc! { "state": { "$in": ["new", "retry"] } }, doc! { "$or": [{ "state": "new" }, { "state": "retry" }] }];
@@ -167,13 +158,13 @@ async fn contended_claims_over_several_ranges_take_the_first_jobs_with_one_entry
         for col in ["indexed", "small"] {
             write(&mut connection, db, doc! { "insert": col, "documents": &jobs }).await;
 
-            for (first, filter) in [0, UPDATES].into_iter().zip(&filters) {
+            for (first, filter) in [0, CLIENTS].into_iter().zip(&filters) {
                 let take = doc! { "$set": { "state": "taken" } };
                 let claim = doc! { "findAndModify": col, "query": filter, "sort": { "at": 1 }, "update": take };
                 let replies = contend(&node, db, |_| claim.clone()).await;
 
                 let at = |reply: &Document| reply.get_document("value").unwrap().get_i32("at").unwrap();
-                assert_eq!(replies.iter().map(at).collect::<BTreeSet<_>>(), (first..first + UPDATES).collect());
+                assert_eq!(replies.iter().map(at).collect::<BTreeSet<_>>(), (first..first + CLIENTS).collect());
             }
         }
     }

@@ -10,6 +10,7 @@ use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
 use crate::document::value::Kind;
 use crate::error::{Result, ValueFault};
+use crate::feature;
 
 /// Places that a number may be rounded to.
 const PLACES: std::ops::RangeInclusive<i64> = -100..=100;
@@ -105,7 +106,16 @@ fn both<'a>(
         ("$mod", ..) => ValueFault::ModuloZero,
         _ => ValueFault::BadValue,
     };
+    if matches!(cause, ValueFault::DecimalModuloZero) && args.has(feature::EXTENDED_MODIFY) {
+        args.scope.note(remainder_work(a, b))?;
+    }
     number(work_out(a, b)?.ok_or_else(|| caused_by(args.error("cannot divide by 0"), cause, args.model()))?)
+}
+
+/// A decimal remainder takes time for each digit by which the exponents differ.
+fn remainder_work(a: Numeric, b: Numeric) -> usize {
+    let [a, b] = [a, b].map(Numeric::to_decimal);
+    if a.is_finite() && b.is_finite() { a.exponent().abs_diff(b.exponent()) as usize } else { 0 }
 }
 
 fn one<'a>(args: Arguments<'a, '_>, work_out: impl Fn(Numeric) -> Numeric) -> Result<Evaluated<'a>> {

@@ -4,11 +4,11 @@ use std::cell::OnceCell;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Filter, MeteredFilter, Test};
+use super::{Condition, Filter, MeteredFilter, Test};
 use crate::document::expression::Expression;
 use crate::document::parse_limits::ParseLimits;
 use crate::document::steps::StepBudget;
-use crate::document::{Collation, Environment, ValueModel, json};
+use crate::document::{Collation, Environment, ValueModel, date_literal, json};
 use crate::error::Result;
 use crate::feature;
 
@@ -51,6 +51,10 @@ impl Filter {
             if !test.is_metered() || !test.suits(&collation) || !test.expressions().into_iter().all(is_repeatable) {
                 return None;
             }
+            if test.has(&reads_as_date) {
+                return None;
+            }
+
             // The parser knows the operators and limits of the level. It must also restore every operand.
             let json = test.to_json();
             let parsed = Filter::parse_beside(&json, &environment.place(level, self.model)).ok()?;
@@ -67,6 +71,12 @@ impl Filter {
         let json = encode(&Test::All(kept)).unwrap_or_else(|| "{}".to_owned());
         (LoggedFilter { json, environment }, false)
     }
+}
+
+/// Whether an operand is data, such as the key of a join, that would be parsed as a date literal.
+fn reads_as_date(condition: &Condition) -> bool {
+    matches!(condition, Condition::In(_) | Condition::Compare(..))
+        && condition.operands().iter().any(|operand| date_literal::occurs_in(operand.value()))
 }
 
 impl Test {
@@ -88,6 +98,41 @@ impl Test {
             Test::Not(test) => test.expressions(),
             Test::Expression(expression) => vec![expression],
             Test::At(..) | Test::Schema(_) | Test::Search(_) => Vec::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::document::Collate;
+    use crate::document::filter::Operand;
+    use crate::document::path::Path;
+
+    const MODEL: ValueModel = ValueModel::Json;
+
+    #[test]
+    fn local_conjuncts_are_dropped_and_the_others_keep_their_collation() {
+        let json = br#"{"a":"X","b":{"$regex":"y"},"$expr":{"$lt":[{"$rand":{}},0]}}"#;
+        let mut filter = Filter::parse(json, MODEL).unwrap();
+        filter.collate(&Collation::of_text(Some(r#"{"locale":"en","strength":2}"#)).unwrap().unwrap());
+
+        let (logged, is_exact) = filter.logged(feature::LEVEL);
+        assert_eq!((logged.json.as_str(), is_exact), (r#"{"a":"X"}"#, false));
+
+        let budget = StepBudget::at_level(feature::LEVEL);
+        let parsed = logged.parse(feature::LEVEL, MODEL, &budget).unwrap();
+        assert!(parsed.matches(br#"{"a":"x"}"#, &budget).unwrap());
+    }
+
+    #[test]
+    fn data_that_looks_like_syntax_is_dropped() {
+        for data in [r#"{"$date":"2020-01-01T00:00:00Z"}"#, r#"{"$regex":"a"}"#, r#"{"$gt":1}"#] {
+            let among = Condition::In([Operand::new(MODEL.value(data.as_bytes()))].into());
+            let filter = Filter::new(Test::At(Path::parse("a", MODEL).unwrap(), among), MODEL);
+
+            let (logged, is_exact) = filter.logged(feature::LEVEL);
+            assert_eq!((logged.json.as_str(), is_exact), ("{}", false), "{data}");
         }
     }
 }

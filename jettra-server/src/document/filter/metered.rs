@@ -3,18 +3,28 @@
 use super::cost::Rate;
 use super::{Condition, Filter, Test};
 use crate::document::steps::{Shape, StepBudget};
-use crate::document::{Environment, Value, ValueModel};
+use crate::document::{Collate, Collation, Environment, Value, ValueModel};
 use crate::error::{Error, Result};
 
 /// An estimate up to this many steps is charged as it is, because measuring the document costs more than matching it.
 const MAX_ESTIMATED_STEPS: u64 = 8_192;
+/// The same under a collation, before the estimate is scaled.
+const MAX_COLLATED_STEPS: u64 = 1_500;
 
 /// The parsed filter of a command.
 #[derive(Debug, Clone)]
 pub struct MeteredFilter {
     filter: Filter,
-    /// `None` if every document is measured.
+    /// The cost without a collation; `None` if every document is measured.
     rate: Option<Rate>,
+    collation: Collation,
+}
+
+impl Collate for MeteredFilter {
+    fn collate(&mut self, collation: &Collation) {
+        self.filter.collate(collation);
+        self.collation = collation.clone();
+    }
 }
 
 impl MeteredFilter {
@@ -29,17 +39,19 @@ impl MeteredFilter {
         model: ValueModel,
         budget: &StepBudget,
     ) -> Result<MeteredFilter> {
-        let filter = environment.parse(json.len(), level, model, budget, |at| Filter::parse_beside(json, at))?;
-        if !filter.test.is_metered() {
-            return Err(Error::bad_request("the filter has a condition that cannot be replicated"));
-        }
-        Ok(MeteredFilter { rate: Some(Rate::of(&filter.test)), filter })
+        environment.parse(json.len(), level, model, budget, |at| {
+            let filter = Filter::parse_beside(json, at)?;
+            if !filter.test.is_metered() {
+                return Err(Error::bad_request("the filter has a condition that cannot be replicated"));
+            }
+            Ok(MeteredFilter { rate: Some(Rate::of(&filter.test)), filter, collation: Collation::default() })
+        })
     }
 
     /// Wraps a result of [`Filter::parse_replicated`], with the costs that it has had since feature level 8.
     pub fn basic(filter: Filter) -> MeteredFilter {
         debug_assert!(!filter.has_expression());
-        MeteredFilter { filter, rate: None }
+        MeteredFilter { filter, rate: None, collation: Collation::default() }
     }
 
     /// The filter itself, for the positional operator and for upserts.
@@ -52,8 +64,10 @@ impl MeteredFilter {
     /// # Errors
     /// `too_large` if the budget is exceeded, and the errors of expressions.
     pub fn matches(&self, document: &[u8], budget: &StepBudget) -> Result<bool> {
+        let max_estimate = if self.collation.is_simple() { MAX_ESTIMATED_STEPS } else { MAX_COLLATED_STEPS };
+
         match self.rate.map(|rate| rate.steps(Shape::bound(document))) {
-            Some(estimate) if estimate <= MAX_ESTIMATED_STEPS => budget.charge(estimate)?,
+            Some(estimate) if estimate <= max_estimate => budget.charge(self.collation.scale(estimate))?,
             _ => self.filter.charge(budget, document, Shape::of(document))?,
         }
         self.filter.test.holds_within(self.filter.model.value(document), budget)
