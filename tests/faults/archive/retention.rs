@@ -99,8 +99,11 @@ impl RetentionCheck {
     }
 
     fn check_backups(&mut self, current: &Listing, now_ms: u64) {
-        for name in current.backups.keys() {
-            if self.deleted.remove(name) {
+        for (name, point) in &current.backups {
+            // After `keep` was raised, the schedule may need a deleted backup again.
+            let newer: Vec<_> = current.backups.values().copied().filter(|backup| backup.rev > point.rev).collect();
+            let is_expired = self.policies.iter().all(|(policy, _)| policy.is_met_by(&newer, now_ms));
+            if self.deleted.remove(name) && is_expired {
                 self.violations.push(format!("{name} was uploaded again after it had expired"));
             }
         }
