@@ -43,6 +43,8 @@ pub const FORWARD_BATCHES: u64 = 8;
 pub const CLAIM_RELAY: u64 = 9;
 /// From this level on, every member accepts the `activity` call.
 pub const ACTIVITY: u64 = 9;
+/// From this level on, the leader grants leases, and members exchange conflicts and report contention.
+pub const LEASES: u64 = 10;
 
 /// From this level on, indexes and collections may have a collation, and a relayed query may name one.
 pub const COLLATIONS: u64 = 9;

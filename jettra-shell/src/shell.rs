@@ -46,6 +46,8 @@ pub struct Shell {
     pub is_confirmed: bool,
     /// The transaction under way, and the client that is within none.
     pub transaction: Option<(Transaction, JettraClient)>,
+    /// The last transaction, if its commit failed with a conflict. The next `begin` counts as its retry.
+    pub conflicted: Option<Transaction>,
     /// Whether `begin` failed, or a statement of a script's transaction. Statements are skipped until `commit` or `rollback`.
     pub is_transaction_failed: bool,
     /// The database whose collections were listed last, and these collections.
@@ -68,6 +70,7 @@ impl Shell {
             is_interactive: false,
             is_confirmed: false,
             transaction: None,
+            conflicted: None,
             is_transaction_failed: false,
             listed_collections: Default::default(),
         })

@@ -4,7 +4,7 @@ use crate::client::JettraClient;
 use crate::error::Result;
 use crate::request::Request;
 use crate::retry::Safety;
-use crate::wire::{IndexUsageList, OperationList, SlowQueryList, StatusAnswer};
+use crate::wire::{ContentionList, IndexUsageList, OperationList, SlowQueryList, StatusAnswer};
 
 impl JettraClient {
     /// The operations that are running on any node, in one database or in all that the user may read.
@@ -44,6 +44,14 @@ impl JettraClient {
     /// See [`Error`](crate::Error).
     pub async fn get_slow_queries(&self, database: Option<&str>) -> Result<SlowQueryList> {
         self.outside().call_json(Request::read("/api/slow-queries").maybe("db", database)).await
+    }
+
+    /// The conflicts and waiting time of all nodes by shape, in one database or in all that the user may read.
+    ///
+    /// # Errors
+    /// See [`Error`](crate::Error).
+    pub async fn get_contention(&self, database: Option<&str>) -> Result<ContentionList> {
+        self.outside().call_json(Request::read("/api/contention").maybe("db", database)).await
     }
 
     /// How often each secondary index was used on all nodes, in one database or in all that the user may read.

@@ -70,7 +70,25 @@ impl JettraClient {
     /// # Errors
     /// Code `busy` if the node has too many open transactions.
     pub async fn begin(&self) -> Result<Transaction> {
-        let begun: Begun = self.call_json(Request::post("/api/tx/begin", Safety::Idempotent)).await?;
+        self.begin_after(None).await
+    }
+
+    /// Begins the next attempt of a transaction whose commit has just failed with a conflict. It waits for a lease on
+    /// the contended documents, so that other writers do not make it fail again.
+    ///
+    /// # Errors
+    /// As [`begin`](JettraClient::begin).
+    pub async fn begin_retry(&self, failed: &Transaction) -> Result<Transaction> {
+        match self.begin_after(Some(&failed.id)).await {
+            // Servers before 0.4.0 reject the parameter.
+            Err(Error::Server { code: ErrorCode::BadRequest, .. }) => self.begin().await,
+            begun => begun,
+        }
+    }
+
+    async fn begin_after(&self, failed: Option<&str>) -> Result<Transaction> {
+        let request = Request::post("/api/tx/begin", Safety::Idempotent).maybe("retry", failed);
+        let begun: Begun = self.call_json(request).await?;
         Ok(Transaction { client: self.within(&begun.id), id: begun.id, rev: begun.rev })
     }
 
@@ -100,8 +118,8 @@ impl JettraClient {
     /// The error of `work`; code `conflict` if conflicts continue for 30 s.
     pub async fn transaction<T>(&self, work: impl AsyncFn(&JettraClient) -> Result<T>) -> Result<T> {
         let (began, mut pause) = (Instant::now(), PAUSE);
+        let mut transaction = self.begin().await?;
         loop {
-            let transaction = self.begin().await?;
             let lost = match work(transaction.client()).await {
                 Ok(done) => match transaction.commit().await {
                     Ok(_) => return Ok(done),
@@ -134,6 +152,7 @@ impl JettraClient {
             let jitter = u64::from(uuid::Uuid::new_v4().as_bytes()[0]);
             tokio::time::sleep(pause + pause.mul_f64(jitter as f64 / 256.0)).await;
             pause = (pause * 2).min(Duration::from_millis(500));
+            transaction = self.begin_retry(&transaction).await?;
         }
     }
 }

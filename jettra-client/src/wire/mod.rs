@@ -7,6 +7,7 @@ mod activity;
 mod backup;
 mod cluster;
 mod collection;
+mod contention;
 mod database;
 mod doctor;
 mod error;
@@ -33,6 +34,7 @@ pub use cluster::{
     Quorum, RegisterAnswer, Role, Status, TransferAnswer, UpgradeAnswer, Votes,
 };
 pub use collection::{CollectionInfo, TailBatch};
+pub use contention::{ContendedQuery, ContentionList};
 pub use database::{DatabaseDetails, ValueModel};
 pub use doctor::{Diagnosis, Finding, HealthReport};
 pub use error::{ErrorBody, ErrorCode, ErrorDetail};

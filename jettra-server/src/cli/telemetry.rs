@@ -39,7 +39,7 @@ const MOVED_MODULES: &[(&str, &[&str])] = &[
     ("cluster::duties::samples", &["cluster::tasks::sampler"]),
     ("cluster::ending", &["cluster::local::shutdown"]),
     ("cluster::facts", &["cluster::status::view"]),
-    ("cluster::holds", &["cluster::routing::write_fence"]),
+    ("cluster::holds", &["cluster::routing::leases"]),
     ("cluster::identity", &["cluster::local::identity"]),
     ("cluster::join", &["cluster::membership::join"]),
     ("cluster::journal", &["cluster::status::events"]),

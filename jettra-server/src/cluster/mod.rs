@@ -34,7 +34,9 @@ pub use self::routing::assumed_models::AssumedModels;
 pub use self::routing::call::Call;
 pub use self::routing::cluster_call::{ClusterCall, ClusterRequest};
 pub use self::routing::consistency::Consistency;
+pub use self::routing::forward::Transport;
 pub use self::routing::forward_batch::MAX_COMMANDS as MAX_FORWARDED_COMMANDS;
+pub use self::routing::leases::{Claims, Lease, MAX_TERM as MAX_LEASE_TERM};
 pub use self::routing::messages::Forward;
 pub use self::status::events::EventQuery;
 pub use self::status::samples::Samples;
@@ -286,27 +288,37 @@ impl Cluster {
     ///
     /// # Errors
     /// `not_leader`, with the leader's id where known, and what the work says.
-    pub async fn do_forwarded(self: &Arc<Self>, forward: Forward) -> Result<Forwarded> {
+    pub async fn do_forwarded(self: &Arc<Self>, forward: Forward, transport: Transport) -> Result<Forwarded> {
         let span = match &forward.work {
             Work::ReadIndex(_) => tracing::debug_span!("forwarded", id = forward.id, user = forward.principal),
             _ => tracing::info_span!("forwarded", id = forward.id, user = forward.principal),
         };
-        self.work(forward).instrument(span).await.map_err(|error| self.local.retryable_if_corrupt(error))
+        self.work(forward, transport).instrument(span).await.map_err(|error| self.local.retryable_if_corrupt(error))
     }
 
-    async fn work(self: &Arc<Self>, forward: Forward) -> Result<Forwarded> {
+    async fn work(self: &Arc<Self>, forward: Forward, transport: Transport) -> Result<Forwarded> {
         let consensus = self.local.consensus()?;
         let limit = Duration::from_millis(forward.limit_ms.min(600_000));
         let who = Requester { principal: forward.principal, by: forward.by };
+        let gate = &self.routing.leases.gate;
+
         let done = match forward.work {
             Work::Command(raw) => {
-                self.routing.writer.propose_forwarded(&consensus, &raw, &who, limit).await?.map(Forwarded::Committed)
+                self.routing.writer.propose_forwarded(&consensus, &raw, &who, forward.lease, transport, limit).await?
             }
             Work::Cluster(request) => {
                 let done = self.membership.dispatcher.run_on_leader(consensus, request, &who, limit).await?;
                 done.map(Forwarded::Answer)
             }
-            Work::Hold(place) => self.routing.fences.acquire_here(consensus, place).await?.map(Forwarded::ReadIndex),
+            Work::Hold(namespace) => gate.hold(&consensus, &namespace, limit).await?.map(Forwarded::ReadIndex),
+            Work::Lease(request) => {
+                self.check_forwarded_permission(&consensus, who.by.as_ref(), limit).await?;
+                gate.grant(&consensus, request, limit).await?.map(Forwarded::ReadIndex)
+            }
+            Work::Release(id) => {
+                gate.release(id);
+                Ok(Forwarded::Released)
+            }
             Work::ReadIndex(lease) => consensus.read_index(lease).await?.map(Forwarded::ReadIndex),
         };
         done.map_err(|not| not_leader(&not))

@@ -366,6 +366,7 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
         id: id.to_owned(),
         address: None,
         is_step: false,
+        lease: None,
         bypasses_validation: false,
         models: AssumedModels::default(),
     })

@@ -11,6 +11,7 @@ use super::counters::Class;
 use super::encode::Writer;
 use super::failure::{self, Cause, Recovery, fail, unsupported};
 use super::fields::{Fields, GENERIC};
+use super::first_write;
 use super::frame::Message;
 use super::request::{Reply, Request};
 use super::server::Server;
@@ -135,7 +136,8 @@ async fn run(
     let mut context = context(server, client, (command, fields), principal, is_transaction)?;
     match (&session, command.kind) {
         (Some(session), Kind::Read | Kind::Write) if is_transaction => {
-            context.transaction = Some(server.transactions.enter(service, &context, session).await?);
+            let first_write = || first_write::identify(fields, message);
+            context.transaction = Some(server.transactions.enter(service, &context, session, first_write).await?);
             progress.transaction.clone_from(&context.transaction);
         }
         (Some(session), Kind::Write) => {
@@ -223,6 +225,7 @@ fn context(
         id: String::new(),
         address: Some(client.origin.address),
         is_step: false,
+        lease: None,
         // For other users the option has no effect, since they could not remove the validator either.
         bypasses_validation: principal.role >= access::CHANGE_SCHEMA
             && fields.is_set("bypassDocumentValidation") == Ok(true),

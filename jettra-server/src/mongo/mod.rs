@@ -23,6 +23,7 @@ mod encode;
 mod expression_codes;
 mod failure;
 mod fields;
+mod first_write;
 mod frame;
 mod listener;
 mod monitoring;

@@ -14,6 +14,7 @@ use super::failure::{Cause, fail};
 use super::fields::Fields;
 use crate::auth::Principal;
 use crate::error::{Error, Result};
+use crate::service::contention::{FirstWrite, Hints};
 use crate::service::{Context, Service, transactions};
 use crate::state::RequestKey;
 use crate::transaction;
@@ -98,7 +99,13 @@ impl Transactions {
     }
 
     /// The id of the transaction that a statement belongs to. Begins it if the statement is the first.
-    pub async fn enter(&self, service: &Arc<Service>, context: &Context, session: &Session) -> Result<String> {
+    pub async fn enter(
+        &self,
+        service: &Arc<Service>,
+        context: &Context,
+        session: &Session,
+        first_write: impl FnOnce() -> Option<FirstWrite>,
+    ) -> Result<String> {
         if !session.starts_transaction {
             return self.find(context, session).ok_or_else(|| no_such_transaction(session));
         }
@@ -108,7 +115,16 @@ impl Transactions {
         }
         let commit_key = service.config.mongo_replica_set.is_some().then(|| session.key(&context.principal));
         let options = transaction::Options { checks_statements: !service.config.mongo_defer_unique_checks, commit_key };
-        let id = transactions::begin(service, context, options).await?.id;
+
+        // A driver retries a transaction under the next number of the same session.
+        let name = |number| format!("{}/{number}", session.id);
+        let hints = Hints {
+            previous: session.number.checked_sub(1).map(name),
+            name: Some(name(session.number)),
+            first_write: first_write(),
+        };
+        let id = transactions::begin(service, context, options, hints).await?.id;
+
         let mut all = self.0.lock();
         if all.len() >= MAX_SESSIONS {
             // A forgotten transaction can still be committed by its recovery token.

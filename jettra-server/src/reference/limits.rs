@@ -125,6 +125,10 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Concurrent changes that a commit examines; more cause `conflict`", Count(Private("state/apply/commit.rs", "MAX_EXAMINED_CHANGES"))),
         ("Time for which a node remembers the result of a commit", time(crate::transaction::REMEMBERED)),
         ("Results of commits that a node remembers", Count(Private("transaction/mod.rs", "MOST_REMEMBERED"))),
+        ("Duration of a lease", time(crate::cluster::MAX_LEASE_TERM)),
+        ("Time for which a write waits for leases", Time(Private("cluster/routing/leases/gate.rs", "MAX_WRITE_WAIT"))),
+        ("Leases that are held or queued", Count(Private("cluster/routing/leases/table.rs", "MAX_LEASES"))),
+        ("Time after a conflict in which a retry gets a lease", Time(Private("service/contention/retries.rs", "RETRY_WINDOW"))),
     ]),
     ("Change streams", &[
         ("Watchers per node, and at most half of `MaxConnections`", Count(Reported("watchers"))),

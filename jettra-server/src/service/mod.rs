@@ -5,6 +5,7 @@
 //! - [`access`]: the roles that operations require; every operation checks them itself
 //! - [`execute`]: runs the queries and updates of every entry point; [`queries`] and [`statements`] parse them from text
 //! - [`documents`], [`update_spec`], [`update_many`], `update_one`, `modify_command`, `update_sequence`, [`bulk_write`], [`query`], [`cursors`], [`transactions`]: reads and writes
+//! - [`contention`]: the leases that updates and transactions take after a conflict
 //! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
 //! - [`options`], [`tail`], `output`: collection options, following a capped collection, and `$out` and `$merge`
@@ -25,6 +26,7 @@ mod bulk_load;
 pub mod bulk_write;
 pub mod catalog;
 pub mod changes;
+pub mod contention;
 mod context;
 pub mod cursors;
 pub mod documents;

@@ -5,7 +5,10 @@ use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
+use super::activity::contention_log::Delay;
 use super::activity::tracker::Tracker;
+use super::contention::attempts::Attempts;
+use super::contention::shapes;
 use super::context::Context;
 use super::cursors::cursor::Cursor;
 use super::cursors::registry::Registry;
@@ -50,6 +53,7 @@ pub struct Service {
     pub(super) restores: Restores,
     pub(super) snapshots: Snapshots,
     pub(super) transactions: Transactions,
+    pub(super) attempts: Attempts,
     pub(super) cursors: Registry<Cursor>,
     /// The memory of queries and cursors.
     pub(super) query_memory: Arc<Pool>,
@@ -95,6 +99,7 @@ impl Service {
             restores: Restores::default(),
             snapshots: Snapshots::default(),
             transactions: Transactions::default(),
+            attempts: Attempts::default(),
             cursors: Registry::default(),
             query_memory,
             imports: Arc::new(Semaphore::new(limits::IMPORTS)),
@@ -133,7 +138,20 @@ impl Service {
 
     /// Proposes a command under the context's idempotency key and waits until the leader has applied it.
     pub(super) async fn propose(&self, context: &Context, op: Op) -> Result<Committed> {
-        self.cluster.write(&context.call, &Command { request: context.key()?, op }).await
+        let command = Command { request: context.key()?, op };
+        let committed = self.cluster.write(&context.call, &command).await?;
+        self.record_wait(context, &command.op, &committed);
+        Ok(committed)
+    }
+
+    /// Reports the time that a command has waited for leases, if any.
+    pub(super) fn record_wait(&self, context: &Context, op: &Op, committed: &Committed) {
+        if !committed.waited.is_zero()
+            && let Ok(state) = self.cluster.state()
+            && let Some(query) = shapes::of_command(&state, op)
+        {
+            self.activity.record_delay(context, query, Delay { conflicts: 0, waited: committed.waited });
+        }
     }
 
     /// Whether this node has applied an earlier attempt of the request.

@@ -6,6 +6,7 @@ use std::time::Duration;
 use jettra_client::wire::ErrorCode;
 use serde::{Deserialize, Serialize};
 
+use super::contention::{Hints, attempts};
 use super::context::{Context, ReadLevel};
 use super::relay::{Operation, Owner};
 use super::shared::{Service, blocking};
@@ -49,6 +50,7 @@ pub async fn expire_periodically(service: Arc<Service>) {
         tick.tick().await;
         let cluster = &service.cluster;
         service.transactions.tidy(cluster.disk.is_full(), |by| cluster.check_permission(Some(by)).is_ok());
+        service.attempts.expire(|id| service.transactions.is_open(id));
         super::cursors::expiry::expire(&service);
         service.activity.maintain();
         metrics::gauge!("jettra_transactions").set(service.transactions.count() as f64);
@@ -88,14 +90,18 @@ fn in_use() -> Error {
     Error::busy("another request of this transaction is in progress: wait for its response")
 }
 
-/// Begins a transaction that this node owns.
-pub async fn begin(service: &Arc<Service>, context: &Context, options: Options) -> Result<Started> {
+/// Begins a transaction that this node owns. If `hints` predict a conflict, it first waits for a lease.
+pub async fn begin(service: &Arc<Service>, context: &Context, options: Options, hints: Hints) -> Result<Started> {
     service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
+    let attempt = attempts::begin(service, context, hints).await;
+
     let consensus = service.cluster.consensus()?;
     let (shared, by, state) = (service.clone(), context.call.by.clone(), consensus.state());
     let begun =
         blocking(move || shared.transactions.begin(state, by, consensus.id(), shared.cluster.time_ms())).await?;
     begun.configure(options);
+    service.attempts.register(&begun.id, attempt);
+
     let expires_ms = service.cluster.time_ms() + transaction::LONGEST.as_millis() as u64;
     Ok(Started { id: begun.id.clone(), rev: begun.rev(), expires_ms })
 }
@@ -165,6 +171,7 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
     {
         Commit::Read(rev) => {
             service.transactions.end_read(id, rev);
+            service.attempts.end(id);
             return Ok(CommitResult::at(rev));
         }
         Commit::Write(command) if planted::has(Bug::ValidateBeforeApply) => validated_here(service, &command)?.into(),
@@ -184,7 +191,7 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
         ..context.call.clone()
     };
     // If the outcome is unknown, the transaction stays open so that the commit can be retried.
-    let committed = service.cluster.write(&call, &command).await?;
+    let committed = attempts::commit(service, context, call, id, &command).await?;
     if is_fenced(&committed.outcome.result) {
         let reason = "another node aborted it because this node did not respond";
         service.transactions.end_undone(id, reason);
@@ -248,6 +255,7 @@ pub async fn rollback(service: &Service, context: &Context, id: &str) -> Result<
         )));
     }
     service.transactions.end_undone(id, "it was rolled back");
+    service.attempts.end(id);
     Ok(())
 }
 
@@ -257,6 +265,7 @@ pub async fn abandon(service: &Service, context: &Context, id: &str) {
         && tokio::time::timeout(service.config.request_timeout, transaction.roll_back()).await == Ok(true)
     {
         service.transactions.end_undone(id, "it was aborted");
+        service.attempts.end(id);
     }
 }
 

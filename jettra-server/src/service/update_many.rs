@@ -1,19 +1,22 @@
 //! Serializable updates and deletes by filter.
 //!
 //! The matching documents are read and their new versions are computed outside the state machine. One command then writes
-//! all of them, on the condition that the same documents still match. After a conflict the update starts again.
+//! all of them, on the condition that the same documents still match. After a conflict the update waits for a lease and
+//! starts again.
 //! Most updates of a single document need none of this, because `apply` evaluates them (`update_one`).
 
 use std::collections::HashSet;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use bytes::Bytes;
 use jettra_client::wire::Position;
 
+use super::activity::contention_log::Delay;
 use super::activity::subject::Subject;
 use super::activity::tracker::Tracked;
+use super::contention::statements::Retries;
 use super::context::{Context, Namespace};
 use super::documents::fresh_id;
 use super::shared::{Service, blocking};
@@ -35,10 +38,6 @@ use crate::query::source::Found;
 use crate::state::Image;
 use crate::state::{self, Action, Changes, ChangesLimit, Command, Op, Search, State, Write};
 
-/// Between two attempts at documents that somebody else has changed.
-const RETRY_DELAY: Duration = Duration::from_millis(5);
-/// An attempt that has less time is not begun.
-const MIN_ATTEMPT_TIME: Duration = Duration::from_millis(250);
 /// Changes that are looked through at once.
 const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
 /// The size of one part of a split write if an index may have an entry for each word or field.
@@ -133,7 +132,6 @@ async fn read_and_propose(
     spec: Arc<UpdateSpec>,
     operation: &Arc<Tracked>,
 ) -> Result<UpdateResult> {
-    let mut attempts = 0;
     if let Some(entered) = operation.switch.unless_killed(pin!(transactions::enter(service, context))).await? {
         let tracked = operation.clone();
         let (now_ms, budget, limit) = (
@@ -171,24 +169,18 @@ async fn read_and_propose(
             "a subquery in UPDATE or DELETE requires a transaction, which validates its reads: begin one first",
         ));
     }
+
+    let mut retries = Retries::new(service, &db, &col);
     loop {
-        if attempts > 0 && context.call.left() < MIN_ATTEMPT_TIME {
-            return Err(Error::conflict(format!(
-                "the statement conflicted with concurrent writes {attempts} times; nothing was written: split it, for example by ranges of _id, or allow more time with timeout="
-            )));
-        }
-        attempts += 1;
-        match attempt(service, context, (&db, &col), &spec, operation).await {
-            // Somebody has written some of them since they were read. From the second time on others wait for a moment.
-            Err(e) if e.has_cause(Cause::RevisionMismatch) => {
-                let held =
-                    attempts > 1 && service.cluster.routing.fences.acquire(&context.call, &db, &col).await.is_ok();
-                if !held {
-                    tokio::time::sleep(RETRY_DELAY).await;
-                }
-            }
+        match attempt(service, context, (&db, &col), &spec, operation, &mut retries).await {
+            Err(error) if error.has_cause(Cause::RevisionMismatch) => operation.set_queued(),
             done => return done,
         }
+
+        let queued = Instant::now();
+        let turn = operation.switch.unless_killed(pin!(retries.wait_for_turn(&context.call))).await;
+        operation.add_delay(Delay { conflicts: 1, waited: queued.elapsed() });
+        turn?;
     }
 }
 
@@ -199,10 +191,15 @@ async fn attempt(
     (db, col): (&DatabaseName, &CollectionName),
     spec: &Arc<UpdateSpec>,
     operation: &Arc<Tracked>,
+    retries: &mut Retries<'_>,
 ) -> Result<UpdateResult> {
     operation.set_queued();
+    // The barrier of the first attempt makes every later read of this request linearizable.
+    let is_current = retries.has_lease();
     let admission = pin!(async {
-        service.wait_until_readable(context).await?;
+        if !is_current {
+            service.wait_until_readable(context).await?;
+        }
         service.scan_permit(context.call.left()).await
     });
     let (turn, tracked) = (operation.switch.unless_killed(admission).await?, operation.clone());
@@ -259,7 +256,14 @@ async fn attempt(
     rules::prepare_new(service, &context.call, &writes).await?;
     let is_stored = key.is_some() && service.cluster.state()?.feature_level() >= feature::MODIFY;
     let op = Op::Amend { matched, writes, search, returned: document.clone().filter(|_| is_stored) };
-    let done = service.cluster.write(&context.call, &Command { request: key, op }).await?;
+    let command = Command { request: key, op };
+
+    let done = retries.propose(&context.call, &command).await?;
+    operation.add_delay(Delay { conflicts: 0, waited: done.waited });
+    if done.outcome.result.is_err() && spec.has_stable_targets(matched) {
+        retries.expect_same_targets(&command);
+    }
+
     let is_retry = done.outcome.replayed;
     let result = UpdateResult::of_outcome(done.outcome, done.index)?;
     Ok(if is_retry { result } else { UpdateResult { rows: Some(rows), document, ..result } })

@@ -63,9 +63,11 @@ impl UpdateSequence {
 
     /// Proposes the statements, and leaves the sequence empty.
     pub async fn propose(&mut self, service: &Service, context: &Context, is_ordered: bool) -> Result<Progress> {
-        let (commands, call) = (std::mem::take(&mut self.commands), context.renewed(service).call);
+        let commands = std::mem::take(&mut self.commands);
+        // Each statement has its own key.
+        let context = Context { idempotency_key: Ok(None), ..context.renewed(service) };
         let count = commands.len();
-        let progress = match service.cluster.write(&call, &Command::new(Op::Sequence { commands, is_ordered })).await {
+        let progress = match service.propose(&context, Op::Sequence { commands, is_ordered }).await {
             Ok(committed) => match committed.outcome.into_result()? {
                 Answer::Sequence(outcomes) if outcomes.is_empty() => Progress::Stalled { is_declined: true },
                 Answer::Sequence(outcomes) => Progress::Applied(

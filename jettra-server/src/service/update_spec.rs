@@ -124,6 +124,13 @@ impl UpdateSpec {
             || self.editor.iter().flatten().any(|editor| editor.compares_values())
     }
 
+    /// Whether a retry will probably write the documents that `matched` before. That is not so for an upsert, or for
+    /// the claim of a job, which competitors take out of the filter.
+    pub(super) fn has_stable_targets(&self, matched: u64) -> bool {
+        let is_by_id = self.modification.condition.filter().only_id().is_some();
+        is_by_id || (matched > 0 && self.modification.is_many)
+    }
+
     /// The parsed change; `None` for a delete.
     pub(super) fn editor(&self) -> Result<Option<Arc<Update>>> {
         self.editor.clone().transpose()

@@ -1,4 +1,4 @@
-// The Activity page: running operations, slow queries and index usage of all nodes.
+// The Activity page: running operations, slow queries, contention and index usage of all nodes.
 
 import { api, pause, session } from "../api.js";
 import { confirm, failure } from "../dialog.js";
@@ -13,6 +13,8 @@ import { chip, link, panel, update } from "../panel.js";
  *   inTransaction: boolean, mayKill: boolean, user?: string}} Operation
  * @typedef {{query: Shape, count: number, killed: number, timedOut: number, failed: number, totalMs: number, maxMs: number,
  *   keysExamined: number, documentsExamined: number, returned: number, lastSeen: number, suggestedIndexes: Suggestion[]}} SlowQuery
+ * @typedef {{query: Shape, conflicts: number, waits: number, waitedMs: number, maxWaitedMs: number,
+ *   lastSeen: number}} ContendedQuery
  * @typedef {{database: string, collection: string, name: string, uses: number, since: number, bytes: number,
  *   unique: boolean, ttl: boolean}} IndexUsage
  * @typedef {(pending: string, work: () => Promise<string>) => Promise<void>} Perform Runs an action and shows its result.
@@ -37,16 +39,19 @@ export function activityPage(main) {
   };
   const running = panel("operations", "Running operations", operationColumns(perform), (operation) => operation.id);
   const slow = panel("slow-queries", "Slow queries", slowColumns(perform), ({ query }) => JSON.stringify(query));
+  const contention = panel("contention", "Contention", contentionColumns(), ({ query }) => JSON.stringify(query));
   const usage = panel("index-usage", "Index usage", usageColumns(), (index) => `${index.database}/${index.collection}/${index.name}`);
   fill(main, h("div", { class: "stack activity-page" }, h("h1", { class: "visually-hidden" }, "Activity"),
-    problem, outcome, running.element, slow.element, usage.element));
+    problem, outcome, running.element, slow.element, contention.element, usage.element));
 
   async function refresh() {
     try {
-      const lists = await Promise.all(["operations", "slow-queries", "index/usage"].map((path) => api.get(`/api/${path}`)));
-      const [{ operations }, { queries, thresholdMs }, { indexes }] = lists;
+      const paths = ["operations", "slow-queries", "contention", "index/usage"];
+      const lists = await Promise.all(paths.map((path) => api.get(`/api/${path}`)));
+      const [{ operations }, { queries, thresholdMs }, { queries: contended }, { indexes }] = lists;
       running.show(operations, "On all nodes, oldest first", "No operation is running.");
       slow.show(queries, `Took at least ${duration(thresholdMs)}, timed out or were killed`, "No slow query has been recorded.");
+      contention.show(contended, "Conflicts and waits of concurrent writers", "No write has conflicted or waited.");
       usage.show(indexes, "Summed over all nodes, least used first", "There are no secondary indexes.");
       const missing = [...new Set(lists.flatMap((list) => list.missingNodes))].join(", ");
       update(problem, missing && h("p", { class: "callout warn" }, `These lists are incomplete: there is no data from ${missing}.`));
@@ -134,6 +139,18 @@ function slowColumns(perform) {
     { name: "Suggested index", cell: ({ query, suggestedIndexes }) => (suggestedIndexes.length
       ? h("div", null, suggestedIndexes.map((index) => suggestion(query, index, perform)))
       : h("span", { class: "muted" }, "none")) },
+  ];
+}
+
+/** @returns {Column<ContendedQuery>[]} */
+function contentionColumns() {
+  return [
+    { name: "Query", class: "activity-query", cell: ({ query }) => queryCell(query) },
+    { name: "Conflicts", class: "number", cell: ({ conflicts }) => count(conflicts) },
+    { name: "Waits", class: "number", cell: ({ waits }) => count(waits) },
+    { name: "Total wait", class: "number", cell: ({ waitedMs }) => duration(waitedMs) },
+    { name: "Longest wait", class: "number", cell: ({ maxWaitedMs }) => duration(maxWaitedMs) },
+    { name: "Last seen", class: "number", cell: ({ lastSeen }) => ago(lastSeen) },
   ];
 }
 

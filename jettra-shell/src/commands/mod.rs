@@ -69,6 +69,7 @@ pub const TABLE: &[Command] = &[
     schema::drop_index::COMMAND,
     activity::show_index_usage::COMMAND,
     activity::show_slow_queries::COMMAND,
+    activity::show_contention::COMMAND,
     activity::show_operations::COMMAND,
     activity::kill::COMMAND,
     documents::insert::COMMAND,

@@ -4,6 +4,7 @@ use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
 use super::assumed_models::AssumedModels;
+use super::leases::LeaseId;
 use crate::state::By;
 
 /// The principal of what nodes do by themselves. No user has this name.
@@ -26,6 +27,8 @@ pub struct Call {
     pub address: Option<IpAddr>,
     /// Whether it is a step of something larger, which is told of as a whole.
     pub is_step: bool,
+    /// The lease under which its command is proposed.
+    pub lease: Option<LeaseId>,
     /// Whether the validators of collections do not apply to its writes.
     pub bypasses_validation: bool,
     /// The value models in which the request was parsed.
@@ -44,6 +47,7 @@ impl Call {
             id: String::new(),
             address: None,
             is_step: false,
+            lease: None,
             bypasses_validation: false,
             models: AssumedModels::default(),
         }

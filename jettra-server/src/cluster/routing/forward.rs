@@ -26,6 +26,13 @@ pub enum Reached<T> {
     There(Forwarded),
 }
 
+/// Whether forwarded work may share its call with other work.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Transport {
+    Alone,
+    Batch,
+}
+
 /// Finds the leader and sends work to it.
 pub struct Forwarder {
     local: Arc<LocalNode>,
@@ -80,7 +87,16 @@ impl Forwarder {
             }
             match not.leader {
                 Some((id, member)) if id != consensus.id() => {
-                    let sent = self.send(&consensus, id, &member, call, work()?);
+                    let first = work()?;
+                    let sent = async {
+                        match self.send(&consensus, id, &member, call, first, Transport::Batch).await? {
+                            Forwarded::Deferred => {
+                                let again = work().map_err(PeerError::Refused)?;
+                                self.send(&consensus, id, &member, call, again, Transport::Alone).await
+                            }
+                            done => Ok(done),
+                        }
+                    };
                     let sent = async {
                         tokio::select! {
                             done = sent => done,
@@ -132,6 +148,7 @@ impl Forwarder {
         member: &Member,
         call: &Call,
         work: Work,
+        transport: Transport,
     ) -> std::result::Result<Forwarded, PeerError> {
         let peer = self.local.peers.member(id, &member.url);
         let limit = call.left();
@@ -147,10 +164,13 @@ impl Forwarder {
                 by: call.by.clone(),
                 id: call.id.clone(),
                 limit_ms: u64::try_from(limit.as_millis()).unwrap_or(u64::MAX),
+                lease: call.lease,
                 work,
             },
         };
-        if is_small && consensus.state().feature_level() >= feature::FORWARD_BATCHES {
+        // The commit of a holder must keep its position in the leader's queue, which a deferred command loses.
+        let may_batch = is_small && transport == Transport::Batch && call.lease.is_none();
+        if may_batch && consensus.state().feature_level() >= feature::FORWARD_BATCHES {
             return self.batcher.send(peer, envelope, limit).await;
         }
         // A read's round is repeated anyway: it must not hang on a leader that has just gone.

@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::cluster_call::ClusterRequest;
+use super::leases::{Claims, LeaseId};
 use crate::error::Error;
 use crate::raft::Committed;
 use crate::state::By;
@@ -19,10 +20,25 @@ pub enum Work {
     Command(Box<RawValue>),
     /// Change the membership.
     Cluster(ClusterRequest),
-    /// Keep other writes away from a collection until one `amend` there is done.
+    /// Delay other writes to a collection until its next `amend`. Sent only below [`crate::feature::LEASES`].
     Hold(Namespace),
+    /// Wait for a lease, and return the index that its holder must have applied.
+    Lease(LeaseRequest),
+    /// End a lease without a command.
+    Release(LeaseId),
     /// Confirm leadership (by the lease if true) and tell the read index.
     ReadIndex(bool),
+}
+
+/// A request for one lease on all of `claims`.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct LeaseRequest {
+    pub id: LeaseId,
+    pub claims: Claims,
+    /// The requester's failed attempts. If the writes of two holders meet, the one with more proceeds.
+    pub conflicts: u32,
+    /// The duration of the last attempt in milliseconds.
+    pub attempt_ms: u64,
 }
 
 /// `forward`: work from a node that a client asked, with the client's principal and deadline.
@@ -38,6 +54,9 @@ pub struct Forward {
     pub id: String,
     /// Milliseconds that the work may still take.
     pub limit_ms: u64,
+    /// The lease under which a command is proposed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub lease: Option<LeaseId>,
     /// The work.
     pub work: Work,
 }
@@ -52,6 +71,10 @@ pub enum Forwarded {
     Answer(serde_json::Value),
     /// The index that a read must have applied.
     ReadIndex(u64),
+    /// A lease has ended.
+    Released,
+    /// A command of a batch must wait for a lease, which would delay the others. It was not proposed: send it alone.
+    Deferred,
 }
 
 pub fn wrong_answer() -> Error {

@@ -5,7 +5,7 @@
 //! - `messages`, `cluster_call`: the work that a node sends to the leader
 //! - `forward`: runs work here if this node leads, and otherwise on the leader; `forward_batch`: lets concurrent writes share a call
 //! - `consistency`: waits until a read is as fresh as requested
-//! - `write_fence`: delays other writes to a collection during a multi-document update
+//! - `leases`: orders writers that conflict
 //! - `write`: checks and proposes commands
 
 pub mod assumed_models;
@@ -14,17 +14,17 @@ pub mod cluster_call;
 pub mod consistency;
 pub mod forward;
 pub mod forward_batch;
+pub mod leases;
 pub mod messages;
 pub mod permission;
 pub mod write;
-pub mod write_fence;
 
 use std::sync::Arc;
 
 use self::consistency::ReadBarrier;
 use self::forward::Forwarder;
+use self::leases::Leases;
 use self::write::Writer;
-use self::write_fence::WriteFences;
 use super::local::clock::ClusterClock;
 use super::local::disk_guard::DiskGuard;
 use super::local::node::LocalNode;
@@ -32,7 +32,7 @@ use super::local::node::LocalNode;
 /// The components of the read and write paths.
 pub struct Routing {
     pub reads: Arc<ReadBarrier>,
-    pub fences: Arc<WriteFences>,
+    pub leases: Arc<Leases>,
     pub writer: Arc<Writer>,
     pub forwarder: Arc<Forwarder>,
 }
@@ -41,8 +41,8 @@ impl Routing {
     pub fn new(local: &Arc<LocalNode>, disk: &Arc<DiskGuard>, clock: &Arc<ClusterClock>) -> Self {
         let forwarder = Forwarder::new(local);
         let reads = ReadBarrier::new(local, &forwarder);
-        let fences = WriteFences::new(local, &forwarder);
-        let writer = Writer::new(local, disk, clock, &forwarder, &reads, &fences);
-        Routing { reads, fences, writer, forwarder }
+        let leases = Leases::new(local, &forwarder);
+        let writer = Writer::new(local, disk, clock, &forwarder, &reads, &leases.gate);
+        Routing { reads, leases, writer, forwarder }
     }
 }

@@ -10,10 +10,10 @@ use tokio::sync::Semaphore;
 
 use super::call::{Call, NODE_PRINCIPAL, Requester};
 use super::consistency::{Consistency, ReadBarrier};
-use super::forward::{Attempt, Forwarder, Reached};
+use super::forward::{Attempt, Forwarder, Reached, Transport};
+use super::leases::{Gate, LeaseId, WritePermit};
 use super::messages::{Forwarded, Work, wrong_answer};
 use super::permission::check_forwarded_permission;
-use super::write_fence::WriteFences;
 use crate::cluster::local::clock::ClusterClock;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::node::LocalNode;
@@ -34,7 +34,7 @@ pub struct Writer {
     clock: Arc<ClusterClock>,
     forwarder: Arc<Forwarder>,
     reads: Arc<ReadBarrier>,
-    fences: Arc<WriteFences>,
+    gate: Arc<Gate>,
     preflights: Arc<Semaphore>,
 }
 
@@ -45,7 +45,7 @@ impl Writer {
         clock: &Arc<ClusterClock>,
         forwarder: &Arc<Forwarder>,
         reads: &Arc<ReadBarrier>,
-        fences: &Arc<WriteFences>,
+        gate: &Arc<Gate>,
     ) -> Arc<Self> {
         Arc::new(Writer {
             local: local.clone(),
@@ -53,7 +53,7 @@ impl Writer {
             clock: clock.clone(),
             forwarder: forwarder.clone(),
             reads: reads.clone(),
-            fences: fences.clone(),
+            gate: gate.clone(),
             preflights: Arc::new(Semaphore::new(MAX_PREFLIGHTS)),
         })
     }
@@ -125,7 +125,7 @@ impl Writer {
         let (state, key, now_ms) = (self.local.state().ok()?, command.request.clone()?, self.clock.time_ms());
         let read = tokio::task::spawn_blocking(move || {
             let outcome = state.outcome_of(&key, now_ms).ok()??;
-            Some(Committed { index: state.index_of(outcome.rev), outcome, second: None })
+            Some(Committed { index: state.index_of(outcome.rev), outcome, second: None, waited: Duration::ZERO })
         });
         read.await.ok()?
     }
@@ -149,23 +149,18 @@ impl Writer {
             Box::pin(self.preflight(call, command)).await?;
         }
         let own = call.principal == NODE_PRINCIPAL;
-        let node = self.clone();
         // A command with a key is applied once, whatever happens to its answers: so it may be sent again.
         let repeatable = command.is_idempotent();
-        let raw = unstamped.clone();
+        let raw = &unstamped;
         let brings_in = command.op.brings_in();
-        let here = move |consensus: Arc<Consensus>, limit| {
-            let stamped = if own { Ok(()) } else { node.disk.check_leader_space(&consensus, brings_in) };
-            let stamped = stamped.and_then(|()| stamp(&unstamped, node.clock.time_ms()));
-            let node = node.clone();
-            async move {
-                node.fences.pass(&command.op).await;
-                let done = consensus.propose(stamped?, limit).await;
-                node.fences.end(&command.op);
-                done
+        let here = move |consensus: Arc<Consensus>, limit| async move {
+            if !own {
+                self.disk.check_leader_space(&consensus, brings_in)?;
             }
+            let permit = self.gate.admit(&consensus, &command.op, call.lease).await;
+            self.propose_in_turn(&consensus, permit, raw, limit).await
         };
-        let text = std::str::from_utf8(&raw).map_err(|e| Error::internal(e.to_string()))?;
+        let text = std::str::from_utf8(raw).map_err(|e| Error::internal(e.to_string()))?;
         let attempts = AtomicU64::new(0);
         let work = || {
             let attempt = attempts.fetch_add(1, Ordering::Relaxed);
@@ -183,6 +178,20 @@ impl Writer {
             }
             Reached::There(_) => Err(wrong_answer()),
         }
+    }
+
+    /// Waits for the leases of other requests, then stamps and proposes a command.
+    async fn propose_in_turn(
+        &self,
+        consensus: &Consensus,
+        mut permit: WritePermit<'_>,
+        unstamped: &[u8],
+        limit: Duration,
+    ) -> Attempt<Committed> {
+        let waited = permit.wait(consensus, limit).await;
+        let stamped = stamp(unstamped, self.clock.time_ms())?;
+        let done = consensus.propose(stamped, limit.saturating_sub(waited), || permit.end_lease()).await?;
+        Ok(done.map(|committed| Committed { waited, ..committed }))
     }
 
     /// Checks an operation with a collection name that only a `bson` database accepts.
@@ -249,8 +258,10 @@ impl Writer {
         consensus: &Consensus,
         raw: &RawValue,
         who: &Requester,
+        lease: Option<LeaseId>,
+        transport: Transport,
         limit: Duration,
-    ) -> Attempt<Committed> {
+    ) -> Attempt<Forwarded> {
         // What the log holds every node must be able to apply.
         let unstamped = bytes::Bytes::copy_from_slice(raw.get().as_bytes());
         let decoded = Command::decode(&unstamped);
@@ -263,11 +274,13 @@ impl Writer {
         if consensus.state().needs_preflight(&command.op) {
             Box::pin(self.preflight(&Call::internal(limit), &command)).await?;
         }
-        self.fences.pass(&command.op).await;
-        let stamped = stamp(raw.get().as_bytes(), self.clock.time_ms())?;
-        let done = consensus.propose(stamped, limit).await;
-        self.fences.end(&command.op);
-        done
+
+        let permit = self.gate.admit(consensus, &command.op, lease).await;
+        if permit.is_blocked() && transport == Transport::Batch && consensus.state().feature_level() >= feature::LEASES
+        {
+            return Ok(Ok(Forwarded::Deferred));
+        }
+        Ok(self.propose_in_turn(consensus, permit, &unstamped, limit).await?.map(Forwarded::Committed))
     }
 }
 

@@ -15,6 +15,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/operations", Access::Role(READ), Plain, ["db?"], operations),
     route!(DELETE "/api/operations", Access::Role(READ), Plain, ["id"], kill),
     route!(GET "/api/slow-queries", Access::Role(READ), Plain, ["db?"], slow_queries),
+    route!(GET "/api/contention", Access::Role(READ), Plain, ["db?"], contention),
     route!(GET "/api/index/usage", Access::Role(READ), Plain, ["db?"], index_usage),
 ];
 
@@ -33,6 +34,10 @@ async fn kill(app: &Arc<App>, request: Request) -> Result<Response> {
 
 async fn slow_queries(app: &Arc<App>, request: Request) -> Result<Response> {
     Response::json(&reports::slow_queries(&app.service, &request.context, database(&request)?.as_ref()).await?)
+}
+
+async fn contention(app: &Arc<App>, request: Request) -> Result<Response> {
+    Response::json(&reports::contention(&app.service, &request.context, database(&request)?.as_ref()).await?)
 }
 
 async fn index_usage(app: &Arc<App>, request: Request) -> Result<Response> {

@@ -131,6 +131,7 @@ const CALLS: &[Call] = &[
     call!("read-index", Member, Little, work::forward),
     call!("relay", Member, Request, work::relay),
     call!("transaction", Member, Request, work::transaction),
+    call!("conflict", Member, Request, work::conflict),
     call!("machine", Member, Little, views::machine),
     call!("nodes", Member, Little, views::nodes),
     call!("digests", Member, Little, views::digests),

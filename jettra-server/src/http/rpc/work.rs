@@ -5,19 +5,19 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::{Caller, between_members, json_bytes};
-use crate::cluster::Forward;
-use crate::cluster::MAX_FORWARDED_COMMANDS;
+use crate::cluster::{Forward, MAX_FORWARDED_COMMANDS, Transport};
 use crate::error::Error;
 use crate::error::Result;
 use crate::http::app::App;
 use crate::http::proxy::{self, Relayed};
+use crate::service::contention::{self, ConflictNotice};
 use crate::service::relay::{self, Collector};
 
 /// `forward`, `read-index`: the work that the body says. They are two so that a read's round is told from a write by its
 /// path, and needs no room of those.
 pub(super) async fn forward(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<Forward>(app, caller.member()?, &body)?;
-    json_bytes(&app.service.cluster.do_forwarded(call.body).await?)
+    json_bytes(&app.service.cluster.do_forwarded(call.body, Transport::Alone).await?)
 }
 
 /// `forward-batch`: several independent writes, each with its own result.
@@ -26,10 +26,9 @@ pub(super) async fn forward_batch(app: &Arc<App>, caller: Caller, body: Bytes) -
     if call.body.len() > MAX_FORWARDED_COMMANDS {
         return Err(Error::too_large(format!("a batch may forward at most {MAX_FORWARDED_COMMANDS} commands")));
     }
-    json_bytes(
-        &futures_util::future::join_all(call.body.into_iter().map(|forward| app.service.cluster.do_forwarded(forward)))
-            .await,
-    )
+
+    let writes = call.body.into_iter().map(|forward| app.service.cluster.do_forwarded(forward, Transport::Batch));
+    json_bytes(&futures_util::future::join_all(writes).await)
 }
 
 /// `relay`: a request that a client sent to another node.
@@ -43,4 +42,11 @@ pub(super) async fn relay(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
 pub(super) async fn transaction(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<relay::Request>(app, caller.member()?, &body)?;
     relay::server::execute(&app.service, call.body).await
+}
+
+/// `conflict`: a transaction has failed on another node, and may be retried on this one.
+pub(super) async fn conflict(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
+    let (_, call) = between_members::<ConflictNotice>(app, caller.member()?, &body)?;
+    contention::receive(&app.service, call.body);
+    json_bytes(&())
 }

@@ -4,6 +4,7 @@ use std::time::Duration;
 use std::time::Instant;
 
 use bytes::Bytes;
+use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, ForwardToLeader, LinearizableReadError, RaftError};
 use openraft::impls::ProgressResponder;
 use openraft::{LinearizerOption, ReadPolicy};
@@ -28,6 +29,9 @@ pub struct Committed {
     /// The second of cluster time of the outcome's revision, for a node that has not applied it yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub second: Option<u64>,
+    /// How long the command waited for leases before it was proposed.
+    #[serde(default, skip_serializing_if = "Duration::is_zero")]
+    pub waited: Duration,
 }
 
 /// This node does not lead.
@@ -44,12 +48,17 @@ impl From<ForwardToLeader<TypeConfig>> for NotLeader {
 }
 
 impl Consensus {
-    /// Proposes a stamped command here, on the leader.
+    /// Proposes a stamped command here, on the leader. Calls `on_ordered` once no later proposal can precede it.
     ///
     /// # Errors
     /// Outer: `busy`, or `timeout` when the outcome is unknown. Inner: this node does not lead, and
     /// nothing was proposed.
-    pub async fn propose(&self, command: Bytes, limit: Duration) -> Result<std::result::Result<Committed, NotLeader>> {
+    pub async fn propose(
+        &self,
+        command: Bytes,
+        limit: Duration,
+        on_ordered: impl FnOnce(),
+    ) -> Result<std::result::Result<Committed, NotLeader>> {
         if command.len() > limits::COMMAND {
             return Err(Error::too_large("the request is too large for one log entry: split it into smaller requests"));
         }
@@ -63,6 +72,8 @@ impl Consensus {
         if let Err(e) = self.raft.client_write_ff(Proposal(command), Some(responder)).await {
             return self.not_leader(RaftError::Fatal(e)).map(Err);
         }
+        on_ordered();
+
         let Ok(written) = tokio::time::timeout(limit, pending.decided()).await else {
             return Err(Error::in_doubt("no majority confirmed it in time"));
         };
@@ -70,10 +81,27 @@ impl Consensus {
             Ok(done) => {
                 self.commits.record(began.elapsed());
                 let outcome = done.data.0.ok_or_else(|| Error::internal("a command was applied without an outcome"))?;
-                Ok(Ok(Committed { index: done.log_id.index, second: self.state().recent_second(outcome.rev), outcome }))
+                Ok(Ok(Committed {
+                    index: done.log_id.index,
+                    second: self.state().recent_second(outcome.rev),
+                    outcome,
+                    waited: Duration::ZERO,
+                }))
             }
             Err(e) => self.not_leader(RaftError::APIError(e)).map(Err),
         }
+    }
+
+    /// Checks that this node considers itself the leader, without confirming it with a majority.
+    pub fn check_leading(&self) -> std::result::Result<(), NotLeader> {
+        let metrics = self.raft.server_metrics();
+        let metrics = metrics.borrow_watched();
+        if metrics.state.is_leader() {
+            return Ok(());
+        }
+
+        let member = |id| Some((id, metrics.membership_config.get_node(&id)?.clone()));
+        Err(NotLeader { leader: metrics.current_leader.and_then(member) })
     }
 
     /// The index that a read must have applied to be linearizable, confirmed by a majority (or by

@@ -2,11 +2,12 @@
 //!
 //! - `subject`: the query of an operation, and its description without values
 //! - `kill_switch`: stops an operation that runs or waits
-//! - `slow_log`, `index_usage`: the records that operations leave
+//! - `slow_log`, `contention_log`, `index_usage`: the records that operations leave
 //! - `tracker`: the operations of this node
 //! - `node`: this node's part of a report, and the calls that fetch the other parts
 //! - `reports`: the merged reports and the kill, with access control
 
+pub(super) mod contention_log;
 mod index_usage;
 mod kill_switch;
 pub mod node;

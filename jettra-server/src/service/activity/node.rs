@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use jettra_client::wire::{RunningOperation, SlowQuery};
+use jettra_client::wire::{ContendedQuery, RunningOperation, SlowQuery};
 use serde::{Deserialize, Serialize};
 
 use super::tracker::Tracker;
@@ -29,6 +29,9 @@ pub enum Request {
     SlowQueries {
         db: Option<String>,
     },
+    Contention {
+        db: Option<String>,
+    },
     /// Includes the `_id` index of the collection `primary`.
     IndexUsage {
         db: Option<String>,
@@ -47,6 +50,7 @@ pub enum Request {
 pub struct Response {
     pub(super) operations: Vec<RunningOperation>,
     pub(super) slow_queries: Vec<SlowQuery>,
+    pub(super) contention: Vec<ContendedQuery>,
     /// For each index id: the uses, and the time at which counting began.
     pub(super) index_usage: Vec<(u64, (u64, u64))>,
     pub(super) kill: KillResult,
@@ -85,6 +89,10 @@ fn response(tracker: &Tracker, state: &State, node: &str, request: Request) -> R
                 entry.totals.suggested_indexes = entry.suggestions(state);
                 response.slow_queries.push(entry.totals);
             }
+        }
+        Request::Contention { db } => {
+            response.contention = tracker.contention.entries();
+            response.contention.retain(|entry| is_in(&db, &entry.query.database));
         }
         Request::IndexUsage { db, primary } => {
             let ids = indexes(state, db.as_deref()).into_iter().map(|(_, index)| index.id.0);
@@ -152,8 +160,9 @@ pub(super) async fn call_all(
 }
 
 async fn call(service: &Service, member: &MemberDoc, request: &Request, timeout: Duration) -> Result<Response> {
-    if service.cluster.state()?.feature_level() < feature::ACTIVITY {
-        let (level, node) = (feature::ACTIVITY, &member.id);
+    let level = if matches!(request, Request::Contention { .. }) { feature::LEASES } else { feature::ACTIVITY };
+    if service.cluster.state()?.feature_level() < level {
+        let node = &member.id;
         let message =
             format!("reaching another node's operations requires feature level {level}: send the request to {node}");
         return Err(Error::conflict(message).because(Cause::FeatureLevel, level));

@@ -3,10 +3,10 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
-use jettra_client::wire::{IndexUsage, IndexUsageList, OperationList, SlowQueryList};
+use jettra_client::wire::{ContentionList, IndexUsage, IndexUsageList, OperationList, SlowQueryList};
 
 use super::node::{self, KillResult, Request};
-use super::slow_log;
+use super::{contention_log, slow_log};
 use crate::document::index::PRIMARY;
 use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName};
@@ -79,6 +79,22 @@ pub async fn slow_queries(service: &Service, context: &Context, db: Option<&Data
     list.threshold_ms = service.config.slow_query.as_millis() as u64;
     list.queries = shapes.into_values().filter(|totals| is_visible(context, &totals.query.database)).collect();
     list.queries.sort_by_key(|totals| Reverse(totals.total_ms));
+    Ok(list)
+}
+
+pub async fn contention(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<ContentionList> {
+    let request = Request::Contention { db: checked(context, db)? };
+    let (responses, missing) = node::call_all(service, context, request).await?;
+
+    let mut shapes = BTreeMap::new();
+    for entry in responses.into_iter().flat_map(|response| response.contention) {
+        shapes.entry(entry.query.clone()).and_modify(|totals| contention_log::add(totals, &entry)).or_insert(entry);
+    }
+
+    let mut list = ContentionList::default();
+    list.missing_nodes = missing;
+    list.queries = shapes.into_values().filter(|totals| is_visible(context, &totals.query.database)).collect();
+    list.queries.sort_by_key(|totals| Reverse((totals.waited_ms, totals.conflicts)));
     Ok(list)
 }
 

@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use jettra_client::wire::QueryShape;
+
 use crate::dialect::{Modification, Operation, Select};
 use crate::document::CollectionName;
 use crate::document::path::Path;
@@ -87,7 +89,21 @@ impl Subject {
 }
 
 impl Description {
-    fn new(kind: &'static str, collection: &str, mut shape: String, advice: impl IntoIterator<Item = Advice>) -> Self {
+    pub fn in_database(&self, database: &str) -> QueryShape {
+        let mut query = QueryShape::default();
+        query.database = database.to_owned();
+        query.collection = self.collection.clone();
+        query.kind = self.kind.to_owned();
+        query.shape = self.shape.clone();
+        query
+    }
+
+    pub fn new(
+        kind: &'static str,
+        collection: &str,
+        mut shape: String,
+        advice: impl IntoIterator<Item = Advice>,
+    ) -> Self {
         if shape.len() > MAX_SHAPE_BYTES {
             let kept = shape.char_indices().take_while(|(at, _)| *at < MAX_SHAPE_BYTES);
             shape = kept.map(|(_, character)| character).chain(['…']).collect();

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use jettra_client::wire::{ErrorCode, QueryShape, RunningOperation, SlowQuery};
 use parking_lot::Mutex;
 
+use super::contention_log::{ContentionLog, Delay};
 use super::index_usage::IndexCounters;
 use super::kill_switch::KillSwitch;
 use super::slow_log::{Entry, SlowLog};
@@ -30,6 +31,7 @@ pub struct Tracker {
     /// At most one for each request in flight. An operation removes itself, so none may be dropped under this lock.
     running: Mutex<BTreeMap<u64, Weak<Tracked>>>,
     pub(super) slow_log: SlowLog,
+    pub(super) contention: ContentionLog,
     pub indexes: IndexCounters,
 }
 
@@ -42,6 +44,7 @@ impl Tracker {
             next_number: AtomicU64::new(u32::from_le_bytes(random::bytes()).into()),
             running: Mutex::default(),
             slow_log: SlowLog::default(),
+            contention: ContentionLog::default(),
             indexes: IndexCounters::default(),
         })
     }
@@ -66,6 +69,23 @@ impl Tracker {
         operation
     }
 
+    /// Records the conflict or the wait of a request that is not listed, and logs a slow wait.
+    pub fn record_delay(&self, context: &Context, query: QueryShape, delay: Delay) {
+        if delay.waited >= self.threshold && self.slow_log.admit_line() {
+            tracing::info!(
+                user = context.principal.name,
+                db = query.database,
+                col = query.collection,
+                kind = query.kind,
+                shape = query.shape,
+                conflicts = delay.conflicts,
+                waited_ms = delay.waited.as_millis() as u64,
+                "slow wait for a lease"
+            );
+        }
+        self.contention.record(query, delay);
+    }
+
     /// Oldest first.
     pub(super) fn running(&self) -> Vec<Arc<Tracked>> {
         self.running.lock().values().filter_map(Weak::upgrade).collect()
@@ -79,8 +99,10 @@ impl Tracker {
     pub fn maintain(&self) {
         let Ok(state) = self.cluster.state() else { return };
         self.indexes.synchronize(|| state.index_ids());
-        self.slow_log
-            .retain_databases(|name| DatabaseName::parse(name).is_ok_and(|db| state.value_model(&db).is_some()));
+
+        let exists = |name: &str| DatabaseName::parse(name).is_ok_and(|db| state.value_model(&db).is_some());
+        self.slow_log.retain_databases(exists);
+        self.contention.retain_databases(exists);
     }
 }
 
@@ -106,6 +128,7 @@ struct Progress {
     phase: Phase,
     /// The work of finished searches.
     examined: Examined,
+    delay: Delay,
     ending: Ending,
 }
 
@@ -181,6 +204,12 @@ impl Tracked {
         self.returned.store(self.returned.load(Relaxed) + rows, Relaxed);
     }
 
+    pub fn add_delay(&self, delay: Delay) {
+        let total = &mut self.progress.lock().delay;
+        total.conflicts += delay.conflicts;
+        total.waited += delay.waited;
+    }
+
     /// Records success or an error. The first error is final.
     pub fn end(&self, error: Option<&Error>) {
         let ending = &mut self.progress.lock().ending;
@@ -198,12 +227,7 @@ impl Tracked {
     }
 
     fn shape(&self) -> QueryShape {
-        let (description, mut query) = (self.description(), QueryShape::default());
-        query.database = self.database.to_string();
-        query.collection = description.collection.clone();
-        query.kind = description.kind.to_owned();
-        query.shape = description.shape.clone();
-        query
+        self.description().in_database(self.database.as_str())
     }
 
     /// The operation with its user and client, which the caller hides if necessary.
@@ -258,6 +282,7 @@ impl Tracked {
     fn log(&self, entry: &Entry, outcome: &str) {
         let suggestions = self.tracker.cluster.state().map(|state| entry.suggestions(&state)).unwrap_or_default();
         let SlowQuery { query, total_ms, keys_examined, documents_examined, returned, .. } = &entry.totals;
+        let delay = self.progress.lock().delay;
         tracing::info!(
             user = self.user,
             db = query.database,
@@ -269,6 +294,8 @@ impl Tracked {
             documents_examined,
             returned,
             outcome,
+            conflicts = delay.conflicts,
+            waited_ms = delay.waited.as_millis() as u64,
             suggested_index = suggestions.first().map(|index| format!("{} {}", index.collection, index.paths())),
             "slow query"
         );
@@ -278,6 +305,12 @@ impl Tracked {
 impl Drop for Tracked {
     fn drop(&mut self) {
         self.tracker.running.lock().remove(&self.number);
+
+        let delay = self.progress.get_mut().delay;
+        if delay != Delay::default() {
+            self.tracker.contention.record(self.shape(), delay);
+        }
+
         let (elapsed, ending) = (self.started.elapsed(), self.progress.get_mut().ending);
         if elapsed >= self.tracker.threshold || matches!(ending, Ending::Killed | Ending::Failed(ErrorCode::Timeout)) {
             self.record_slow(elapsed, ending);

@@ -74,6 +74,7 @@ impl Caller {
             id,
             address: None,
             is_step: false,
+            lease: None,
             bypasses_validation: false,
             models: models.into(),
         };

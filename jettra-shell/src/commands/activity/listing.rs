@@ -1,4 +1,4 @@
-//! The parts that the three lists share.
+//! The parts that the lists share.
 
 use jettra_client::wire::QueryShape;
 

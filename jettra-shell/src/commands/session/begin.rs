@@ -22,7 +22,11 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if shell.transaction.is_some() {
         return Err(Failure::Message("a transaction is already in progress; commit or roll it back first".into()));
     }
-    let transaction = shell.client.begin().await?;
+
+    let transaction = match shell.conflicted.take() {
+        Some(failed) => shell.client.begin_retry(&failed).await?,
+        None => shell.client.begin().await?,
+    };
     let rev = transaction.rev();
     shell.enter(transaction);
     Ok(Report::Message(format!("Transaction begun at revision {rev}"), json!({"status": "begun", "rev": rev})))

@@ -46,6 +46,9 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
             if matches!(&error, Error::Server { code, outcome_unknown: false, .. } if is_over(*code)) {
                 shell.leave();
             }
+            if matches!(&error, Error::Server { code: ErrorCode::Conflict, .. }) {
+                shell.conflicted = Some(transaction);
+            }
             Err(error.into())
         }
     }

@@ -77,6 +77,8 @@ pub fn shared() -> Vec<Parameter> {
              needs quotes only if it would be JSON without them.").max_length(crate::document::names::MAX_BSON_ID),
         text("tx", TRANSACTION, "Run the request in the transaction with this id."),
         text("txID", TRANSACTION, "The transaction id."),
+        text("retry", TRANSACTION, "The id of a transaction that has just failed with a conflict.")
+            .pattern("^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$"),
         text("filter", r#"{"city":"London"}"#, "A MongoDB-style filter as JSON. By default all documents match."),
         text("sort", "born:desc,name", "The order: `born:desc,name` or `{\"born\":-1,\"name\":1}`. By default `_id`."),
         text("fields", "name,city", "The fields to return: `name,address.city`, or `{\"notes\":0}` to omit some."),

@@ -1,6 +1,6 @@
 //! Running operations, slow queries and index usage.
 
-use jettra_client::wire::{IndexUsageList, OperationList, SlowQueryList, StatusAnswer};
+use jettra_client::wire::{ContentionList, IndexUsageList, OperationList, SlowQueryList, StatusAnswer};
 use serde_json::json;
 
 use crate::http::openapi::generate::operation::{Operation, operation};
@@ -36,6 +36,15 @@ pub fn operations() -> Vec<Operation> {
                     "suggestedIndexes": [{"collection": "users", "keys": [["city", 1]]}],
                 }],
                 "thresholdMs": 100,
+                "missingNodes": [],
+            })),
+        operation("GET /api/contention", "listContention", "List conflicts and waiting time by collection and shape")
+            .parameter(db())
+            .returns::<ContentionList>(json!({
+                "queries": [{
+                    "query": {"database": "shop", "collection": "stock", "kind": "transaction", "shape": "{sku: ?}"},
+                    "conflicts": 12, "waits": 9, "waitedMs": 410, "maxWaitedMs": 95, "lastSeen": 1_767_225_600_000_u64,
+                }],
                 "missingNodes": [],
             })),
         operation("GET /api/index/usage", "listIndexUsage", "Count the uses of each secondary index")

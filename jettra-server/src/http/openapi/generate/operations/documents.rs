@@ -130,7 +130,10 @@ pub fn transactions() -> Vec<Operation> {
             .headers(&["X-Jettra-Indexes"])
             .statuses(&[422]),
         operation("POST /api/tx/begin", "beginTransaction", "Begin a serializable transaction")
-            .describe("Pass the id as `tx` to reads and writes on any node. The transaction expires after 5 idle minutes.")
+            .describe(
+                "Pass the id as `tx` to reads and writes on any node. The transaction expires after 5 idle minutes. \
+                 With `retry`, it waits for a lease on the documents of the failed attempt.",
+            )
             .returns::<Transaction>(json!({"txID": TRANSACTION, "rev": 817, "expires": 1_767_226_500_000_u64}))
             .idempotency_key(false),
         operation("POST /api/tx/commit", "commitTransaction", "Commit a transaction")

@@ -1,0 +1,258 @@
+//! The leader's side: makes requests wait as the table decides, and expires leases.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+use tokio::sync::oneshot;
+
+use super::claims::Claims;
+use super::table::{LeaseId, Table, Ticket};
+use super::targets;
+use crate::cluster::local::node::LocalNode;
+use crate::cluster::routing::forward::Attempt;
+use crate::cluster::routing::messages::{LeaseRequest, Namespace};
+use crate::error::Error;
+use crate::feature;
+use crate::raft::{Consensus, NotLeader};
+use crate::state::{Access, Op};
+
+/// The duration of a lease, not counting round trips, fsyncs and the holder's own work.
+const MIN_TERM: Duration = Duration::from_secs(1);
+/// The longest duration of a lease.
+pub const MAX_TERM: Duration = Duration::from_secs(3);
+/// After this time, or half of its own, a write proceeds in spite of leases.
+const MAX_WRITE_WAIT: Duration = Duration::from_secs(4);
+/// The longest interval at which a waiting request checks that this node still leads.
+const LEADER_CHECK: Duration = Duration::from_millis(250);
+
+/// The leases that this node enforces as the leader.
+pub struct Gate {
+    local: Arc<LocalNode>,
+    queue: Mutex<Queue>,
+}
+
+#[derive(Default)]
+struct Queue {
+    table: Table,
+    waiters: HashMap<Ticket, oneshot::Sender<()>>,
+}
+
+impl Queue {
+    fn subscribe(&mut self, ticket: Ticket) -> oneshot::Receiver<()> {
+        let (sender, receiver) = oneshot::channel();
+        self.waiters.insert(ticket, sender);
+        receiver
+    }
+
+    fn remove(&mut self, ticket: Ticket) -> bool {
+        self.waiters.remove(&ticket);
+        self.table.remove(ticket)
+    }
+}
+
+impl Gate {
+    pub(super) fn new(local: &Arc<LocalNode>) -> Arc<Self> {
+        Arc::new(Gate { local: local.clone(), queue: Mutex::default() })
+    }
+
+    /// Waits up to `limit` for a lease, and returns the log index that the holder's snapshot must include.
+    ///
+    /// # Errors
+    /// `busy` if the queue is full or the time has passed.
+    pub async fn grant(
+        self: &Arc<Self>,
+        consensus: &Consensus,
+        request: LeaseRequest,
+        limit: Duration,
+    ) -> Attempt<u64> {
+        if let Err(not_leader) = consensus.check_leading() {
+            return Ok(Err(not_leader));
+        }
+
+        let LeaseRequest { id, claims, conflicts, attempt_ms } = request;
+        let queued = self.change(|queue| {
+            let ticket = queue.table.request(id, claims, conflicts)?;
+            Some((ticket, queue.subscribe(ticket)))
+        });
+        let (ticket, ready) = queued.ok_or_else(not_granted)?;
+        let entry = LeaseGuard { gate: self.clone(), ticket };
+
+        let waited = tokio::time::timeout(limit, wait_as_leader(consensus, ready)).await;
+        if let Err(not_leader) = waited.map_err(|_| not_granted())? {
+            return Ok(Err(not_leader));
+        }
+        if self.queue.lock().table.find(id) != Some(ticket) {
+            return Err(not_granted());
+        }
+
+        count("granted");
+        tokio::spawn(entry.expire_after(self.term(consensus, Duration::from_millis(attempt_ms))));
+        let state = consensus.state();
+        Ok(Ok(state.index_of(state.applied().rev)))
+    }
+
+    /// Serves `Work::Hold`, which names no holder: all requesters share one lease, and any `amend` ends it.
+    pub async fn hold(self: &Arc<Self>, consensus: &Consensus, (db, col): &Namespace, limit: Duration) -> Attempt<u64> {
+        let id = shared_id(db, col);
+        if self.queue.lock().table.find(id).is_some() {
+            return consensus.read_index(false).await;
+        }
+
+        let request = LeaseRequest { id, claims: Claims::collection(db, col), conflicts: 1, attempt_ms: 0 };
+        self.grant(consensus, request, limit).await
+    }
+
+    /// Ends a lease, or withdraws the request for it.
+    pub fn release(&self, id: LeaseId) {
+        self.change(|queue| queue.table.release(id));
+    }
+
+    /// Registers a command that is about to be proposed under `lease`. Keep the result until the command is applied.
+    pub async fn admit(&self, consensus: &Consensus, op: &Op, lease: Option<LeaseId>) -> WritePermit<'_> {
+        if self.queue.lock().table.admit_untracked() {
+            return WritePermit { gate: self, ticket: None, lease: None, ready: None };
+        }
+
+        let lease = match op {
+            Op::Amend { writes, .. } if consensus.state().feature_level() < feature::LEASES => {
+                writes.first().map(|write| shared_id(write.db.as_str(), write.col.as_str()))
+            }
+            _ => lease,
+        };
+        let claims = Box::pin(self.claims_of(consensus, op)).await;
+
+        self.change(|queue| {
+            let admission = queue.table.admit(claims, lease);
+            let ready = admission.is_blocked.then(|| queue.subscribe(admission.ticket));
+            WritePermit { gate: self, ticket: Some(admission.ticket), lease: admission.lease, ready }
+        })
+    }
+
+    async fn claims_of(&self, consensus: &Consensus, op: &Op) -> Claims {
+        let modify = match op {
+            Op::Modify(modify) if !matches!(modify.access, Access::Id(_) | Access::EitherId(..)) => modify,
+            _ => return Claims::written_by(op),
+        };
+
+        let db = modify.db.as_str();
+        let col = modify.col.as_str();
+        let leased = self.queue.lock().table.leased_documents(db, col).take(targets::MAX_TESTED).cloned().collect();
+        Claims::all_except(db, col, targets::unaffected(consensus.state(), modify, leased).await)
+    }
+
+    /// A lease must outlast the way to its holder and back, and a repetition of the holder's last attempt.
+    fn term(&self, consensus: &Consensus, attempt: Duration) -> Duration {
+        let round_trips = &self.local.peers.round_trips;
+        let round_trip = consensus.picture().matched.keys().filter_map(|id| round_trips.get(*id)).max();
+        let latency = 4 * round_trip.unwrap_or_default() + 2 * consensus.log().fsyncs().p99;
+        (MIN_TERM + latency + 2 * attempt.min(MAX_TERM)).min(MAX_TERM)
+    }
+
+    /// Changes the table, and wakes the requests that may proceed.
+    fn change<T>(&self, change: impl FnOnce(&mut Queue) -> T) -> T {
+        let mut queue = self.queue.lock();
+        let result = change(&mut queue);
+
+        for ticket in queue.table.take_ready() {
+            if let Some(waiter) = queue.waiters.remove(&ticket) {
+                // A write may have stopped waiting.
+                waiter.send(()).ok();
+            }
+        }
+        result
+    }
+}
+
+/// Removes a lease from the table when it expires, or when its request is canceled.
+struct LeaseGuard {
+    gate: Arc<Gate>,
+    ticket: Ticket,
+}
+
+impl LeaseGuard {
+    async fn expire_after(self, term: Duration) {
+        tokio::time::sleep(term).await;
+        if self.gate.change(|queue| queue.remove(self.ticket)) {
+            count("expired");
+        }
+    }
+}
+
+impl Drop for LeaseGuard {
+    fn drop(&mut self) {
+        self.gate.change(|queue| queue.remove(self.ticket));
+    }
+}
+
+/// A write that is waiting or in flight. Later leases on its documents are granted after it is dropped.
+pub struct WritePermit<'a> {
+    gate: &'a Gate,
+    /// `None` if the write is only counted.
+    ticket: Option<Ticket>,
+    lease: Option<Ticket>,
+    ready: Option<oneshot::Receiver<()>>,
+}
+
+impl WritePermit<'_> {
+    pub fn is_blocked(&self) -> bool {
+        self.ready.is_some()
+    }
+
+    /// Waits for other holders, and returns how long that took. `limit` is the time that the request has left.
+    pub async fn wait(&mut self, consensus: &Consensus, limit: Duration) -> Duration {
+        let Some(ready) = self.ready.take() else { return Duration::ZERO };
+        let started = Instant::now();
+
+        // Leases are advisory, so the write proceeds in any case. The proposal detects a lost leadership.
+        Box::pin(tokio::time::timeout(MAX_WRITE_WAIT.min(limit / 2), wait_as_leader(consensus, ready))).await.ok();
+
+        let waited = started.elapsed();
+        metrics::histogram!("jettra_lease_wait_seconds", "waiter" => "write").record(waited.as_secs_f64());
+        waited
+    }
+
+    /// Ends the writer's lease. Once its command is ordered, the waiting writes can share its round of replication.
+    pub fn end_lease(&mut self) {
+        if let Some(lease) = self.lease.take() {
+            self.gate.change(|queue| queue.remove(lease));
+        }
+    }
+}
+
+impl Drop for WritePermit<'_> {
+    fn drop(&mut self) {
+        self.end_lease();
+        self.gate.change(|queue| match self.ticket {
+            Some(ticket) => {
+                queue.remove(ticket);
+            }
+            None => queue.table.finish_untracked(),
+        });
+    }
+}
+
+async fn wait_as_leader(consensus: &Consensus, mut ready: oneshot::Receiver<()>) -> Result<(), NotLeader> {
+    loop {
+        consensus.check_leading()?;
+        tokio::select! {
+            _ = &mut ready => return consensus.check_leading(),
+            () = consensus.changed(LEADER_CHECK) => {}
+        }
+    }
+}
+
+/// The id of the lease that `Work::Hold` takes on a collection.
+fn shared_id(db: &str, col: &str) -> LeaseId {
+    LeaseId(xxhash_rust::xxh3::xxh3_64(format!("{db}/{col}").as_bytes()))
+}
+
+fn not_granted() -> Error {
+    count("not_granted");
+    Error::busy("the lease was not granted: too many requests wait for the same documents")
+}
+
+fn count(event: &'static str) {
+    metrics::counter!("jettra_leases_total", "event" => event).increment(1);
+}

@@ -1,0 +1,181 @@
+//! The lease of a transaction: taken before its snapshot, and ended by its commit or its rollback.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use parking_lot::Mutex;
+
+use super::retries::{ConflictNotice, Loss, Notices};
+use super::shapes;
+use super::turns::{FirstWrite, Turns};
+use crate::cluster::{Call, Lease, MAX_LEASE_TERM};
+use crate::document::{CollectionName, DatabaseName};
+use crate::error::Result;
+use crate::feature;
+use crate::raft::{Committed, Envelope};
+use crate::service::access;
+use crate::service::activity::contention_log::Delay;
+use crate::service::context::Context;
+use crate::service::shared::Service;
+use crate::state::{Command, Op};
+
+/// The time limit for sending a [`ConflictNotice`].
+const NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// What a protocol knows about a transaction that is about to begin. Hints affect only who waits, never a result.
+#[derive(Debug, Default)]
+pub struct Hints {
+    /// The name of the transaction that this one may retry.
+    pub previous: Option<String>,
+    /// The name by which a retry will refer to this transaction. The default is its id.
+    pub name: Option<String>,
+    pub first_write: Option<FirstWrite>,
+}
+
+/// The attempts of this node's open transactions, and the conflicts that affect future ones.
+#[derive(Default)]
+pub struct Attempts {
+    /// By transaction id.
+    open: Mutex<HashMap<String, Attempt>>,
+    notices: Mutex<Notices>,
+    turns: Mutex<Turns>,
+}
+
+pub struct Attempt {
+    hints: Hints,
+    /// The conflicts of the earlier attempts.
+    history: ConflictNotice,
+    lease: Option<Lease>,
+    started: Instant,
+}
+
+impl Attempts {
+    pub fn register(&self, id: &str, attempt: Attempt) {
+        self.open.lock().insert(id.to_owned(), attempt);
+    }
+
+    /// Forgets a transaction. Dropping the result releases its lease.
+    pub fn end(&self, id: &str) -> Option<Attempt> {
+        self.open.lock().remove(id)
+    }
+
+    pub fn expire(&self, is_open: impl Fn(&str) -> bool) {
+        let now = Instant::now();
+        self.open.lock().retain(|id, _| is_open(id));
+        self.notices.lock().expire(now);
+        self.turns.lock().expire(now);
+    }
+}
+
+/// Waits for a lease if the transaction is a retry or is likely to conflict.
+pub async fn begin(service: &Service, context: &Context, hints: Hints) -> Attempt {
+    let arrived = Instant::now();
+    let may_retry = hints.previous.as_ref().filter(|_| context.principal.role >= access::WRITE);
+    let history =
+        may_retry.and_then(|name| service.attempts.notices.lock().take(&context.principal.name, name, arrived));
+
+    let mut cause = history.as_ref().map(|history| history.query.clone());
+    let history = history.unwrap_or_default();
+    let mut claims = history.claims.clone();
+    if let Some(first) = hints.first_write.as_ref().filter(|first| may_write(context, &first.db, &first.col)) {
+        let predicted = service.attempts.turns.lock().claim(first, &mut claims);
+        cause = cause.or(predicted);
+    }
+
+    let mut lease = None;
+    if let Some(query) = cause {
+        // After a long wait the transaction begins without a lease, and needs time for its first statement.
+        let call = Call { deadline: arrived + context.call.left() * 3 / 4, ..context.call.clone() };
+        let attempt = Duration::from_millis(history.attempt_ms);
+        lease = Box::pin(service.cluster.routing.leases.acquire(&call, claims, history.conflicts, attempt)).await;
+        service.activity.record_delay(context, query, Delay { conflicts: 0, waited: arrived.elapsed() });
+    }
+    Attempt { hints, history, lease, started: Instant::now() }
+}
+
+/// Proposes the commit of the transaction `id` under its lease, and prepares its retry if it conflicts.
+pub async fn commit(
+    service: &Service,
+    context: &Context,
+    call: Call,
+    id: &str,
+    command: &Command,
+) -> Result<Committed> {
+    let Some(mut attempt) = service.attempts.end(id) else { return service.cluster.write(&call, command).await };
+    let duration = attempt.started.elapsed();
+
+    let call = Call { lease: attempt.lease.as_ref().map(Lease::id), ..call };
+    let committed = service.cluster.write(&call, command).await?;
+    if let Some(lease) = attempt.lease.take() {
+        lease.mark_used();
+    }
+
+    let losses = committed.outcome.result.as_ref().err().map(Loss::all_of).unwrap_or_default();
+    let Some(loss) = losses.first() else {
+        service.record_wait(context, &command.op, &committed);
+        if let Some(first) = attempt.hints.first_write.filter(|_| attempt.history.conflicts == 0) {
+            service.attempts.turns.lock().record_attempt(first.shape, None, Instant::now());
+        }
+        return Ok(committed);
+    };
+
+    let state = service.cluster.state()?;
+    let query = shapes::of_commit(&state, &command.op, loss);
+    service.activity.record_delay(context, query.clone(), Delay { conflicts: 1, waited: committed.waited });
+
+    // A lease that expires before the commit would only delay others.
+    if state.feature_level() >= feature::LEASES && duration < MAX_LEASE_TERM {
+        attempt.history.user.clone_from(&context.principal.name);
+        attempt.history.name = attempt.hints.name.take().unwrap_or_else(|| id.to_owned());
+        attempt.history.attempt_ms = duration.as_millis() as u64;
+        attempt.history.query = query;
+        prepare_retry(service, context, attempt, &command.op, &losses);
+    }
+    Ok(committed)
+}
+
+fn prepare_retry(service: &Service, context: &Context, attempt: Attempt, commit: &Op, losses: &[Loss]) {
+    let mut notice = ConflictNotice { contended_statement: None, ..attempt.history };
+
+    if let Some(first) = &attempt.hints.first_write {
+        if losses.iter().any(|loss| loss.db == first.db && loss.col == first.col) {
+            notice.contended_statement = Some(first.key);
+        } else if notice.conflicts == 0 {
+            service.attempts.turns.lock().record_attempt(first.shape, Some(&notice.query), Instant::now());
+        }
+    }
+
+    notice.add_conflict(commit, losses, |db, col| may_write(context, db, col));
+    announce(service, &notice);
+    receive(service, notice);
+}
+
+/// Remembers a conflict of this node or of another one.
+pub fn receive(service: &Service, notice: ConflictNotice) {
+    let now = Instant::now();
+    if let Some(key) = notice.contended_statement {
+        service.attempts.turns.lock().mark_contended(key, &notice.query, now);
+    }
+    service.attempts.notices.lock().add(notice, now);
+}
+
+/// Notifies the other members, because a driver or a load balancer may send the retry to any of them. A notice takes
+/// half a round trip, and the retry's read barrier a whole one. A late or lost notice costs an attempt.
+fn announce(service: &Service, notice: &ConflictNotice) {
+    let Some(consensus) = service.cluster.running() else { return };
+    let notice = Arc::new(notice.clone());
+    let from = consensus.id();
+
+    for member in consensus.state().members().into_iter().filter(|member| member.raft_id != from) {
+        let peer = service.cluster.peers.member(member.raft_id, &member.url);
+        let cluster = consensus.cluster().to_owned();
+        let envelope = Envelope { cluster, from, to: member.raft_id, body: notice.clone() };
+        tokio::spawn(async move { peer.call_json::<()>("/raft/rpc/conflict", &envelope, NOTICE_TIMEOUT).await.ok() });
+    }
+}
+
+fn may_write(context: &Context, db: &str, col: &str) -> bool {
+    let (Ok(db), Ok(col)) = (DatabaseName::parse(db), CollectionName::parse(col)) else { return false };
+    access::check_write(&context.principal, &db, &col).is_ok()
+}
