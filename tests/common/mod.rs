@@ -18,6 +18,7 @@
 
 pub mod activity;
 mod cluster;
+pub mod contention;
 mod host;
 mod http;
 mod node;

@@ -1,5 +1,6 @@
 //! Queries in the shell against real nodes, as people type them.
 
+use crate::common::contention;
 use crate::common::{Cluster, Node, SECOND, activity};
 use serde_json::json;
 
@@ -287,4 +288,14 @@ async fn undo_and_restore_skip_collections_and_print_their_warning() {
         let (code, out, err) = run(&node, &command).await;
         assert!(code == 0 && out.contains("1 document") && err.contains("access of eva"), "{out}{err}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn conflicts_are_listed_by_collection() {
+    let node = Node::standalone(json!({})).await;
+    contention::create_items(&node).await;
+    contention::fail_transaction(&node).await;
+
+    let output = printed(&node, "show contention shop").await;
+    assert!(output.contains("shop/items") && output.contains("transaction {"), "{output}");
 }

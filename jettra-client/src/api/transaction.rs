@@ -8,6 +8,7 @@ use crate::request::Request;
 use crate::retry::Safety;
 use crate::wire::{Begun, ErrorCode, StatusAnswer};
 
+const BEGIN: &str = "/api/tx/begin";
 /// How long a transaction is tried again that has lost to others.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// The first pause before that; the later ones are longer.
@@ -70,7 +71,7 @@ impl JettraClient {
     /// # Errors
     /// Code `busy` if the node has too many open transactions.
     pub async fn begin(&self) -> Result<Transaction> {
-        self.begin_after(None).await
+        self.send_begin(Request::post(BEGIN, Safety::Idempotent)).await
     }
 
     /// Begins the next attempt of a transaction whose commit has just failed with a conflict. It waits for a lease on
@@ -79,15 +80,16 @@ impl JettraClient {
     /// # Errors
     /// As [`begin`](JettraClient::begin).
     pub async fn begin_retry(&self, failed: &Transaction) -> Result<Transaction> {
-        match self.begin_after(Some(&failed.id)).await {
+        // A second attempt of this request would lose its position in the queue.
+        let request = Request::post(BEGIN, Safety::Idempotent).param("retry", &failed.id).at_length();
+        match self.send_begin(request).await {
             // Servers before 0.4.0 reject the parameter.
             Err(Error::Server { code: ErrorCode::BadRequest, .. }) => self.begin().await,
             begun => begun,
         }
     }
 
-    async fn begin_after(&self, failed: Option<&str>) -> Result<Transaction> {
-        let request = Request::post("/api/tx/begin", Safety::Idempotent).maybe("retry", failed);
+    async fn send_begin(&self, request: Request) -> Result<Transaction> {
         let begun: Begun = self.call_json(request).await?;
         Ok(Transaction { client: self.within(&begun.id), id: begun.id, rev: begun.rev })
     }

@@ -8,6 +8,7 @@
 //! - `frame`: OP_MSG and OP_QUERY; `monitoring`: streamed replies to `hello`; `cluster_time`: log indexes as times
 //! - `decode`, `encode`: from BSON to the JSON of a value model, and back; `batch`: the rows of a reply
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
+//! - `first_write`: identifies the write that begins a transaction
 //! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`, `duplicate_key`: error codes and labels
 
 mod batch;

@@ -13,6 +13,7 @@ mod documents;
 mod import_export;
 mod indexes;
 mod language;
+mod leases;
 mod lookups;
 mod merge_retries;
 mod openapi;

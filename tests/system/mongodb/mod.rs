@@ -9,6 +9,7 @@
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
 //! - `replica_set`: discovery and failover; `names`: collection names; `unique`: duplicate keys
 //! - `users`: the user commands; `counters`: statistics
+//! - `leases`: transactions under contention
 //! - `type_loss`: typed values in `json` databases
 //! - `bulk_writes`: statements that share log entries; `single_updates`: contended updates of one document
 //! - `explain`: plans and hints; `long_ids`: long values of `_id`
@@ -27,6 +28,7 @@ mod cursors;
 mod explain;
 mod framing;
 mod late_copies;
+mod leases;
 mod login;
 mod long_ids;
 mod names;

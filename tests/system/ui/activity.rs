@@ -3,8 +3,8 @@
 use serde_json::json;
 
 use crate::browser::Browser;
-use crate::common::Node;
 use crate::common::activity::{ENDLESS_SQL, fill};
+use crate::common::{Node, contention};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Chromium and chromedriver"]
@@ -36,5 +36,20 @@ async fn the_suggested_index_is_created_and_a_query_is_killed() {
     assert_eq!(response.error("bad_request")["killed"], true);
     browser.shows("#slow-queries", "1 killed").await;
     browser.pictures("activity", true).await;
+    assert_eq!(browser.complaints().await, Vec::<String>::new());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn conflicts_are_listed_by_collection_and_shape() {
+    let node = Node::standalone(json!({})).await;
+    contention::create_items(&node).await;
+    let browser = Browser::open(&format!("{}/#/activity", node.url())).await;
+    browser.shows("#contention", "No write has conflicted or waited").await;
+
+    contention::begin(&node, Some(&contention::fail_transaction(&node).await)).await;
+    contention::run(&node, None, contention::INCREMENT).await.ok();
+    browser.shows("#contention", "transaction {_id: ?}").await;
+    browser.pictures("contention", true).await;
     assert_eq!(browser.complaints().await, Vec::<String>::new());
 }

@@ -161,11 +161,11 @@ mod tests {
         let now = Instant::now();
         let mut turns = Turns::default();
         turns.mark_contended(1, &QueryShape::default(), now);
-        assert!(!claims_of(&turns, 1).is_empty());
-        assert!(claims_of(&turns, 2).is_empty());
+        assert_ne!(claims_of(&turns, 1), Claims::default());
+        assert_eq!(claims_of(&turns, 2), Claims::default());
 
         turns.expire(now + MEMORY);
-        assert!(claims_of(&turns, 1).is_empty());
+        assert_eq!(claims_of(&turns, 1), Claims::default());
     }
 
     #[test]

@@ -148,10 +148,6 @@ impl Claims {
         self
     }
 
-    pub fn is_empty(&self) -> bool {
-        self.collections.is_empty() && self.turns.is_empty()
-    }
-
     pub fn overlaps(&self, other: &Claims) -> bool {
         let is_shared = |(name, scope)| other.collections.get::<String>(name).is_some_and(|own| own.overlaps(scope));
         !self.turns.is_disjoint(&other.turns) || self.collections.iter().any(is_shared)

@@ -1,4 +1,4 @@
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use proptest::prelude::*;
 
@@ -146,8 +146,6 @@ proptest! {
     ) {
         let table = &mut Table::default();
         let mut requests = BTreeMap::<Ticket, Request>::new();
-        // Holders whose commit is waiting cannot end their leases.
-        let mut stuck = BTreeSet::new();
 
         for (number, (kind, ids, choice)) in events.into_iter().enumerate() {
             let claims = if ids.is_empty() { Claims::collection("db", "c") } else { documents(&ids) };
@@ -159,7 +157,7 @@ proptest! {
                 }
                 (1, _) => {
                     let admission = table.admit(claims.clone(), chosen.and_then(|(_, lease)| lease));
-                    stuck.extend(admission.lease.filter(|_| admission.is_blocked));
+                    prop_assert!(admission.lease.is_none() || !admission.is_blocked, "a holder waits");
                     let is_running = !admission.is_blocked;
                     requests.insert(admission.ticket, Request { claims, lease: None, is_running });
                 }
@@ -177,6 +175,6 @@ proptest! {
             table.remove(ticket);
             start_ready(table, &mut requests);
         }
-        prop_assert!(stuck.is_empty() && requests.is_empty() && table.admit_untracked());
+        prop_assert!(requests.is_empty() && table.admit_untracked());
     }
 }
