@@ -248,7 +248,9 @@ async fn attempt(
         return Ok(UpdateResult { rows: Some(rows), document, ..UpdateResult::new(matched, &[], index) });
     }
     operation.set_committing();
-    if let (1, [write]) = (matched, &writes[..])
+    // Under a lease the `amend` succeeds, whereas a declined `modify` would use the lease up.
+    if !retries.has_lease()
+        && let (1, [write]) = (matched, &writes[..])
         && let Some(result) = update_one::run_found(service, context, spec, write, search.as_ref()).await?
     {
         return Ok(result);

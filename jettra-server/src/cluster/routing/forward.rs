@@ -52,7 +52,7 @@ impl Forwarder {
         call: &Call,
         repeatable: bool,
         here: F,
-        work: impl Fn() -> Result<Work>,
+        work: impl Fn() -> Result<Work> + Sync,
     ) -> Result<Reached<T>>
     where
         F: Fn(Arc<Consensus>, Duration) -> Fut,

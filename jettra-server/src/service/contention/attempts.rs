@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 
 use super::retries::{ConflictNotice, Loss, Notices};
@@ -88,7 +89,7 @@ pub async fn begin(service: &Service, context: &Context, hints: Hints) -> Attemp
         // After a long wait the transaction begins without a lease, and needs time for its first statement.
         let call = Call { deadline: arrived + context.call.left() * 3 / 4, ..context.call.clone() };
         let attempt = Duration::from_millis(history.attempt_ms);
-        lease = Box::pin(service.cluster.routing.leases.acquire(&call, claims, history.conflicts, attempt)).await;
+        lease = service.cluster.routing.leases.acquire(&call, claims, history.conflicts, attempt).boxed().await;
         service.activity.record_delay(context, query, Delay { conflicts: 0, waited: arrived.elapsed() });
     }
     Attempt { hints, history, lease, started: Instant::now() }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::state::{Access, Op, Write};
+use crate::state::{Op, Write};
 
 /// The approximate memory of one lease's document ids. Beyond it, the lease covers whole collections.
 const MAX_ID_BYTES: usize = 32 << 10;
@@ -89,10 +89,9 @@ impl Claims {
             Op::Modify(modify) => {
                 let db = modify.db.as_str();
                 let col = modify.col.as_str();
-                match &modify.access {
-                    Access::Id(id) => self.add_documents(db, col, [id.as_str()]),
-                    Access::EitherId(first, second) => self.add_documents(db, col, [first.as_str(), second.as_str()]),
-                    _ => self.add_collection(db, col),
+                match modify.access.ids() {
+                    Some(ids) => self.add_documents(db, col, ids),
+                    None => self.add_collection(db, col),
                 }
             }
             Op::Sequence { commands, .. } => commands.iter().for_each(|command| self.add_command(&command.op)),

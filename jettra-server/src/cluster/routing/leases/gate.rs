@@ -4,6 +4,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
 
@@ -16,7 +17,7 @@ use crate::cluster::routing::messages::{LeaseRequest, Namespace};
 use crate::error::Error;
 use crate::feature;
 use crate::raft::{Consensus, NotLeader};
-use crate::state::{Access, Op};
+use crate::state::Op;
 
 /// The duration of a lease, not counting round trips, fsyncs and the holder's own work.
 const MIN_TERM: Duration = Duration::from_secs(1);
@@ -121,7 +122,7 @@ impl Gate {
             }
             _ => lease,
         };
-        let claims = Box::pin(self.claims_of(consensus, op)).await;
+        let claims = self.claims_of(consensus, op).boxed().await;
 
         self.change(|queue| {
             let admission = queue.table.admit(claims, lease);
@@ -132,7 +133,7 @@ impl Gate {
 
     async fn claims_of(&self, consensus: &Consensus, op: &Op) -> Claims {
         let modify = match op {
-            Op::Modify(modify) if !matches!(modify.access, Access::Id(_) | Access::EitherId(..)) => modify,
+            Op::Modify(modify) if modify.access.ids().is_none() => modify,
             _ => return Claims::written_by(op),
         };
 
@@ -206,7 +207,7 @@ impl WritePermit<'_> {
         let started = Instant::now();
 
         // Leases are advisory, so the write proceeds in any case. The proposal detects a lost leadership.
-        Box::pin(tokio::time::timeout(MAX_WRITE_WAIT.min(limit / 2), wait_as_leader(consensus, ready))).await.ok();
+        tokio::time::timeout(MAX_WRITE_WAIT.min(limit / 2), wait_as_leader(consensus, ready)).boxed().await.ok();
 
         let waited = started.elapsed();
         metrics::histogram!("jettra_lease_wait_seconds", "waiter" => "write").record(waited.as_secs_f64());

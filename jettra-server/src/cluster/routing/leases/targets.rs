@@ -2,7 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::document::Filter;
+use crate::document::filter::MeteredFilter;
+use crate::document::steps::StepBudget;
 use crate::state::{Modify, State};
 
 /// The leased documents that are tested for one command. It waits for the leases on any further ones.
@@ -16,11 +17,14 @@ pub(super) async fn unaffected(state: State, modify: &Modify, mut leased: BTreeS
 
     let modify = modify.clone();
     let test = tokio::task::spawn_blocking(move || {
-        let filter = Filter::parse_replicated(&modify.filter, state.feature_level(), modify.model).ok()?;
+        let level = state.feature_level();
+        let budget = StepBudget::at_level(level);
+        let environment = modify.extension.map(|extension| extension.environment).unwrap_or_default();
+        let filter = MeteredFilter::parse(&modify.filter, &environment, level, modify.model, &budget).ok()?;
         let collection = state.collection_at(&modify.db, modify.col.as_str(), &state.pin());
 
         leased.retain(|id| match collection.document_with_rev(id) {
-            Ok(Some((_, body))) => filter.matches(&body).is_ok_and(|matches| !matches),
+            Ok(Some((_, body))) => filter.matches(&body, &budget).is_ok_and(|matches| !matches),
             Ok(None) => modify.upsert_id.is_none(),
             Err(_) => false,
         });
