@@ -157,6 +157,8 @@ pub const EXPLAIN_RELAY: u64 = 9;
 pub const FAILED_INDEX_IDS: u64 = 9;
 /// From this level on, the stored errors of transaction conflicts have their current wording.
 pub const CONFLICT_MESSAGES: u64 = 9;
+/// From this level on, a commit validates the values and queries that were observed, and carries update operators.
+pub const OBSERVED_READS: u64 = 10;
 /// The level from which on there are indexes.
 pub const INDEXES: u64 = 3;
 /// The level from which on a member may be a read replica.

@@ -17,6 +17,7 @@ use crate::document::index_pattern::KeyPattern;
 use crate::document::json::push_string;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
+use crate::document::path_set::PathSet;
 use crate::document::sort::Sort;
 use crate::document::{Collate, Collation, ValueModel};
 use crate::error::{Error, Result};
@@ -396,6 +397,13 @@ impl Condition {
         (is_exact && self.ambiguities.is_empty()).then_some(&self.filter)
     }
 
+    /// The paths that [`Condition::holds`] reads in addition to those of the filter.
+    pub fn reads(&self) -> PathSet {
+        let mut paths = PathSet::Nothing;
+        self.lowered.iter().for_each(|condition| paths.add_expression(condition));
+        paths
+    }
+
     /// Whether a document that passes the filter is meant.
     ///
     /// # Errors
@@ -441,6 +449,11 @@ impl Returning {
     pub fn expressions(&self) -> impl Iterator<Item = &Expression> {
         let columns = if let Output::Columns(columns) = &self.output { &columns[..] } else { &[] };
         columns.iter().filter_map(|column| if let Column::Named(_, value) = column { Some(value) } else { None })
+    }
+
+    /// The paths on which a row depends.
+    pub fn reads(&self) -> PathSet {
+        self.output.reads()
     }
 
     /// The row for a document, as a JSON object.

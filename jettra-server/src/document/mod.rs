@@ -11,6 +11,7 @@
 //! - [`date_literal`], [`numeric_id`]: query operands that stand for stored strings; `expiry`: the dates of a TTL index
 //! - `date_string`: the notations of dates that conversions accept
 //! - [`path`]: where something stands in it; [`field_set`]: the fields that a stage reads; `tokens`: reading in one pass
+//! - [`path_set`]: the parts of a document that a transaction has used
 //! - [`filter`]: which documents are meant; [`expression`]: what is worked out from one
 //! - [`sort`], [`projection`], [`array_projection`]: in which order an answer has them, and which of their fields it shows
 //! - [`rule`]: what a database keeps of its documents; [`schema`]: that as JSON Schema; `work`: what they may take
@@ -68,6 +69,7 @@ pub mod order_key;
 pub(crate) mod parse_limits;
 mod patch;
 pub mod path;
+pub mod path_set;
 mod pattern;
 pub mod place;
 pub mod projection;

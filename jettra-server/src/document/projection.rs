@@ -11,6 +11,7 @@ use super::json::{self, Fields};
 use super::model::{ValueModel, caused_by};
 use super::names::shown;
 use super::path::Path;
+use super::path_set::{self, PathSet};
 use super::place::Place;
 use super::unicode;
 use super::value::{Kind, Value};
@@ -156,6 +157,14 @@ impl QueryProjection {
         QueryProjection { arrays: ArrayProjections::default(), fields: Projection::whole(model) }
     }
 
+    /// The paths on which its result depends, apart from `_id`.
+    pub fn reads(&self) -> PathSet {
+        let Some(choice) = &self.fields.fields else { return PathSet::All };
+        let mut paths = choice.fields.reads(choice.are_shown, 0);
+        self.arrays.0.iter().for_each(|array| paths.add_path(&array.path));
+        paths
+    }
+
     /// Parses what [`Projection::parse`] does, and the operators of [`QueryProjection::of_json`].
     ///
     /// # Errors
@@ -238,6 +247,20 @@ fn check_count(names: usize) -> Result<()> {
 }
 
 impl Tree {
+    fn reads(&self, are_shown: bool, depth: usize) -> PathSet {
+        if depth == path_set::MAX_DEPTH {
+            return PathSet::All;
+        }
+
+        let reads = |part: &Option<Tree>| match part {
+            Some(tree) => tree.reads(are_shown, depth + 1),
+            None if are_shown => PathSet::All,
+            None => PathSet::Nothing,
+        };
+        let members = self.0.iter().map(|(name, part)| (name.clone(), reads(part))).collect();
+        if are_shown { PathSet::Only(members) } else { PathSet::Except(members) }
+    }
+
     /// Adds a path. Of two overlapping paths the shorter one wins, since it includes the other.
     fn include<'a>(&mut self, names: &mut impl ExactSizeIterator<Item = &'a str>) {
         let Some(name) = names.next() else { return };

@@ -148,7 +148,7 @@ impl Shape {
     }
 
     /// The combined shape of the values at a path.
-    pub(super) fn at(path: &Path, document: Value<'_>) -> Shape {
+    pub(crate) fn at(path: &Path, document: Value<'_>) -> Shape {
         let mut all = Shape::default();
         path.any(document, &mut |value| {
             let one = Shape::of(&value);

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::memory::Budget;
+use super::observer::Observable;
 use crate::document::index::IndexDefinition;
 use crate::document::index_contents::Contents;
 use crate::document::options::CollectionOptions;
@@ -98,6 +99,11 @@ pub trait Source: Send + Sync {
 
     /// If reads are recorded for later validation: the stored data, which the planner can probe without that.
     fn unrecorded(&self) -> Option<Arc<dyn Source>> {
+        None
+    }
+
+    /// The collection, if a transaction records the results of its scans.
+    fn observable(&self) -> Option<&dyn Observable> {
         None
     }
 

@@ -13,6 +13,7 @@ use super::source::{Found, Items};
 use crate::document::index_fault::IndexFault;
 use crate::document::options::{CollectionOptions, ViewDefinition};
 use crate::document::path::Path;
+use crate::document::path_set::PathSet;
 use crate::document::{Collation, Filter, Sort, ValueModel};
 use crate::error::{CollectionFault, Error, Result, ValueFault};
 
@@ -91,6 +92,10 @@ impl Collections for WithViews {
         !self.is_view(collection) && self.stored.is_scalar(collection, path)
     }
 
+    fn is_observed(&self, collection: &str) -> bool {
+        self.stored.is_observed(collection)
+    }
+
     fn is_random(&self, collection: &str) -> bool {
         let mut pending = vec![collection.to_owned()];
         let mut visited = HashSet::new();
@@ -131,6 +136,7 @@ fn expand(scan: &Scan, view: &ViewDefinition, pipeline: Pipeline) -> Result<Plan
         limit: None,
         after: None,
         goal: None,
+        reads: PathSet::All,
         ..scan.clone()
     };
     let (is_sorted, offset) =

@@ -5,6 +5,7 @@
 //! - [`access`]: the roles that operations require; every operation checks them itself
 //! - [`execute`]: runs the queries and updates of every entry point; [`queries`] and [`statements`] parse them from text
 //! - [`documents`], [`update_spec`], [`update_many`], `update_one`, `modify_command`, `update_sequence`, [`bulk_write`], [`query`], [`cursors`], [`transactions`]: reads and writes
+//! - `transactional_update`: an update inside a transaction
 //! - [`contention`]: the leases that updates and transactions take after a conflict
 //! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
@@ -56,6 +57,7 @@ mod snapshots;
 pub mod statements;
 pub mod stream;
 pub mod tail;
+mod transactional_update;
 pub mod transactions;
 mod ttl_report;
 pub mod undo;

@@ -20,6 +20,7 @@ use super::contention::statements::Retries;
 use super::context::{Context, Namespace};
 use super::documents::fresh_id;
 use super::shared::{Service, blocking};
+use super::transactional_update::Statement;
 use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{access, rules, transactions};
 use crate::dialect::Change;
@@ -141,23 +142,16 @@ async fn read_and_propose(
         );
         let (index, task, key) = (entered.pin.index().unwrap_or(0), spec.clone(), context.key()?);
         let done = blocking(move || {
-            let (session, place) = (entered.session(), (db, col));
-            let rev_of = |id: &str| Ok(session.document(&place, id)?.map_or(0, |(rev, _)| rev));
+            let session = entered.session();
+            let time = session.update_time(now_ms);
+            let statement = Statement { session: &session, namespace: &(db, col), time, budget: &budget, limit };
+
             let (mut rows, mut document) = (None, None);
             let (matched, written) = session.once(key.as_ref(), || {
-                let gathered = tracked.run(&budget, || {
-                    let database = session.database(place.0.clone(), task.model);
-                    task.collated(database.source(place.1.as_str()).collation()).gather(
-                        database,
-                        &rev_of,
-                        &place,
-                        session.update_time(now_ms),
-                        budget.clone(),
-                        limit,
-                    )
-                })?;
-                (rows, document) = (Some(gathered.rows), gathered.document);
-                Ok((gathered.matched, session.write(&gathered.writes)?))
+                let applied = tracked.run(&budget, || statement.run(&task))?;
+                rows = Some(applied.rows);
+                document = applied.document;
+                Ok((applied.matched, applied.written))
             })?;
             Ok(UpdateResult { rows, document, ..UpdateResult::new(matched, &written, index) })
         });
@@ -282,17 +276,17 @@ fn search_budget(service: &Service, context: &Context, operation: &Tracked) -> B
 }
 
 #[derive(Default)]
-struct Gathered {
-    matched: u64,
-    writes: Vec<Write>,
+pub(super) struct Gathered {
+    pub matched: u64,
+    pub writes: Vec<Write>,
     /// The stored size of the documents in `writes`.
     stored_bytes: u64,
     /// A check for each document that matches and stays the same, with its size.
-    unchanged: Vec<(Write, u64)>,
+    pub unchanged: Vec<(Write, u64)>,
     /// The rows of `RETURNING`.
-    rows: Vec<Bytes>,
+    pub rows: Vec<Bytes>,
     /// See [`UpdateResult::document`].
-    document: Option<Bytes>,
+    pub document: Option<Bytes>,
     /// Whether further documents match, and are left to the next command.
     has_more: bool,
 }
@@ -320,7 +314,7 @@ impl Gathered {
 
 impl UpdateSpec {
     /// Finds the documents, and makes the writes of them. Blocks.
-    fn gather(
+    pub(super) fn gather(
         &self,
         database: Database,
         rev_of: &dyn Fn(&str) -> Result<u64>,
@@ -342,7 +336,8 @@ impl UpdateSpec {
         let editor = self.editor()?;
         let condition = &*self.modification.prepared_condition(col, &executor)?;
         let sort = &self.modification.sort;
-        let scan = Scan { after: self.after.clone(), ..self.modification.scan(col, condition) };
+        let scan =
+            Scan { after: self.after.clone(), reads: self.reads(condition), ..self.modification.scan(col, condition) };
         // The previous match, if the update may be split after it.
         let mut last: Option<Found> = None;
         for found in executor.scan(&scan)? {

@@ -67,6 +67,7 @@ pub use command::{
     KeyRejection, Models, Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Write,
     stamp,
 };
+pub use command::{DeferredUpdate, ObservedQuery, ObservedValues, ScanPosition, StatementContext};
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;
 pub use model::{

@@ -7,11 +7,16 @@
 //!
 //! - [`Transactions`]: those of this node, and their end
 //! - `work`: what one has read and written; `writes`: its uncommitted documents and their index entries
+//! - `reads`: its read set; `observer`, `recorded_scan`: the records of scans; `deferred`: updates that commit as operators
 //! - `id`: what an id says
 //! - `source`: a collection as one sees it
 //! - `session`: one request within one; `unique`: its check of unique indexes
 
+mod deferred;
 mod id;
+mod observer;
+mod reads;
+mod recorded_scan;
 mod session;
 mod source;
 #[cfg(test)]
@@ -29,12 +34,14 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
+pub use self::deferred::Operators;
 pub use self::id::{begun_ms, is_on};
+pub use self::reads::READS;
 pub use self::session::Session;
 #[cfg(test)]
 pub use self::work::BSON_WRITE_BYTES;
 use self::work::Work;
-pub use self::work::{Options, READS, WRITE_BYTES, WRITES, end_key, key};
+pub use self::work::{Options, WRITE_BYTES, WRITES, end_key, key};
 use crate::document::names::shown;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};

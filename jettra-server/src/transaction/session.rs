@@ -7,10 +7,13 @@ use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 use super::Entered;
-use super::work::{Read, Work};
+use super::deferred::Operators;
+use super::reads::Read;
+use super::work::Work;
 use super::writes::{Place, WriteKind};
 use crate::document::extended::id::for_client;
 use crate::document::names::shown_in;
+use crate::document::path_set::PathSet;
 use crate::document::steps::StepBudget;
 use crate::document::update::UpdateTime;
 use crate::document::{DatabaseName, ValueModel};
@@ -48,14 +51,18 @@ impl Session {
     /// # Errors
     /// `too_large` where the transaction has read too much.
     pub fn document(&self, place: &Place, id: &str) -> Result<Seen> {
-        if let Some(own) = self.work.lock().writes.document(place, id) {
+        let own = self.work.lock().writes.document(place, id);
+        if let Some(own) = own {
+            if let Some(mut reads) = self.work.lock().reads.existing(place) {
+                reads.observe_own(id, &PathSet::All);
+            }
             return Ok(own.map(|body| (0, body)));
         }
         let view = self.state.collection_at(&place.0, place.1.as_str(), &self.pin);
         let found = view.document_with_rev(id).map_err(failed)?;
         if !place.0.is_system() {
             let rev = found.as_ref().map_or(0, |(rev, _)| *rev);
-            self.work.lock().read(place, || view.mark(), Read::Document(id.to_owned(), rev))?;
+            self.work.lock().record(place, || view.mark(), |reads| reads.read(Read::Document(id.to_owned(), rev)))?;
         }
         Ok(found)
     }
@@ -91,20 +98,41 @@ impl Session {
     /// # Errors
     /// As outside a transaction. Rules, and by default unique indexes, are checked at the commit.
     pub fn write(&self, writes: &[Write]) -> Result<Vec<WriteResult>> {
+        self.write_updates(writes, |_| None)
+    }
+
+    /// Like [`Self::write`]. `operators_of` returns the operators that computed the document of an unconditional write.
+    ///
+    /// # Errors
+    /// As [`Self::write`].
+    pub fn write_updates<'a>(
+        &self,
+        writes: &[Write],
+        operators_of: impl Fn(&Write) -> Option<Operators<'a>>,
+    ) -> Result<Vec<WriteResult>> {
         let before = self.work.lock().writes.count();
         let written = writes.iter().enumerate().map(|(n, write)| {
-            let done = self.write_one(write);
+            let done = self.write_one(write, operators_of(write));
             done.map_err(|error| if writes.len() > 1 { error.with_operation(n as u64) } else { error })
         });
         let written = written.collect::<Result<Vec<_>>>().and_then(|results| {
             let checks_statements = self.work.lock().options.checks_statements;
             if checks_statements { self.check_unique(writes).map(|()| results) } else { Ok(results) }
         });
-        let mut work = self.work.lock();
+
         if written.is_err() {
-            work.take_back(before);
+            self.work.lock().take_back(before);
+            // Any field of a patched document may have caused the error.
+            for write in writes.iter().filter(|write| matches!(write.action, Action::Update { .. })) {
+                let place = (write.db.clone(), write.col.clone());
+                if self.defers_updates(&place) {
+                    self.document(&place, write.action.id().as_str())?;
+                }
+            }
             return written;
         }
+
+        let mut work = self.work.lock();
         for write in writes.iter().filter(|write| !matches!(write.action, Action::Check { .. })) {
             if !work.models.contains_key(write.db.as_str()) {
                 work.models.insert(write.db.to_string(), self.model(&write.db));
@@ -145,15 +173,24 @@ impl Session {
         validate(None).or_else(|_| validate(self.document(place, id)?.as_ref().map(|(_, old)| &old[..])))
     }
 
-    fn write_one(&self, write: &Write) -> Result<WriteResult> {
+    fn write_one(&self, write: &Write, operators: Option<Operators<'_>>) -> Result<WriteResult> {
         let (place, id) = ((write.db.clone(), write.col.clone()), write.action.id());
         let model = self.model(&write.db);
         write.col.check_creatable_in(model)?;
         let shown_id = for_client(id.as_str(), write.action.document().map(|json| &json[..]), model).into_owned();
-        let must_be_read = write.condition.is_some() || matches!(write.action, Action::Update { .. });
-        let old = if must_be_read { self.document(&place, id.as_str())? } else { None };
+
+        let is_derived = operators.is_some() || matches!(write.action, Action::Update { .. });
+        let may_defer = is_derived && write.condition.is_none() && self.defers_updates(&place);
+        let old = if may_defer {
+            self.peek(&place, id.as_str())?.map(|body| (0, body))
+        } else if is_derived || write.condition.is_some() {
+            self.document(&place, id.as_str())?
+        } else {
+            None
+        };
         write.check(old.as_ref().map(|(rev, _)| *rev), model)?;
         let existed = old.is_some();
+
         let body = match &write.action {
             Action::Save(document) | Action::Rewrite(document) => Some(document.json.clone()),
             Action::Delete { .. } => None,
@@ -161,23 +198,29 @@ impl Session {
                 let absent = || {
                     Error::not_found(format!("there is no document {}; save it first", shown_in(id.as_str(), model)))
                 };
-                let (_, old) = old.ok_or_else(absent)?;
-                Some(patch.merged_into(model.value(&old)).map_err(|e| Error::internal(e.to_string()))?.into())
+                let (_, old) = old.as_ref().ok_or_else(absent)?;
+                Some(patch.merged_into(model.value(old)).map_err(|e| Error::internal(e.to_string()))?.into())
             }
             Action::Check { .. } => {
                 return Ok(WriteResult { id: shown_id, rev: old.map_or(0, |(rev, _)| rev), existed });
             }
+            Action::Edit { .. } => return Err(Error::internal("only a commit can contain deferred updates")),
             Action::RestoreVersion { .. } => {
                 return Err(Error::bad_request("a version cannot be restored in a transaction: save it as a document"));
             }
         };
         self.check_options(&place, id.as_str(), body.as_deref())?;
+
+        let deferred = match (&old, &body) {
+            (Some((_, old)), Some(new)) if may_defer => self.defer(&place, write, operators, old, new)?,
+            _ => None,
+        };
         let is_update = !model.is_json() && matches!(write.action, Action::Rewrite(_) | Action::Update { .. });
         self.work.lock().write(
             &place,
             id.as_str(),
             body,
-            WriteKind { model, is_update },
+            WriteKind { model, is_update, deferred },
             self.state.feature_level(),
         )?;
         Ok(WriteResult { id: shown_id, rev: 0, existed })

@@ -9,14 +9,18 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use super::reads::{Read, Recorder};
+use super::recorded_scan::RecordedScan;
 use super::session::{Session, failed};
-use super::work::{Read, RecordRange, Work};
+use super::work::Work;
 use super::writes::{Documents, Entries, Place, keys};
 use crate::document::index_contents::Contents;
 use crate::document::options::CollectionOptions;
+use crate::document::path_set::PathSet;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::feature;
+use crate::query::observer::Observable;
 use crate::query::source::{Entry, Found, Index, Items, Source};
 use crate::query::{Database, Held, Pinned};
 use crate::state::InsertionOrder;
@@ -50,7 +54,8 @@ impl Session {
                 noting: Arc::new(Noting { work: work.clone(), place, mark }),
                 stored,
                 write_count,
-                earlier_entries: Mutex::default(),
+                earlier_entries: Arc::default(),
+                is_recorded: true,
                 feature_level: state.feature_level(),
             })
         })
@@ -58,28 +63,35 @@ impl Session {
 }
 
 /// A collection within a transaction.
-struct Within {
-    noting: Arc<Noting>,
+#[derive(Clone)]
+pub(super) struct Within {
+    pub noting: Arc<Noting>,
     stored: Arc<Pinned>,
-    own: Arc<Documents>,
+    pub own: Arc<Documents>,
     /// The number of the transaction's writes that `own` reflects.
     write_count: usize,
     /// The entries of `own` by index, once the transaction has written more.
-    earlier_entries: Mutex<HashMap<u64, Arc<Entries>>>,
-    indexes: Vec<Index>,
-    feature_level: u64,
+    earlier_entries: Arc<Mutex<HashMap<u64, Arc<Entries>>>>,
+    indexes: Arc<[Index]>,
+    pub feature_level: u64,
+    /// Whether the examined documents and ranges are recorded. Otherwise an observer records the scan.
+    is_recorded: bool,
 }
 
 /// Records the reads of one collection.
-struct Noting {
-    work: Arc<Mutex<Work>>,
+pub(super) struct Noting {
+    pub work: Arc<Mutex<Work>>,
     place: Place,
     mark: String,
 }
 
 impl Noting {
+    pub fn record<T>(&self, record: impl FnOnce(&mut Recorder<'_>) -> T) -> T {
+        self.work.lock().record(&self.place, || self.mark.clone(), record)
+    }
+
     fn note(&self, read: Read) -> Result<()> {
-        self.work.lock().read(&self.place, || self.mark.clone(), read)
+        self.record(|reads| reads.read(read))
     }
 
     fn document(&self, id: &str, rev: u64) -> Result<()> {
@@ -88,6 +100,28 @@ impl Noting {
 }
 
 impl Within {
+    pub fn without_records(&self) -> Within {
+        Within { is_recorded: false, ..self.clone() }
+    }
+
+    /// A scan of stored items. `range` returns the part up to an item, or all of it.
+    fn recorded<T: Clone + Send + 'static>(
+        &self,
+        items: Items<T>,
+        range: impl Fn(Option<&T>) -> Read + Send + Sync + 'static,
+    ) -> Items<T> {
+        if !self.is_recorded {
+            return items;
+        }
+        if !self.own.is_empty() {
+            self.noting.record(|reads| reads.scan_own(&PathSet::All));
+        }
+
+        // If the read set has no room for the range, the commit fails.
+        let noting = Arc::clone(&self.noting);
+        Box::new(RecordedScan::new(items, &self.noting.work, move |last| noting.note(range(last)).unwrap_or_default()))
+    }
+
     fn own_entries(&self, index: &Index) -> Arc<Entries> {
         let mut work = self.noting.work.lock();
         if work.writes.count() == self.write_count {
@@ -117,17 +151,22 @@ impl Source for Within {
     /// A transaction does not write to a capped collection, and any write of others may change its order.
     fn insertion_order(&self) -> Option<InsertionOrder> {
         // If the read set has no room for the range, the commit fails.
-        self.stored
-            .insertion_order()
-            .inspect(|_| self.noting.note(Read::Ids((String::new(), None))).unwrap_or_default())
+        self.stored.insertion_order().inspect(|_| self.noting.note(Read::COLLECTION).unwrap_or_default())
     }
 
     fn unrecorded(&self) -> Option<Arc<dyn Source>> {
         Some(self.stored.clone())
     }
 
+    fn observable(&self) -> Option<&dyn Observable> {
+        (self.is_recorded && self.feature_level >= feature::OBSERVED_READS).then_some(self)
+    }
+
     /// Where there is no room left to record it, committing fails.
     fn assume_single_key(&self, index: u64, otherwise: &[(Vec<u8>, Option<Vec<u8>>)]) {
+        if !self.is_recorded {
+            return;
+        }
         if self.feature_level >= feature::MULTIKEY_CONFLICTS {
             self.noting.note(Read::SingleKey(index)).ok();
             return;
@@ -140,7 +179,9 @@ impl Source for Within {
 
     fn count(&self) -> u64 {
         // Where there is no room left for it, committing fails.
-        self.noting.note(Read::Ids((String::new(), None))).ok();
+        let is_observed = self.feature_level >= feature::OBSERVED_READS;
+        self.noting.note(if is_observed { Read::Count(self.stored.count()) } else { Read::COLLECTION }).ok();
+
         let is_stored = |id: &str| self.stored.document(id).is_ok_and(|document| document.is_some());
         let change = self.noting.work.lock().writes.count_change(&self.noting.place, is_stored);
         self.stored.count().saturating_add_signed(change)
@@ -152,7 +193,11 @@ impl Source for Within {
     }
 
     fn document(&self, id: &str) -> Result<Option<Bytes>> {
+        if !self.is_recorded {
+            return self.own.get(id).map_or_else(|| self.stored.document(id), |own| Ok(own.clone()));
+        }
         if let Some(own) = self.own.get(id) {
+            self.noting.record(|reads| reads.observe_own(id, &PathSet::All));
             return Ok(own.clone());
         }
         let found = self.stored.view().document_with_rev(id).map_err(failed)?;
@@ -169,17 +214,16 @@ impl Source for Within {
             first(saved, order)
         });
         let own = own.map(|(id, body)| Found { id, body });
-        let noting = Arc::clone(&self.noting);
-        let note = move |last: Option<&Found>| {
+        let read = move |last: Option<&Found>| {
             let last = last.map(|found| found.id.clone());
             let range = match (last, order) {
                 (None, _) => range.clone(),
                 (Some(last), Order::Ascending) => (range.0.clone(), Some(format!("{last}\0"))),
                 (Some(last), Order::Descending) => (last, range.1.clone()),
             };
-            noting.note(Read::Ids(range))
+            Read::Ids(range)
         };
-        let stored = RecordedScan::new(self.stored.documents(from, to, order), &self.noting, note);
+        let stored = self.recorded(self.stored.documents(from, to, order), read);
         let hidden = Arc::clone(&self.own);
         let stored = stored.filter(move |found| !found.as_ref().is_ok_and(|found| hidden.contains_key(&found.id)));
         merged(stored, own, order, |found| (Bytes::new(), found.id.clone()))
@@ -195,27 +239,29 @@ impl Source for Within {
         });
         let own = own.map(|((key, id), ())| Entry { key, id });
         let (from_key, to_key) = (from.to_vec(), to.map(<[u8]>::to_vec));
-        let noting = Arc::clone(&self.noting);
-        let note = move |last: Option<&Entry>| {
+        let read = move |last: Option<&Entry>| {
             let (mut from, mut to) = (&from_key[..], to_key.as_deref());
             let behind = last.map(|entry| [&entry.key[..], &[0]].concat());
             match order {
                 Order::Ascending => to = behind.as_deref().or(to),
                 Order::Descending => from = last.map_or(from, |entry| &entry.key[..]),
             }
-            noting.note(Read::Keys(index, (to_hex(from), to.map(to_hex))))
+            Read::Keys(index, (to_hex(from), to.map(to_hex)))
         };
-        let stored = RecordedScan::new(self.stored.entries(index, from, to, order), &self.noting, note);
+        let stored = self.recorded(self.stored.entries(index, from, to, order), read);
         let hidden = Arc::clone(&self.own);
         // Who leaves the range has changed: that is seen by its revision.
         let (noting, view) = (Arc::clone(&self.noting), Arc::clone(self.stored.view()));
+        let is_recorded = self.is_recorded;
         let stored = stored.filter_map(move |entry| {
             let look = |entry: Entry| {
                 if hidden.contains_key(&entry.id) {
                     return Ok(None);
                 }
-                let found = view.document_with_rev(&entry.id).map_err(failed)?;
-                noting.document(&entry.id, found.map_or(0, |(rev, _)| rev))?;
+                if is_recorded {
+                    let found = view.document_with_rev(&entry.id).map_err(failed)?;
+                    noting.document(&entry.id, found.map_or(0, |(rev, _)| rev))?;
+                }
                 Ok(Some(entry))
             };
             entry.and_then(look).transpose()
@@ -263,53 +309,6 @@ fn upper(bound: Bound<&str>) -> Option<String> {
         Bound::Included(id) => Some(format!("{id}\0")),
         Bound::Excluded(id) => Some(id.to_owned()),
         Bound::Unbounded => None,
-    }
-}
-
-/// A scan of a range that records how far it was read: when it is dropped, or when the transaction commits.
-struct RecordedScan<T> {
-    items: Items<T>,
-    progress: Arc<Mutex<Progress<T>>>,
-    record: Arc<RecordRange>,
-}
-
-enum Progress<T> {
-    /// Nothing has been read since the last record.
-    Recorded,
-    At(T),
-    End,
-}
-
-impl<T: Send + 'static> RecordedScan<T> {
-    /// `note` records the range up to an item, or all of it.
-    fn new(items: Items<T>, noting: &Noting, note: impl Fn(Option<&T>) -> Result<()> + Send + Sync + 'static) -> Self {
-        let progress = Arc::new(Mutex::new(Progress::Recorded));
-        let shared = progress.clone();
-        // If the read set has no room for the range, the commit fails.
-        let record: Arc<RecordRange> =
-            Arc::new(move || match std::mem::replace(&mut *shared.lock(), Progress::Recorded) {
-                Progress::Recorded => {}
-                Progress::At(last) => note(Some(&last)).unwrap_or_default(),
-                Progress::End => note(None).unwrap_or_default(),
-            });
-        noting.work.lock().add_open_scan(Arc::downgrade(&record));
-        RecordedScan { items, progress, record }
-    }
-}
-
-impl<T: Clone> Iterator for RecordedScan<T> {
-    type Item = Result<T>;
-
-    fn next(&mut self) -> Option<Self::Item> {
-        let next = self.items.next();
-        *self.progress.lock() = if let Some(Ok(item)) = &next { Progress::At(item.clone()) } else { Progress::End };
-        next
-    }
-}
-
-impl<T> Drop for RecordedScan<T> {
-    fn drop(&mut self) {
-        (self.record)();
     }
 }
 

@@ -214,7 +214,7 @@ fn what_is_read_counts_once_and_by_its_bytes_too() {
     let transaction = transactions.begin(log.state.clone(), None, 1, 0).unwrap();
     let session = runtime.block_on(transaction.enter()).session();
     session.write(&[save("f", 1, 1)]).unwrap();
-    (0..=work::READS).for_each(|_| drop(session.document(&place(), "a").unwrap()));
+    (0..=READS).for_each(|_| drop(session.document(&place(), "a").unwrap()));
     let long = "x".repeat(60_000);
     let refused = (0..1_000).position(|n| session.document(&place(), &format!("{n}{long}")).is_err());
     assert!(refused.is_some_and(|n| n > 500), "{refused:?}");

@@ -1,16 +1,18 @@
 //! What a transaction has read and written.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 
+use super::reads::{ReadSet, Recorder};
 use super::writes::{Entries, Place, WriteKind, Writes};
-use crate::document::{DocumentId, IdentifiedDocument, ValueModel};
+use crate::document::ValueModel;
+use crate::document::path_set::PathSet;
 use crate::error::{Error, Result};
 use crate::query::source::Index;
-use crate::state::{Action, By, Command, Op, Range, Reads, RequestKey, Seen, Write, WriteResult};
+use crate::state::{By, Command, Op, RequestKey, WriteResult};
 use crate::{feature, limits};
 
 /// Documents that one may write.
@@ -19,10 +21,6 @@ pub const WRITES: usize = 10_000;
 pub const WRITE_BYTES: usize = 16 << 20;
 /// Bytes that it may write to `bson` databases from [`feature::BSON_SIZES`] on: enough for the largest document and its id.
 pub const BSON_WRITE_BYTES: usize = limits::DOCUMENT_TEXT + (1 << 20);
-/// Documents and ranges that it may read.
-pub const READS: usize = 100_000;
-/// Bytes that their ids and bounds may have together.
-const READ_BYTES: usize = 32 << 20;
 
 /// What it takes to know a document, beside its bytes.
 const ENTRY: usize = 200;
@@ -47,9 +45,9 @@ pub(super) struct Work {
     pub has_bypassed_validation: bool,
     /// The value model of the first write to each database.
     pub models: BTreeMap<String, ValueModel>,
-    read: BTreeMap<Place, Known>,
-    /// How many things were read, and their bytes.
-    reads: (usize, usize),
+    /// The steps that `apply` needs for the deferred updates.
+    pub deferred_steps: u64,
+    pub reads: ReadSet,
     /// What all of it takes, about.
     size: Arc<AtomicUsize>,
     /// What it is committed with.
@@ -66,52 +64,6 @@ pub(super) struct Work {
 
 pub(super) type RecordRange = dyn Fn() + Send + Sync;
 
-/// Something that was read of a collection.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Read {
-    /// A document with its revision; 0: it was not there.
-    Document(String, u64),
-    /// A range of ids.
-    Ids(Range<String>),
-    /// A range of an index, by its number. The keys are hexadecimal.
-    Keys(u64, Range<String>),
-    /// The assumption that no document has several keys in an index.
-    SingleKey(u64),
-}
-
-impl Read {
-    fn bytes(&self) -> usize {
-        match self {
-            Read::Document(id, _) => id.len(),
-            Read::SingleKey(_) => 0,
-            Read::Ids((from, to)) | Read::Keys(_, (from, to)) => from.len() + to.as_ref().map_or(0, String::len),
-        }
-    }
-}
-
-/// What was read of a collection.
-#[derive(Debug, Clone)]
-struct Known {
-    /// See [`Seen::mark`].
-    mark: String,
-    reads: BTreeSet<Read>,
-}
-
-impl From<Known> for Seen {
-    fn from(known: Known) -> Seen {
-        let mut seen = Seen { mark: known.mark, ..Seen::default() };
-        for read in known.reads {
-            match read {
-                Read::Document(id, rev) => seen.documents.push((id, rev)),
-                Read::Ids(range) => seen.ids.push(range),
-                Read::Keys(index, range) => seen.keys.push((index, range)),
-                Read::SingleKey(index) => seen.single_key.push(index),
-            }
-        }
-        seen
-    }
-}
-
 impl Work {
     /// What it takes, about, from now on.
     pub fn size(&self) -> Arc<AtomicUsize> {
@@ -119,8 +71,8 @@ impl Work {
     }
 
     fn measure(&self) {
-        let entries = self.reads.0 + self.writes.count() + self.answers.len();
-        let bytes = self.writes.bytes() + self.writes.entry_bytes() + self.reads.1 + self.answered;
+        let entries = self.writes.count() + self.answers.len();
+        let bytes = self.writes.bytes() + self.writes.entry_bytes() + self.reads.memory() + self.answered;
         self.size.store(bytes + entries * ENTRY, Ordering::Relaxed);
     }
 
@@ -200,31 +152,16 @@ impl Work {
         std::mem::take(&mut self.open_scans)
     }
 
-    fn check_reads(&self) -> Result<()> {
-        if self.reads.0 <= READS && self.reads.1 <= READ_BYTES {
-            return Ok(());
-        }
-        let message = format!(
-            "a transaction can read at most {READS} documents and ranges, with at most {} MiB of ids and bounds: \
-             narrow its queries",
-            READ_BYTES >> 20
-        );
-        Err(Error::too_large(message).with("limit", READS as u64))
-    }
-
-    /// Notes what was read; it counts once, however often that is. `mark` is that of its collection.
-    ///
-    /// # Errors
-    /// `too_large`, and then it cannot be committed either.
-    pub fn read(&mut self, place: &Place, mark: impl FnOnce() -> String, read: Read) -> Result<()> {
-        self.check_reads()?;
-        let known = self.read.entry(place.clone()).or_insert_with(|| Known { mark: mark(), reads: BTreeSet::new() });
-        let bytes = read.bytes();
-        if known.reads.insert(read) {
-            self.reads = (self.reads.0 + 1, self.reads.1 + bytes);
-            self.measure();
-        }
-        self.check_reads()
+    /// Records reads of a collection. `mark` returns its fingerprint in the snapshot.
+    pub fn record<T>(
+        &mut self,
+        place: &Place,
+        mark: impl FnOnce() -> String,
+        record: impl FnOnce(&mut Recorder<'_>) -> T,
+    ) -> T {
+        let result = record(&mut self.reads.of(place, mark));
+        self.measure();
+        result
     }
 
     /// The command that commits it; none where it has written nothing.
@@ -236,7 +173,8 @@ impl Work {
             self.check_open()?;
         }
         if self.command.is_none() && self.writes.count() > 0 {
-            self.check_reads()?;
+            self.finish_reads();
+            self.reads.check()?;
             let key = self.options.commit_key.clone().unwrap_or_else(|| key(id, by));
             let command = Command { request: Some(key), op: self.op(since, level) };
             self.command = Some(command);
@@ -244,21 +182,27 @@ impl Work {
         Ok(self.command.clone())
     }
 
-    fn op(&mut self, since: u64, level: u64) -> Op {
-        let mut writes = Vec::new();
-        for ((db, col), id, body, is_update) in self.writes.to_commit(level) {
-            // It was an id when it was written.
-            let Ok(id) = DocumentId::parse(id) else { continue };
-            let action = match body {
-                Some(json) if is_update => Action::Rewrite(IdentifiedDocument { id, json: json.clone() }),
-                Some(json) => Action::Save(IdentifiedDocument { id, json: json.clone() }),
-                None => Action::Delete { id },
-            };
-            writes.push(Write { db: db.clone(), col: col.clone(), action, condition: None });
+    /// Adds the dependencies that are known only after the last write.
+    fn finish_reads(&mut self) {
+        // A body would overwrite concurrent changes. A commit that bypasses validators could not check a merged document.
+        for (place, id, is_deferred) in self.writes.iter() {
+            if (!is_deferred || self.has_bypassed_validation)
+                && let Some(mut reads) = self.reads.existing(place)
+            {
+                reads.observe_own(id, &PathSet::All);
+            }
         }
-        let reads = std::mem::take(&mut self.read).into_iter();
-        let reads = reads.map(|((db, col), known)| Reads { db, col, seen: known.into() });
-        Op::Commit { since, reads: reads.collect(), writes }
+
+        for (place, documents) in self.writes.documents() {
+            if let Some(mut reads) = self.reads.existing(&place) {
+                reads.finish(&documents);
+            }
+        }
+    }
+
+    fn op(&mut self, since: u64, level: u64) -> Op {
+        let writes = self.writes.to_commit(level, |place, id| self.reads.allows_merge(place, id));
+        Op::Commit { since, reads: std::mem::take(&mut self.reads).into_command(), writes }
     }
 }
 

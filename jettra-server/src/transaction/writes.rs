@@ -3,14 +3,15 @@
 //! Derived data is updated from the write log when a query needs it, so a statement costs time in proportion to what it
 //! reads and to the writes since the last statement, not to the size of the transaction.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::document::{CollectionName, DatabaseName, ValueModel};
+use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, ValueModel};
 use crate::feature;
 use crate::query::source::Index;
+use crate::state::{Action, DeferredUpdate, Write};
 
 /// A collection.
 pub(super) type Place = (DatabaseName, CollectionName);
@@ -49,12 +50,14 @@ struct Logged {
     kind: WriteKind,
 }
 
-/// What the change feed needs to know about a write.
-#[derive(Debug, Clone, Copy)]
+/// How a write is committed.
+#[derive(Debug)]
 pub(super) struct WriteKind {
     pub model: ValueModel,
     /// Whether it is the result of update operators in a `bson` database.
     pub is_update: bool,
+    /// The update that produced it, if `apply` can repeat that on another version.
+    pub deferred: Option<DeferredUpdate>,
 }
 
 #[derive(Debug, Default)]
@@ -167,20 +170,42 @@ impl Writes {
         *change
     }
 
-    /// The writes to commit, in order, each with whether it is an update. Writes to one document are merged into the last,
-    /// which is an update if all of them were, unless the change feed reports each.
-    pub fn to_commit(&self, feature_level: u64) -> Vec<(&Place, &str, Option<&Bytes>, bool)> {
-        let replaced: HashSet<_> =
-            self.log.iter().filter(|write| !write.kind.is_update).map(|write| (&write.place, &write.id)).collect();
-        let (mut later, mut writes) = (HashSet::new(), Vec::new());
-        for Logged { place, id, body, kind, .. } in self.log.iter().rev() {
-            if !kind.model.is_json() && feature_level >= feature::BSON_EVENTS {
-                writes.push((place, id.as_str(), body.as_ref(), kind.is_update));
-            } else if later.insert((place, id)) {
-                writes.push((place, id.as_str(), body.as_ref(), !replaced.contains(&(place, id))));
-            }
+    /// The collection and the id of each write, and whether it has a deferred update.
+    pub fn iter(&self) -> impl Iterator<Item = (&Place, &str, bool)> {
+        self.log.iter().map(|write| (&write.place, write.id.as_str(), write.kind.deferred.is_some()))
+    }
+
+    /// The writes to commit, in order. Those of one document are combined at the position of the last, unless the change
+    /// feed reports each. `allows_merge` selects the documents that are committed as deferred updates.
+    pub fn to_commit(&self, feature_level: u64, allows_merge: impl Fn(&Place, &str) -> bool) -> Vec<Write> {
+        let mut by_document: HashMap<_, Vec<&Logged>> = HashMap::new();
+        self.log.iter().for_each(|write| by_document.entry((&write.place, &write.id)).or_default().push(write));
+
+        let mut writes = Vec::new();
+        for write in self.log.iter().rev() {
+            let is_reported = !write.kind.model.is_json() && feature_level >= feature::BSON_EVENTS;
+            let parts = if is_reported { Some(vec![write]) } else { by_document.remove(&(&write.place, &write.id)) };
+            writes.extend(parts.and_then(|parts| combined(&parts, allows_merge(&write.place, &write.id))));
         }
         writes.reverse();
         writes
     }
+}
+
+/// One write with the effect of consecutive writes of a document.
+fn combined(parts: &[&Logged], is_deferred: bool) -> Option<Write> {
+    let last = parts.last()?;
+    // It was an id when it was written.
+    let id = DocumentId::parse(&last.id).ok()?;
+
+    let action = match last.body.clone() {
+        _ if is_deferred => {
+            debug_assert!(parts.iter().all(|part| part.kind.deferred.is_some()));
+            Action::Edit { id, updates: parts.iter().filter_map(|part| part.kind.deferred.clone()).collect() }
+        }
+        Some(json) if parts.iter().all(|part| part.kind.is_update) => Action::Rewrite(IdentifiedDocument { id, json }),
+        Some(json) => Action::Save(IdentifiedDocument { id, json }),
+        None => Action::Delete { id },
+    };
+    Some(Write { db: last.place.0.clone(), col: last.place.1.clone(), action, condition: None })
 }

@@ -30,5 +30,6 @@ mod sql_by_id;
 mod statements;
 mod transactions;
 mod type_loss;
+mod validation;
 mod watch;
 mod wrong_input;

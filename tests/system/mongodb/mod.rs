@@ -9,6 +9,7 @@
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
 //! - `replica_set`: discovery and failover; `names`: collection names; `unique`: duplicate keys
 //! - `users`: the user commands; `counters`: statistics
+//! - `validation`: the concurrent writes that a transaction tolerates
 //! - `leases`: transactions under contention
 //! - `type_loss`: typed values in `json` databases
 //! - `bulk_writes`: statements that share log entries; `single_updates`: contended updates of one document
@@ -46,6 +47,7 @@ mod unique;
 mod update_many;
 mod user_changes;
 mod users;
+mod validation;
 
 use bson::{Bson, Document, doc};
 use serde_json::json;

@@ -18,7 +18,7 @@ use super::value::{Kind, Value};
 /// The library and the data that decide sort keys. An index records it, because its stored keys depend on both.
 pub const VERSION: &str = "icu4x-2.4.1/cldr-49";
 /// Collating a value in `apply` is charged like scanning it this many times. That also limits the memory of its sort key.
-pub(super) const COLLATION_SCANS: u64 = 512;
+pub(crate) const COLLATION_SCANS: u64 = 512;
 /// The same for an estimate that already assumes several passes over each value.
 const ESTIMATE_FACTOR: u64 = 64;
 

@@ -41,6 +41,7 @@ use super::geo::region::Region;
 use super::json_schema::JsonSchema;
 use super::names::DocumentId;
 use super::path::Path;
+use super::value::{Kind, Value};
 use crate::document::{Collation, ValueModel};
 use crate::error::Result;
 
@@ -177,6 +178,21 @@ impl Filter {
             return None;
         }
         DocumentId::of_value(first.bytes()).ok().zip(DocumentId::of_value(second.bytes()).ok())
+    }
+
+    /// The conjuncts that require a path to equal a number, an ObjectId or an uncollated string. A scalar satisfies one
+    /// only if it has the same order key.
+    pub(crate) fn scalar_equalities(&self) -> Vec<(&Path, Value<'_>)> {
+        let mut equalities = Vec::new();
+        for test in self.conjuncts() {
+            if let Test::At(path, Condition::Equal(operand)) = test
+                && operand.collation().is_simple()
+                && matches!(operand.kind(), Kind::Number | Kind::String | Kind::ObjectId)
+            {
+                equalities.push((path, operand.value()));
+            }
+        }
+        equalities
     }
 
     /// Whether one of its conjuncts is an `$or`.

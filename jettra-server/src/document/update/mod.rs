@@ -7,6 +7,7 @@
 //! - `apply`: from a document to the next one
 //! - `computed`: assignments whose values are expressions; `collate`: collations
 //! - `pipeline`: stages that compute the new document; `metered`: evaluation against a step budget
+//! - `footprint`: the fields on which an update in a transaction depends
 //! - `arrays`: the operators on arrays; `time`: the value of `$currentDate`
 //! - `positional`: `$`, `$[]` and `$[name]` in paths; `changes`: the tree of paths
 
@@ -15,6 +16,7 @@ mod arrays;
 mod changes;
 mod collate;
 mod computed;
+mod footprint;
 mod metered;
 mod parse;
 mod pipeline;

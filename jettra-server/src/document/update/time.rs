@@ -1,5 +1,7 @@
 //! The value of `$currentDate`.
 
+use serde::{Deserialize, Serialize};
+
 use crate::document::extended::Typed;
 use crate::feature;
 
@@ -9,7 +11,7 @@ const REVISIONS: u64 = 1_000_000;
 const INCREMENTS: u64 = 2 * REVISIONS;
 
 /// The time at which one document is updated.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UpdateTime {
     /// Milliseconds since 1970.
     pub ms: u64,

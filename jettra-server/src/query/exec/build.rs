@@ -81,6 +81,9 @@ fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
             scan.has_metadata = !stages
                 .iter()
                 .any(|stage| matches!(stage.operator, Operator::Output(..) | Operator::Join(_) | Operator::Distinct));
+            if executor.collections.is_observed(&scan.collection) {
+                scan.reads = Stage::reads(&stages);
+            }
             Box::new(executor.scan(scan)?.map(|found| Ok(Row::Document(found?.body))))
         }
         Input::Documents(documents) => {

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use super::row::Rows;
 use super::scan::find;
 use crate::document::path::Path;
+use crate::document::path_set::PathSet;
 use crate::document::{Collate, Collation, Filter, Sort};
 use crate::error::Result;
 use crate::query::logical::{Plan, Scan};
@@ -45,6 +46,11 @@ pub trait Collections: Send + Sync {
         false
     }
 
+    /// Whether [`Scan::reads`] matters for a collection.
+    fn is_observed(&self, _collection: &str) -> bool {
+        false
+    }
+
     /// Whether two equal scans may return different rows, because the collection is a view that draws random numbers.
     fn is_random(&self, _collection: &str) -> bool {
         false
@@ -74,6 +80,10 @@ impl<F: Fn(&str) -> Result<Arc<dyn Source>> + Send + Sync> Collections for Sourc
 
     fn is_scalar(&self, collection: &str, path: &Path) -> bool {
         (self.0)(collection).is_ok_and(|source| source.is_scalar(path))
+    }
+
+    fn is_observed(&self, collection: &str) -> bool {
+        (self.0)(collection).is_ok_and(|source| source.observable().is_some())
     }
 }
 
@@ -131,7 +141,10 @@ impl Executor {
     /// As [`find`].
     pub fn exists(&self, collection: &str, filter: &Filter, sample: Option<usize>) -> Result<bool> {
         let scanned = if sample.is_some() { Filter::all(filter.model()) } else { filter.clone() };
-        for found in self.scan(&Scan { limit: sample.or(Some(1)), ..Scan::new(collection, scanned) })? {
+        let mut reads = PathSet::Nothing;
+        reads.add_test(&filter.test);
+
+        for found in self.scan(&Scan { limit: sample.or(Some(1)), reads, ..Scan::new(collection, scanned) })? {
             if filter.matches(&found?.body)? {
                 return Ok(true);
             }

@@ -12,6 +12,7 @@ use super::join_table::JoinTable;
 use super::row::{Row, Rows};
 use crate::document::filter::{Condition, Operand, Test, sorted};
 use crate::document::path::Path;
+use crate::document::path_set::PathSet;
 use crate::document::{Filter, Sort, order_key};
 use crate::error::Result;
 use crate::query::logical::bind::{self, Variable};
@@ -130,7 +131,11 @@ impl Foreign {
         if !is_useful || self.executor.collections.is_random(&operands.from) {
             return Ok(None);
         }
-        let documents = self.executor.scan(&Scan::new(&operands.from, Filter::all(model)))?;
+
+        let mut reads = PathSet::Nothing;
+        operands.on.iter().for_each(|on| reads.add_path(&on.foreign));
+        operands.equality.iter().for_each(|equality| reads.add_expression(&equality.foreign));
+        let documents = self.executor.scan(&Scan { reads, ..Scan::new(&operands.from, Filter::all(model)) })?;
         let collation = self.executor.collation();
         JoinTable::build(documents, model, collation, self.cache_memory.sibling(), true, |document, add| {
             // A view may have no ids, and a filter finds a missing one as null.

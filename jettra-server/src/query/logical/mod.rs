@@ -6,6 +6,7 @@
 //! - `projection`, `columns`: the fields of a result; `positions`: of those that are removed and set again
 //! - `group`, `accumulator`, `ranking`: groups and their values
 //! - `order`, `join`, `lookup`, `graph`, `unwind`, `geo_near`: the operands of those stages
+//! - `reads`: the paths that a transaction must validate
 //! - `target`: the operands of `$out` and `$merge`
 //! - `redact`: a plan without its values; `collate`: a plan under a collation
 
@@ -26,6 +27,7 @@ mod plan;
 mod positions;
 mod projection;
 mod ranking;
+mod reads;
 mod redact;
 mod target;
 mod unwind;

@@ -20,6 +20,7 @@ use crate::document::field_set::FieldSet;
 use crate::document::index_pattern::KeyPattern;
 use crate::document::metadata;
 use crate::document::path::Path;
+use crate::document::path_set::PathSet;
 use crate::document::reshape::{Shape, replace_root};
 use crate::document::{Collate, Collation, Filter, Sort, ValueModel};
 use crate::error::{Error, Result};
@@ -60,6 +61,8 @@ pub struct Scan {
     /// The number of rows after which the reader is likely to stop. Unlike `limit`, it only guides the planner.
     pub goal: Option<usize>,
     pub demand: Demand,
+    /// The parts of each document that the reader uses. A transaction validates these, the filter and the sort.
+    pub reads: PathSet,
     /// Whether the documents of a search carry their [`metadata`].
     pub has_metadata: bool,
     /// The collation of the whole query; `None` for the collection's default.
@@ -166,6 +169,7 @@ impl Scan {
             is_hint_optional: false,
             goal: None,
             demand: Demand::Documents,
+            reads: PathSet::All,
             has_metadata: false,
             collation: None,
         }

@@ -6,8 +6,10 @@ use bytes::{Bytes, BytesMut};
 
 use super::demand::Demand;
 use crate::document::compose::ObjectWriter;
+use crate::document::field_set::FieldSet;
 use crate::document::filter::Place;
 use crate::document::metadata;
+use crate::document::path_set::PathSet;
 use crate::document::projection::QueryProjection;
 use crate::document::reshape::Shape;
 use crate::document::value::Kind;
@@ -100,6 +102,15 @@ impl FindProjection {
         let Form::Paths(paths) = &self.form else { return None };
         let (has_id, field) = paths.fields.single_field().filter(|_| paths.arrays.is_empty())?;
         Some(Demand::Fields { has_id, field: field.map(Into::into) })
+    }
+
+    /// The paths on which its result depends, apart from `_id`.
+    pub fn reads(&self) -> PathSet {
+        match &self.form {
+            Form::Paths(paths) => paths.reads(),
+            Form::Computed(shape) => shape.inputs(FieldSet::ALL).into(),
+            Form::WithMetadata(..) => PathSet::All,
+        }
     }
 
     pub fn is_computed(&self) -> bool {

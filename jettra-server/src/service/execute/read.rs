@@ -124,9 +124,12 @@ fn value<T: AsRef<[u8]>>(json: impl FnOnce(&View) -> Result<T> + Send + 'static)
 }
 
 /// Writes one page. The token for the next page precedes the rows, so the page is first read to its end.
-fn write_page(sink: &mut Sink<Head>, view: &View, scan: Scan, fields: FindProjection) -> Result<(), QueryError> {
+fn write_page(sink: &mut Sink<Head>, view: &View, mut scan: Scan, fields: FindProjection) -> Result<(), QueryError> {
     let Some(limit) = scan.limit else { return view.write_plan(sink, Plan::find(scan, fields)) };
     let collation = scan.collation.clone().unwrap_or_else(|| view.executor.default_collation(&scan.collection));
+    if view.executor.collections.is_observed(&scan.collection) {
+        scan.reads = fields.reads();
+    }
 
     // One document beyond the limit shows whether there is a next page.
     let mut results =

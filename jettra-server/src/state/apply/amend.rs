@@ -61,7 +61,8 @@ pub(super) fn check_no_phantoms(
     let col = col.as_str();
     let Some(collection) = stage.core.catalog.collection(db, col) else { return Ok(()) };
 
-    let is_complete = visit_changes_since(stage, since, |rev, changed| {
+    let is_relevant = |other_db: &str, other_col: &str| other_db == db && other_col == col;
+    let is_complete = visit_changes_since(stage, since, is_relevant, |rev, changed| {
         let id = match &changed.change {
             Change::Renamed { db: to_db, col: to_col } if to_db == db && to_col == col => {
                 return Err(phantom_conflict(db, col, rev));

@@ -263,6 +263,7 @@ fn one(
             stage.budget.charge(RESTORED_BYTE_STEPS * body.len() as u64)?;
             (body, collection)
         }
+        (Action::Edit { .. }, _) => return Err(Error::internal("only a commit can contain deferred updates").into()),
         (Action::Check { .. }, _) => {
             return Ok(WriteResult { rev: live.map_or(0, |(rev, _)| rev), ..written });
         }

@@ -11,7 +11,7 @@ use super::{
     Action, By, COMMAND_FORMAT, Command, Condition, Head, IndexBy, NewUser, NodeChange, Op, Reads, RequestKey, Search,
     Version, Write,
 };
-use super::{Edit, Modify};
+use super::{DeferredUpdate, Edit, Modify};
 use crate::document::ValueModel;
 use crate::document::json::{Fields, JsonError, parse_u64, unquote};
 use crate::document::{
@@ -217,22 +217,32 @@ fn op(record: &Record<'_>) -> Result<Op> {
 }
 
 fn modify(record: &Record<'_>) -> Result<Modify> {
-    let update = match record.find("update") {
-        Some(_) => Some(Edit::Update(record.slice("update")?, record.slice("array_filters")?)),
-        None if record.find("pipeline").is_some() => Some(Edit::Pipeline(record.slice("pipeline")?)),
-        None => record.find("computed").map(|_| record.slice("computed").map(Edit::Computed)).transpose()?,
-    };
     Ok(Modify {
         db: record.database("db")?,
         col: record.collection("col")?,
         model: record.model()?,
         filter: record.slice("filter")?,
         access: record.value("access")?,
-        update,
+        update: edit(record)?,
         upsert_id: record.optional_text("upsert_id")?.map(|id| DocumentId::parse(&id)).transpose()?,
         returns: record.find("returns").map(|_| record.value("returns")).transpose()?,
         max_bson_bytes: record.find("max_bson_bytes").map(|_| record.value("max_bson_bytes")).transpose()?,
         extension: record.find("extension").map(|_| record.value("extension")).transpose()?,
+    })
+}
+
+fn edit(record: &Record<'_>) -> Result<Option<Edit>> {
+    Ok(match record.find("update") {
+        Some(_) => Some(Edit::Update(record.slice("update")?, record.slice("array_filters")?)),
+        None if record.find("pipeline").is_some() => Some(Edit::Pipeline(record.slice("pipeline")?)),
+        None => record.find("computed").map(|_| record.slice("computed").map(Edit::Computed)).transpose()?,
+    })
+}
+
+fn deferred_update(record: &Record<'_>) -> Result<DeferredUpdate> {
+    Ok(match edit(record)? {
+        Some(edit) => DeferredUpdate::Operators(edit, record.value("context")?),
+        None => DeferredUpdate::Patch(MergePatch::trusted(record.slice("patch")?)),
     })
 }
 
@@ -276,6 +286,7 @@ fn write(record: &Record<'_>) -> Result<Write> {
         "save" => Action::Save(IdentifiedDocument { id, json: record.slice("doc")? }),
         "rewrite" => Action::Rewrite(IdentifiedDocument { id, json: record.slice("doc")? }),
         "update" => Action::Update { id, patch: MergePatch::trusted(record.slice("patch")?) },
+        "edit" => Action::Edit { id, updates: record.array("updates", deferred_update)? },
         "delete" => Action::Delete { id },
         "check" => Action::Check { id },
         "restore_version" => Action::RestoreVersion { id, version: record.text("version")?.parse::<Version>()? },

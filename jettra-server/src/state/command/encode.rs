@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::Serialize;
 
 use super::{Action, By, Command, Condition, NodeChange, Op, RequestKey, Write};
-use super::{Edit, Models, Modify};
+use super::{DeferredUpdate, Edit, Models, Modify};
 use crate::document::ValueModel;
 use crate::document::json::push_string;
 use crate::error::{Error, Result};
@@ -73,6 +73,7 @@ fn documents_bytes(op: &Op) -> usize {
     let bytes = |write: &Write| match &write.action {
         Action::Save(document) | Action::Rewrite(document) => document.json.len() + 100,
         Action::Update { patch, .. } => patch.json().len() + 100,
+        Action::Edit { updates, .. } => updates.iter().map(|update| update.bytes() + 200).sum(),
         _ => 100,
     };
     match op {
@@ -130,6 +131,7 @@ fn action_name(action: &Action) -> &'static str {
         Action::Save(_) => "save",
         Action::Rewrite(_) => "rewrite",
         Action::Update { .. } => "update",
+        Action::Edit { .. } => "edit",
         Action::Delete { .. } => "delete",
         Action::Check { .. } => "check",
         Action::RestoreVersion { .. } => "restore_version",
@@ -323,19 +325,32 @@ fn modify_fields(modify: &Modify, object: &mut Object<'_>) {
     object.model(modify.model);
     object.raw("filter", &modify.filter);
     object.value("access", &modify.access);
-    match &modify.update {
-        Some(Edit::Update(update, array_filters)) => {
-            object.raw("update", update);
-            object.raw("array_filters", array_filters);
-        }
-        Some(Edit::Computed(assignments)) => object.raw("computed", assignments),
-        Some(Edit::Pipeline(stages)) => object.raw("pipeline", stages),
-        None => {}
-    }
+    modify.update.iter().for_each(|edit| edit_fields(edit, object));
     object.optional_text("upsert_id", modify.upsert_id.as_ref().map(|id| id.as_str()));
     modify.returns.iter().for_each(|image| object.value("returns", image));
     modify.max_bson_bytes.iter().for_each(|bytes| object.value("max_bson_bytes", bytes));
     modify.extension.iter().for_each(|extension| object.value("extension", extension));
+}
+
+fn edit_fields(edit: &Edit, object: &mut Object<'_>) {
+    match edit {
+        Edit::Update(update, array_filters) => {
+            object.raw("update", update);
+            object.raw("array_filters", array_filters);
+        }
+        Edit::Computed(assignments) => object.raw("computed", assignments),
+        Edit::Pipeline(stages) => object.raw("pipeline", stages),
+    }
+}
+
+fn deferred_update(update: &DeferredUpdate, object: &mut Object<'_>) {
+    match update {
+        DeferredUpdate::Patch(patch) => object.raw("patch", patch.json()),
+        DeferredUpdate::Operators(edit, context) => {
+            edit_fields(edit, object);
+            object.value("context", context);
+        }
+    }
 }
 
 fn batch(writes: &[Write], object: &mut Object<'_>) {
@@ -357,6 +372,7 @@ fn write_fields(write: &Write, object: &mut Object<'_>) {
     match &write.action {
         Action::Save(document) | Action::Rewrite(document) => object.raw("doc", &document.json),
         Action::Update { patch, .. } => object.raw("patch", patch.json()),
+        Action::Edit { updates, .. } => object.array("updates", updates, deferred_update),
         Action::Delete { .. } | Action::Check { .. } => {}
         Action::RestoreVersion { version, .. } => object.text("version", &version.to_string()),
     }

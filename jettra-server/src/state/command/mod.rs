@@ -14,11 +14,13 @@
 
 mod collection;
 mod decode;
+mod deferred;
 mod encode;
 mod history;
 mod models;
 mod modify;
 mod names;
+mod observed;
 mod op;
 mod properties;
 mod reads;
@@ -35,10 +37,12 @@ use crate::error::Error;
 
 pub use collection::{CollectionAction, IndexChange};
 pub use decode::CommandError;
+pub use deferred::{DeferredUpdate, StatementContext};
 pub use encode::stamp;
 pub use history::HistoryOp;
 pub use models::Models;
 pub use modify::{Access, Edit, Extension, Image, Modify};
+pub use observed::{ObservedQuery, ObservedValues, ScanPosition};
 pub use op::{IndexBy, NewUser, NodeChange, Op, Search};
 pub use reads::{Range, Ranges, Reads, Seen};
 pub use rejection::KeyRejection;

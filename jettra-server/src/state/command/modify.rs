@@ -61,7 +61,7 @@ impl Modify {
 }
 
 /// The change of a [`Modify`], as JSON.
-#[derive(Debug, Clone, PartialEq)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Edit {
     /// Update operators or a replacement, and the `arrayFilters`.
     Update(Bytes, Bytes),

@@ -115,6 +115,9 @@ impl Op {
         let is_plain = match self {
             Op::Modify(modify) if modify.extension.is_some() => return feature::EXTENDED_MODIFY,
             Op::Amend { search: Some(search), .. } if search.environment.is_some() => return feature::EXTENDED_MODIFY,
+            Op::Commit { reads, .. } if reads.iter().any(|read| read.seen.has_observations()) => {
+                return feature::OBSERVED_READS;
+            }
             _ if self.has_long_id() => return feature::LONG_IDS,
             Op::Sequence { commands, .. } => {
                 return commands.iter().map(|command| command.op.feature_level()).fold(feature::SEQUENCES, u64::max);

@@ -2,7 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::document::{CollectionName, DatabaseName};
+use super::{ObservedQuery, ObservedValues};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
 
 /// The read set of one collection, with its names.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,7 +16,7 @@ pub struct Reads {
 /// A half-open range of ids or keys. `None` means no upper bound.
 pub type Range<T> = (T, Option<T>);
 
-/// The documents and ranges that were read in a collection.
+/// The documents, ranges and queries that were read in a collection.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Seen {
     /// The collection's fingerprint at the snapshot. If it is unchanged, the ranges need no check.
@@ -32,6 +33,23 @@ pub struct Seen {
     /// Indexes, by number, whose ranges cover a query only while no document has several keys in them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub single_key: Vec<u64>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub values: Vec<ObservedValues>,
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub queries: Vec<ObservedQuery>,
+    /// The value model of the queries.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub model: Option<ValueModel>,
+    /// The number of documents, if they were counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub count: Option<u64>,
+}
+
+impl Seen {
+    /// Whether it requires [`crate::feature::OBSERVED_READS`]. A commit with deferred updates has such a read set.
+    pub(super) fn has_observations(&self) -> bool {
+        !self.values.is_empty() || self.model.is_some() || self.count.is_some()
+    }
 }
 
 /// A union of ranges that supports binary search.

@@ -34,6 +34,41 @@ fn patch(id: &str) -> Action {
     Action::Update { id, patch }
 }
 
+fn observed_commit() -> Op {
+    use crate::document::filter::LoggedFilter;
+    use crate::document::path_set::PathSet;
+    use crate::document::update::UpdateTime;
+    use crate::document::{Environment, Sort};
+
+    let environment = Environment { collation: Some(r#"{"locale":"en"}"#.into()), ..Environment::default() };
+    let filter = LoggedFilter { json: r#"{"t":1}"#.into(), environment: Environment::default() };
+    let sort = Sort::parse("t:desc,_id:desc", ValueModel::Json).unwrap();
+    let document = ValueModel::Json.value(br#"{"_id":"u1","t":[1,2],"n":3}"#);
+
+    let paths = PathSet::Except([("n".into(), PathSet::Nothing)].into());
+    let values = ObservedValues { documents: vec![("u1".into(), paths.digest(document))], paths };
+    let query = ObservedQuery {
+        filter: filter.clone(),
+        paths: PathSet::Only([("t".into(), PathSet::All)].into()),
+        last: ScanPosition::of("u1", &document, &sort),
+    };
+    let model = Some(ValueModel::Json);
+    let seen = Seen { values: vec![values], queries: vec![query], model, count: Some(4), ..Seen::default() };
+
+    let time = UpdateTime::at(TIME, 7, 10);
+    let context = StatementContext { time, environment, filter: Some(filter), max_bson_bytes: Some(1_000) };
+    let updates = vec![
+        DeferredUpdate::Operators(Edit::Update(r#"{"$inc":{"t.$":1}}"#.into(), "[]".into()), Box::new(context)),
+        DeferredUpdate::Patch(MergePatch::trusted(r#"{"x":null}"#.into())),
+    ];
+    let write = write(Action::Edit { id: id("u1"), updates }, None);
+    Op::Commit {
+        since: 7,
+        reads: vec![Reads { db: write.db.clone(), col: write.col.clone(), seen }],
+        writes: vec![write],
+    }
+}
+
 /// One command of each kind, in the order of the golden file.
 fn commands() -> Vec<Command> {
     let key = RequestKey::Key { principal: "ann".into(), key: "order-7".into(), hash: "c0ffee".into() };
@@ -177,11 +212,12 @@ fn commands() -> Vec<Command> {
                         documents: vec![("u1".into(), 6), ("u2".into(), 0)],
                         ids: vec![("a".into(), Some("b".into())), (String::new(), None)],
                         keys: vec![(131_072, ("10".into(), None))],
-                        single_key: Vec::new(),
+                        ..Seen::default()
                     },
                 }],
                 writes: vec![write(save("u1"), None)],
             },
+            observed_commit(),
             Op::Audit(Audit {
                 user: "ann".into(),
                 address: Some("192.0.2.7".into()),

@@ -1,5 +1,6 @@
 //! A write to one document: its action and its precondition.
 
+use super::DeferredUpdate;
 use crate::document::index::duplicate_id;
 use crate::document::json::parse_u64;
 use crate::document::names::{shown, shown_in};
@@ -24,6 +25,8 @@ pub enum Action {
     Rewrite(IdentifiedDocument),
     /// Merge a patch into an existing document.
     Update { id: DocumentId, patch: MergePatch },
+    /// Apply updates to an existing document, in order and as one write. Only a commit contains it.
+    Edit { id: DocumentId, updates: Vec<DeferredUpdate> },
     /// Delete the document if it exists.
     Delete { id: DocumentId },
     /// Check the condition without writing.
@@ -61,6 +64,7 @@ impl Action {
         match self {
             Action::Save(document) | Action::Rewrite(document) => &document.id,
             Action::Update { id, .. }
+            | Action::Edit { id, .. }
             | Action::Delete { id }
             | Action::Check { id }
             | Action::RestoreVersion { id, .. } => id,

@@ -65,6 +65,7 @@ pub struct Changed {
 /// Marks a name whose length follows as a `u16`.
 const LONG: u8 = u8::MAX;
 
+const RENAMED: u8 = 6;
 /// The operation of a record that saves share.
 const SAVES: u8 = 8;
 /// Added to the operation of a record that has a detail.
@@ -117,7 +118,7 @@ impl Change {
             Change::Saved { id } => (3, id.as_str()),
             Change::Deleted { id } => (4, id.as_str()),
             Change::Dropped => (5, ""),
-            Change::Renamed { .. } => (6, ""),
+            Change::Renamed { .. } => (RENAMED, ""),
             Change::Expired { id } => (7, id.as_str()),
         };
         if let Some(detail) = detail {
@@ -170,6 +171,15 @@ impl Changed {
         matches!(value.get(8), Some(1 | 2))
     }
 
+    /// The database and the collection that a record affects; `None` for a rename, which affects two.
+    pub(in crate::state) fn only_collection(value: &[u8]) -> Option<(&str, &str)> {
+        let (operation, mut rest) = value.get(8..)?.split_first()?;
+        if *operation == RENAMED || Changed::is_nameless(value) {
+            return None;
+        }
+        Some((take_name(&mut rest)?, take_name(&mut rest)?))
+    }
+
     /// The collection's id and the changes of a record, in order and without their documents.
     pub(in crate::state) fn decode(key: &[u8], value: &[u8]) -> Result<(CollectionId, Vec<Changed>), Halt> {
         let last = position_of(key)?;
@@ -190,7 +200,7 @@ impl Changed {
             3 => Change::Saved { id: id()? },
             4 => Change::Deleted { id: id()? },
             5 => Change::Dropped,
-            6 => Change::Renamed { db: take_name(&mut rest)?.to_owned(), col: take_name(&mut rest)?.to_owned() },
+            RENAMED => Change::Renamed { db: take_name(&mut rest)?.to_owned(), col: take_name(&mut rest)?.to_owned() },
             7 => Change::Expired { id: id()? },
             SAVES => Change::Saved { id: take_name(&mut rest)?.to_owned() },
             _ => return None,

@@ -8,7 +8,7 @@ use crate::document::steps::StepBudget;
 use crate::document::update::UpdateTime;
 use crate::document::{CollectionName, DatabaseName, DocumentId, ValueModel};
 use crate::state::apply::Program;
-use crate::state::command::{Access, Action, Modify, Op, Write};
+use crate::state::command::{Access, Action, DeferredUpdate, Modify, Op, Write};
 use crate::state::model::Envelope;
 
 /// A document, by the names at the time of the command.
@@ -96,6 +96,11 @@ impl LoggedWrites {
         writes.iter().try_fold(old.cloned(), |body, write| match &write.action {
             Action::Save(document) | Action::Rewrite(document) => Some(Some(document.json.clone())),
             Action::Update { patch, .. } => Some(Some(patch.merged_into(model.value(&body?)).ok()?.into())),
+            Action::Edit { updates, .. } => {
+                let budget = StepBudget::at_level(self.level);
+                let apply = |old: Bytes, update: &DeferredUpdate| update.apply(model.value(&old), self.level, &budget);
+                updates.iter().try_fold(body?, apply).ok().map(Some)
+            }
             Action::Delete { .. } => Some(None),
             Action::Check { .. } | Action::RestoreVersion { .. } => None,
         })

@@ -5,11 +5,13 @@
 //! - `natural`: the order of a capped collection
 //! - `race`: the choice between paths
 //! - `covered`: scans that read no documents
+//! - `observed`: scans whose results a transaction records
 //! - `search`: scans with `$text` or `$near`
 
 mod covered;
 mod entries;
 mod natural;
+mod observed;
 mod ordered;
 mod race;
 mod reader;
@@ -81,6 +83,10 @@ pub(in crate::query) fn start(
     scan: &Scan,
     budget: &Budget,
 ) -> Result<(Items<Found>, Choice)> {
+    if let Some(observer) = observed::observer(&**source, scan) {
+        return observed::start(observer, scan, budget);
+    }
+
     let scan = &*collated(&**source, scan)?;
     search::check_sort(scan)?;
     let Some(condition) = scan.filter.test.search() else { return start_in_order(source, scan, budget) };

@@ -1,0 +1,132 @@
+//! Validates the documents that a transaction has read, by their revisions or by the values that it used.
+
+use super::conflict::{ChangedDocument, conflict_message};
+use super::{collection, has_changed};
+use crate::document::Value;
+use crate::document::path_set::PathSet;
+use crate::document::steps::Shape;
+use crate::error::Error;
+use crate::feature;
+use crate::state::apply::charge_read;
+use crate::state::command::Reads;
+use crate::state::model::{AnswerOrHalt, Envelope, id_text, system};
+use crate::state::stage::Stage;
+
+/// The changed documents that one conflict names, so that a retry can wait for all of them.
+const MAX_REPORTED: usize = 16;
+/// A digest costs as much as this many scans of the document at each level.
+const DIGEST_SCANS: u64 = 4;
+
+pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), AnswerOrHalt> {
+    let mut changed = Vec::new();
+    let result = reads.iter().try_for_each(|read| {
+        check_revisions(stage, read, &mut changed)?;
+        check_values(stage, since, read, &mut changed)?;
+        same_collection(stage, since, read)
+    });
+
+    match (result, &changed[..]) {
+        (Ok(()) | Err(AnswerOrHalt::Answer(_)), [only]) => Err(only.conflict(stage).into()),
+        (Ok(()) | Err(AnswerOrHalt::Answer(_)), [first, others @ ..]) => {
+            let others: Vec<_> = others.iter().map(ChangedDocument::detail).collect();
+            Err(first.conflict(stage).with("also_lost_to", others).into())
+        }
+        (result, _) => result,
+    }
+}
+
+/// Adds a document to `changed`. Fails once no further one would be reported.
+fn report<'a>(
+    stage: &Stage<'_>,
+    read: &'a Reads,
+    id: &'a str,
+    rev: u64,
+    changed: &mut Vec<ChangedDocument<'a>>,
+) -> Result<(), AnswerOrHalt> {
+    changed.push(ChangedDocument { db: read.db.as_str(), col: read.col.as_str(), id, rev });
+    if changed.len() == MAX_REPORTED || stage.core.feature_level < feature::OBSERVED_READS {
+        return Err(changed[0].conflict(stage).into());
+    }
+    Ok(())
+}
+
+fn current(stage: &Stage<'_>, read: &Reads, id: &str) -> Result<Option<Envelope>, AnswerOrHalt> {
+    Ok(collection(stage, read).map(|collection| stage.live(collection, id)).transpose()?.flatten())
+}
+
+fn check_revisions<'a>(
+    stage: &Stage<'_>,
+    read: &'a Reads,
+    changed: &mut Vec<ChangedDocument<'a>>,
+) -> Result<(), AnswerOrHalt> {
+    for (id, rev) in &read.seen.documents {
+        let document = current(stage, read, id)?;
+        charge_read(stage, document.as_ref())?;
+        let now = document.map_or(0, |document| document.rev);
+        if now != *rev {
+            report(stage, read, id, now, changed)?;
+        }
+    }
+    Ok(())
+}
+
+fn check_values<'a>(
+    stage: &Stage<'_>,
+    since: u64,
+    read: &'a Reads,
+    changed: &mut Vec<ChangedDocument<'a>>,
+) -> Result<(), AnswerOrHalt> {
+    if read.seen.values.is_empty() || !has_changed(stage, read) {
+        return Ok(());
+    }
+
+    let model = stage.core.catalog.model(read.db.as_str()).unwrap_or_default();
+    for values in &read.seen.values {
+        for (id, digest) in &values.documents {
+            let document = current(stage, read, id)?;
+            let rev = document.as_ref().map_or(0, |document| document.rev);
+            let is_valid = charge_read(stage, document.as_ref()).is_ok()
+                && document
+                    .as_ref()
+                    .and_then(Envelope::body)
+                    .is_some_and(|body| rev <= since || has_digest(stage, model.value(body), &values.paths, digest));
+            if !is_valid {
+                report(stage, read, id, rev, changed)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Without the budget to compute the digest, the document counts as changed.
+fn has_digest(stage: &Stage<'_>, document: Value<'_>, paths: &PathSet, digest: &str) -> bool {
+    if paths.is_all() {
+        return false;
+    }
+    let shape = Shape::of(&document);
+    stage.budget.charge(DIGEST_SCANS * shape.scan() * (1 + shape.depth)).is_ok() && paths.digest(document) == digest
+}
+
+/// Fails if another collection has taken the name since the snapshot: its documents may have the same revisions.
+fn same_collection(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), AnswerOrHalt> {
+    let has_read = read.seen.documents.iter().any(|(_, rev)| *rev > 0) || !read.seen.values.is_empty();
+    if !has_read || stage.core.feature_level < feature::RENAMES {
+        return Ok(());
+    }
+    let (db, col) = (read.db.as_str(), read.col.as_str());
+    let database = stage.core.catalog.database(db).map(|database| database.id);
+    for id in database.into_iter().chain(collection(stage, read).map(|collection| collection.0)) {
+        let Some(rev) = stage.live(system::CATALOG, &id_text(id))?.map(|entry| entry.rev).filter(|rev| *rev > since)
+        else {
+            continue;
+        };
+        let message = conflict_message(
+            stage,
+            &format!("{db}/{col} was replaced or renamed after the transaction read it"),
+            &format!("{db}/{col} is another collection since the transaction read it"),
+        );
+        let lost_to = serde_json::json!({ "db": db, "col": col, "rev": rev });
+        return Err(Error::conflict(message).with("lost_to", lost_to).into());
+    }
+    Ok(())
+}

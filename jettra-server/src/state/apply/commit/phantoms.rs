@@ -1,0 +1,146 @@
+//! Finds documents that have entered the result of a scan since the snapshot.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::changes::visit_changes_since;
+use super::conflict::range_conflict;
+use super::queries::Queries;
+use super::{collection, has_changed};
+use crate::document::steps::Shape;
+use crate::feature;
+use crate::state::apply::charge_read;
+use crate::state::command::{Ranges, Reads};
+use crate::state::model::{AnswerOrHalt, Change, made_at};
+use crate::state::stage::Stage;
+use crate::storage::keys::CollectionId;
+
+pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), AnswerOrHalt> {
+    for read in reads {
+        still_single_key(stage, read)?;
+        same_count(stage, read)?;
+    }
+    check_scans(stage, since, reads)
+}
+
+fn same_count(stage: &Stage<'_>, read: &Reads) -> Result<(), AnswerOrHalt> {
+    let now = || collection(stage, read).map_or(0, |collection| stage.stats(collection).count);
+    if read.seen.count.is_none_or(|count| count == now()) {
+        Ok(())
+    } else {
+        Err(range_conflict(stage, read, stage.rev))
+    }
+}
+
+/// No index that a query plan assumed to be single-key has become multikey: a document with an array can match the query
+/// without having a key in the ranges that were read.
+fn still_single_key(stage: &Stage<'_>, read: &Reads) -> Result<(), AnswerOrHalt> {
+    let Some(collection) = collection(stage, read) else { return Ok(()) };
+    if stage.core.feature_level < feature::MULTIKEY_CONFLICTS || stage.stats(collection).mark() == read.seen.mark {
+        return Ok(());
+    }
+    let is_single_key = |number: &u64| {
+        stage.core.catalog.index(collection, CollectionId(*number)).is_some_and(|index| !index.is_multikey)
+    };
+    if read.seen.single_key.iter().all(is_single_key) { Ok(()) } else { Err(range_conflict(stage, read, stage.rev)) }
+}
+
+/// Fails if a change since the snapshot falls into a scanned range or matches a query.
+fn check_scans(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), AnswerOrHalt> {
+    let is_changed = |read: &&Reads| {
+        let has_scans = !read.seen.ids.is_empty() || !read.seen.keys.is_empty() || !read.seen.queries.is_empty();
+        has_scans && has_changed(stage, read)
+    };
+    let changed = reads.iter().filter(is_changed).map(|read| Scans::of(stage, since, read));
+    let changed = changed.collect::<Result<Vec<_>, _>>()?;
+    let Some(first) = changed.first() else { return Ok(()) };
+
+    let places: BTreeMap<_, _> =
+        changed.iter().enumerate().map(|(n, one)| ((one.read.db.as_str(), one.read.col.as_str()), n)).collect();
+    let mut known = BTreeSet::new();
+    let is_relevant = |db: &str, col: &str| places.contains_key(&(db, col));
+    let is_complete = visit_changes_since(stage, since, is_relevant, |rev, change| {
+        let here = places.get(&(&*change.db, &*change.col));
+        let met = match &change.change {
+            Change::Renamed { db, col } => here.into_iter().chain(places.get(&(&**db, &**col))).min(),
+            Change::Dropped => here,
+            Change::Saved { id } | Change::Deleted { id } | Change::Expired { id } => match here {
+                Some(n) if changed[*n].has(stage, since, id, &mut known)? => here,
+                _ => None,
+            },
+        };
+        met.map_or(Ok(()), |n| Err(range_conflict(stage, changed[*n].read, rev)))
+    })?;
+    if is_complete { Ok(()) } else { Err(range_conflict(stage, first.read, stage.rev)) }
+}
+
+/// The scans of one collection.
+struct Scans<'a> {
+    read: &'a Reads,
+    ids: Ranges<'a>,
+    /// Key ranges by index id.
+    keys: BTreeMap<u64, Ranges<'a>>,
+    queries: Queries<'a>,
+}
+
+impl<'a> Scans<'a> {
+    fn of(stage: &Stage<'_>, since: u64, read: &'a Reads) -> Result<Self, AnswerOrHalt> {
+        let conflict = || range_conflict(stage, read, stage.rev);
+        let catalog = &stage.core.catalog;
+        let model = catalog.model(read.db.as_str()).unwrap_or_default();
+
+        // In a collection that is newer than the snapshot, the queries may have another collation, order or model.
+        let has_new_options =
+            collection(stage, read).is_some_and(|id| made_at(id.0) > since && catalog.options(id).is_some());
+        if read.seen.model.is_some_and(|expected| expected != model || has_new_options) {
+            return Err(conflict());
+        }
+        let queries =
+            Queries::parse(&read.seen, stage.core.feature_level, model, &stage.budget).map_err(|_| conflict())?;
+
+        let mut keys: BTreeMap<u64, Vec<_>> = BTreeMap::new();
+        read.seen.keys.iter().for_each(|(index, range)| keys.entry(*index).or_default().push(range));
+        let keys = keys.into_iter().map(|(index, ranges)| (index, ranges.into_iter().collect())).collect();
+        Ok(Scans { read, ids: read.seen.ids.iter().collect(), keys, queries })
+    }
+
+    /// Whether a changed document affects one of the scans. `known` holds the documents that were already checked.
+    fn has(
+        &self,
+        stage: &Stage<'_>,
+        since: u64,
+        id: &str,
+        known: &mut BTreeSet<(CollectionId, String)>,
+    ) -> Result<bool, AnswerOrHalt> {
+        if self.ids.contains(id) {
+            return Ok(true);
+        }
+
+        let needs_body = !self.keys.is_empty() || !self.queries.is_empty();
+        let Some(collection) = collection(stage, self.read).filter(|_| needs_body) else { return Ok(false) };
+        if !known.insert((collection, id.to_owned())) {
+            return Ok(false);
+        }
+        let Some(document) = stage.live(collection, id)?.filter(|document| document.rev > since) else {
+            return Ok(false);
+        };
+
+        let body = document.body().map_or(&[][..], |body| body);
+        let shape = Shape::of(body);
+        // Without the budget to tell, the document counts as a conflict: a retry has fewer changes to examine.
+        if charge_read(stage, Some(&document)).is_err()
+            || self.queries.may_gain(id, body, shape, &stage.budget).unwrap_or(true)
+        {
+            return Ok(true);
+        }
+        Ok(self.keys.iter().any(|(number, ranges)| {
+            stage.core.catalog.index(collection, CollectionId(*number)).is_none_or(|index| {
+                if index.definition.charge(&stage.budget, body, shape).is_err() {
+                    return true;
+                }
+                // A document that cannot be indexed has no entries.
+                let keys = index.definition.keys_of(body).unwrap_or_default();
+                keys.iter().any(|key| ranges.contains(&crate::sys::random::to_hex(key)))
+            })
+        }))
+    }
+}
