@@ -72,9 +72,11 @@ async fn a_transaction_conflicts_with_the_first_array_in_an_index_that_it_read()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_first_array_in_an_index_conflicts_below_feature_level_8_too() {
-    let root = tempfile::tempdir().unwrap();
-    assert_no_write_skew(&node_at_level(root.path(), 7).await).await;
+async fn the_first_array_in_an_index_conflicts_at_earlier_feature_levels_too() {
+    for level in [7, 9] {
+        let root = tempfile::tempdir().unwrap();
+        assert_no_write_skew(&node_at_level(root.path(), level).await).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
