@@ -33,6 +33,8 @@ pub const MODIFY: u64 = 8;
 pub const EXTENDED_MODIFY: u64 = 10;
 /// From this level on, the `modify` commands of a bulk write share log entries.
 pub const SEQUENCES: u64 = 9;
+/// From this level on, there is the command `unordered_batch`.
+pub const UNORDERED_BATCHES: u64 = 10;
 /// From this level on, `$currentDate` gives each updated document its own BSON timestamp.
 pub const DISTINCT_TIMESTAMPS: u64 = 9;
 
@@ -155,6 +157,8 @@ pub const TRANSACTION_RELAY: u64 = 8;
 pub const EXPLAIN_RELAY: u64 = 9;
 /// From this level on, a failed index names a document that it cannot hold by the id that clients use.
 pub const FAILED_INDEX_IDS: u64 = 9;
+/// From this level on, an update is not charged for the keys of an index whose inputs it leaves unchanged.
+pub const UNCHANGED_INDEXES: u64 = 10;
 /// From this level on, the stored errors of transaction conflicts have their current wording.
 pub const CONFLICT_MESSAGES: u64 = 9;
 /// From this level on, a commit validates the values and queries that were observed, and carries update operators.

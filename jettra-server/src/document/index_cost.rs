@@ -20,7 +20,7 @@ impl IndexDefinition {
             return None;
         }
         let shape = Shape::bound(document);
-        let encoding = shape.scan() * (1 + shape.depth) + shape.values * VALUE_STEPS;
+        let encoding = shape.traversal();
         let steps = self.keys.iter().map(|part| shape.walk(&part.path) + encoding).sum();
         (steps <= MAX_ESTIMATE).then_some(steps)
     }

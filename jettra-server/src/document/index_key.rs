@@ -8,6 +8,7 @@ use super::collation::Collation;
 use super::model::ValueModel;
 use super::path::{Path, PathRest};
 use super::sort::SortPart;
+use super::steps::Shape;
 use super::value::Value;
 
 use crate::error::{Error, Result, ValueFault};
@@ -95,6 +96,24 @@ pub(crate) fn of(
     keys.sort_unstable();
     keys.dedup();
     Ok(keys)
+}
+
+/// Whether the keys are certainly within the size limit of even the smallest document.
+pub(super) fn fits_any_document(parts: &[SortPart], document: Value<'_>) -> bool {
+    /// No byte of JSON takes more bytes in a key, under any collation.
+    const MAX_EXPANSION: u64 = 128;
+
+    let mut bytes = 0;
+    let mut copies = 1;
+    for part in parts {
+        let text = part.path.enter(document).text();
+        bytes += 1 + text.len() as u64;
+        // The key of each element repeats the other parts.
+        if parts.len() > 1 && text.starts_with(b"[") {
+            copies += Shape::bound(text).values;
+        }
+    }
+    (MAX_EXPANSION * bytes).saturating_mul(copies) <= SMALL as u64
 }
 
 /// Shortens a key that is too long.

@@ -52,6 +52,7 @@ mod index_collation;
 pub(crate) mod index_contents;
 mod index_cost;
 pub(crate) mod index_fault;
+mod index_inputs;
 pub mod index_key;
 pub mod index_pattern;
 pub mod json;

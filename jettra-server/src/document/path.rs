@@ -97,6 +97,13 @@ impl Path {
         rest
     }
 
+    /// Whether it leads to the same text in both documents. An array on the way is compared as a whole.
+    pub(crate) fn is_same_in(&self, one: Value<'_>, other: Value<'_>) -> bool {
+        let one = self.enter(one);
+        let other = self.enter(other);
+        one.names.len() == other.names.len() && one.text() == other.text()
+    }
+
     /// Shows `visit` each value that it yields in `document`, until that returns true; returns whether it did.
     pub(crate) fn any<'a>(&self, document: Value<'a>, visit: &mut dyn FnMut(Value<'a>) -> bool) -> bool {
         self.enter(document).any(visit)
@@ -156,6 +163,11 @@ impl<'a> PathRest<'_, 'a> {
         // Each such name may go two ways in an array, which meet again.
         let places = self.names.iter().filter(|name| name.place.is_some()).count();
         walk(self.names, value, &mut (places > 1).then(HashSet::new), visit)
+    }
+
+    /// The JSON that contains all values at the path; empty if a member is missing.
+    pub fn text(self) -> &'a [u8] {
+        self.value.map_or(&[], Value::bytes)
     }
 
     /// The only value at the path, if no array is involved.

@@ -142,6 +142,11 @@ impl Shape {
         self.bytes / 2 + 6 * self.values
     }
 
+    /// Steps to visit every value at any depth.
+    pub(super) fn traversal(self) -> u64 {
+        self.scan() * (1 + self.depth) + self.values * VALUE_STEPS
+    }
+
     /// Steps to follow a path: the value is scanned again at each level.
     pub fn walk(self, path: &Path) -> u64 {
         self.scan() * (path.names().len() as u64).min(self.depth)

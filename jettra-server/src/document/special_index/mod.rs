@@ -137,7 +137,7 @@ impl SpecialIndex {
         let charge_paths = |parts: &[SortPart]| {
             parts.iter().try_for_each(|part| charge_path(budget, &part.path, (document, shape), 4 * VALUE_STEPS))
         };
-        let traversal = shape.scan() * (1 + shape.depth) + shape.values * VALUE_STEPS;
+        let traversal = shape.traversal();
         match &self.layout {
             Layout::Hashed(parts) => charge_paths(parts),
             Layout::Wildcard(index) => charge_paths(&index.partition.0).and_then(|()| budget.charge(2 * traversal)),

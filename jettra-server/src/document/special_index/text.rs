@@ -38,7 +38,7 @@ pub struct TextIndex {
     /// The fields before the text fields.
     pub partition: Partition,
     /// The fields before and after the text fields.
-    pub(super) ordinary: Partition,
+    pub ordinary: Partition,
     /// By path, including [`WILDCARD`].
     weights: BTreeMap<String, u32>,
     is_wildcard: bool,
@@ -188,6 +188,21 @@ impl TextIndex {
             Ok(())
         })?;
         Ok(scores)
+    }
+
+    /// Whether two versions of a document have the same indexed strings, with the same languages and weights.
+    pub fn has_same_strings(&self, old: Value<'_>, new: Value<'_>) -> bool {
+        let digest = |document: Value<'_>| {
+            let mut hasher = blake3::Hasher::new();
+            let visited = self.strings(document, &mut |text, language, weight| {
+                // UTF-8 never contains the separator.
+                hasher.update(&weight.to_be_bytes()).update(language.code.as_bytes()).update(&[0xFF]);
+                hasher.update(text.as_bytes()).update(&[0xFF]);
+                Ok(())
+            });
+            visited.ok().map(|()| hasher.finalize())
+        };
+        digest(old).is_some_and(|old| Some(old) == digest(new))
     }
 
     pub(super) fn analysis_steps(&self, document: Value<'_>) -> u64 {

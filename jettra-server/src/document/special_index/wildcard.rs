@@ -75,6 +75,32 @@ impl WildcardIndex {
         Ok(keys.sorted())
     }
 
+    /// Whether two objects agree in all members that can have entries. `prefix` is their path with a final dot, or empty.
+    pub fn has_same_subtrees(&self, old: Value<'_>, new: Value<'_>, prefix: &str) -> bool {
+        let has_subtree_in = |path: &str| {
+            let below = format!("{path}.");
+            self.subtrees.range::<String, _>(&below..).next().is_some_and(|subtree| subtree.starts_with(&below))
+        };
+        let may_have_entries = |name: &str| {
+            let path = format!("{prefix}{name}");
+            if self.subtrees.contains(&path) { !self.is_exclusion } else { self.is_exclusion || has_subtree_in(&path) }
+        };
+        let differs_only_outside = |name: &str, old: Value<'_>, new: Value<'_>| {
+            let path = format!("{prefix}{name}");
+            let is_partly_indexed = !self.subtrees.contains(&path) && has_subtree_in(&path);
+            is_partly_indexed && old.is_object() && new.is_object() && self.has_same_subtrees(old, new, &(path + "."))
+        };
+
+        let mut new_members = new.members().filter(|(name, _)| may_have_entries(name));
+        for (name, old) in old.members().filter(|(name, _)| may_have_entries(name)) {
+            let Some((new_name, new)) = new_members.next() else { return false };
+            if name != new_name || (old.bytes() != new.bytes() && !differs_only_outside(&name, old, new)) {
+                return false;
+            }
+        }
+        new_members.next().is_none()
+    }
+
     /// `is_listed` is true inside one of the subtrees.
     fn visit(
         &self,

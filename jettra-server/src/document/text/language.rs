@@ -16,7 +16,7 @@ const MAX_STEMMED_BYTES: usize = 128;
 pub struct Language {
     name: &'static str,
     /// ISO 639-1.
-    code: &'static str,
+    pub code: &'static str,
     stemmer: Option<Algorithm>,
     stop_words: OnceLock<HashSet<&'static str>>,
 }

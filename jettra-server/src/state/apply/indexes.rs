@@ -9,7 +9,7 @@ use crate::document::index::unique_violation;
 use crate::document::index_contents::Contents;
 use crate::document::index_fault::IndexFault;
 use crate::document::names::{shown, shown_in};
-use crate::document::steps::{MAX_STEPS, Shape};
+use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Cause, CollectionFault, Error};
 use crate::feature;
@@ -214,34 +214,87 @@ pub(super) fn update_entries(
     // Checked before this document's removals are counted, so that a single document can always be deleted.
     claims.check_bytes(stage)?;
     let indexes = stage.core.catalog.indexes(collection);
-    for document in [old, new].into_iter().flatten().filter(|_| !indexes.is_empty()) {
-        let shape = Shape::of(document);
-        let mut kept = indexes.iter().filter(|index| index.is_kept());
-        kept.try_for_each(|index| index.definition.charge(&stage.budget, document, shape))?;
+    if indexes.is_empty() {
+        return Ok(());
     }
-    for index in indexes.iter().filter(|index| index.is_kept()) {
-        let keys = |document: Option<&[u8]>| -> std::result::Result<Vec<Vec<u8>>, Error> {
-            document.map_or(Ok(Vec::new()), |document| index.definition.keys_at(document, stage.core.feature_level))
-        };
-        // A document that cannot be indexed has no entries.
-        let (before, after) = (keys(old).unwrap_or_default(), keys(new)?);
-        new.map_or(Ok(()), |document| record_document(stage, index, document, after.len()))?;
-        for key in before.iter().filter(|key| after.binary_search(key).is_err()) {
-            claims.entry_bytes += ENTRY_OVERHEAD + key.len() + id.len();
-            stage.budget.charge(ENTRY_STEPS)?;
-            stage.leave(index.id, key, id)?;
-        }
-        for key in after.iter().filter(|key| before.binary_search(key).is_err()) {
-            claims.entry_bytes += ENTRY_OVERHEAD + key.len() + id.len();
-            claims.check_bytes(stage)?;
-            stage.budget.charge(ENTRY_STEPS)?;
-            stage.enter(index.id, key, id)?;
-            if index.definition.unique {
-                claims.all.push(Claim { index: Arc::clone(index), key: key.clone(), id: id.to_owned(), write });
-            }
+
+    // The work limit takes precedence over the error of any index.
+    let versions = [old, new].map(|version| version.map(|document| (document, Shape::of(document))));
+    let kept = indexes.iter().filter(|index| index.is_kept());
+    let changes = kept.clone().map(|index| charge_update(stage, index, versions)).collect::<Result<Vec<_>>>()?;
+
+    for (index, may_change) in kept.zip(changes) {
+        if may_change {
+            update_keys(stage, index, id, [old, new], write, claims)?;
         }
         if let Some(due) = index.due {
             update_expiry_entry(stage, (&index.definition, due), id, (old, new))?;
+        }
+    }
+    Ok(())
+}
+
+/// Charges for updating one index from the old to the new version of a document. Returns whether its keys may change.
+fn charge_update(stage: &Stage<'_>, index: &Index, versions: [Option<(&[u8], Shape)>; 2]) -> Result<bool> {
+    let definition = &index.definition;
+    // The comparison has a separate budget, so that a changed index costs the same at every level.
+    let mut unchanged_steps = None;
+    // An index that is being built may not have checked the old version.
+    if let [Some((old, old_shape)), Some((new, new_shape))] = versions
+        && index.is_ready()
+    {
+        let comparison = StepBudget::new(stage.budget.available());
+        let is_unchanged = definition.charge_comparison(&comparison, old, old_shape).is_ok()
+            && definition.charge_comparison(&comparison, new, new_shape).is_ok()
+            && definition.has_same_inputs(old, new);
+        unchanged_steps = is_unchanged.then(|| comparison.used());
+    }
+
+    match unchanged_steps {
+        // A TTL index still computes the expiry time.
+        Some(steps) if stage.core.feature_level >= feature::UNCHANGED_INDEXES && index.due.is_none() => {
+            stage.budget.charge(steps)?;
+        }
+        _ => {
+            for (document, shape) in versions.into_iter().flatten() {
+                definition.charge(&stage.budget, document, shape)?;
+            }
+        }
+    }
+    Ok(unchanged_steps.is_none())
+}
+
+/// Replaces the entries of the old version of a document in one index with those of the new version.
+fn update_keys(
+    stage: &mut Stage<'_>,
+    index: &Arc<Index>,
+    id: &str,
+    versions: [Option<&[u8]>; 2],
+    write: usize,
+    claims: &mut UniqueClaims,
+) -> Result<()> {
+    let [old, new] = versions;
+    let keys = |document: Option<&[u8]>| {
+        document.map_or(Ok(Vec::new()), |document| index.definition.keys_at(document, stage.core.feature_level))
+    };
+    // A document that cannot be indexed has no entries.
+    let before = keys(old).unwrap_or_default();
+    let after = keys(new)?;
+    new.map_or(Ok(()), |document| record_document(stage, index, document, after.len()))?;
+
+    for key in before.iter().filter(|key| after.binary_search(key).is_err()) {
+        claims.entry_bytes += ENTRY_OVERHEAD + key.len() + id.len();
+        stage.budget.charge(ENTRY_STEPS)?;
+        stage.leave(index.id, key, id)?;
+    }
+
+    for key in after.iter().filter(|key| before.binary_search(key).is_err()) {
+        claims.entry_bytes += ENTRY_OVERHEAD + key.len() + id.len();
+        claims.check_bytes(stage)?;
+        stage.budget.charge(ENTRY_STEPS)?;
+        stage.enter(index.id, key, id)?;
+        if index.definition.unique {
+            claims.all.push(Claim { index: Arc::clone(index), key: key.clone(), id: id.to_owned(), write });
         }
     }
     Ok(())

@@ -27,6 +27,7 @@ mod salvage;
 mod scrub;
 mod scrub_indexes;
 mod size_limits;
+mod unchanged_indexes;
 mod validator_levels;
 mod value_models;
 mod window;
