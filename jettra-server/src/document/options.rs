@@ -5,6 +5,7 @@ use super::compose::ObjectWriter;
 use super::model::ValueModel;
 use super::names::{CollectionName, shown};
 use super::place::quoted;
+use super::size::BsonSize;
 use super::steps::StepBudget;
 use super::validator::Validator;
 use super::value::{Kind, Value};
@@ -33,6 +34,19 @@ pub struct Cap {
     /// The size of all documents: as BSON in a `bson` database, otherwise as JSON.
     pub bytes: u64,
     pub documents: Option<u64>,
+}
+
+impl Cap {
+    /// The bytes that a document counts for. This is replicated logic.
+    pub(crate) fn size_of(document: Value<'_>) -> u64 {
+        let model = document.model();
+        (if model.is_bson() { BsonSize::of(&document, model).bytes } else { document.len() }) as u64
+    }
+
+    /// Whether the oldest of `count` documents must be evicted. The newest one always stays. This is replicated logic.
+    pub(crate) fn is_exceeded(self, count: u64, bytes: u64) -> bool {
+        count > 1 && (bytes > self.bytes || self.documents.is_some_and(|max| count > max))
+    }
 }
 
 /// The query that a view stands for.

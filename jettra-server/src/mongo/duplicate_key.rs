@@ -9,6 +9,8 @@ use crate::error::Error;
 /// Writes the message and the key into the open document.
 pub fn write(out: &mut Writer, error: &Error, namespace: &str) {
     let detail = |name| error.detail(name).and_then(|value| value.as_str());
+    // The command of a pipeline names its source.
+    let namespace = detail("target").unwrap_or(namespace);
     let index = detail("index").unwrap_or("_id_");
     let key = detail("keyValue").map(|json| format_value(ValueModel::Bson.value(json.as_bytes())));
     let key = key.as_deref().unwrap_or(error.message());

@@ -1,7 +1,7 @@
 //! Bulk writes: inserts, updates and deletes that are applied in order, each atomically by itself unless it is split.
 //!
-//! Consecutive inserts share a command. If it fails, the documents before the offending one are sent again, and then that
-//! one alone, so the result is that of inserting them one by one.
+//! Consecutive inserts share a command, with the result of inserting them one by one. In an unordered write, `apply` skips
+//! the rejected ones. Otherwise the documents before a rejected one are sent again, and then that one alone.
 //!
 //! Consecutive updates and deletes of single documents share a log entry (`update_sequence`).
 
@@ -9,6 +9,7 @@ use jettra_client::wire::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::job::StepSize;
 use super::update_many;
 use super::update_parts;
 use super::update_sequence::{Progress, UpdateSequence};
@@ -17,11 +18,12 @@ use super::{Context, Namespace, Service, access, documents};
 use crate::dialect::{BulkOperation, BulkOperations};
 use crate::document::{Document, IdentifiedDocument, ValueModel};
 use crate::error::{Cause, Error, Result};
+use crate::feature;
 use crate::limits;
-use crate::state::{Action, Condition, Write, is_operation_error};
+use crate::state::{Action, Answer, Condition, Op, Outcome, RULES, Write, WriteResult, is_operation_error};
 
 /// Inserts share a command up to this size. It is the same on every node, so that a retry takes the same steps.
-const BATCH_BYTES: usize = 2 << 20;
+const MAX_STEP: StepSize = StepSize::new(limits::BULK_DOCUMENTS, 2 << 20);
 
 /// Inserts and failed operations wait for nothing, so the task yields after this many operations.
 const YIELD_INTERVAL: usize = 32;
@@ -75,6 +77,15 @@ enum Parsed {
     Modify(Box<UpdateSpec>),
 }
 
+/// The result of one command of inserts.
+struct Inserted {
+    /// The results of its first documents.
+    results: Vec<Result<WriteResult>>,
+    /// Whether `apply` took the documents one by one, and so may have left some.
+    is_split: bool,
+    index: u64,
+}
+
 impl BulkSummary {
     fn written(&self) -> u64 {
         (self.inserted.len() + self.upserted.len()) as u64 + self.modified + self.deleted
@@ -125,6 +136,20 @@ impl BulkResult {
             return Err(error);
         }
         self.errors.push((n, error));
+        Ok(())
+    }
+
+    fn add_inserted(&mut self, batch: &[(usize, IdentifiedDocument)], inserted: Inserted) -> Result<()> {
+        self.summary.index = inserted.index;
+        for (&(n, _), result) in batch.iter().zip(inserted.results) {
+            match result {
+                Ok(saved) => {
+                    self.summary.rev = Some(saved.rev);
+                    self.summary.inserted.push((n, saved.id));
+                }
+                Err(error) => self.fail(n, error)?,
+            }
+        }
         Ok(())
     }
 
@@ -317,6 +342,7 @@ impl Bulk {
         result.fail(n, error)
     }
 
+    /// The keys of the steps depend on their sizes. Every release must therefore derive the same sizes from the same results.
     async fn insert(
         &self,
         service: &Service,
@@ -324,49 +350,82 @@ impl Bulk {
         mut rest: &[(usize, IdentifiedDocument)],
         result: &mut BulkResult,
     ) -> Result<()> {
-        let (db, col) = &self.namespace;
-        let mut limit = limits::BULK_DOCUMENTS;
-        while let Some((first, _)) = rest.first().filter(|_| !self.has_stopped(result)) {
-            let mut bytes = 0;
-            let fitting = rest.iter().take(limit).take_while(|(_, document)| {
-                bytes += document.json.len();
-                bytes <= BATCH_BYTES
-            });
-            let (batch, later) = rest.split_at(fitting.count().max(1));
-            let write = |(_, document): &(usize, IdentifiedDocument)| Write {
-                db: db.clone(),
-                col: col.clone(),
-                action: Action::Save(document.clone()),
-                condition: Some(Condition::Absent),
-            };
-            let context = step(service, context, (*first, batch.len()), *first == 0 && limit == limits::BULK_DOCUMENTS);
-            match documents::write_batch(service, &context, batch.iter().map(write).collect()).await {
-                // A node with other limits split the first attempt differently, so the keys of later steps would differ too.
-                Ok(written) if written.results.len() != batch.len() => {
-                    return Err(Error::internal(
-                        "an earlier attempt of this request was applied in other steps: read the documents",
-                    ));
+        let mut size = MAX_STEP;
+        while let Some(&(first, _)) = rest.first().filter(|_| !self.has_stopped(result)) {
+            let batch = &rest[..size.fitting(rest.iter().map(|(_, document)| document.json.len()))];
+            let is_first_command = first == 0 && size.documents() == MAX_STEP.documents();
+            let context = step(service, context, (first, batch.len()), is_first_command);
+
+            match self.insert_batch(service, &context, batch).await {
+                Ok(inserted) => {
+                    let count = inserted.results.len();
+                    // A node with other limits split the first attempt differently, so later keys would differ too.
+                    if count == 0 || count > batch.len() || (count < batch.len() && !inserted.is_split) {
+                        return Err(Error::internal(
+                            "an earlier attempt of this request was applied in other steps: read the documents",
+                        ));
+                    }
+
+                    if inserted.is_split {
+                        size.resize(count);
+                    }
+                    size.grow();
+                    result.add_inserted(batch, inserted)?;
+                    rest = &rest[count..];
                 }
-                Ok(written) => {
-                    result.summary.index = written.index;
-                    result.summary.rev = written.results.first().map(|saved| saved.rev);
-                    result
-                        .summary
-                        .inserted
-                        .extend(batch.iter().zip(written.results).map(|((n, _), saved)| (*n, saved.id)));
-                    (rest, limit) = (later, (2 * limit).min(limits::BULK_DOCUMENTS));
-                }
-                Err(error) if !is_operation_error(&error) => return Err(error),
-                Err(error) if batch.len() == 1 => {
-                    result.errors.push((*first, error));
-                    (rest, limit) = (later, 1);
-                }
+                Err(error) if batch.len() > 1 && is_operation_error(&error) => size.shrink(batch.len(), &error),
                 Err(error) => {
-                    let offender = error.operation();
-                    limit = offender.map_or(batch.len() / 2, |n| n as usize).clamp(1, batch.len() - 1);
+                    result.fail(first, error)?;
+                    size.resize(1);
+                    rest = &rest[1..];
                 }
             }
         }
         Ok(())
+    }
+
+    async fn insert_batch(
+        &self,
+        service: &Service,
+        context: &Context,
+        batch: &[(usize, IdentifiedDocument)],
+    ) -> Result<Inserted> {
+        let (db, col) = &self.namespace;
+        let write = |(_, document): &(usize, IdentifiedDocument)| Write {
+            db: db.clone(),
+            col: col.clone(),
+            action: Action::Save(document.clone()),
+            condition: Some(Condition::Absent),
+        };
+        let writes = batch.iter().map(write).collect();
+        let together = |results: Vec<WriteResult>, index| Inserted {
+            results: results.into_iter().map(Ok).collect(),
+            is_split: false,
+            index,
+        };
+        if self.is_ordered || context.transaction.is_some() || col.as_str() == RULES {
+            let written = documents::write_batch(service, context, writes).await?;
+            return Ok(together(written.results, written.index));
+        }
+
+        // Both commands have the same key, so a retry follows the first attempt even if the level has changed.
+        let is_supported = service.cluster.state()?.feature_level() >= feature::UNORDERED_BATCHES;
+        let op = if is_supported { Op::UnorderedBatch(writes) } else { Op::Batch(writes) };
+        let committed = service.propose(context, op).await?;
+
+        let unexpected = || documents::unexpected_result(committed.outcome.replayed);
+        let single = |outcome: Outcome| match outcome.result? {
+            Answer::Written(mut results) => results.pop().ok_or_else(unexpected),
+            _ => Err(unexpected()),
+        };
+        match committed.outcome.result? {
+            Answer::Written(results) if !results.is_empty() => Ok(together(results, committed.index)),
+            Answer::Sequence(outcomes) => Ok(Inserted {
+                results: outcomes.into_iter().map(single).collect(),
+                is_split: true,
+                index: committed.index,
+            }),
+            _ => Err(unexpected()),
+        }
     }
 }

@@ -11,6 +11,7 @@
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
 //! - [`options`], [`tail`], `output`: collection options, following a capped collection, and `$out` and `$merge`
 //! - [`import`], [`export`], [`backups`], [`restore`], [`undo`]: bulk data, written through `bulk_load`
+//! - `job`: the steps of a write that takes many commands; `update_parts`: such an update
 //! - [`watch`], [`changes`]: the change feed, pushed and polled
 //! - [`users`], [`admin`], [`backup_schedule`], [`health`]: administration
 //! - [`activity`]: running operations, slow queries and index usage
@@ -37,6 +38,7 @@ pub mod health;
 pub mod history;
 pub mod import;
 pub mod indexes;
+mod job;
 pub mod limit_table;
 pub mod metric_table;
 mod models;

@@ -329,7 +329,7 @@ impl UpdateSpec {
         };
         let source = database.source(col.as_str());
         let is_densely_indexed = source.indexes().iter().any(|index| index.definition.keys.is_empty());
-        let part_bytes = (max_bytes / 2).min(if is_densely_indexed { DENSELY_INDEXED_BYTES } else { usize::MAX });
+        let part = self.part.map(|part| if is_densely_indexed { part.within(DENSELY_INDEXED_BYTES) } else { part });
         source.options().map_or(Ok(()), |options| options.check_stored(col.as_str()))?;
         let executor = Arc::new(database).executor(budget.clone());
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
@@ -345,8 +345,8 @@ impl UpdateSpec {
             if !condition.holds(&found.body)? {
                 continue;
             }
-            let is_full = gathered.matched as usize == limits::BULK_DOCUMENTS
-                || bytes.max(gathered.stored_bytes as usize) > part_bytes;
+            let part_bytes = bytes.max(gathered.stored_bytes as usize);
+            let is_full = part.is_some_and(|part| part.is_full(gathered.matched as usize, part_bytes));
             if let Some(last) = last.as_ref().filter(|_| is_full) {
                 return Ok(gathered.split_after(last, sort));
             }
@@ -392,7 +392,7 @@ impl UpdateSpec {
             if !self.modification.is_many {
                 break;
             }
-            last = self.may_split.then_some(found);
+            last = part.is_some().then_some(found);
         }
         if gathered.matched == 0
             && self.modification.is_upsert

@@ -7,6 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::documents::unexpected_result;
+use super::job::StepSize;
 use super::parsing::ParseCost;
 use crate::dialect::{Change, Modification, Returning};
 use crate::document::update::Update;
@@ -78,8 +79,8 @@ pub struct UpdateSpec {
     pub(super) image: Option<Image>,
     /// The fields of that version that the caller receives.
     pub(super) fields: FindProjection,
-    /// Whether more documents than fit into one command are changed in several, and so not atomically.
-    pub(super) may_split: bool,
+    /// The size of the next command, if the update may take several and so need not be atomic.
+    pub(super) part: Option<StepSize>,
     /// The last document of the previous part.
     pub(super) after: Option<Cursor>,
     /// Whether `apply` has already declined to evaluate it.
@@ -96,7 +97,7 @@ impl UpdateSpec {
             returning: None,
             image: None,
             fields: FindProjection::whole(model),
-            may_split: false,
+            part: None,
             after: None,
             is_declined: false,
         }

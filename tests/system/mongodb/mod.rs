@@ -13,6 +13,7 @@
 //! - `leases`: transactions under contention
 //! - `type_loss`: typed values in `json` databases
 //! - `bulk_writes`: statements that share log entries; `single_updates`: contended updates of one document
+//! - `large_jobs`: steps at limits, races and rejected documents
 //! - `explain`: plans and hints; `long_ids`: long values of `_id`
 //! - `cursors`: snapshots and ownership; `suspended`: their memory and their end
 //! - `sizes`: limits as BSON; `streams`: change events; `arguments`: options and DBRefs
@@ -28,6 +29,7 @@ mod counters;
 mod cursors;
 mod explain;
 mod framing;
+mod large_jobs;
 mod late_copies;
 mod leases;
 mod login;

@@ -89,7 +89,9 @@ fn audited_action(op: &Op) -> Option<AuditedAction> {
     let col = |db: &DatabaseName, col: &CollectionName| format!("{db}/{col}");
     Some(match op {
         Op::Write(write) => return rules(std::slice::from_ref(write)),
-        Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => return rules(writes),
+        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+            return rules(writes);
+        }
         Op::History(HistoryOp::SetRetention { db, col, .. }) => ("set_retention", format!("{db}/{col}")),
         Op::History(HistoryOp::Purge { db, col }) => {
             ("purge_history", [db, col].map(|name| name.as_deref().unwrap_or("*")).join("/"))

@@ -111,7 +111,7 @@ impl Candidate {
         for (index, bytes) in self.survey.uncommitted.range(from..) {
             let writes: Vec<Write> = match Command::decode(bytes).map(|(command, _)| command.op) {
                 Ok(Op::Write(write)) => vec![write],
-                Ok(Op::Batch(writes)) => writes,
+                Ok(Op::Batch(writes) | Op::UnorderedBatch(writes)) => writes,
                 _ => {
                     others += 1;
                     continue;

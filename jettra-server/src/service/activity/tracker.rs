@@ -222,6 +222,11 @@ impl Tracked {
         }
     }
 
+    /// Forgets the failure of a step that is tried again.
+    pub fn clear_failure(&self) {
+        self.progress.lock().ending = Ending::Disconnected;
+    }
+
     pub fn description(&self) -> &Arc<Description> {
         self.description.get_or_init(|| Arc::new(self.subject.describe()))
     }

@@ -1,10 +1,11 @@
 //! Writes many documents into a collection, in batches: those of a file that is imported, and of a backup that is restored.
 
 mod reservation;
+mod settle;
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
@@ -16,27 +17,23 @@ use xxhash_rust::xxh3::xxh3_64;
 
 pub(super) use self::reservation::Reservation;
 use crate::cluster::{Call, Consistency};
-use crate::document::extended::id::for_client;
 use crate::document::names::shown_in;
 use crate::document::steps::StepBudget;
 use crate::document::{CollectionName, DatabaseName, Document, IdentifiedDocument, MergePatch, ValueModel};
-use crate::error::{Cause, Error, Result};
+use crate::error::{Error, Result};
 use crate::feature;
 use crate::formats::documents::{Entry, SyntaxError};
 use crate::formats::encoding::NOT_TEXT;
 use crate::raft::Committed;
 use crate::service::documents::fresh_id;
+use crate::service::job::{JobWriter, StepSize};
 use crate::service::rules::create_needed_indexes;
 use crate::service::shared::Service;
-use crate::state::{Action, Answer, Command, Condition, Op, RULES, RequestKey, Stats, Write};
+use crate::state::{Action, Condition, Op, RULES, Stats, Write};
 
 /// Documents and bytes that are written together: all else waits while they are applied.
 const BATCH: usize = 4_000;
-const BATCH_BYTES: usize = 2 << 20;
-/// The fewest that are written at once where some cannot be.
-const LEAST: usize = 16;
-/// Documents that may be sent in vain for one batch, until those before a wrong one are not kept together any more.
-const REFUSED: usize = 16 * BATCH;
+const MAX_STEP: StepSize = StepSize::new(BATCH, 2 << 20);
 /// Documents that are shown of a file which is only tried, and bytes of the longest of them.
 const SAMPLED: usize = 5;
 const SAMPLED_BYTES: usize = 64 << 10;
@@ -44,11 +41,6 @@ const SAMPLED_BYTES: usize = 64 << 10;
 pub(super) const MAX_DRY_RUN_IDS: usize = 400_000;
 /// Errors that are told.
 const MAX_REPORTED_ERRORS: usize = 100;
-/// How long one batch may take, through a change of leader too.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// How long a batch waits for room in the write buffer at most, and between two looks.
-const CROWDED: Duration = Duration::from_millis(500);
-const LOOK: Duration = Duration::from_millis(2);
 
 /// What becomes of a document that is there already.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -111,9 +103,6 @@ pub struct DryRun {
 /// A document, and the line where it stood.
 type Lined = (u64, IdentifiedDocument);
 
-/// Documents of a batch that was refused, in their order; with the error, those that are not tried again.
-type Waiting = VecDeque<(Lined, Option<Error>)>;
-
 /// Writes documents in batches. Each has a number, so that it is written once, whatever becomes of leaders and answers.
 pub(super) struct Loader {
     service: Arc<Service>,
@@ -121,14 +110,15 @@ pub(super) struct Loader {
     place: (DatabaseName, CollectionName),
     mode: Mode,
     skips: bool,
-    session: String,
-    sequence: u64,
+    writer: JobWriter,
     batch: Vec<Lined>,
     bytes: usize,
     /// Documents that were found to be there when they were to be merged.
     known: HashSet<String>,
-    /// How many are written at once where some cannot be: each of those has the others behind it written once more.
-    piece: usize,
+    /// The size of the steps in which a failed batch is written.
+    size: StepSize,
+    /// Whether `apply` skips rejected documents, so that they do not cost a log entry each.
+    is_unordered: bool,
     /// The batch before, while it is written.
     under_way: Option<(Vec<Lined>, JoinHandle<Result<Committed>>)>,
     /// Whether the report must count replaced documents, which can take a lookup for each.
@@ -151,26 +141,23 @@ impl Loader {
         skips: bool,
         model: ValueModel,
     ) -> Self {
-        let session = uuid::Uuid::new_v4().to_string();
-        let (sequence, bytes, piece, under_way, trial) = (0, 0, BATCH, None, None);
-        let (batch, known, report) = (Vec::new(), HashSet::new(), Report::default());
         Loader {
+            writer: JobWriter::new(&service.cluster),
             service,
             call,
             place,
             mode,
             skips,
-            session,
-            sequence,
-            batch,
-            bytes,
-            known,
-            piece,
-            under_way,
+            batch: Vec::new(),
+            bytes: 0,
+            known: HashSet::new(),
+            size: MAX_STEP,
+            is_unordered: false,
+            under_way: None,
             counts_replaced: false,
             expected_replaced: 0,
-            trial,
-            report,
+            trial: None,
+            report: Report::default(),
             model,
         }
     }
@@ -303,7 +290,10 @@ impl Loader {
     pub(super) fn add(&mut self, line: u64, document: IdentifiedDocument) -> Result<()> {
         self.bytes += document.json.len();
         self.batch.push((line, document));
-        if self.batch.len() >= BATCH || self.bytes >= BATCH_BYTES { self.flush() } else { Ok(()) }
+
+        // Documents may reference each other, so only a limit shortens a new batch.
+        let size = if self.size.is_at_limit() { self.size } else { MAX_STEP };
+        if size.is_full(self.batch.len(), self.bytes) { self.flush() } else { Ok(()) }
     }
 
     /// Waits for what is being written, and writes nothing more.
@@ -367,11 +357,7 @@ impl Loader {
         if self.batch.is_empty() {
             return Ok(());
         }
-        // A file would fill the buffer, and then the writes of all others stand still.
-        let (state, until) = (self.service.cluster.state()?, Instant::now() + CROWDED);
-        while state.is_crowded() && Instant::now() < until {
-            std::thread::sleep(LOOK);
-        }
+        self.writer.throttle()?;
         self.bytes = 0;
         let batch = std::mem::take(&mut self.batch);
         let written = self.write(&batch)?;
@@ -382,7 +368,7 @@ impl Loader {
     /// What writes the batch.
     fn op_of(&self, batch: &[Lined]) -> Result<Op> {
         let (level, are_rules) = (self.service.cluster.state()?.feature_level(), self.place.1.as_str() == RULES);
-        if self.mode == Mode::Upsert && level >= feature::BULK && !are_rules {
+        if self.mode == Mode::Upsert && level >= feature::BULK && !are_rules && !self.is_unordered {
             let (db, col) = self.place.clone();
             return Ok(Op::Load { db, col, documents: batch.iter().map(|(_, document)| document.clone()).collect() });
         }
@@ -395,6 +381,9 @@ impl Loader {
         if are_rules {
             Handle::current().block_on(create_needed_indexes(&self.service, &self.call, &writes))?;
         }
+        if self.is_unordered {
+            return Ok(Op::UnorderedBatch(writes));
+        }
         // A transaction that has read nothing: of its answer, nothing is kept but that it was done.
         let knows = level >= feature::TRANSACTIONS;
         Ok(if knows { Op::Commit { since: 0, reads: Vec::new(), writes } } else { Op::Batch(writes) })
@@ -404,7 +393,7 @@ impl Loader {
     fn count_existing(&self, op: &Op, batch: &[Lined]) -> Result<u64> {
         let ((db, col), state) = (&self.place, self.service.cluster.state()?);
         match op {
-            _ if !self.counts_replaced || self.mode == Mode::Insert => return Ok(0),
+            _ if !self.counts_replaced || self.mode == Mode::Insert || self.is_unordered => return Ok(0),
             Op::Load { .. } if state.feature_level() >= feature::LOAD_COUNTS => return Ok(0),
             Op::Commit { writes, .. } | Op::Batch(writes) if self.mode == Mode::Merge => {
                 return Ok(writes.iter().filter(|write| matches!(write.action, Action::Update { .. })).count() as u64);
@@ -427,27 +416,7 @@ impl Loader {
     fn write(&mut self, batch: &[Lined]) -> Result<JoinHandle<Result<Committed>>> {
         let op = self.op_of(batch)?;
         self.expected_replaced = self.count_existing(&op, batch)?;
-        self.sequence += 1;
-        let request = RequestKey::Session {
-            principal: self.call.principal.clone(),
-            session: self.session.clone(),
-            sequence: self.sequence,
-            acked: self.sequence - 1,
-        };
-        let command = Command { request: Some(request), op };
-        let (cluster, call) = (self.service.cluster.clone(), self.call.clone());
-        Ok(Handle::current().spawn(async move {
-            let until = Instant::now() + PATIENCE;
-            let call = Call { deadline: until, ..call };
-            loop {
-                match cluster.write(&call, &command).await {
-                    Err(e) if e.code() == ErrorCode::Busy && Instant::now() < until => {
-                        tokio::time::sleep(Duration::from_millis(50)).await;
-                    }
-                    done => return done,
-                }
-            }
-        }))
+        Ok(self.writer.spawn(&self.call, op))
     }
 
     /// `is_again`: the same batch has it before.
@@ -477,89 +446,6 @@ impl Loader {
             }
         }
         Ok(Write { db, col, action, condition })
-    }
-
-    /// Waits until the batch under way is written. What keeps it from that is told or passed over, and the rest written.
-    fn settle(&mut self) -> Result<()> {
-        let Some((mut batch, mut written)) = self.under_way.take() else { return Ok(()) };
-        let (mut waiting, mut refused) = (Waiting::new(), 0);
-        loop {
-            let done = Handle::current().block_on(written).map_err(|e| Error::internal(e.to_string()))?;
-            let next = match done
-                .and_then(|done| done.outcome.result.map(|result| (result, done.index, done.outcome.rev)))
-            {
-                Ok((result, index, rev)) => {
-                    if let Some(written) = &mut self.report.written {
-                        batch.iter().for_each(|(_, document)| written.add(document.id.as_str(), rev, &document.json));
-                    }
-                    self.report.replaced += match result {
-                        Answer::Loaded { replaced } => replaced,
-                        _ => self.expected_replaced,
-                    };
-                    self.report.count += batch.len() as u64;
-                    self.report.index = Some(index);
-                    if batch.len() >= self.piece {
-                        self.piece = (2 * self.piece).min(BATCH);
-                    }
-                    self.piece
-                }
-                Err(error) => {
-                    self.piece = (self.piece / 2).max(LEAST);
-                    refused += batch.len();
-                    match self.pass_over(batch, error, &mut waiting)? {
-                        0 => self.piece,
-                        // They may refer to each other. But where each refers to the next, one after the other would fail.
-                        before if refused <= REFUSED => before,
-                        before => before.min(self.piece),
-                    }
-                }
-            };
-            while let Some(((line, document), Some(error))) = waiting.pop_front_if(|(_, error)| error.is_some()) {
-                self.refuse(line, &excerpt(&document.json), &error)?;
-            }
-            if waiting.is_empty() {
-                return Ok(());
-            }
-            let next = waiting.iter().take(next).take_while(|(_, error)| error.is_none()).count();
-            batch = waiting.drain(..next).map(|(one, _)| one).collect();
-            written = self.write(&batch)?;
-        }
-    }
-
-    /// Has the documents of a batch wait, with the error for the one for which it was refused. Says how many stand before that.
-    fn pass_over(&mut self, batch: Vec<Lined>, error: Error, waiting: &mut Waiting) -> Result<usize> {
-        let is_of_one = !crate::document::ValueModel::is_mismatch(&error)
-            && matches!(
-                error.code(),
-                ErrorCode::Conflict
-                    | ErrorCode::ValidationFailed
-                    | ErrorCode::BadRequest
-                    | ErrorCode::NotFound
-                    | ErrorCode::TooLarge
-            );
-        let place = error.operation().map(|place| place as usize);
-        // Of two with the same unique key the first is written first, whichever of them is named.
-        let other = error.unique_key_holder();
-        let other = other.and_then(|other| {
-            batch.iter().rposition(|(_, document)| for_client(document.id.as_str(), None, self.model) == other)
-        });
-        let later = other.filter(|other| place.is_some_and(|place| *other > place));
-        let place =
-            later.or(place).or((batch.len() == 1).then_some(0)).filter(|place| is_of_one && *place < batch.len());
-        let Some(place) = place else { return Err(self.stop(error)) };
-        let is_tried_again = match error.code() {
-            _ if later.is_some() => true,
-            // It is there after all.
-            ErrorCode::Conflict if self.mode == Mode::Merge => {
-                error.has_cause(Cause::RevisionMismatch) && self.known.insert(batch[place].1.id.to_string())
-            }
-            // Those before it may have too much together with it.
-            ErrorCode::TooLarge => place > 0,
-            _ => false,
-        };
-        batch.into_iter().rev().for_each(|one| waiting.push_front((one, None)));
-        waiting[place].1 = (!is_tried_again).then_some(error);
-        Ok(place)
     }
 }
 

@@ -17,7 +17,7 @@ pub fn of_command(state: &State, op: &Op) -> Option<QueryShape> {
 
     match op {
         Op::Write(write) => Some(by_id(write)),
-        Op::Batch(writes) | Op::Amend { writes, .. } => writes.first().map(by_id),
+        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } => writes.first().map(by_id),
         Op::Load { db, col, .. } => Some(shape(db.as_str(), col.as_str(), "write", BY_ID.to_owned())),
         Op::Modify(modify) => {
             let kind = if modify.update.is_some() { "update" } else { "delete" };

@@ -1,12 +1,12 @@
-//! Converts a collection to a capped one: copies its documents in `_id` order, and swaps the copy in.
+//! Converts a collection to a capped one: copies the last documents that fit, in `_id` order, and swaps the copy in.
 
-use std::ops::Bound::Unbounded;
+use std::ops::Bound::{Excluded, Unbounded};
 
 use super::replace::swap_in;
 use super::writer::Writer;
 use crate::document::ValueModel;
 use crate::document::compose::ObjectWriter;
-use crate::document::options::CollectionOptions;
+use crate::document::options::{Cap, CollectionOptions};
 use crate::error::{CollectionFault, Result};
 use crate::feature;
 use crate::query::source::Source;
@@ -32,11 +32,12 @@ pub async fn convert(
     if context.transaction.is_some() {
         return Err(CollectionFault::NotInTransaction.error("a collection cannot be converted in a transaction"));
     }
-    if model.value(&cap).members().any(|(name, _)| !matches!(&*name, "capped" | "size" | "max"))
-        || CollectionOptions::parse(model.value(&cap), feature::LEVEL)?.cap.is_none()
-    {
-        return Err(CollectionFault::InvalidOptions.error("a conversion takes only capped: true, size and max"));
+    let invalid = || CollectionFault::InvalidOptions.error("a conversion takes only capped: true, size and max");
+    if model.value(&cap).members().any(|(name, _)| !matches!(&*name, "capped" | "size" | "max")) {
+        return Err(invalid());
     }
+    let limits = CollectionOptions::parse(model.value(&cap), feature::LEVEL)?.cap.ok_or_else(invalid)?;
+
     let mut writer = Writer::new(service, context, namespace.clone(), model)?;
     // Documents may be older than the validator.
     writer.call.bypasses_validation = true;
@@ -44,14 +45,14 @@ pub async fn convert(
     let converted = view::compute(service, context, scope, Subject::Other("command"), move |_, executor| {
         let (state, _) = writer.snapshot()?;
         writer.check_target(&state)?;
-        copy(&mut writer, &cap, &executor.budget).map(|()| writer.index)
+        copy(&mut writer, &cap, limits, &executor.budget).map(|()| writer.index)
     });
     let index = converted.await?.value;
     service.cluster.consensus()?.wait_applied(index, context.renewed(service).call.left()).await;
     Ok(index)
 }
 
-fn copy(writer: &mut Writer, cap: &[u8], budget: &Budget) -> Result<()> {
+fn copy(writer: &mut Writer, cap: &[u8], limits: Cap, budget: &Budget) -> Result<()> {
     let ((state, pin), (db, name), model) = (writer.snapshot()?, writer.namespace.clone(), writer.model);
     let (original, cap) = (state.collection_at(&db, name.as_str(), &pin), model.value(cap));
     if original.options().is_some_and(|options| options.cap.is_some()) {
@@ -69,8 +70,24 @@ fn copy(writer: &mut Writer, cap: &[u8], budget: &Budget) -> Result<()> {
     }
     object.end();
     let source = Pinned::new(state.collection_at(&db, name.as_str(), &pin), model);
-    let rows = source.documents(Unbounded, Unbounded, Order::Ascending).map(|found| found.map(|found| found.body));
+    let last_evicted = last_evicted(&source, model, limits, budget)?;
+    let start = last_evicted.as_deref().map_or(Unbounded, Excluded);
+    let rows = source.documents(start, Unbounded, Order::Ascending).map(|found| found.map(|found| found.body));
     let action =
         |from, created_at| CollectionAction::Convert { from, created_at, digest: original.mark(), old_options };
     swap_in(writer, (&original, String::from_utf8_lossy(&options).into_owned()), Box::new(rows), budget, action)
+}
+
+/// The id of the last document that does not fit. Eviction is not left to `apply`, which postpones it in a costly step.
+fn last_evicted(source: &Pinned, model: ValueModel, cap: Cap, budget: &Budget) -> Result<Option<String>> {
+    let mut bytes = 0;
+    for (count, found) in (1..).zip(source.documents(Unbounded, Unbounded, Order::Descending)) {
+        budget.step()?;
+        let found = found?;
+        bytes += Cap::size_of(model.value(&found.body));
+        if cap.is_exceeded(count, bytes) {
+            return Ok(Some(String::from(&*found.id)));
+        }
+    }
+    Ok(None)
 }

@@ -7,16 +7,18 @@
 //! the completion.
 
 use bytes::Bytes;
+use jettra_client::wire::ErrorCode;
 
 use super::merge_batch;
-use super::writer::{Writer, fill};
+use super::writer::{MAX_STEP, Writer, fill};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::query::Budget;
 use crate::query::logical::{Merge, Pipeline, WhenMatched};
 use crate::query::source::Items;
+use crate::service::job::StepSize;
 use crate::service::shared::internal;
-use crate::state::{Answer, Op};
+use crate::state::{Answer, Condition, Op, Outcome, RequestKey, State, Write};
 
 /// One attempt of a `$merge`.
 pub(super) struct Attempt<'a> {
@@ -27,11 +29,18 @@ pub(super) struct Attempt<'a> {
     pub has_ids: bool,
 }
 
-/// A batch that this attempt or an earlier one has written.
-struct WrittenBatch {
-    count: usize,
-    /// `None` without an idempotency key, below feature level 8, or if a node of version 0.3 wrote the batch.
-    digest: Option<String>,
+/// The result of trying to write a batch.
+enum Progress {
+    /// This attempt or an earlier one has written `count` results.
+    Written {
+        count: usize,
+        /// `None` without an idempotency key, below feature level 8, or if a node of version 0.3 wrote the batch.
+        digest: Option<String>,
+    },
+    /// Nothing was written, and the batch must be computed again.
+    Retry,
+    /// Nothing is left to write.
+    Complete,
 }
 
 impl Attempt<'_> {
@@ -43,37 +52,31 @@ impl Attempt<'_> {
 
         let mut pending = Vec::new();
         let mut done = 0;
-        let mut limit = usize::MAX;
+        let mut size = MAX_STEP;
         loop {
-            fill(&mut pending, &mut rows)?;
+            let available = fill(&mut pending, &mut rows, size)?;
             // An earlier attempt may have had more results, so a request with a key also looks beyond its last one.
             if pending.is_empty() && done > 0 && self.writer.key.is_none() {
                 break;
             }
 
-            let size = pending.len().min(limit);
-            let batch = match self.write_batch(&pending[..size], done) {
-                Ok(Some(batch)) => batch,
-                Ok(None) => break,
-                // A smaller batch is less likely to conflict again.
-                Err(error) if error.has_cause(Cause::RevisionMismatch) => {
-                    limit = size.div_ceil(2);
-                    continue;
-                }
-                Err(error) => return Err(error),
+            let (count, stored_digest) = match self.write_batch(&pending[..available], done, &mut size)? {
+                Progress::Written { count, digest } => (count, digest),
+                Progress::Retry => continue,
+                Progress::Complete => break,
             };
-            debug_assert!(batch.count > 0, "a batch makes progress");
+            debug_assert!(count > 0, "a batch makes progress");
 
             // The batch of an earlier attempt may be longer than the pending results.
-            let buffered = batch.count.min(pending.len());
-            let covered = pending.drain(..buffered).map(Ok).chain(rows.by_ref().take(batch.count - buffered));
+            let buffered = count.min(pending.len());
+            let covered = pending.drain(..buffered).map(Ok).chain(rows.by_ref().take(count - buffered));
             let digest = self.digest(covered)?;
-            if batch.digest.is_some_and(|stored| stored != digest) {
+            if stored_digest.is_some_and(|stored| stored != digest) {
                 return Err(self.changed_results());
             }
 
-            done += batch.count;
-            limit = limit.saturating_mul(2);
+            done += count;
+            size.grow();
         }
 
         if let Some(key) = self.writer.key.clone() {
@@ -83,40 +86,73 @@ impl Attempt<'_> {
         Ok(())
     }
 
-    /// Writes some of `rows`, which follow the first `done` results. Returns `None` if nothing is left to write.
-    fn write_batch(&mut self, rows: &[Bytes], done: usize) -> Result<Option<WrittenBatch>> {
+    /// Writes some of `rows`, which follow the first `done` results.
+    fn write_batch(&mut self, rows: &[Bytes], done: usize, size: &mut StepSize) -> Result<Progress> {
         self.budget.check()?;
         let (state, pin) = self.writer.snapshot()?;
         // A concurrent attempt may have overtaken this one.
         if self.writer.is_complete(&state)? {
-            return Ok(None);
+            return Ok(Progress::Complete);
         }
 
-        let key = self.writer.key.clone().map(|key| key.step(&format!("merge {done}")));
-        let outcome = match self.writer.earlier(&state, key.as_ref())? {
-            Some(earlier) => earlier,
-            None => {
-                let stores_digest = key.is_some() && state.feature_level() >= feature::MODIFY;
-                let (count, writes) = merge_batch::compute(self.writer, self.merge, state, pin, rows, self.budget)?;
-                if count == 0 {
-                    return Ok(None);
-                }
-                if writes.is_empty() && key.is_none() {
-                    return Ok(Some(WrittenBatch { count, digest: None }));
-                }
-
-                let covered = rows[..count].iter().cloned().map(Ok);
-                let returned = if stores_digest { Some(self.digest(covered)?.into()) } else { None };
-                self.writer.propose(Op::Amend { matched: count as u64, writes, search: None, returned }, key)?
-            }
-        };
-
-        match outcome.into_result()? {
-            Answer::Amended { matched, document, .. } => {
-                Ok(Some(WrittenBatch { count: matched as usize, digest: document }))
-            }
-            _ => Err(internal("a batch of $merge returned a result of the wrong kind")),
+        let (key, earlier) = self.batch_key(&state, done)?;
+        if let Some(earlier) = earlier {
+            return written(earlier);
         }
+
+        let stores_digest = key.is_some() && state.feature_level() >= feature::MODIFY;
+        let (count, writes) = merge_batch::compute(self.writer, self.merge, state, pin, rows, self.budget)?;
+        if count == 0 {
+            return Ok(Progress::Complete);
+        }
+        if writes.is_empty() && key.is_none() {
+            return Ok(Progress::Written { count, digest: None });
+        }
+
+        let rows = &rows[..count];
+        let inserts = count_inserts(&writes);
+        let returned = if stores_digest { Some(self.digest(rows.iter().cloned().map(Ok))?.into()) } else { None };
+        let op = Op::Amend { matched: count as u64, writes, search: None, returned };
+        let outcome = self.writer.submit(op, key);
+        let is_replayed = outcome.as_ref().is_ok_and(|outcome| outcome.replayed);
+
+        match outcome.and_then(written) {
+            // The failure is that of a concurrent attempt's batch.
+            Err(error) if is_replayed && is_recoverable(&error) => Ok(Progress::Retry),
+            Err(error) if size.shrink_at_limit(count, &error) => Ok(Progress::Retry),
+            Err(error) if self.is_race(&error, rows, inserts)? => {
+                // A smaller batch is less likely to conflict again.
+                size.resize(count.div_ceil(2));
+                Ok(Progress::Retry)
+            }
+            result => result,
+        }
+    }
+
+    /// The key of the batch after `done` results, and its outcome if it has one. `apply` stores a recoverable failure under
+    /// its key too, so every attempt of the request passes over those keys in the same order.
+    fn batch_key(&self, state: &State, done: usize) -> Result<(Option<RequestKey>, Option<Outcome>)> {
+        let mut key = self.writer.key.clone().map(|key| key.step(&format!("merge {done}")));
+        loop {
+            match self.writer.earlier(state, key.as_ref())? {
+                Some(Outcome { result: Err(error), .. }) if is_recoverable(&error) => {
+                    key = key.map(|key| key.step("again"));
+                }
+                earlier => return Ok((key, earlier)),
+            }
+        }
+    }
+
+    /// Whether a concurrent write has caused the failure of a batch that inserted `inserts` of its `rows`.
+    fn is_race(&mut self, error: &Error, rows: &[Bytes], inserts: usize) -> Result<bool> {
+        if error.unique_key_holder().is_none() {
+            return Ok(error.has_cause(Cause::RevisionMismatch));
+        }
+
+        // If another client has inserted one of the keys first, that result now has a match.
+        let (state, pin) = self.writer.snapshot()?;
+        let (_, writes) = merge_batch::compute(self.writer, self.merge, state, pin, rows, self.budget)?;
+        Ok(count_inserts(&writes) != inserts)
     }
 
     /// A hash that identifies a sequence of results, as a JSON string.
@@ -138,4 +174,22 @@ impl Attempt<'_> {
              other results, so it cannot continue: check the target, and merge the rest in a new request"
         ))
     }
+}
+
+fn written(outcome: Outcome) -> Result<Progress> {
+    match outcome.into_result()? {
+        Answer::Amended { matched, document, .. } => {
+            Ok(Progress::Written { count: matched as usize, digest: document })
+        }
+        _ => Err(internal("a batch of $merge returned a result of the wrong kind")),
+    }
+}
+
+/// Whether a smaller or newer batch may succeed after a stored failure.
+fn is_recoverable(error: &Error) -> bool {
+    error.code() == ErrorCode::TooLarge || error.unique_key_holder().is_some()
+}
+
+fn count_inserts(writes: &[Write]) -> usize {
+    writes.iter().filter(|write| write.condition == Some(Condition::Absent)).count()
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::writer::{BATCH_BYTES, Writer};
+use super::writer::{MAX_STEP, Writer};
 use crate::document::compose::MergedObject;
 use crate::document::filter::{self, Operand, Test};
 use crate::document::index::duplicate_key;
@@ -80,7 +80,7 @@ impl Batch<'_> {
                 Err(error) if count == 0 => return Err(error),
                 Ok(None) | Err(_) => break,
             }
-            if bytes >= BATCH_BYTES {
+            if MAX_STEP.is_full(count, bytes) {
                 break;
             }
         }

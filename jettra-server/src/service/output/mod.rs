@@ -35,6 +35,7 @@ pub(super) async fn run(
     }
     let namespace = (target.db.clone().unwrap_or_else(|| db.clone()), target.collection.clone());
     access::check_write(&context.principal, &namespace.0, &namespace.1)?;
+    let target_name = format!("{}.{}", namespace.0, namespace.1);
     let mut writer = Writer::new(service, context, namespace, model)?;
     let subject = Subject::Aggregate(scan.clone(), pipeline.clone());
     let source = CollectionName::parse(&scan.collection)?;
@@ -59,7 +60,11 @@ pub(super) async fn run(
         }?;
         Ok(writer.index)
     });
-    let index = written.await?.value;
+    let index = match written.await {
+        Err(error) if error.is_duplicate_key() => return Err(error.with("target", target_name)),
+        written => written?.value,
+    };
+
     // The time in a reply is that of this node.
     service.cluster.consensus()?.wait_applied(index, context.renewed(service).call.left()).await;
     Ok(index)

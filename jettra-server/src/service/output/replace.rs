@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 
-use super::writer::{Writer, fill};
+use super::writer::{MAX_STEP, Writer, fill};
 use crate::document::CollectionName;
 use crate::error::{CollectionFault, Result};
 use crate::query::Budget;
@@ -66,10 +66,12 @@ pub(super) fn swap_in(
 }
 
 fn load(writer: &mut Writer, staging: &CollectionName, mut rows: Items<Bytes>, budget: &Budget) -> Result<()> {
-    let ((db, target), state) = (writer.namespace.clone(), writer.cluster.state()?);
+    let (db, target) = writer.namespace.clone();
+    let state = writer.cluster.state()?;
+    let mut size = MAX_STEP;
+    let mut pending = Vec::new();
     loop {
-        let mut batch = Vec::new();
-        fill(&mut batch, &mut rows)?;
+        let count = fill(&mut pending, &mut rows, size)?;
         let insert = |row: &Bytes| {
             budget.step()?;
             let document = writer.document(row)?;
@@ -82,11 +84,19 @@ fn load(writer: &mut Writer, staging: &CollectionName, mut rows: Items<Bytes>, b
                 condition: Some(Condition::Absent),
             })
         };
-        let writes = batch.iter().map(insert).collect::<Result<Vec<_>>>()?;
+        let writes = pending[..count].iter().map(insert).collect::<Result<Vec<_>>>()?;
         budget.check()?;
         if writes.is_empty() {
             return Ok(());
         }
-        writer.propose(Op::Batch(writes), None)?;
+
+        match writer.propose(Op::Batch(writes), None) {
+            Ok(_) => {
+                pending.drain(..count);
+                size.grow();
+            }
+            Err(error) if size.shrink_at_limit(count, &error) => {}
+            Err(error) => return Err(error),
+        }
     }
 }

@@ -1,7 +1,6 @@
 //! Reads and writes the target of a pipeline from the thread of its query. All methods block.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use tokio::runtime::Handle;
@@ -12,14 +11,12 @@ use crate::document::{Document, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::source::Items;
 use crate::service::context::{Context, Namespace};
+use crate::service::job::{JobWriter, StepSize, step_call};
 use crate::service::shared::{Service, internal};
-use crate::state::{Command, Op, Outcome, Pin, RequestKey, State};
+use crate::state::{Op, Outcome, Pin, RequestKey, State};
 
-/// The time limit of one command, including a change of leader.
-const TIMEOUT: Duration = Duration::from_secs(60);
-/// The results that one command writes, and the size at which it takes no more.
-const BATCH_ROWS: usize = 1_000;
-pub(super) const BATCH_BYTES: usize = 512 << 10;
+/// The results that one command writes at most.
+pub(super) const MAX_STEP: StepSize = StepSize::new(1_000, 512 << 10);
 
 pub(super) struct Writer {
     pub cluster: Arc<Cluster>,
@@ -33,8 +30,7 @@ pub(super) struct Writer {
     limit: DocumentLimit,
     /// The models that the request has assumed, as opposed to those of the target.
     request_models: AssumedModels,
-    /// Numbers the commands that have no key of the client, so that they too can be sent again.
-    session: (String, u64),
+    job: JobWriter,
     runtime: Handle,
 }
 
@@ -51,18 +47,14 @@ impl Writer {
             index: 0,
             limit: service.document_limit(context, model)?,
             request_models: context.call.models.clone(),
-            session: (uuid::Uuid::new_v4().to_string(), 0),
+            job: JobWriter::new(&service.cluster),
             runtime: Handle::current(),
         })
     }
 
-    fn renewed_call(&self) -> Call {
-        Call { deadline: Instant::now() + TIMEOUT, ..self.call.clone() }
-    }
-
     /// The state with every write that has been acknowledged.
     pub fn snapshot(&mut self) -> Result<(State, Pin)> {
-        let call = self.renewed_call();
+        let call = step_call(&self.call);
         self.index = self.runtime.block_on(self.cluster.ready_to_read(&call, Consistency::Linearizable, None))?;
         let state = self.cluster.state()?;
         Ok((state.clone(), state.pin()))
@@ -94,14 +86,17 @@ impl Writer {
 
     /// Applies a command exactly once, and returns its outcome if it succeeded.
     pub fn propose(&mut self, op: Op, key: Option<RequestKey>) -> Result<Outcome> {
+        let outcome = self.submit(op, key)?;
+        outcome.result.as_ref().map_err(Clone::clone)?;
+        Ok(outcome)
+    }
+
+    /// Applies a command exactly once, and returns its outcome, which may be a failure.
+    pub fn submit(&mut self, op: Op, key: Option<RequestKey>) -> Result<Outcome> {
         self.request_models.make_final();
-        let (session, acked) = self.session.clone();
-        self.session.1 += 1;
-        let own = RequestKey::Session { principal: self.call.principal.clone(), session, sequence: acked + 1, acked };
-        let command = Command { request: key.or(Some(own)), op };
-        let committed = self.runtime.block_on(self.cluster.write(&self.renewed_call(), &command))?;
+        self.job.throttle()?;
+        let committed = self.job.write(&self.call, op, key)?;
         self.index = committed.index;
-        committed.outcome.result.as_ref().map_err(Clone::clone)?;
         Ok(committed.outcome)
     }
 
@@ -112,15 +107,14 @@ impl Writer {
     }
 }
 
-/// Adds results to `batch` until it is full or there are no more.
-pub(super) fn fill(batch: &mut Vec<Bytes>, rows: &mut Items<Bytes>) -> Result<()> {
-    let mut bytes: usize = batch.iter().map(Bytes::len).sum();
-    while batch.len() < BATCH_ROWS
-        && bytes < BATCH_BYTES
+/// Adds results to `pending` until they fill a step or there are no more. Returns the number that the step takes.
+pub(super) fn fill(pending: &mut Vec<Bytes>, rows: &mut Items<Bytes>, size: StepSize) -> Result<usize> {
+    let mut bytes: usize = pending.iter().map(Bytes::len).sum();
+    while !size.is_full(pending.len(), bytes)
         && let Some(row) = rows.next().transpose()?
     {
         bytes += row.len();
-        batch.push(row);
+        pending.push(row);
     }
-    Ok(())
+    Ok(pending.len().min(size.documents()))
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashSet};
 use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::{ErrorCode, Retention};
 use tokio::runtime::Handle;
@@ -21,16 +21,15 @@ use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDef
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::service::bulk_load::{Loader, Mode, Report};
+use crate::service::job::{JobWriter, step_call};
 use crate::service::rules::create_needed_indexes;
 use crate::service::shared::Service;
 use crate::state::{
-    Action, CollectionAction, Command, Condition, HistoryOp, IndexState, Op, Outcome, RULES, RequestKey, Staging,
+    Action, CollectionAction, Condition, HistoryOp, IndexState, Op, Outcome, RULES, RequestKey, Staging,
     StagingContents, Write,
 };
 use crate::storage::Order;
 
-/// The time limit of one command, including a change of leader.
-const TIMEOUT: Duration = Duration::from_secs(60);
 /// The interval at which an index build is polled.
 const POLL: Duration = Duration::from_millis(20);
 /// Documents between two checks that the staging area was not dropped.
@@ -324,7 +323,7 @@ impl Target {
 
     /// The contents of the staging area, including every write acknowledged so far.
     fn contents(&self) -> Result<StagingContents> {
-        let call = Call { deadline: Instant::now() + TIMEOUT, ..self.call.clone() };
+        let call = step_call(&self.call);
         Handle::current().block_on(self.service.cluster.ready_to_read(&call, Consistency::Linearizable, None))?;
         let contents = self.service.cluster.state()?.staging_contents(&self.staging);
         contents.filter(|contents| contents.created_at == self.expected.created_at).ok_or_else(|| self.dropped())
@@ -395,7 +394,7 @@ impl Target {
         let writes: Vec<Write> = self.rules.drain(..).map(insert).collect();
         self.finished.report.count = writes.len() as u64;
 
-        let call = Call { deadline: Instant::now() + TIMEOUT, ..self.call.clone() };
+        let call = step_call(&self.call);
         Handle::current().block_on(create_needed_indexes(&self.service, &call, &writes))?;
         self.check_wanted()?;
         run(&self.service, &self.call, Op::Batch(writes), self.key.take())
@@ -484,7 +483,7 @@ fn prepare_database(service: &Service, call: &Call, db: &DatabaseName, model: Va
     if !model.is_json() {
         run(service, call, Op::CreateDatabase { name: db.clone(), engine: None, model }, None)?;
     }
-    let call = Call { deadline: Instant::now() + TIMEOUT, ..call.clone() };
+    let call = step_call(call);
     Handle::current().block_on(service.cluster.ready_to_read(&call, Consistency::Linearizable, None))?;
     match service.cluster.state()?.value_model(db) {
         Some(existing) if existing != model => Err(Error::conflict(format!(
@@ -498,15 +497,7 @@ fn prepare_database(service: &Service, call: &Call, db: &DatabaseName, model: Va
 
 /// Applies one command exactly once, and returns its outcome if it succeeded.
 fn run(service: &Service, call: &Call, op: Op, key: Option<RequestKey>) -> Result<Outcome> {
-    let call = Call { deadline: Instant::now() + TIMEOUT, ..call.clone() };
-    let request = key.unwrap_or_else(|| RequestKey::Session {
-        principal: call.principal.clone(),
-        session: uuid::Uuid::new_v4().to_string(),
-        sequence: 1,
-        acked: 0,
-    });
-    let command = Command { request: Some(request), op };
-    let outcome = Handle::current().block_on(service.cluster.write(&call, &command))?.outcome;
+    let outcome = JobWriter::new(&service.cluster).write(call, op, key)?.outcome;
     outcome.result.as_ref().map_err(Clone::clone)?;
     Ok(outcome)
 }

@@ -2,7 +2,8 @@
 
 use super::LOOKUP_STEPS;
 use crate::document::ValueModel;
-use crate::document::size::{BYTE_STEPS, BsonSize};
+use crate::document::options::Cap;
+use crate::document::size::BYTE_STEPS;
 use crate::state::model::options::{Usage, id_key, id_prefix, position_in, position_key, positioned};
 use crate::state::model::{AnswerOrHalt, Halt, Lives, StoredOptions};
 use crate::state::stage::Stage;
@@ -47,9 +48,7 @@ pub(super) fn next_eviction(stage: &mut Stage<'_>, collection: CollectionId) -> 
         return Ok(None);
     };
     let (before, count) = (usage(stage, order)?, stage.stats(collection).count);
-    let is_over =
-        options.cap.is_some_and(|cap| before.bytes > cap.bytes || cap.documents.is_some_and(|max| count > max));
-    if !is_over || count <= 1 {
+    if !options.cap.is_some_and(|cap| cap.is_exceeded(count, before.bytes)) {
         return Ok(None);
     }
     let oldest = first_live(stage, order, &position_key(before.evicted + 1), &position_key(u64::MAX))?;
@@ -63,7 +62,7 @@ fn incomplete() -> Halt {
 }
 
 fn size(document: Option<&[u8]>, model: ValueModel) -> u64 {
-    document.map_or(0, |json| if model.is_bson() { BsonSize::of(json, model).bytes } else { json.len() }) as u64
+    document.map_or(0, |json| Cap::size_of(model.value(json)))
 }
 
 fn usage(stage: &Stage<'_>, order: CollectionId) -> Result<Usage> {

@@ -65,6 +65,14 @@ pub(super) fn writes_showing_ids(
     Ok(Answer::Written(results))
 }
 
+/// Applies one of the writes of an entry as a command of its own; see [`superseded`].
+pub(super) fn single_write(stage: &mut Stage<'_>, write: &Write, is_superseded: bool) -> Result<Answer, AnswerOrHalt> {
+    let mut results = Vec::with_capacity(1);
+    let superseded = BTreeSet::from_iter(is_superseded.then_some(0));
+    in_order(stage, std::iter::once(write), ValueModel::Json, &superseded, |result| results.push(result))?;
+    Ok(Answer::Written(results))
+}
+
 /// Saves the documents of an import atomically.
 pub(super) fn load(
     stage: &mut Stage<'_>,
@@ -84,7 +92,7 @@ pub(super) fn load(
 
 /// The positions of the writes to `bson` databases whose document the command names again later. The history keeps one
 /// version for each revision, so the change record of such a write carries the document.
-fn superseded<'a>(
+pub(super) fn superseded<'a>(
     stage: &Stage<'_>,
     writes: impl ExactSizeIterator<Item = (&'a DatabaseName, &'a CollectionName, &'a DocumentId)>,
 ) -> BTreeSet<usize> {

@@ -95,7 +95,13 @@ fn run_once(stage: &mut Stage<'_>, head: &Head, command: &Command) -> Result<Out
 /// count as [`UNMETERED_STEPS`].
 fn base_steps(op: &Op) -> u64 {
     match op {
-        Op::Write(_) | Op::Batch(_) | Op::Amend { .. } | Op::Modify(_) | Op::Commit { .. } | Op::Load { .. } => 0,
+        Op::Write(_)
+        | Op::Batch(_)
+        | Op::UnorderedBatch(_)
+        | Op::Amend { .. }
+        | Op::Modify(_)
+        | Op::Commit { .. }
+        | Op::Load { .. } => 0,
         Op::TokenIssue { .. } | Op::TokenRenew { .. } | Op::Audit(_) => LOOKUP_STEPS,
         _ => UNMETERED_STEPS,
     }
@@ -138,6 +144,7 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
     let result = match op {
         Op::Write(write) => documents::writes(stage, std::slice::from_ref(write)),
         Op::Batch(writes) => documents::writes(stage, writes),
+        Op::UnorderedBatch(writes) => sequence::unordered_batch(stage, writes),
         Op::Amend { matched, writes, search, returned } => {
             amend::amend(stage, *matched, writes, search.as_ref(), returned.as_ref())
         }
@@ -188,6 +195,11 @@ fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::RotateTokenKey { token_key } => cluster::rotate_token_key(stage, token_key),
         Op::TokenEnd { id, user, until_ms } => users::end_token(stage, id, user, *until_ms),
     };
+    conclude(stage, result)
+}
+
+/// The outcome of the current command, whose writes are discarded if it has failed.
+fn conclude(stage: &mut Stage<'_>, result: Result<Answer, AnswerOrHalt>) -> Result<Outcome, Halt> {
     let result = match result {
         Ok(answer) => Ok(answer),
         Err(AnswerOrHalt::Answer(error)) => {

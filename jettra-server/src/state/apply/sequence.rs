@@ -1,16 +1,14 @@
-//! `sequence`: several `modify` commands in one entry.
-//!
-//! Each command has its own request key, step budget and outcome, as if it had its own entry. A retry may therefore group
-//! the commands differently. The entry may end after any command, and the proposer sends the remaining ones again.
+//! Several commands in one entry, each with its own step budget and outcome. The entry may end after any command, and the
+//! proposer sends the remaining ones again.
 
 use jettra_client::wire::ErrorCode;
 
-use super::run_once;
+use super::{conclude, documents, run_once};
 use crate::document::ValueModel;
 use crate::document::steps::{self, StepBudget};
 use crate::error::{Cause, Error};
-use crate::state::command::{Command, Head, KeyRejection};
-use crate::state::model::{Answer, Halt, Outcome};
+use crate::state::command::{Command, Head, KeyRejection, Write};
+use crate::state::model::{Answer, AnswerOrHalt, Halt, Outcome};
 use crate::state::stage::Stage;
 
 /// No further command starts after this many steps, because all other writes wait.
@@ -30,20 +28,46 @@ pub fn is_operation_error(error: &Error) -> bool {
         && !ValueModel::is_mismatch(error)
 }
 
+/// `sequence`: `modify` commands with their own request keys. A retry may therefore group them differently.
 pub(super) fn sequence(
     stage: &mut Stage<'_>,
     head: &Head,
     commands: &[Command],
     is_ordered: bool,
 ) -> Result<Outcome, Halt> {
+    one_by_one(stage, commands.len(), is_ordered, |stage, n| run_once(stage, head, &commands[n]))
+}
+
+/// `unordered_batch`: applies the writes together, or each by itself if one of them is rejected.
+pub(super) fn unordered_batch(stage: &mut Stage<'_>, writes: &[Write]) -> Result<Answer, AnswerOrHalt> {
+    match documents::writes(stage, writes) {
+        Err(AnswerOrHalt::Answer(error)) if is_operation_error(&error) => stage.discard(),
+        result => return result,
+    }
+
+    let superseded = documents::superseded(stage, writes.iter().map(|one| (&one.db, &one.col, one.action.id())));
+    let outcome = one_by_one(stage, writes.len(), false, |stage, n| {
+        let result = documents::single_write(stage, &writes[n], superseded.contains(&n));
+        conclude(stage, result)
+    })?;
+    Ok(outcome.result?)
+}
+
+/// Runs the first of `count` commands, as far as the limits of one entry allow.
+fn one_by_one(
+    stage: &mut Stage<'_>,
+    count: usize,
+    is_ordered: bool,
+    run: impl Fn(&mut Stage<'_>, usize) -> Result<Outcome, Halt>,
+) -> Result<Outcome, Halt> {
     // A finished command cannot be discarded, so the entry must not be deferred later.
     if let Err(deferred) = stage.budget.require_blocking_thread() {
         return Ok(Outcome::of(stage.rev, Err(deferred)));
     }
     let (mut outcomes, mut steps, mut error_bytes) = (Vec::new(), 0_u64, 0);
-    for command in commands {
+    for n in 0..count {
         stage.budget = StepBudget::at_level(stage.core.feature_level);
-        let outcome = run_once(stage, head, command)?;
+        let outcome = run(stage, n)?;
         stage.next_command();
         let is_last = match &outcome.result {
             Ok(_) => false,

@@ -91,6 +91,7 @@ fn op(record: &Record<'_>) -> Result<Op> {
     Ok(match &*record.text("op")? {
         "save" | "rewrite" | "update" | "delete" | "restore_version" => Op::Write(write(record)?),
         "batch" => Op::Batch(record.array("ops", write)?),
+        "unordered_batch" => Op::UnorderedBatch(record.array("ops", write)?),
         "amend" => Op::Amend {
             matched: record.number("matched")?,
             writes: record.array("ops", write)?,

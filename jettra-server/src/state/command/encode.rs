@@ -78,7 +78,9 @@ fn documents_bytes(op: &Op) -> usize {
     };
     match op {
         Op::Write(write) => bytes(write),
-        Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => writes.iter().map(bytes).sum(),
+        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+            writes.iter().map(bytes).sum()
+        }
         Op::Load { documents, .. } => documents.iter().map(|one| one.id.as_str().len() + one.json.len() + 4).sum(),
         _ => 0,
     }
@@ -88,6 +90,7 @@ fn op_name(op: &Op) -> &'static str {
     match op {
         Op::Write(write) => action_name(&write.action),
         Op::Batch(_) => "batch",
+        Op::UnorderedBatch(_) => "unordered_batch",
         Op::Amend { .. } => "amend",
         Op::Modify(_) => "modify",
         Op::Sequence { .. } => "sequence",
@@ -161,7 +164,7 @@ fn request_key(request: &RequestKey, object: &mut Object<'_>) {
 fn op_fields(op: &Op, object: &mut Object<'_>) {
     match op {
         Op::Write(write) => write_fields(write, object),
-        Op::Batch(writes) => batch(writes, object),
+        Op::Batch(writes) | Op::UnorderedBatch(writes) => batch(writes, object),
         Op::Modify(modify) => modify_fields(modify, object),
         Op::Sequence { commands, is_ordered } => {
             object.value("ordered", is_ordered);

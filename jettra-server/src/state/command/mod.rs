@@ -162,7 +162,7 @@ impl Command {
     /// `bad_request`.
     pub fn check_readable(&self, encoded: &Bytes) -> Result<(), Error> {
         // These contain only names and documents, which were validated on arrival.
-        if matches!(self.op, Op::Write(_) | Op::Batch(_) | Op::Load { .. } | Op::Modify(_)) {
+        if matches!(self.op, Op::Write(_) | Op::Batch(_) | Op::UnorderedBatch(_) | Op::Load { .. } | Op::Modify(_)) {
             return Ok(());
         }
         Command::decode(encoded)

@@ -17,7 +17,9 @@ impl Op {
             Op::Write(write) => check_write(write),
             Op::Modify(modify) => modify.col.check_creatable_in(model(&modify.db)),
             Op::Sequence { commands, .. } => commands.iter().try_for_each(|command| command.op.check_names(model)),
-            Op::Batch(writes) | Op::Amend { writes, .. } => writes.iter().try_for_each(check_write),
+            Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } => {
+                writes.iter().try_for_each(check_write)
+            }
             Op::Commit { reads, writes, .. } => {
                 reads.iter().try_for_each(|read| read.col.check_in(model(&read.db)))?;
                 writes.iter().try_for_each(check_write)

@@ -22,6 +22,8 @@ pub enum Op {
     Write(Write),
     /// Writes that are applied atomically and in order. Each sees the earlier ones.
     Batch(Vec<Write>),
+    /// `unordered_batch`: a `batch` whose writes are applied one by one if they fail together.
+    UnorderedBatch(Vec<Write>),
     /// `amend`: writes that were computed from a read. They are applied atomically if no document that was read has
     /// changed and no other one matches now. Otherwise no outcome is stored, and the proposer reads again.
     Amend {

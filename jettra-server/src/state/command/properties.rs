@@ -21,7 +21,7 @@ impl Op {
             Op::Write(write) => write.brings_in(),
             Op::Modify(modify) => modify.update.is_some(),
             Op::Sequence { commands, .. } => commands.iter().any(|command| command.op.brings_in()),
-            Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+            Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
                 writes.iter().any(Write::brings_in)
             }
             Op::Load { .. }
@@ -64,6 +64,7 @@ impl Op {
             self,
             Op::Write(_)
                 | Op::Batch(_)
+                | Op::UnorderedBatch(_)
                 | Op::Amend { .. }
                 | Op::Modify(_)
                 | Op::Sequence { .. }
@@ -83,7 +84,7 @@ impl Op {
             Op::Write(write) => inside(&write.db, &write.col),
             Op::Modify(modify) => inside(&modify.db, &modify.col),
             Op::Sequence { commands, .. } => commands.iter().any(|command| command.op.modifies_staging()),
-            Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+            Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
                 writes.iter().any(|write| inside(&write.db, &write.col))
             }
             Op::Load { db, col, .. }
@@ -101,7 +102,7 @@ impl Op {
         let is_long = |id: &DocumentId| id.as_str().len() > MAX_DOCUMENT_ID;
         match self {
             Op::Write(write) => is_long(write.action.id()),
-            Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+            Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
                 writes.iter().any(|write| is_long(write.action.id()))
             }
             Op::Load { documents, .. } => documents.iter().any(|document| is_long(&document.id)),
@@ -118,6 +119,7 @@ impl Op {
             Op::Commit { reads, .. } if reads.iter().any(|read| read.seen.has_observations()) => {
                 return feature::OBSERVED_READS;
             }
+            Op::UnorderedBatch(_) => return feature::UNORDERED_BATCHES,
             _ if self.has_long_id() => return feature::LONG_IDS,
             Op::Sequence { commands, .. } => {
                 return commands.iter().map(|command| command.op.feature_level()).fold(feature::SEQUENCES, u64::max);

@@ -334,6 +334,7 @@ fn commands() -> Vec<Command> {
         let action = super::CollectionAction::Create { options, validator_level };
         Command::new(Op::Collection { db: db(), name: "users".parse().unwrap(), action })
     }));
+    commands.push(Command::new(Op::UnorderedBatch(vec![write(save("u1"), Some(Condition::Absent))])));
     commands
 }
 

@@ -35,6 +35,7 @@ pub enum Answer {
         document: Option<String>,
     },
     /// The outcomes of the first commands of a `sequence`; the others did not run. Empty if the first was declined.
+    /// Also those of the first writes of an `unordered_batch` that were applied one by one.
     Sequence(Vec<Outcome>),
     /// A command without per-document results.
     Done {

@@ -1,6 +1,6 @@
 //! Computes the effect of a logged command on one document, assuming that the command succeeded.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 
@@ -31,6 +31,8 @@ type Body = Option<Bytes>;
 /// The document writes of one log entry.
 pub(super) struct LoggedWrites {
     writes: BTreeMap<Address, Vec<Write>>,
+    /// The documents with several writes, any of which `apply` may have rejected.
+    ambiguous: BTreeSet<Address>,
     modifies: Vec<Modify>,
     rev: u64,
     time_ms: u64,
@@ -39,7 +41,14 @@ pub(super) struct LoggedWrites {
 
 impl LoggedWrites {
     pub fn new(op: Op, rev: u64, time_ms: u64, level: u64) -> LoggedWrites {
-        let mut all = LoggedWrites { writes: BTreeMap::new(), modifies: Vec::new(), rev, time_ms, level };
+        let mut all = LoggedWrites {
+            writes: BTreeMap::new(),
+            ambiguous: BTreeSet::new(),
+            modifies: Vec::new(),
+            rev,
+            time_ms,
+            level,
+        };
         all.add(op);
         all
     }
@@ -53,6 +62,17 @@ impl LoggedWrites {
             }
             Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
                 writes.into_iter().for_each(|write| self.add(Op::Write(write)));
+            }
+            Op::UnorderedBatch(writes) => {
+                for write in writes {
+                    let address = Address::new(&write.db, &write.col, write.action.id().as_str());
+                    let is_repeated = self.writes.contains_key(&address);
+                    self.ambiguous.extend(is_repeated.then_some(address));
+                    // A second insert of an id is most likely a duplicate.
+                    if !is_repeated || write.condition.is_none() {
+                        self.add(Op::Write(write));
+                    }
+                }
             }
             Op::Load { db, col, documents } => {
                 for action in documents.into_iter().map(Action::Save) {
@@ -74,9 +94,13 @@ impl LoggedWrites {
         self.writes.keys().cloned().chain(modified)
     }
 
-    /// Whether the result is independent of the previous version.
+    /// Whether the result is certain and independent of the previous version.
     pub fn replaces(&self, address: &Address) -> bool {
-        self.writes.get(address).is_some_and(|writes| writes.iter().any(|write| write.action.document().is_some()))
+        !self.ambiguous.contains(address)
+            && self
+                .writes
+                .get(address)
+                .is_some_and(|writes| writes.iter().any(|write| write.action.document().is_some()))
     }
 
     /// Whether `old` satisfies the precondition of the first write.

@@ -33,6 +33,10 @@ fn workload(level: u64) -> Vec<Bytes> {
             write("db", &format!("new{n}"), save("x", "{}")),
             write("db", "c", save(&id, &body.to_string())),
         ]));
+        if level >= feature::UNORDERED_BATCHES {
+            let insert = |id: u64| write_if(Condition::Absent, write("db", "unordered", save(&id.to_string(), "{}")));
+            ops.push(Op::UnorderedBatch(vec![insert(n + 1), insert(n)]));
+        }
         ops.push(Op::Write(write("db", "c", update(&id, if n % 3 == 0 { r#"{"l":[1,1]}"# } else { r#"{"n":0}"# }))));
     }
     let request = |n: u64| match n % 3 {
@@ -45,7 +49,7 @@ fn workload(level: u64) -> Vec<Bytes> {
 
 #[test]
 fn the_state_does_not_depend_on_where_entries_are_deferred() {
-    for level in [feature::APPLY_BUDGET - 1, feature::APPLY_BUDGET] {
+    for level in [feature::APPLY_BUDGET - 1, feature::APPLY_BUDGET, feature::LEVEL] {
         let commands = workload(level);
         let entries: Vec<LogEntry<'_>> = (commands.iter().zip(1..))
             .map(|(bytes, index)| LogEntry { index, position: b"position", payload: Payload::Command(bytes) })

@@ -1,0 +1,152 @@
+//! Completes a batch: counts its documents, or after a failure writes the acceptable ones in smaller steps.
+
+use std::collections::VecDeque;
+
+use jettra_client::wire::ErrorCode;
+use tokio::runtime::Handle;
+
+use super::{BATCH, Lined, Loader, Mode, excerpt};
+use crate::document::CollectionName;
+use crate::document::extended::id::for_client;
+use crate::error::{Cause, Error, Result};
+use crate::feature;
+use crate::state::{Answer, Outcome, RULES, is_operation_error};
+
+/// The fewest that are written at once where some cannot be.
+const LEAST: usize = 16;
+/// Documents that may be sent in vain for one batch, until those before a wrong one are not kept together any more.
+const REFUSED: usize = 16 * BATCH;
+
+/// Documents of a batch that was refused, in their order; with the error, those that are not tried again.
+type Waiting = VecDeque<(Lined, Option<Error>)>;
+
+impl Loader {
+    /// Waits until the batch under way is written. What keeps it from that is told or passed over, and the rest written.
+    pub(super) fn settle(&mut self) -> Result<()> {
+        let Some((mut batch, mut written)) = self.under_way.take() else { return Ok(()) };
+        let (mut waiting, mut refused) = (Waiting::new(), 0);
+        loop {
+            let done = Handle::current().block_on(written).map_err(|e| Error::internal(e.to_string()))?;
+            let next =
+                match done.and_then(|done| done.outcome.result.map(|result| (result, done.index, done.outcome.rev))) {
+                    Ok((Answer::Sequence(outcomes), index, _)) => {
+                        self.report.index = Some(index);
+                        self.size.resize(2 * outcomes.len());
+                        self.record_each(batch, outcomes, &mut waiting)?;
+                        self.size.documents()
+                    }
+                    Ok((answer, index, rev)) => {
+                        self.report.index = Some(index);
+                        self.record(&batch, &answer, rev);
+                        if batch.len() >= self.size.documents() {
+                            self.size.grow();
+                        }
+                        self.size.documents()
+                    }
+                    // The first document of a step has exceeded the limit by itself.
+                    Err(error) if error.operation() != Some(0) && self.size.shrink_at_limit(batch.len(), &error) => {
+                        requeue(batch, &mut waiting);
+                        self.size.documents()
+                    }
+                    Err(error) => {
+                        self.size.resize((self.size.documents() / 2).max(LEAST));
+                        self.is_unordered = self.size.documents() == LEAST && self.may_skip_in_apply()?;
+                        refused += batch.len();
+                        match self.pass_over(batch, error, &mut waiting)? {
+                            0 => self.size.documents(),
+                            // They may refer to each other. But where each refers to the next, one after the other would fail.
+                            before if refused <= REFUSED => before,
+                            before => before.min(self.size.documents()),
+                        }
+                    }
+                };
+            while let Some(((line, document), Some(error))) = waiting.pop_front_if(|(_, error)| error.is_some()) {
+                self.refuse(line, &excerpt(&document.json), &error)?;
+            }
+            if waiting.is_empty() {
+                return Ok(());
+            }
+            let next = waiting.iter().take(next).take_while(|(_, error)| error.is_none()).count();
+            batch = waiting.drain(..next).map(|(one, _)| one).collect();
+            written = self.write(&batch)?;
+        }
+    }
+
+    /// Whether `apply` can write the documents one by one. A merge must retry a conflict, a restore needs the limits of
+    /// `load`, and rules may require that documents are written together.
+    fn may_skip_in_apply(&self) -> Result<bool> {
+        let (db, col) = &self.place;
+        let state = self.service.cluster.state()?;
+        let is_restore = self.report.written.is_some();
+        let has_rules = col.as_str() == RULES || state.count(db, &CollectionName::parse(RULES)?) > 0;
+        let is_supported = state.feature_level() >= feature::UNORDERED_BATCHES;
+        Ok(self.skips && is_supported && self.mode != Mode::Merge && !is_restore && !has_rules)
+    }
+
+    /// Counts documents that were written at revision `rev`.
+    fn record(&mut self, documents: &[Lined], answer: &Answer, rev: u64) {
+        if let Some(written) = &mut self.report.written {
+            documents.iter().for_each(|(_, document)| written.add(document.id.as_str(), rev, &document.json));
+        }
+        self.report.count += documents.len() as u64;
+        self.report.replaced += match answer {
+            Answer::Loaded { replaced } => *replaced,
+            Answer::Written(results) if self.is_unordered => results.iter().filter(|one| one.existed).count() as u64,
+            _ => self.expected_replaced,
+        };
+    }
+
+    /// Records the outcomes of the first documents of an unordered batch, and requeues the others.
+    fn record_each(&mut self, mut batch: Vec<Lined>, outcomes: Vec<Outcome>, waiting: &mut Waiting) -> Result<()> {
+        debug_assert!((1..=batch.len()).contains(&outcomes.len()));
+        requeue(batch.split_off(outcomes.len()), waiting);
+
+        for ((line, document), outcome) in batch.into_iter().zip(outcomes) {
+            match outcome.result {
+                Ok(answer) => self.record(&[(line, document)], &answer, outcome.rev),
+                Err(error) if is_operation_error(&error) => self.refuse(line, &excerpt(&document.json), &error)?,
+                Err(error) => return Err(self.stop(error)),
+            }
+        }
+        Ok(())
+    }
+
+    /// Has the documents of a batch wait, with the error for the one for which it was refused. Says how many stand before that.
+    fn pass_over(&mut self, batch: Vec<Lined>, error: Error, waiting: &mut Waiting) -> Result<usize> {
+        let is_of_one = !crate::document::ValueModel::is_mismatch(&error)
+            && matches!(
+                error.code(),
+                ErrorCode::Conflict
+                    | ErrorCode::ValidationFailed
+                    | ErrorCode::BadRequest
+                    | ErrorCode::NotFound
+                    | ErrorCode::TooLarge
+            );
+        let place = error.operation().map(|place| place as usize);
+        // Of two with the same unique key the first is written first, whichever of them is named.
+        let other = error.unique_key_holder();
+        let other = other.and_then(|other| {
+            batch.iter().rposition(|(_, document)| for_client(document.id.as_str(), None, self.model) == other)
+        });
+        let later = other.filter(|other| place.is_some_and(|place| *other > place));
+        let place =
+            later.or(place).or((batch.len() == 1).then_some(0)).filter(|place| is_of_one && *place < batch.len());
+        let Some(place) = place else { return Err(self.stop(error)) };
+        let is_tried_again = match error.code() {
+            _ if later.is_some() => true,
+            // It is there after all.
+            ErrorCode::Conflict if self.mode == Mode::Merge => {
+                error.has_cause(Cause::RevisionMismatch) && self.known.insert(batch[place].1.id.to_string())
+            }
+            _ => false,
+        };
+        requeue(batch, waiting);
+        waiting[place].1 = (!is_tried_again).then_some(error);
+        Ok(place)
+    }
+}
+
+/// Makes `documents` the next ones to be written.
+fn requeue(documents: Vec<Lined>, waiting: &mut Waiting) {
+    documents.into_iter().rev().for_each(|one| waiting.push_front((one, None)));
+}
