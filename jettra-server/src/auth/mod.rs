@@ -90,7 +90,7 @@ impl Principal {
 
     /// The credentials that a command carries, so that the leader and `apply` can check them again.
     pub fn by(&self) -> Option<By> {
-        let by = By { user: self.name.clone(), rev: self.rev, token: self.token.clone() };
+        let by = By { user: self.name.as_str().into(), rev: self.rev, token: self.token.clone() };
         Some(by).filter(|by| !by.user.is_empty())
     }
 
@@ -228,7 +228,7 @@ impl Auth {
     ) -> Result<Principal> {
         if self.is_protected_mode() {
             self.check_mode_is_known()?;
-            let is_member = self.cluster.local.identity.get().membership.is_some();
+            let is_member = self.cluster.local.identity.is_member();
             match &self.configured {
                 Some(_) if is_member && basis == Basis::Cluster => self.wait_until_set().await?,
                 // Without a cluster or a leader, the configured password is checked directly.
@@ -241,8 +241,7 @@ impl Auth {
                 // This node may have been down when a password was set.
                 None if is_member && basis == Basis::ThisNode => self.cluster.routing.reads.catch_up_if_led().await,
                 None if is_member => {
-                    let caught_up =
-                        self.cluster.routing.reads.catch_up_once(&Call::internal(Duration::from_secs(5))).await;
+                    let caught_up = self.cluster.routing.reads.catch_up_once(Duration::from_secs(5)).await;
                     caught_up.map_err(|e| match e.code() {
                         ErrorCode::NoLeader => Error::no_leader(format!(
                             "this node has not been able to check since it started whether a password is set: {}",
@@ -256,7 +255,8 @@ impl Auth {
         }
         if self.is_protected_mode() {
             origin.check_owner().await?;
-            return self.in_protected_mode(parse_credentials(authorization).ok(), origin, basis).await;
+            let credentials = authorization.and_then(|header| parse_credentials(Some(header)).ok());
+            return self.in_protected_mode(credentials, origin, basis).await;
         }
         self.authenticate(&parse_credentials(authorization)?, origin, basis).await
     }

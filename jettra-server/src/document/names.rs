@@ -3,6 +3,7 @@
 use std::borrow::Borrow;
 use std::fmt;
 
+use smol_str::SmolStr;
 use unicode_normalization::char::is_combining_mark;
 use unicode_normalization::{UnicodeNormalization, is_nfc};
 
@@ -36,7 +37,7 @@ macro_rules! names {
     ($($(#[$doc:meta])* $name:ident: $check:ident;)*) => {
         $($(#[$doc])*
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub struct $name(Box<str>);
+        pub struct $name(SmolStr);
 
         // A node's name needs not all of them.
         #[allow(dead_code)]
@@ -52,7 +53,7 @@ macro_rules! names {
             pub fn of_the_log(name: &str) -> Result<Self> {
                 let is_sane = (1..=MAX_NAME_BYTES).contains(&name.len())
                     && !name.starts_with('.')
-                    && !name.contains(|c: char| c.is_ascii_control() || c == '/');
+                    && !name.bytes().any(|byte| byte.is_ascii_control() || byte == b'/');
                 if is_sane { Ok($name(name.into())) } else { $check(name).map(|()| $name(name.into())) }
             }
 
@@ -184,7 +185,7 @@ impl CollectionName {
 
 /// A document's `_id`: 1 to 512 bytes of UTF-8, or in a `bson` database the key of a value.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct DocumentId(Box<str>);
+pub struct DocumentId(SmolStr);
 
 text_type!(DocumentId);
 

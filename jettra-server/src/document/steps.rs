@@ -36,13 +36,19 @@ impl StepBudget {
 
     /// The budget of a command at a feature level. Below [`feature::APPLY_BUDGET`] steps are counted but not limited.
     pub fn at_level(level: u64) -> StepBudget {
-        StepBudget::new(if level >= feature::APPLY_BUDGET { MAX_STEPS } else { u64::MAX })
+        StepBudget::new(StepBudget::limit_at(level))
     }
 
-    /// The same budget, which also stops the command after `allowance` steps; see [`StepBudget::is_deferred`].
-    #[must_use]
-    pub fn with_allowance(self, allowance: u64) -> StepBudget {
-        StepBudget { allowance, ..self }
+    fn limit_at(level: u64) -> u64 {
+        if level >= feature::APPLY_BUDGET { MAX_STEPS } else { u64::MAX }
+    }
+
+    /// Starts the budget of the next command, which also stops after `allowance` steps; see [`StepBudget::is_deferred`].
+    pub fn restart(&mut self, level: u64, allowance: u64) {
+        debug_assert_eq!(Rc::strong_count(&self.used), 1, "no clone outlives its command");
+        self.used.set(0);
+        self.limit = StepBudget::limit_at(level);
+        self.allowance = allowance;
     }
 
     /// Counts steps that are about to be taken.

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use axum::http::header::AUTHORIZATION;
+use axum::http::header::{AUTHORIZATION, X_CONTENT_TYPE_OPTIONS};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, Response};
 use jettra_client::wire::ErrorCode;
@@ -15,10 +15,11 @@ use crate::error::{Cause, Error, Result};
 use crate::http::app::App;
 use crate::http::body;
 use crate::http::conn::info::ConnectionInfo;
+use crate::http::header_names::{INDEX, LEADER, NODE, REQUEST_ID, RESOURCE_POLICY, ROLE};
 use crate::http::meter::Meter;
 use crate::http::proxy::client as proxy;
 use crate::http::request::{Query, Request, RequestHead, call};
-use crate::http::response::{self, insert};
+use crate::http::response::{self, insert, insert_copy};
 use crate::http::route::{Access, Kind, Route};
 use crate::http::routes::health;
 use crate::http::routes::system::LIVEZ;
@@ -38,7 +39,7 @@ pub(super) async fn serve(
     let id = span::id(&parts.headers);
     let span = span::of(route, &id, &parts);
     let (mut answered, known) = enter(&app, route, parts, body, &id).instrument(span).await;
-    insert(answered.headers_mut(), span::HEADER, id);
+    insert_copy(answered.headers_mut(), REQUEST_ID, &id);
     meter.record(answered.status(), started.elapsed());
     finish(&app, answered, known)
 }
@@ -136,7 +137,7 @@ async fn enter(
             // Boxed, to keep the future of every other request small.
             Some(owner) => Box::pin(proxy::to_owner(&app.service, &owner, &request)).await,
             None => {
-                let run = || (route.handler)(app.clone(), request.attempt());
+                let run = || (route.handler)(app, &request);
                 app.service.with_current_models(&request.context, run).await
             }
         };
@@ -239,22 +240,22 @@ async fn principal(
 pub(super) fn finish(app: &App, mut response: Response<axum::body::Body>, known: bool) -> Response<axum::body::Body> {
     let headers = response.headers_mut();
     // An answer is what its type says, and for pages of this node alone.
-    insert(headers, "x-content-type-options", "nosniff");
-    insert(headers, "cross-origin-resource-policy", "same-origin");
+    insert(headers, X_CONTENT_TYPE_OPTIONS, "nosniff");
+    insert(headers, RESOURCE_POLICY, "same-origin");
     if !known {
-        headers.remove("x-jettra-index");
+        headers.remove(INDEX);
         return response;
     }
-    insert(headers, "x-jettra-node", app.service.cluster.name());
+    insert(headers, NODE, app.service.cluster.name());
     let (role, leader) = app.service.cluster.status.renderer.standing();
-    insert(headers, "x-jettra-role", role.as_str());
+    insert(headers, ROLE, role.as_str());
     if let Some(consensus) = app.service.cluster.running()
-        && !headers.contains_key("x-jettra-index")
+        && !headers.contains_key(INDEX)
     {
-        insert(headers, "x-jettra-index", consensus.applied_index().to_string());
+        insert(headers, INDEX, consensus.applied_index().to_string());
     }
     if let Some((_, url)) = leader {
-        insert(headers, "x-jettra-leader", url);
+        insert(headers, LEADER, url);
     }
     response
 }

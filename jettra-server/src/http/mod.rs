@@ -16,6 +16,7 @@ mod body;
 mod body_fields;
 mod cluster_feed;
 mod conn;
+mod header_names;
 mod meter;
 mod middleware;
 mod openapi;

@@ -6,11 +6,13 @@ use std::str::FromStr;
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
+use axum::http::header::{IF_MATCH, IF_NONE_MATCH};
 use axum::http::{HeaderMap, Method};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use sha2::{Digest, Sha256};
+use smol_str::SmolStr;
 
 use crate::auth::{Origin, Principal};
 use crate::cluster::{AssumedModels, Call};
@@ -52,7 +54,7 @@ pub struct RequestHead {
 /// A query's parameters, decoded.
 #[derive(Debug, Clone, Default)]
 pub struct Query {
-    values: BTreeMap<String, String>,
+    values: BTreeMap<SmolStr, SmolStr>,
 }
 
 impl Query {
@@ -78,12 +80,12 @@ impl Query {
 
     /// These parameters.
     pub fn of(values: impl IntoIterator<Item = (String, String)>) -> Self {
-        Query { values: values.into_iter().collect() }
+        Query { values: values.into_iter().map(|(name, value)| (name.into(), value.into())).collect() }
     }
 
     /// Adds or replaces a parameter.
     pub fn set(&mut self, name: String, value: String) {
-        self.values.insert(name, value);
+        self.values.insert(name.into(), value.into());
     }
 
     /// The parameters, decoded.
@@ -93,12 +95,12 @@ impl Query {
 
     /// The parameters' names.
     pub fn names(&self) -> impl Iterator<Item = &str> {
-        self.values.keys().map(String::as_str)
+        self.values.keys().map(SmolStr::as_str)
     }
 
     /// A parameter's value.
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.values.get(name).map(String::as_str)
+        self.values.get(name).map(SmolStr::as_str)
     }
 
     /// A parameter that must be there.
@@ -183,15 +185,15 @@ impl Request {
         request
     }
 
-    /// A copy for one run of the handler. The first copy takes the upload.
-    pub fn attempt(&self) -> Request {
+    /// A copy, for a handler that changes the request or keeps it beyond its response.
+    pub fn without_upload(&self) -> Request {
         Request {
             method: self.method.clone(),
             path: self.path.clone(),
             query: self.query.clone(),
             headers: self.headers.clone(),
             body: self.body.clone(),
-            upload: Mutex::new(self.upload.lock().take()),
+            upload: Mutex::default(),
             origin: self.origin.clone(),
             context: self.context.clone(),
         }
@@ -225,7 +227,7 @@ impl Request {
     /// # Errors
     /// `bad_request` for other values than `"<rev>"` and `*`.
     pub fn precondition(&self) -> Result<Option<Condition>> {
-        if self.headers.contains_key("if-match") && self.headers.contains_key("if-none-match") {
+        if self.headers.contains_key(IF_MATCH) && self.headers.contains_key(IF_NONE_MATCH) {
             return Err(Error::bad_request("send If-Match or If-None-Match, not both"));
         }
         if let Some(text) = self.header("if-match")? {
@@ -396,13 +398,13 @@ fn without_value(error: &serde_json::Error) -> String {
 }
 
 /// Percent-encoded UTF-8, with `+` for blanks.
-fn decoded(text: &str) -> Option<String> {
-    if !text.contains(['+', '%']) {
-        return Some(text.to_owned());
+fn decoded(text: &str) -> Option<SmolStr> {
+    if !text.bytes().any(|byte| matches!(byte, b'+' | b'%')) {
+        return Some(text.into());
     }
     let text = text.replace('+', " ");
     let decoded = percent_encoding::percent_decode_str(&text).decode_utf8().ok()?;
-    Some(decoded.into_owned())
+    Some(decoded.into())
 }
 
 fn not_utf8(what: &str) -> Error {

@@ -3,15 +3,17 @@
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::http::header::{CONTENT_TYPE, RETRY_AFTER};
+use axum::http::header::{CONTENT_TYPE, ETAG, IntoHeaderName, RETRY_AFTER};
 use axum::http::{HeaderMap, HeaderValue, StatusCode};
 use bytes::Bytes;
 use futures_util::StreamExt as _;
 use jettra_client::wire::{ErrorCode, StatusAnswer};
 use serde::Serialize;
+use smol_str::{ToSmolStr as _, format_smolstr};
 
 use crate::error::{Cause, Error, Result};
 use crate::http::conn::response_body;
+use crate::http::header_names::INDEX;
 use crate::net::connection::Connection;
 use crate::service::documents::Written;
 use crate::service::query::QueryResult;
@@ -200,10 +202,10 @@ impl Response {
         headers.reserve(USUAL_HEADERS);
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(self.content_type));
         if let Some(rev) = self.etag {
-            insert(headers, "etag", format!("\"{rev}\""));
+            insert_copy(headers, ETAG, &format_smolstr!("\"{rev}\""));
         }
         if let Some(index) = self.index {
-            insert(headers, "x-jettra-index", index.to_string());
+            insert_copy(headers, INDEX, &index.to_smolstr());
         }
         for (name, value) in self.headers {
             insert(headers, name, value);
@@ -228,10 +230,15 @@ fn body(chunks: ChunkStream) -> Body {
 }
 
 /// Adds a header whose value may come from configuration; one that cannot be a header is left out.
-pub fn insert(headers: &mut HeaderMap, name: &'static str, value: impl Into<Bytes>) {
+pub fn insert(headers: &mut HeaderMap, name: impl IntoHeaderName, value: impl Into<Bytes>) {
     if let Ok(value) = HeaderValue::from_maybe_shared(value.into()) {
         headers.insert(name, value);
     }
+}
+
+/// Like [`insert`], for a borrowed value.
+pub(super) fn insert_copy(headers: &mut HeaderMap, name: impl IntoHeaderName, value: &str) {
+    insert(headers, name, Bytes::copy_from_slice(value.as_bytes()));
 }
 
 /// An error as its JSON body, with the status of its code.

@@ -58,7 +58,7 @@ impl Kind {
     }
 }
 
-pub type Handler = fn(Arc<App>, Request) -> Pin<Box<dyn Future<Output = Result<Response>> + Send>>;
+pub type Handler = for<'a> fn(&'a Arc<App>, &'a Request) -> Pin<Box<dyn Future<Output = Result<Response>> + Send + 'a>>;
 
 /// One row of an area's table.
 pub struct Route {
@@ -192,7 +192,7 @@ macro_rules! route {
             own_parameters: &[$($parameter),*],
             body_database: [$($field,)? ""][0],
             body: [$($body,)? crate::http::body_fields::BodyKind::NONE][0],
-            handler: |app, request| Box::pin(async move { $handler(&app, request).await }),
+            handler: |app, request| Box::pin($handler(app, request)),
         }
     };
 }

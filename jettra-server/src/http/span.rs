@@ -9,26 +9,26 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use axum::http::HeaderMap;
 use axum::http::request::Parts;
+use smol_str::{SmolStr, format_smolstr};
 use tracing::Span;
 use tracing::field::Empty;
 
 use crate::auth::Principal;
 use crate::http::conn::info::ends;
+use crate::http::header_names::REQUEST_ID;
 use crate::http::route::{Kind, Route};
 
-/// Where a request and its answer carry the id.
-pub(super) const HEADER: &str = "x-request-id";
 /// Bytes in the longest id that is taken from a client.
 const LONGEST: usize = 64;
 
 /// The request's id: the client's, where it can stand in a log line as it is.
-pub(super) fn id(headers: &HeaderMap) -> String {
+pub(super) fn id(headers: &HeaderMap) -> SmolStr {
     static PROCESS: LazyLock<String> = LazyLock::new(crate::sys::random::hex::<4>);
     static NEXT: AtomicU64 = AtomicU64::new(1);
-    let given = headers.get(HEADER).and_then(|value| value.to_str().ok());
+    let given = headers.get(REQUEST_ID).and_then(|value| value.to_str().ok());
     match given.filter(|id| is_plain(id)) {
-        Some(id) => id.to_owned(),
-        None => format!("{}-{:x}", *PROCESS, NEXT.fetch_add(1, Ordering::Relaxed)),
+        Some(id) => id.into(),
+        None => format_smolstr!("{}-{:x}", *PROCESS, NEXT.fetch_add(1, Ordering::Relaxed)),
     }
 }
 
@@ -74,7 +74,7 @@ mod tests {
     fn a_clients_id_is_taken_where_it_can_stand_in_a_log_line() {
         let with = |given: &str| {
             let mut headers = HeaderMap::new();
-            headers.insert(HEADER, given.parse().unwrap());
+            headers.insert(REQUEST_ID, given.parse().unwrap());
             id(&headers)
         };
         assert_eq!(with("order-7.a:b_C"), "order-7.a:b_C");

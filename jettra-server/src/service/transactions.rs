@@ -186,7 +186,7 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
     };
     let of = tokio::time::timeout(context.call.left(), transaction.written_models()).await.map_err(|_| in_use())?;
     let call = Call {
-        models: Models { default: context.call.models.default_model(), of }.into(),
+        models: Models { default: context.call.models.default_model(), of: of.into() }.into(),
         bypasses_validation: transaction.has_bypassed_validation(),
         ..context.call.clone()
     };

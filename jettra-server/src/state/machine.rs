@@ -17,7 +17,6 @@ use super::positions::DirectoryCache;
 use super::stage::{Gaps, ScanCache, Stage};
 use super::timeline::Timeline;
 use super::view::View;
-use crate::document::steps::StepBudget;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::Error;
 use crate::storage::keys::{self, CollectionId};
@@ -99,9 +98,14 @@ impl State {
     /// The last applied entry. It may not be in a checkpoint yet.
     pub fn applied(&self) -> Applied {
         let view = self.view();
-        let meta = view.meta.clone();
-        let rev = view.rev();
-        Applied { index: meta.index, rev, position: meta.position, membership: meta.membership, time_ms: meta.time_ms }
+        let meta = &view.meta;
+        Applied {
+            index: meta.index,
+            rev: view.rev(),
+            position: Bytes::copy_from_slice(&meta.position),
+            membership: meta.membership.clone(),
+            time_ms: meta.time_ms,
+        }
     }
 
     /// The index in the log of the entry with this revision.
@@ -156,7 +160,7 @@ impl State {
                     let before = is_limited.then(|| stage.meta.clone());
                     stage.begin(entry.index, entry.position)?;
                     stage.start_redo();
-                    stage.budget = StepBudget::at_level(stage.core.feature_level).with_allowance(allowance);
+                    stage.budget.restart(stage.core.feature_level, allowance);
                     let outcome = apply::entry(stage, entry.index, &entry.payload)?;
                     if let Some(before) = before {
                         is_deferred = stage.budget.is_deferred();

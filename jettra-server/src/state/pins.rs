@@ -70,7 +70,7 @@ impl Pin {
     }
 
     /// The encoded Raft log id of the pinned revision.
-    pub fn position(&self) -> &Bytes {
+    pub fn position(&self) -> &[u8] {
         &self.0.view.meta.position
     }
 

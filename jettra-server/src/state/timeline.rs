@@ -31,7 +31,9 @@ impl Timeline {
     }
 
     fn second_of(&self, rev: u64) -> Option<u64> {
-        self.0.range(..=rev).next_back().map(|(_, second)| *second)
+        // Every write asks for the newest second.
+        let newest = self.0.last_key_value().filter(|(first, _)| **first <= rev);
+        newest.or_else(|| self.0.range(..=rev).next_back()).map(|(_, second)| *second)
     }
 
     fn first_rev_from(&self, second: u64) -> Option<u64> {

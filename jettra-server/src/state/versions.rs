@@ -33,7 +33,7 @@ impl<R: Records> Versions<'_, R> {
 
     /// The record in `CURRENT`.
     pub fn current(&self) -> Result<Option<Envelope>, Halt> {
-        self.envelope(&keys::current(self.collection, self.id))
+        self.envelope(&keys::short_current(self.collection, self.id))
     }
 
     /// The tombstone that was moved out of `CURRENT`. It is outdated if the document has a record there again.

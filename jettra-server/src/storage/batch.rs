@@ -41,13 +41,13 @@ pub struct Batch {
 
 impl Batch {
     /// Sets `key` to `value`.
-    pub fn put(&mut self, key: Vec<u8>, value: Bytes) {
-        self.add(key[..].into(), Write::Put(value));
+    pub fn put(&mut self, key: impl AsRef<[u8]>, value: Bytes) {
+        self.add(key.as_ref().into(), Write::Put(value));
     }
 
     /// Sets `key`, which has never been set before, to `value`.
-    pub fn create(&mut self, key: Vec<u8>, value: Bytes) {
-        self.add(key[..].into(), Write::Create(value));
+    pub fn create(&mut self, key: impl AsRef<[u8]>, value: Bytes) {
+        self.add(key.as_ref().into(), Write::Create(value));
     }
 
     /// Removes `key`; nothing happens where it is absent.
@@ -107,12 +107,19 @@ impl Batch {
     }
 
     /// Adds the writes of `later`, which count over its own.
-    pub fn append(&mut self, later: Batch) {
+    pub fn append(&mut self, mut later: Batch) {
+        self.take_from(&mut later);
+    }
+
+    /// Like [`Self::append`], and leaves `later` empty for reuse.
+    pub fn take_from(&mut self, later: &mut Batch) {
         if self.is_empty() {
-            *self = later;
+            std::mem::swap(self, later);
             return;
         }
-        for (key, write) in later.writes.into_pairs() {
+
+        later.bytes = 0;
+        for (key, write) in later.writes.drain() {
             self.add(key, write);
         }
     }

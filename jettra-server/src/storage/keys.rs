@@ -19,6 +19,7 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
+use smallvec::SmallVec;
 
 /// What the store is, and up to where it has applied.
 pub const META: u8 = 0x01;
@@ -54,6 +55,9 @@ impl fmt::Display for CollectionId {
     }
 }
 
+/// A key that is built for one lookup or write. It needs an allocation only for a long id.
+pub type ShortKey = SmallVec<[u8; 64]>;
+
 /// `META`, name.
 pub fn meta(name: &str) -> Vec<u8> {
     join(META, &[name.as_bytes()])
@@ -61,7 +65,12 @@ pub fn meta(name: &str) -> Vec<u8> {
 
 /// `CURRENT`, collection, document id.
 pub fn current(collection: CollectionId, id: &str) -> Vec<u8> {
-    join(CURRENT, &[&collection.0.to_be_bytes(), id.as_bytes()])
+    short_current(collection, id).to_vec()
+}
+
+/// [`current`] as a [`ShortKey`].
+pub fn short_current(collection: CollectionId, id: &str) -> ShortKey {
+    join_short(CURRENT, &[&collection.0.to_be_bytes(), id.as_bytes()])
 }
 
 /// Whether `key` equals `current(collection, id)`, without building that key.
@@ -113,7 +122,12 @@ pub fn is_queried(key: &[u8]) -> bool {
 
 /// `CHANGES`, rev, n.
 pub fn change(rev: u64, n: u32) -> Vec<u8> {
-    join(CHANGES, &[&rev.to_be_bytes(), &n.to_be_bytes()])
+    short_change(rev, n).to_vec()
+}
+
+/// [`change`] as a [`ShortKey`].
+pub fn short_change(rev: u64, n: u32) -> ShortKey {
+    join_short(CHANGES, &[&rev.to_be_bytes(), &n.to_be_bytes()])
 }
 
 /// `BACKLOG`, rev, n.
@@ -176,6 +190,14 @@ pub fn after_prefix(prefix: &[u8]) -> Option<Vec<u8>> {
     let mut next = prefix[..=keep].to_vec();
     next[keep] += 1;
     Some(next)
+}
+
+fn join_short(space: u8, parts: &[&[u8]]) -> ShortKey {
+    let mut key = ShortKey::from_slice(&[space]);
+    for part in parts {
+        key.extend_from_slice(part);
+    }
+    key
 }
 
 fn join(space: u8, parts: &[&[u8]]) -> Vec<u8> {

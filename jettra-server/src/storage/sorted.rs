@@ -128,9 +128,12 @@ impl<V> Sorted<V> {
         leaves.flat_map(move |leaf| leaf.between(&from, &to))
     }
 
-    /// All pairs, in order.
-    pub fn into_pairs(self) -> impl Iterator<Item = (Key, V)> {
-        std::iter::once(self.first).chain(self.others.into_values()).flat_map(|leaf| leaf.pairs)
+    /// Removes all pairs, in order. The first leaf keeps its memory.
+    pub fn drain(&mut self) -> impl Iterator<Item = (Key, V)> {
+        self.len = 0;
+        self.first.next = 0;
+        let others = std::mem::take(&mut self.others).into_values().flat_map(|leaf| leaf.pairs);
+        self.first.pairs.drain(..).chain(others)
     }
 }
 
@@ -179,7 +182,7 @@ mod tests {
                     prop_assert!(found().eq(wanted()) && found().rev().eq(wanted().rev()));
                 }
             }
-            prop_assert!(map.into_pairs().eq(model));
+            prop_assert!(map.drain().eq(model));
         }
     }
 }

@@ -233,7 +233,7 @@ impl Transactions {
     fn note_end(&self, id: &str, why: String, left: Left) {
         let mut held = self.0.lock();
         if let Some(transaction) = held.open.remove(id) {
-            let user = transaction.by.as_ref().map(|by| by.user.clone());
+            let user = transaction.by.as_ref().map(|by| by.user.to_string());
             held.ended.insert(id.to_owned(), Ended { at: Instant::now(), why, left, user });
             held.order.push_back(id.to_owned());
             held.forget(MOST_REMEMBERED);
@@ -248,7 +248,7 @@ impl Transactions {
     /// The revision at which the writes of this user's transaction were applied, if this node remembers it.
     pub fn written_at(&self, id: &str, by: Option<&By>) -> Option<u64> {
         let held = self.0.lock();
-        let ended = held.ended.get(id).filter(|ended| ended.user.as_ref() == by.map(|by| &by.user))?;
+        let ended = held.ended.get(id).filter(|ended| ended.user.as_deref() == by.map(|by| by.user.as_str()))?;
         if let Left::Written(rev) = ended.left { Some(rev) } else { None }
     }
 

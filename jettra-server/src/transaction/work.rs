@@ -208,7 +208,7 @@ impl Work {
 
 /// By which a commit is carried out once, however often it is asked for.
 pub fn key(id: &str, by: Option<&By>) -> RequestKey {
-    let principal = by.map_or_else(String::new, |by| by.user.clone());
+    let principal = by.map_or_else(String::new, |by| by.user.to_string());
     // No Idempotency-Key of a client has a control character.
     RequestKey::Key { principal, key: format!("tx\u{1f}{id}"), hash: String::new() }
 }

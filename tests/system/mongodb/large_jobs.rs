@@ -77,7 +77,7 @@ async fn every_job_takes_smaller_steps_at_the_work_limit() {
     }
 
     // No step is small enough for these documents.
-    let grow = doc! { "$set": { "text": "x".repeat(30_000) } };
+    let grow = doc! { "$set": { "text": vec!["x".repeat(3_000); 20] } };
     let update = doc! { "update": "source", "updates": [{ "q": {}, "u": &grow, "multi": true }] };
     connection.run(db, update).await.error(10334);
     for stage in [doc! { "$out": "out" }, doc! { "$merge": "out" }] {

@@ -43,7 +43,7 @@ impl AssumedModels {
     /// Records the result of a catalog lookup. The first one counts, because values may already be encoded for it.
     pub fn assume(&self, db: &DatabaseName, found: Option<ValueModel>) {
         let models = &mut self.0.lock().models;
-        models.of.entry(db.to_string()).or_insert(found.unwrap_or(models.default));
+        models.of.add(db.as_str(), found.unwrap_or(models.default));
     }
 
     /// Compares the assumptions with the newest catalog of `state`.

@@ -125,8 +125,7 @@ impl PeriodicTask for Comparison {
             return;
         }
         if !self.has_started {
-            let call = Call::internal(LIMIT);
-            self.has_started = cx.reads.catch_up_once(&call).await.is_ok() && propose(cx, true).await;
+            self.has_started = cx.reads.catch_up_once(LIMIT).await.is_ok() && propose(cx, true).await;
         }
         if consensus.standing().0 != ServerState::Leader {
             // What this node knew as the leader is the next leader's to tell.

@@ -43,7 +43,7 @@ async fn report(cx: &TaskContext) -> io::Result<()> {
     let dir = cx.local.options().data_dir.clone();
     let Some(incident) = tokio::task::spawn_blocking(move || Incident::load(&dir)).await? else { return Ok(()) };
     metrics::gauge!("jettra_corruption_timestamp_seconds").set((incident.found_ms / 1000) as f64);
-    cx.reads.catch_up_once(&Call::internal(EVENT_TIMEOUT)).await.map_err(io::Error::other)?;
+    cx.reads.catch_up_once(EVENT_TIMEOUT).await.map_err(io::Error::other)?;
     let name = cx.local.name();
     for (kind, message) in [
         (EventKind::Alarm, format!("{name} found corruption: {}", incident.cause)),

@@ -16,6 +16,9 @@ pub(crate) struct Fields<'a> {
     end: u8,
 }
 
+/// The key of a field, without its quotes, and the value, both as written.
+pub(crate) type RawField<'a> = (&'a [u8], &'a [u8]);
+
 /// One field; the key of an array's element is empty.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Field<'a> {
@@ -72,7 +75,7 @@ impl<'a> Fields<'a> {
     pub fn find(&mut self, name: &str) -> Option<&'a [u8]> {
         while self.at + 1 < self.json.len() {
             let (raw_key, has_escape, value) = self.raw_field().ok()?;
-            if is_same(raw_key, name.as_bytes()) || (has_escape && unescaped(raw_key) == name) {
+            if is_same_key(raw_key, name.as_bytes()) || (has_escape && unescaped(raw_key) == name) {
                 return self.json.get(value);
             }
         }
@@ -92,6 +95,16 @@ impl<'a> Fields<'a> {
         None
     }
 
+    /// The next field, without decoding its key.
+    #[inline]
+    pub fn next_raw(&mut self) -> Result<Option<RawField<'a>>, JsonError> {
+        if self.at + 1 >= self.json.len() {
+            return Ok(None);
+        }
+        let (raw_key, _, value) = self.raw_field().map_err(|at| JsonError::new("broken JSON", at))?;
+        Ok(Some((raw_key, &self.json[value])))
+    }
+
     /// The next value, without its key.
     pub fn next_value(&mut self) -> Option<&'a [u8]> {
         if self.at + 1 >= self.json.len() {
@@ -101,6 +114,7 @@ impl<'a> Fields<'a> {
     }
 
     /// The value of the next field, without a walk through it, where that is written as `name`: the caller knows that it stands last.
+    #[inline]
     pub fn rest_if(&mut self, name: &str) -> Option<&'a [u8]> {
         let rest = self.json.get(self.at..self.json.len() - 1)?;
         let value = rest.strip_prefix(b"\"")?.strip_prefix(name.as_bytes())?.strip_prefix(b"\":")?;
@@ -140,7 +154,7 @@ impl<'a> Fields<'a> {
 
 /// Most keys differ in their first byte, which saves a call of `memcmp`.
 #[inline(always)]
-fn is_same(key: &[u8], name: &[u8]) -> bool {
+pub(crate) fn is_same_key(key: &[u8], name: &[u8]) -> bool {
     key.len() == name.len() && key.first() == name.first() && key == name
 }
 
@@ -182,10 +196,12 @@ pub(crate) fn check_for_tree(json: &[u8]) -> Result<(), JsonError> {
 
 /// A value that is a whole number without sign, fraction or exponent.
 pub(crate) fn parse_u64(value: &[u8]) -> Option<u64> {
-    if value.is_empty() || !value.iter().all(u8::is_ascii_digit) {
+    if value.is_empty() {
         return None;
     }
-    std::str::from_utf8(value).ok()?.parse().ok()
+    value
+        .iter()
+        .try_fold(0_u64, |number, byte| number.checked_mul(10)?.checked_add(char::from(*byte).to_digit(10)?.into()))
 }
 
 /// The field names of checked, compact JSON, at any depth.

@@ -9,7 +9,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
-use bytes::{BufMut, BytesMut};
+use bytes::BytesMut;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 use crate::net::connection::{AuthLevel, Connection};
@@ -74,7 +74,14 @@ impl<S> RequestLineFilter<S> {
             return;
         };
         let (last, rest) = read.split_at(end + 1);
-        line.extend_from_slice(last);
+        // Nearly every line arrives in one piece.
+        let line = if line.is_empty() {
+            last
+        } else {
+            line.extend_from_slice(last);
+            &line[..]
+        };
+
         let is_http2 = line.starts_with(b"PRI ");
         encode(line, &mut self.ready);
         self.ready.extend_from_slice(rest);
@@ -110,16 +117,20 @@ fn encode(line: &[u8], out: &mut BytesMut) {
     let begin = line.iter().position(|byte| *byte == b' ').map_or(line.len(), |at| at + 1);
     let end = line.windows(6).rposition(|part| part == b" HTTP/").filter(|end| *end >= begin).unwrap_or(begin);
     out.extend_from_slice(&line[..begin]);
-    for byte in &line[begin..end] {
-        match byte {
-            b'"' => out.extend_from_slice(b"%22"),
-            b'<' => out.extend_from_slice(b"%3C"),
-            b'>' => out.extend_from_slice(b"%3E"),
-            b' ' => out.extend_from_slice(b"%20"),
-            byte => out.put_u8(*byte),
-        }
+    let mut copied = begin;
+    for (at, byte) in (begin..).zip(&line[begin..end]) {
+        let escape = match byte {
+            b'"' => b"%22",
+            b'<' => b"%3C",
+            b'>' => b"%3E",
+            b' ' => b"%20",
+            _ => continue,
+        };
+        out.extend_from_slice(&line[copied..at]);
+        out.extend_from_slice(escape);
+        copied = at + 1;
     }
-    out.extend_from_slice(&line[end..]);
+    out.extend_from_slice(&line[copied..]);
 }
 
 impl<S: AsyncRead + Unpin> AsyncRead for RequestLineFilter<S> {

@@ -30,7 +30,7 @@ pub async fn serve(app: &Arc<App>, relayed: Relayed, collector: &mut Collector) 
     let (principal, call) = relay::server::admit(&app.service, relayed.caller).await?;
     let head = RequestHead { method, path: relayed.path, query: Query::of(relayed.query), headers };
     let request = Request::new(head, body.into(), Origin::internal(), principal, call);
-    let (parts, body) = (route.handler)(app.clone(), request).await?.into_response().into_parts();
+    let (parts, body) = (route.handler)(app, &request).await?.into_response().into_parts();
     let mut chunks = body.into_data_stream();
     while let Some(chunk) = chunks.next().await {
         collector.push(&app.service, &chunk.map_err(|_| Error::internal("the response was aborted"))?).await?;

@@ -23,23 +23,23 @@ fn database(request: &Request) -> Result<Option<DatabaseName>> {
     request.query.get("db").map(DatabaseName::parse).transpose()
 }
 
-async fn operations(app: &Arc<App>, request: Request) -> Result<Response> {
-    Response::json(&reports::operations(&app.service, &request.context, database(&request)?.as_ref()).await?)
+async fn operations(app: &Arc<App>, request: &Request) -> Result<Response> {
+    Response::json(&reports::operations(&app.service, &request.context, database(request)?.as_ref()).await?)
 }
 
-async fn kill(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn kill(app: &Arc<App>, request: &Request) -> Result<Response> {
     let was_running = reports::kill(&app.service, &request.context, request.query.required("id")?).await?;
     Response::status_only(if was_running { "killing" } else { "not_running" })
 }
 
-async fn slow_queries(app: &Arc<App>, request: Request) -> Result<Response> {
-    Response::json(&reports::slow_queries(&app.service, &request.context, database(&request)?.as_ref()).await?)
+async fn slow_queries(app: &Arc<App>, request: &Request) -> Result<Response> {
+    Response::json(&reports::slow_queries(&app.service, &request.context, database(request)?.as_ref()).await?)
 }
 
-async fn contention(app: &Arc<App>, request: Request) -> Result<Response> {
-    Response::json(&reports::contention(&app.service, &request.context, database(&request)?.as_ref()).await?)
+async fn contention(app: &Arc<App>, request: &Request) -> Result<Response> {
+    Response::json(&reports::contention(&app.service, &request.context, database(request)?.as_ref()).await?)
 }
 
-async fn index_usage(app: &Arc<App>, request: Request) -> Result<Response> {
-    Response::json(&reports::index_usage(&app.service, &request.context, database(&request)?.as_ref(), None).await?)
+async fn index_usage(app: &Arc<App>, request: &Request) -> Result<Response> {
+    Response::json(&reports::index_usage(&app.service, &request.context, database(request)?.as_ref(), None).await?)
 }

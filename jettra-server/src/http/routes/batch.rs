@@ -25,7 +25,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/batch" of "db", Access::Role(WRITE), Write, ["tx?"], batch, BodyKind::strict::<BatchRequest>()),
 ];
 
-async fn batch(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn batch(app: &Arc<App>, request: &Request) -> Result<Response> {
     let batch: BatchRequest = request.json()?;
     let limit = limits::BULK_DOCUMENTS;
     if batch.operations.len() > limit {

@@ -44,7 +44,7 @@ struct Status {
     recovery_window: Option<RecoveryWindow>,
 }
 
-async fn show(app: &Arc<App>, _: Request) -> Result<Response> {
+async fn show(app: &Arc<App>, _: &Request) -> Result<Response> {
     let recovery_window = app.service.cluster.state().ok().and_then(|state| state.recovery_window());
     Response::json(&Status { view: app.service.cluster.status.renderer.view().await?, recovery_window })
 }
@@ -58,7 +58,7 @@ impl MemberRequest {
     }
 }
 
-pub(super) async fn register(app: &Arc<App>, request: Request) -> Result<Response> {
+pub(super) async fn register(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: RegisterRequest = request.json()?;
     let url = body.url.ok_or_else(|| Error::bad_request("url is missing: give the new node's URL as \"url\""))?;
     if body.description.as_ref().is_some_and(|d| d.len() > 1000) {
@@ -66,62 +66,62 @@ pub(super) async fn register(app: &Arc<App>, request: Request) -> Result<Respons
     }
     let asked = Some(app.service.cluster.url().to_owned());
     let (description, voter) = (body.description, body.voter);
-    run(app, &request, ClusterCall::Register { url, description, asked, voter }).await
+    run(app, request, ClusterCall::Register { url, description, asked, voter }).await
 }
 
-async fn promote(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn promote(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (node, _) = request.json::<MemberRequest>()?.named()?;
-    run(app, &request, ClusterCall::Promote { node }).await
+    run(app, request, ClusterCall::Promote { node }).await
 }
 
-async fn demote(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn demote(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (node, _) = request.json::<MemberRequest>()?.named()?;
-    run(app, &request, ClusterCall::Demote { node }).await
+    run(app, request, ClusterCall::Demote { node }).await
 }
 
-pub(super) async fn deregister(app: &Arc<App>, request: Request) -> Result<Response> {
+pub(super) async fn deregister(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (node, force) = request.json::<MemberRequest>()?.named()?;
-    run(app, &request, ClusterCall::Deregister { node, force }).await
+    run(app, request, ClusterCall::Deregister { node, force }).await
 }
 
-pub(super) async fn stop(app: &Arc<App>, request: Request) -> Result<Response> {
+pub(super) async fn stop(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (node, force) = request.json::<MemberRequest>()?.named()?;
-    run(app, &request, ClusterCall::Stop { node, force }).await
+    run(app, request, ClusterCall::Stop { node, force }).await
 }
 
-async fn pause(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn pause(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (node, _) = request.json::<MemberRequest>()?.named()?;
-    run(app, &request, ClusterCall::Pause { node }).await
+    run(app, request, ClusterCall::Pause { node }).await
 }
 
-async fn resume(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn resume(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (node, _) = request.json::<MemberRequest>()?.named()?;
-    run(app, &request, ClusterCall::Resume { node }).await
+    run(app, request, ClusterCall::Resume { node }).await
 }
 
-async fn upgrade(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn upgrade(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: UpgradeRequest =
         if request.body.is_empty() { UpgradeRequest { feature_level: None } } else { request.json()? };
-    run(app, &request, ClusterCall::Upgrade { level: body.feature_level }).await
+    run(app, request, ClusterCall::Upgrade { level: body.feature_level }).await
 }
 
-async fn settings(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn settings(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (settings, index) = admin::settings(&app.service, &request.context).await?;
     Ok(Response::json(&*settings)?.index(index))
 }
 
-async fn change_settings(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn change_settings(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (settings, index) = admin::change_settings(&app.service, &request.context, request.json()?).await?;
     Ok(Response::json(&*settings)?.index(index))
 }
 
-async fn safe_to_stop(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn safe_to_stop(app: &Arc<App>, request: &Request) -> Result<Response> {
     Response::json(&admin::check_safe_to_stop(&app.service, &request.context, request.query.required("node")?).await?)
 }
 
-async fn transfer(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn transfer(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (node, _) = request.json::<MemberRequest>()?.named()?;
-    run(app, &request, ClusterCall::Transfer { node }).await
+    run(app, request, ClusterCall::Transfer { node }).await
 }
 
 async fn run(app: &App, request: &Request, call: ClusterCall) -> Result<Response> {

@@ -27,8 +27,9 @@ const IDLE: Duration = Duration::from_secs(10);
 /// The interval at which the user's credentials are checked again.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-async fn stream(app: &Arc<App>, request: Request) -> Result<Response> {
-    let (feed, principal) = (&app.cluster_feed, request.context.principal);
+async fn stream(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let feed = &app.cluster_feed;
+    let principal = request.context.principal.clone();
     let permit = feed.permits.clone().try_acquire_owned().map_err(|_| {
         Error::busy("this node has reached its limit of web UI streams: close some tabs, or use another node")
     })?;

@@ -28,18 +28,18 @@ fn raw(json: &[u8]) -> Result<Box<RawValue>> {
     serde_json::from_slice(json).map_err(|error| Error::internal(error.to_string()))
 }
 
-async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (collections, index) = options::list(&app.service, &request.context, &request.query.database()?).await?;
     let rows = collections.iter().map(|collection| raw(&collection.to_json())).collect::<Result<Vec<_>>>()?;
     Ok(Response::json(&rows)?.index(index))
 }
 
-async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
     let index = options::create(&app.service, &request.context, request.query.namespace()?, &request.body).await?;
     Ok(Response::status_only("created")?.index(index))
 }
 
-async fn alter(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn alter(app: &Arc<App>, request: &Request) -> Result<Response> {
     let altered = options::alter(&app.service, &request.context, request.query.namespace()?, &request.body).await?;
     Ok(Response::status_only("altered")?.index(altered.index))
 }
@@ -50,7 +50,7 @@ struct TailResponse {
     position: String,
 }
 
-async fn tail(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn tail(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (service, context) = (&app.service, &request.context);
     let (namespace, mut spec) = (request.query.namespace()?, find_spec(&request.query)?);
     let after = spec.after.take().map(|text| TailPosition::parse(&text)).transpose()?;

@@ -25,14 +25,14 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/parse", Access::Role(READ), Read, ["db"], parse, BodyKind::strict::<ParseRequest>()),
 ];
 
-async fn parse(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn parse(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = request.query.database()?;
     let ParseRequest { text, query } = request.json()?;
     let json = statements::parse_value(&app.service, &request.context, &db, &text, query).await?;
     Ok(with_warning(Response::raw_json(json.value.into()), json.loses_types))
 }
 
-async fn command(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = request.query.database()?;
     let CommandRequest { command, params } = request.json()?;
     let text = required(command, "command")?;

@@ -39,7 +39,7 @@ struct ListedDatabase {
     model: ValueModel,
 }
 
-async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (databases, index) = catalog::databases(&app.service, &request.context).await?;
     let state = app.service.cluster.state()?;
     let listed = databases.into_iter().map(|info| {
@@ -49,26 +49,26 @@ async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
     Ok(Response::json(&listed.collect::<Vec<_>>())?.index(index))
 }
 
-async fn collections(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn collections(app: &Arc<App>, request: &Request) -> Result<Response> {
     let name = request.path.strip_prefix("/api/dbs/").and_then(|rest| rest.strip_suffix("/cols")).unwrap_or_default();
     let (names, index) = catalog::collections(&app.service, &request.context, &DatabaseName::parse(name)?).await?;
     Ok(Response::json(&names.iter().map(CollectionName::as_str).collect::<Vec<_>>())?.index(index))
 }
 
-async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: CreateDatabaseRequest = request.json()?;
     let name = DatabaseName::parse(&required(body.name, "name")?)?;
     let index = catalog::create_database(&app.service, &request.context, name, body.engine, body.model).await?;
     Ok(Response::status_only("created")?.index(index))
 }
 
-async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
     let name = DatabaseName::parse(request.query.required("name")?)?;
     let index = catalog::drop_database(&app.service, &request.context, name).await?;
     Ok(Response::status_only("deleted")?.index(index))
 }
 
-async fn rename(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn rename(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: RenameDatabaseRequest = request.json()?;
     let from = DatabaseName::parse(&required(body.old_name, "oldName")?)?;
     let to = DatabaseName::parse(&required(body.new_name, "newName")?)?;
@@ -76,7 +76,7 @@ async fn rename(app: &Arc<App>, request: Request) -> Result<Response> {
     Ok(Response::status_only("renamed")?.index(index))
 }
 
-async fn create_collection(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn create_collection(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: CreateCollectionRequest = request.json()?;
     let db = DatabaseName::parse(&required(body.database, "database")?)?;
     let name = CollectionName::parse(&required(body.collection, "collection")?)?;
@@ -84,14 +84,14 @@ async fn create_collection(app: &Arc<App>, request: Request) -> Result<Response>
     Ok(Response::status_only("created")?.index(index))
 }
 
-async fn delete_collection(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn delete_collection(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = DatabaseName::parse(request.query.required("database")?)?;
     let name = CollectionName::parse(request.query.required("collection")?)?;
     let index = catalog::drop_collection(&app.service, &request.context, db, name).await?;
     Ok(Response::status_only("deleted")?.index(index))
 }
 
-async fn rename_collection(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn rename_collection(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: RenameCollectionRequest = request.json()?;
     let db = DatabaseName::parse(&required(body.database, "database")?)?;
     let from = CollectionName::parse(&required(body.old_name, "oldName")?)?;

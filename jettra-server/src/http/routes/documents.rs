@@ -63,31 +63,31 @@ async fn write(app: &App, request: &Request, action: Action) -> Result<Written> 
         .await
 }
 
-async fn save(app: &Arc<App>, request: Request) -> Result<Response> {
-    let model = model_for_write(app, &request).await;
-    let document = document(app, &request, model)?.with_own_id(fresh_id)?;
-    let written = write(app, &request, Action::Save(document)).await?;
+async fn save(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let model = model_for_write(app, request).await;
+    let document = document(app, request, model)?.with_own_id(fresh_id)?;
+    let written = write(app, request, Action::Save(document)).await?;
     let saved = written.single()?;
     Ok(Response::json(&Saved { id: saved.id.clone(), rev: saved.rev })?.etag(saved.rev).written(&written))
 }
 
-async fn put(app: &Arc<App>, request: Request) -> Result<Response> {
-    let model = model_for_write(app, &request).await;
-    let (document, id) = (document(app, &request, model)?, request.query.required("id")?);
+async fn put(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let model = model_for_write(app, request).await;
+    let (document, id) = (document(app, request, model)?, request.query.required("id")?);
     // In a `json` database, a numeric `_id` that spells the id of the request, such as 5 for `id=5`, is stored as that string.
     let numeric = |error| {
         let own = document.has_numeric_id().then(|| document.clone().with_imported_id(fresh_id).ok());
         own.flatten().filter(|own| own.id.as_str() == id).ok_or(error)
     };
     let document = document.clone().with_client_id(id).or_else(numeric)?;
-    ok(&write(app, &request, Action::Save(document)).await?)
+    ok(&write(app, request, Action::Save(document)).await?)
 }
 
-async fn patch(app: &Arc<App>, request: Request) -> Result<Response> {
-    let model = model_for_write(app, &request).await;
-    let id = id(&request, model)?;
+async fn patch(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let model = model_for_write(app, request).await;
+    let id = id(request, model)?;
     let patch = MergePatch::parse(&request.body, &id, model)?;
-    ok(&write(app, &request, Action::Update { id, patch }).await?)
+    ok(&write(app, request, Action::Update { id, patch }).await?)
 }
 
 fn ok(written: &Written) -> Result<Response> {
@@ -95,16 +95,16 @@ fn ok(written: &Written) -> Result<Response> {
     Ok(Response::status_with_rev("ok", rev)?.etag(rev).written(written))
 }
 
-async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
-    let id = id(&request, model_for_write(app, &request).await)?;
-    let written = write(app, &request, Action::Delete { id }).await?;
+async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let id = id(request, model_for_write(app, request).await)?;
+    let written = write(app, request, Action::Delete { id }).await?;
     Ok(Response::status_only("deleted")?.written(&written))
 }
 
-async fn bulk(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn bulk(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (db, col) = request.query.namespace()?;
     access::check_write(&request.context.principal, &db, &col)?;
-    let model = model_for_write(app, &request).await;
+    let model = model_for_write(app, request).await;
     let documents = bulk_documents(&request.body, app.service.config.max_body_bytes, model)?;
     let (ids, written) = documents::save_many(&app.service, &request.context, (db, col), documents).await?;
     let response = Response::json(&BulkSaved { count: ids.len() as u64, ids })?;
@@ -142,8 +142,8 @@ fn bulk_documents(body: &Bytes, max_bytes: usize, model: ValueModel) -> Result<V
         .collect()
 }
 
-async fn get(app: &Arc<App>, request: Request) -> Result<Response> {
-    let ((db, col), id) = (request.query.namespace()?, id(&request, model(app, &request).await)?);
+async fn get(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let ((db, col), id) = (request.query.namespace()?, id(request, model(app, request).await)?);
     let lookup = documents::get(&app.service, &request.context, (db.clone(), col.clone()), id).await?;
     found(lookup, || {
         format!("there is no document {} in {db}/{col}", shown(request.query.get("id").unwrap_or_default()))
@@ -157,20 +157,20 @@ fn found(Lookup { index, document }: Lookup, missing: impl FnOnce() -> String) -
     }
 }
 
-async fn versions(app: &Arc<App>, request: Request) -> Result<Response> {
-    let (namespace, id) = (request.query.namespace()?, id(&request, model(app, &request).await)?);
+async fn versions(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let (namespace, id) = (request.query.namespace()?, id(request, model(app, request).await)?);
     let (versions, index) = documents::versions(&app.service, &request.context, namespace, id).await?;
     Ok(Response::json(&versions.iter().map(Version::to_string).collect::<Vec<_>>())?.index(index))
 }
 
-async fn version(app: &Arc<App>, request: Request) -> Result<Response> {
-    let (namespace, id) = (request.query.namespace()?, id(&request, model(app, &request).await)?);
+async fn version(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let (namespace, id) = (request.query.namespace()?, id(request, model(app, request).await)?);
     let version: Version = request.query.required("version")?.parse()?;
     let lookup = documents::version(&app.service, &request.context, namespace, id, version).await?;
     found(lookup, || format!("there is no version {version}: see GET /api/versions"))
 }
 
-async fn restore(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn restore(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: RestoreVersionRequest = request.json()?;
     let db = DatabaseName::parse(&required(body.db, "db")?)?;
     let col = CollectionName::parse(&required(body.col, "col")?)?;

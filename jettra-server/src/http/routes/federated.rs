@@ -30,14 +30,14 @@ pub(super) const ROUTES: &[Route] = &[
 
 /// JettraDBVM's Java programs read `raftPeerStates` of this route as Raft states, and the Rust client can decode only
 /// a [`Status`] there. The `User-Agent` tells them apart.
-async fn federated(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn federated(app: &Arc<App>, request: &Request) -> Result<Response> {
     let view = app.service.cluster.status.renderer.federated().await?;
     let is_java = request.headers.get("user-agent").is_some_and(|agent| agent.as_bytes().starts_with(b"Java"));
     let answer = if is_java { with_raft_states(&view) } else { Response::json(&view) };
     Ok(answer?.header("vary", "User-Agent"))
 }
 
-async fn status(app: &Arc<App>, _: Request) -> Result<Response> {
+async fn status(app: &Arc<App>, _: &Request) -> Result<Response> {
     with_raft_states(&app.service.cluster.status.renderer.federated().await?)
 }
 
@@ -52,19 +52,20 @@ fn with_raft_states(view: &FederatedView) -> Result<Response> {
     Response::json(&json)
 }
 
-async fn stop(app: &Arc<App>, mut request: Request) -> Result<Response> {
+async fn stop(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let mut request = request.without_upload();
     if request.body.trim_ascii().is_empty() {
         request.body = serde_json::json!({ "node": app.service.cluster.name() }).to_string().into();
     }
-    cluster::stop(app, request).await
+    cluster::stop(app, &request).await
 }
 
-async fn node_leader(app: &Arc<App>, _: Request) -> Result<Response> {
+async fn node_leader(app: &Arc<App>, _: &Request) -> Result<Response> {
     let view = app.service.cluster.status.renderer.federated().await?;
     let leader = view.nodes.into_iter().find(|n| Some(&n.id) == view.leader_id.as_ref());
     Response::json(&leader.ok_or_else(|| Error::not_found("there is no leader now: try again in a moment"))?)
 }
 
-async fn federated_config(app: &Arc<App>, _: Request) -> Result<Response> {
+async fn federated_config(app: &Arc<App>, _: &Request) -> Result<Response> {
     Response::json(&app.service.cluster.status.renderer.federated_config()?)
 }

@@ -25,11 +25,11 @@ pub(super) const ROUTES: &[Route] = &[
 /// The default number of events per response.
 const DEFAULT_LIMIT: i64 = 100;
 
-async fn doctor(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn doctor(app: &Arc<App>, request: &Request) -> Result<Response> {
     Response::json(&health::doctor(&app.service, &request.context).await)
 }
 
-async fn events(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn events(app: &Arc<App>, request: &Request) -> Result<Response> {
     let query = &request.query;
     let limit = query.parsed::<i64>("limit", "a number")?.unwrap_or(DEFAULT_LIMIT);
     let limit = usize::try_from(limit).ok().filter(|n| *n > 0).unwrap_or(limits::EVENTS).min(limits::EVENTS);

@@ -22,7 +22,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/history/purge", Access::Role(ADMINISTER), Write, ["db?", "col?", "all?"], purge),
 ];
 
-async fn report(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn report(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = request.query.get("db").map(DatabaseName::parse).transpose()?;
     let (report, index) = history::report(&app.service, &request.context, db.as_ref()).await?;
     Ok(Response::json(&report)?.index(index))
@@ -35,7 +35,7 @@ struct NewRetention {
     max_age_ms: Option<u64>,
 }
 
-async fn set_retention(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn set_retention(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = DatabaseName::parse(request.query.required("db")?)?;
     let col = CollectionName::parse(request.query.required("col")?)?;
     let NewRetention { max_versions, max_age_ms } = request.json()?;
@@ -44,7 +44,7 @@ async fn set_retention(app: &Arc<App>, request: Request) -> Result<Response> {
     Ok(Response::json(&retention)?.index(index))
 }
 
-async fn purge(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn purge(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (service, query) = (&app.service, &request.query);
     let col = query.get("col").map(CollectionName::parse).transpose()?;
     let scope = match (query.get("db"), query.flag("all")?) {
@@ -57,7 +57,7 @@ async fn purge(app: &Arc<App>, request: Request) -> Result<Response> {
     let files = local.map(|local| local.files.into_iter().chain(local.in_progress).map(|(name, _)| name).collect());
     purged.copies.extend(history::backup_copies(&service.cluster.name(), files));
     for member in peers::other_members(service)? {
-        let listed = peers::list(service, &request, &member, true).await.ok();
+        let listed = peers::list(service, request, &member, true).await.ok();
         let files = listed.map(|all| all.iter().filter_map(|one| one["file"].as_str().map(str::to_owned)).collect());
         purged.copies.extend(history::backup_copies(&member.id, files));
     }

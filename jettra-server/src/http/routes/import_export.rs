@@ -29,7 +29,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/import", Access::Role(WRITE), Upload, ["db", "col", "format?", "mode?", "on_error?", "dry_run?", "encoding?", "delimiter?", "decimal?", "header?", "types?", "key?", "nest?", "arrays?", "trim?", "typed?", "raw?", "detect?"], import, BodyKind::Data),
 ];
 
-async fn export(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn export(app: &Arc<App>, request: &Request) -> Result<Response> {
     let query = &request.query;
     let format = Format::parse(query.get("format").unwrap_or("json"))?;
     let (namespace, spec) = (query.namespace()?, find_spec(query)?);
@@ -52,14 +52,14 @@ fn file_name(col: &CollectionName) -> String {
     col.as_str().chars().map(|c| if c.is_ascii_alphanumeric() || "-_.".contains(c) { c } else { '_' }).collect()
 }
 
-async fn import(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn import(app: &Arc<App>, request: &Request) -> Result<Response> {
     request.reject_idempotency_key()?;
     let (db, col) = request.query.namespace()?;
     access::check_write(&request.context.principal, &db, &col)?;
     let model = app.service.model_for_upload(&request.context, &db).await.unwrap_or_default();
-    let spec = import_spec(&request, model)?;
+    let spec = import_spec(request, model)?;
     let status = if spec.is_dry_run { "checked" } else { "imported" };
-    let result = import::import(&app.service, &request.context, (db, col), spec, Upload::of(&request)?).await?;
+    let result = import::import(&app.service, &request.context, (db, col), spec, Upload::of(request)?).await?;
     let has_errors = result.skipped > 0;
     let response = ImportResponse {
         status,

@@ -25,7 +25,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(DELETE "/api/index", Access::Role(CHANGE_SCHEMA), Write, ["db", "col", "field?", "name?"], delete),
 ];
 
-async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
     let IndexList { indexes, documents, index } =
         indexes::list(&app.service, &request.context, &request.query.namespace()?).await?;
     let described: Vec<Value> = indexes.iter().map(|(index, entries)| describe(index, *entries, documents)).collect();
@@ -88,7 +88,7 @@ struct Target {
     collection: Option<String>,
 }
 
-async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (raw, target): (Box<RawValue>, Target) = (request.json()?, request.json()?);
     let db = DatabaseName::parse(&required(target.database, "database")?)?;
     let col = CollectionName::parse(&required(target.collection, "collection")?)?;
@@ -113,7 +113,7 @@ fn definition(body: &RawValue, model: ValueModel) -> Result<Option<IndexDefiniti
     IndexDefinition::asked(model.value(&body))
 }
 
-async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
     let namespace = request.query.namespace()?;
     let (name, by) = match (request.query.get("name"), request.query.get("field")) {
         (Some(name), None) => (name.to_owned(), IndexBy::Name),

@@ -50,16 +50,16 @@ fn snapshot(query: &Query) -> Result<Option<u64>> {
     }
 }
 
-async fn query(app: &Arc<App>, request: Request) -> Result<Response> {
-    find(app, &request, request.query.namespace()?, find_spec(&request.query)?, request.query.flag("explain")?).await
+async fn query(app: &Arc<App>, request: &Request) -> Result<Response> {
+    find(app, request, request.query.namespace()?, find_spec(&request.query)?, request.query.flag("explain")?).await
 }
 
-async fn explained(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn explained(app: &Arc<App>, request: &Request) -> Result<Response> {
     request.query.flag("explain")?;
-    find(app, &request, request.query.namespace()?, find_spec(&request.query)?, true).await
+    find(app, request, request.query.namespace()?, find_spec(&request.query)?, true).await
 }
 
-async fn query_of_body(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn query_of_body(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: QueryRequest = request.json()?;
     let name = |name: &str, value: Option<String>| match value {
         Some(value) => Ok(value),
@@ -77,7 +77,7 @@ async fn query_of_body(app: &Arc<App>, request: Request) -> Result<Response> {
         collation: body.collation.map(|collation| collation.get().to_owned()),
         at: snapshot(&request.query)?,
     };
-    find(app, &request, namespace, spec, body.explain.unwrap_or(false)).await
+    find(app, request, namespace, spec, body.explain.unwrap_or(false)).await
 }
 
 /// A field of the body that is a JSON object, or a string with the same text as in a URL.
@@ -99,7 +99,7 @@ async fn find(app: &App, request: &Request, namespace: Namespace, spec: FindSpec
     Response::query_output(queries::find(&app.service, &request.context, namespace, spec, explains).await?)
 }
 
-async fn counted(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn counted(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (parameters, namespace) = (&request.query, request.query.namespace()?);
     let (filter, hint) = (parameters.non_empty("filter"), parameters.non_empty("hint"));
     let spec = CountSpec { filter, hint, collation: parameters.non_empty("collation"), at: snapshot(parameters)? };
@@ -110,7 +110,7 @@ async fn counted(app: &Arc<App>, request: Request) -> Result<Response> {
     Response::query(count, |count| Response::json(&CountAnswer { count }))
 }
 
-async fn aggregate(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn aggregate(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (namespace, explains) = (request.query.namespace()?, request.query.flag("explain")?);
     Response::query_output(
         queries::aggregate(
@@ -125,7 +125,7 @@ async fn aggregate(app: &Arc<App>, request: Request) -> Result<Response> {
     )
 }
 
-async fn check_rules(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn check_rules(app: &Arc<App>, request: &Request) -> Result<Response> {
     let rules = Some(&request.body[..]).filter(|body| !body.is_empty());
     let violations = violations::check(&app.service, &request.context, request.query.database()?, rules).await?;
     Response::query(violations, |violations| Response::json(&violations))

@@ -22,12 +22,12 @@ pub(super) const ROUTES: &[Route] = &[
 
 pub(super) const LOGIN: BodyKind = BodyKind::lenient::<LoginRequest>();
 
-pub(super) async fn login(app: &Arc<App>, request: Request) -> Result<Response> {
+pub(super) async fn login(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: LoginRequest = request.json()?;
     Response::json(&app.service.auth.login(&body.username, &body.password, &request.origin).await?)
 }
 
-async fn logout(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn logout(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: LogoutRequest = if request.body.is_empty() { LogoutRequest::default() } else { request.json()? };
     if body.everywhere {
         app.service.auth.logout_everywhere(&request.context.principal, &request.context.call).await?;
@@ -37,14 +37,14 @@ async fn logout(app: &Arc<App>, request: Request) -> Result<Response> {
     Response::status_only("Logged out")
 }
 
-async fn logins(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn logins(app: &Arc<App>, request: &Request) -> Result<Response> {
     let limit = request.query.parsed::<i64>("limit", "a number")?;
     let limit = limit.and_then(|limit| usize::try_from(limit).ok()).filter(|limit| *limit > 0);
     let (logins, index) = users::logins(&app.service, &request.context, limit).await?;
     Ok(Response::json(&logins)?.index(index))
 }
 
-async fn end_login(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn end_login(app: &Arc<App>, request: &Request) -> Result<Response> {
     match request.query.required("id")? {
         "all" => users::revoke_all_logins(&app.service, &request.context).await?,
         id => users::revoke_login(&app.service, &request.context, id).await?,
@@ -52,7 +52,7 @@ async fn end_login(app: &Arc<App>, request: Request) -> Result<Response> {
     Response::status_only("Logged out")
 }
 
-async fn change_password(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn change_password(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: ChangePasswordRequest = request.json()?;
     let (user, old) = (body.username.as_deref(), body.old_password.as_deref());
     app.service

@@ -28,11 +28,11 @@ pub(super) const ROUTES: &[Route] = &[
 
 const TEXT: &str = "text/plain; charset=utf-8";
 
-async fn livez(_: &Arc<App>, _: Request) -> Result<Response> {
+async fn livez(_: &Arc<App>, _: &Request) -> Result<Response> {
     Ok(Response::raw(TEXT, "ok\n".into()))
 }
 
-async fn readyz(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn readyz(app: &Arc<App>, request: &Request) -> Result<Response> {
     // Unauthenticated clients learn which check fails, but no ids or addresses.
     let report = readiness_report(app, !request.context.principal.is_nobody()).await;
     report.map(|text| Response::raw(TEXT, text.into())).map_err(|text| Error::unavailable(text.trim_end()))
@@ -52,20 +52,20 @@ pub async fn readiness_report(app: &App, shows_details: bool) -> Result<String, 
     if is_ready { Ok(text) } else { Err(text) }
 }
 
-async fn prometheus(app: &Arc<App>, _: Request) -> Result<Response> {
+async fn prometheus(app: &Arc<App>, _: &Request) -> Result<Response> {
     health::update_gauges(&app.service).await;
     Ok(Response::raw("text/plain; version=0.0.4; charset=utf-8", app.prometheus.render().into()))
 }
 
-async fn machine(app: &Arc<App>, _: Request) -> Result<Response> {
+async fn machine(app: &Arc<App>, _: &Request) -> Result<Response> {
     Response::json(&app.service.cluster.status.machines.own().await)
 }
 
-async fn config(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn config(app: &Arc<App>, request: &Request) -> Result<Response> {
     Response::json(&admin::configuration(&app.service, &request.context)?)
 }
 
-async fn document(_: &Arc<App>, _: Request) -> Result<Response> {
+async fn document(_: &Arc<App>, _: &Request) -> Result<Response> {
     // Written once: whoever takes it slowly holds no copy.
     static DOCUMENT: LazyLock<Bytes> = LazyLock::new(|| openapi::document().to_string().into());
     Ok(Response::raw_json(DOCUMENT.clone()))

@@ -21,7 +21,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/tx/rollback", Access::Role(READ), Write, ["txID"], rollback),
 ];
 
-async fn begin(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn begin(app: &Arc<App>, request: &Request) -> Result<Response> {
     let previous = request.query.get("retry");
     if let Some(invalid) = previous.filter(|id| uuid::Uuid::parse_str(id).is_err()) {
         let message = format!("retry: {} is not a transaction id: pass the txID of the failed attempt", shown(invalid));
@@ -33,12 +33,12 @@ async fn begin(app: &Arc<App>, request: Request) -> Result<Response> {
     Response::json(&json!({ "txID": started.id, "rev": started.rev, "expires": started.expires_ms }))
 }
 
-async fn commit(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn commit(app: &Arc<App>, request: &Request) -> Result<Response> {
     let commit = transactions::commit(&app.service, &request.context, request.query.required("txID")?).await?;
     Ok(commit.index.into_iter().fold(Response::status_with_rev("committed", commit.rev)?, Response::index))
 }
 
-async fn rollback(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn rollback(app: &Arc<App>, request: &Request) -> Result<Response> {
     transactions::rollback(&app.service, &request.context, request.query.required("txID")?).await?;
     Response::status_only("rolledback")
 }

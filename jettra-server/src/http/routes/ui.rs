@@ -29,14 +29,14 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 /// Where the page carries the node's name.
 const NAME: &str = "{{node}}";
 
-async fn page(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn page(app: &Arc<App>, request: &Request) -> Result<Response> {
     let index = Files::get("index.html").ok_or_else(|| Error::internal("the web UI is not included in this build"))?;
     let text = String::from_utf8_lossy(&index.data).replace(NAME, &escape(&app.service.cluster.name()));
     let tag = blake3::hash(text.as_bytes()).to_hex();
-    answer(&request, "text/html; charset=utf-8", text.into(), &tag[..16])
+    answer(request, "text/html; charset=utf-8", text.into(), &tag[..16])
 }
 
-async fn file(_: &Arc<App>, request: Request) -> Result<Response> {
+async fn file(_: &Arc<App>, request: &Request) -> Result<Response> {
     let path = request.path.strip_prefix("/ui/").unwrap_or_default();
     let found = Files::get(path).zip(content_type(path));
     let (found, content_type) = found
@@ -46,7 +46,7 @@ async fn file(_: &Arc<App>, request: Request) -> Result<Response> {
         std::borrow::Cow::Owned(bytes) => bytes.into(),
     };
     let tag = crate::sys::random::to_hex(&found.metadata.sha256_hash()[..8]);
-    answer(&request, content_type, body, &tag)
+    answer(request, content_type, body, &tag)
 }
 
 /// The file, or that the one which the client has is still the newest. Names stay the same between versions, so a

@@ -24,7 +24,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/whoami", Access::Role(READ), Plain, [], whoami),
 ];
 
-async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (users, index) = users::list(&app.service, &request.context).await?;
     let users = users.iter().map(|user| {
         json!({ "_id": user.name, "username": user.name, "role": user.role.as_str(), "allowed_dbs": user.databases })
@@ -48,14 +48,14 @@ impl Body {
     }
 }
 
-async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
     let mut body: Body = request.json()?;
     let name = required(body.username.take(), "username")?;
     users::create(&app.service, &request.context, &name, body.change()).await?;
     Response::status_only("User created")
 }
 
-async fn change(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn change(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (id, body): (_, Body) = (request.query.required("id")?, request.json()?);
     if body.username.as_deref().is_some_and(|name| name != id) {
         return Err(Error::bad_request("username: a user cannot be renamed: create another user"));
@@ -64,12 +64,12 @@ async fn change(app: &Arc<App>, request: Request) -> Result<Response> {
     Response::status_only("User updated")
 }
 
-async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
     users::delete(&app.service, &request.context, request.query.required("id")?).await?;
     Response::status_only("User deleted")
 }
 
-async fn whoami(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn whoami(app: &Arc<App>, request: &Request) -> Result<Response> {
     let principal = &request.context.principal;
     let databases: Value = principal.databases.as_ref().map_or_else(|| json!(["*"]), |databases| json!(databases));
     let mode = if app.service.auth.is_protected_mode() { "protected" } else { "password" };

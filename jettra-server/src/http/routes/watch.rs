@@ -17,11 +17,11 @@ use crate::service::watch::WatchSpec;
 pub(super) const ROUTES: &[Route] =
     &[route!(GET "/api/watch", Access::Role(READ), Read, ["db", "col?", "from?", "filter?"], watch)];
 
-async fn watch(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn watch(app: &Arc<App>, request: &Request) -> Result<Response> {
     let spec = WatchSpec {
         db: request.query.database()?,
         col: request.query.get("col").map(CollectionName::parse).transpose()?,
-        resume_after: resume_after(&request)?,
+        resume_after: resume_after(request)?,
         filter: request.query.non_empty("filter"),
     };
     let (events, index) = app.watches.open(&app.service, &request.context, spec).await?;

@@ -200,8 +200,8 @@ impl Consensus {
         let quorum_silence = quorum_silence(self.id, m.state, &m.membership_config, acked);
         let leader = m.current_leader.filter(|leader| self.is_believed(*leader, quorum_silence));
         let state = if m.state == ServerState::Leader && leader.is_none() { ServerState::Follower } else { m.state };
-        let leader = leader.and_then(|id| m.membership_config.get_node(&id).cloned());
-        (state, leader.map(|l| (l.name, l.url)))
+        let leader = leader.and_then(|id| m.membership_config.get_node(&id));
+        (state, leader.map(|l| (l.name.clone(), l.url.clone())))
     }
 
     /// Waits up to `limit` for a change of the vote, role, leader or membership.
@@ -223,5 +223,7 @@ fn quorum_silence(
     if state != ServerState::Leader {
         return None;
     }
-    if membership.voter_ids().all(|voter| voter == id) { Some(Duration::ZERO) } else { acked }
+    // `voter_ids` would build a set, and this runs for every response.
+    let mut voters = membership.membership().get_joint_config().iter().flatten();
+    if voters.all(|voter| *voter == id) { Some(Duration::ZERO) } else { acked }
 }

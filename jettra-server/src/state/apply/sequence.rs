@@ -5,7 +5,7 @@ use jettra_client::wire::ErrorCode;
 
 use super::{conclude, documents, run_once};
 use crate::document::ValueModel;
-use crate::document::steps::{self, StepBudget};
+use crate::document::steps;
 use crate::error::{Cause, Error};
 use crate::state::command::{Command, Head, KeyRejection, Write};
 use crate::state::model::{Answer, AnswerOrHalt, Halt, Outcome};
@@ -66,7 +66,7 @@ fn one_by_one(
     }
     let (mut outcomes, mut steps, mut error_bytes) = (Vec::new(), 0_u64, 0);
     for n in 0..count {
-        stage.budget = StepBudget::at_level(stage.core.feature_level);
+        stage.budget.restart(stage.core.feature_level, u64::MAX);
         let outcome = run(stage, n)?;
         stage.next_command();
         let is_last = match &outcome.result {

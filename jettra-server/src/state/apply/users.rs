@@ -22,7 +22,7 @@ pub(in crate::state) fn check_caller(
     by: &By,
     token: impl Fn(&str) -> Result<Option<Envelope>, Halt>,
 ) -> Result<Result<(), Error>, Halt> {
-    let is_same = match users.get(&by.user) {
+    let is_same = match users.get(by.user.as_str()) {
         Some(user) => user.rev == by.rev,
         // Protected mode ends with the first administrator, whoever that is.
         None => by.rev == 0 && users.values().all(|user| user.role != UserRole::Admin),
@@ -42,7 +42,7 @@ pub(in crate::state) fn check_caller(
 
 /// Whether a write by this caller may create its database implicitly.
 pub(super) fn may_create_databases(stage: &Stage<'_>, by: Option<&By>) -> bool {
-    let user = by.and_then(|by| stage.core.users.get(&by.user));
+    let user = by.and_then(|by| stage.core.users.get(by.user.as_str()));
     stage.core.feature_level < feature::USERS || user.is_none_or(|user| user.role == UserRole::Admin)
 }
 

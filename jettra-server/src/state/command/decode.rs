@@ -6,14 +6,15 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
+use smallvec::SmallVec;
 
 use super::{
     Action, By, COMMAND_FORMAT, Command, Condition, Head, IndexBy, NewUser, NodeChange, Op, Reads, RequestKey, Search,
     Version, Write,
 };
-use super::{DeferredUpdate, Edit, Modify};
+use super::{DeferredUpdate, Edit, Models, Modify};
 use crate::document::ValueModel;
-use crate::document::json::{Fields, JsonError, parse_u64, unquote};
+use crate::document::json::{Fields, JsonError, RawField, is_same_key, parse_u64, unquote};
 use crate::document::{
     CollectionName, DatabaseName, DocumentId, IdentifiedDocument, IndexDefinition, MergePatch, NodeName,
 };
@@ -51,7 +52,10 @@ pub(super) fn command(bytes: &Bytes) -> Result<(Command, Head)> {
         Some(value) => Some(by(&Record::read(bytes, value)?)?),
         None => None,
     };
-    let models = record.find("models").map(|_| record.value("models")).transpose()?.unwrap_or_default();
+    let models = match record.find("models") {
+        Some(value) => models(&Record::read(bytes, value)?)?,
+        None => Models::default(),
+    };
     let bypasses_validation = record.find("bypass_validation") == Some(b"true");
     Ok((Command { request, op: op(&record)? }, Head { time_ms, by, models, bypasses_validation }))
 }
@@ -83,8 +87,19 @@ fn user_role(text: &str) -> Result<UserRole> {
 }
 
 fn by(record: &Record<'_>) -> Result<By> {
-    let (user, token) = (record.text("user")?.into_owned(), record.optional_text("token")?);
-    Ok(By { user, rev: record.number("rev")?, token })
+    Ok(By { user: record.text("user")?.into(), rev: record.number("rev")?, token: record.optional_text("token")? })
+}
+
+fn models(record: &Record<'_>) -> Result<Models> {
+    let model = |json| ValueModel::parse(&unquote(json).unwrap_or_default());
+    let default = record.find("default").map_or(Ok(ValueModel::Json), model)?;
+
+    let mut models = Models { default, ..Models::default() };
+    for field in Fields::of_object(record.get("of")?)? {
+        let field = field?;
+        models.of.add(&field.key(), model(field.value)?);
+    }
+    Ok(models)
 }
 
 fn op(record: &Record<'_>) -> Result<Op> {
@@ -321,23 +336,30 @@ fn node_change(record: &Record<'_>) -> Result<NodeChange> {
 /// The fields of an object inside an entry.
 struct Record<'a> {
     entry: &'a Bytes,
-    fields: Vec<(Cow<'a, str>, &'a [u8])>,
+    /// Names and values. No name in a command needs an escape.
+    fields: SmallVec<[RawField<'a>; 12]>,
 }
 
 impl<'a> Record<'a> {
     fn read(entry: &'a Bytes, json: &'a [u8]) -> Result<Self> {
-        let mut fields = Vec::with_capacity(10);
+        let mut fields = SmallVec::new();
         let mut walk = Fields::of_object(json)?;
-        while let Some(field) = walk.next().transpose()? {
-            fields.push((field.key(), field.value));
-            // The documents are nearly all of a `load`, so they are scanned only once, when they are split.
-            fields.extend(walk.rest_if("docs").map(|docs| (Cow::Borrowed("docs"), docs)));
+        while let Some(field) = walk.next_raw()? {
+            fields.push(field);
+
+            // Documents are nearly all of a command. They come last, so their end is known without a scan.
+            for name in ["doc", "docs"] {
+                if let Some(value) = walk.rest_if(name) {
+                    fields.push((name.as_bytes(), value));
+                }
+            }
         }
         Ok(Record { entry, fields })
     }
 
+    #[inline]
     fn find(&self, name: &str) -> Option<&'a [u8]> {
-        self.fields.iter().find(|(key, _)| key == name).map(|(_, value)| *value)
+        self.fields.iter().find(|(key, _)| is_same_key(key, name.as_bytes())).map(|(_, value)| *value)
     }
 
     fn get(&self, name: &str) -> Result<&'a [u8]> {

@@ -31,7 +31,7 @@ fn push_head(out: &mut Vec<u8>, time_ms: Option<u64>) {
     out.extend_from_slice(HEAD);
     if let Some(time_ms) = time_ms {
         out.extend_from_slice(b"\"time\":");
-        out.extend_from_slice(time_ms.to_string().as_bytes());
+        push_json(out, &time_ms);
         out.push(b',');
     }
 }
@@ -373,6 +373,7 @@ fn write_fields(write: &Write, object: &mut Object<'_>) {
         None => {}
     }
     match &write.action {
+        // `decode` relies on this being the last field.
         Action::Save(document) | Action::Rewrite(document) => object.raw("doc", &document.json),
         Action::Update { patch, .. } => object.raw("patch", patch.json()),
         Action::Edit { updates, .. } => object.array("updates", updates, deferred_update),
@@ -392,6 +393,15 @@ fn node_change(change: &NodeChange, object: &mut Object<'_>) {
     object.optional_text("description", change.description.as_deref());
     if let Some(replica) = change.replica {
         object.raw("replica", if replica { b"true" } else { b"false" });
+    }
+}
+
+fn push_json(out: &mut Vec<u8>, value: &impl Serialize) {
+    let start = out.len();
+    // Numbers, settings, events and lists of names always have a JSON form.
+    if serde_json::to_writer(&mut *out, value).is_err() {
+        out.truncate(start);
+        out.extend_from_slice(b"null");
     }
 }
 
@@ -426,7 +436,7 @@ impl Object<'_> {
     }
 
     fn number(&mut self, key: &str, number: u64) {
-        self.raw(key, number.to_string().as_bytes());
+        self.value(key, &number);
     }
 
     fn raw(&mut self, key: &str, json: &[u8]) {
@@ -435,9 +445,8 @@ impl Object<'_> {
     }
 
     fn value(&mut self, key: &str, value: &impl Serialize) {
-        // Settings, events and lists of names always have a JSON form.
-        let json = serde_json::to_vec(value).unwrap_or_else(|_| b"null".to_vec());
-        self.raw(key, &json);
+        self.key(key);
+        push_json(self.out, value);
     }
 
     fn object(&mut self, key: &str, fields: impl FnOnce(&mut Object<'_>)) {

@@ -32,6 +32,7 @@ mod write;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
 
 use crate::error::Error;
 
@@ -68,7 +69,7 @@ pub struct Head {
 /// the command runs: see [`super::State::may`].
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct By {
-    pub user: String,
+    pub user: SmolStr,
     /// The revision of the user's last change; 0 in protected mode, as there is no user then.
     pub rev: u64,
     /// The token's id, if the caller used one.

@@ -398,7 +398,8 @@ fn models_and_the_step_of_a_session_keep_their_encoding() {
         RequestKey::Step { principal: "ann".into(), session: "s".into(), sequence: 2, acked: 1, key: "k".into() };
     let op = Op::CreateCollection { db: "shop".parse().unwrap(), name: "c".parse().unwrap() };
     let command = Command { request: Some(request), op };
-    let models = super::Models { default: ValueModel::Bson, of: [("shop".into(), ValueModel::Json)].into() };
+    let mut models = super::Models { default: ValueModel::Bson, ..super::Models::default() };
+    models.of.add("shop", ValueModel::Json);
     let written = command.encode_with_models(None, &models, false);
     let line = concat!(
         r#"{"v":1,"op":"create_collection","request":{"principal":"ann","session":"s","sequence":2,"acked":1,"key":"k"},"#,

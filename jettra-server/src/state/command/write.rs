@@ -87,7 +87,8 @@ impl Condition {
     /// # Errors
     /// `conflict` with the actual `rev`; 0 if there is none.
     pub fn check(self, rev: Option<u64>, id: &DocumentId, model: ValueModel) -> Result<(), Error> {
-        let id = shown_in(id.as_str(), model);
+        // Quoting the id costs more than the check, so it is left to a failure.
+        let id = std::fmt::from_fn(|f| f.write_str(&shown_in(id.as_str(), model)));
         match (self, rev) {
             (Condition::Absent, None) => Ok(()),
             (Condition::Rev(wanted), Some(rev)) if wanted == rev => Ok(()),

@@ -1,8 +1,10 @@
 //! The metadata of a store: its format and its applied position.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use bytes::Bytes;
+use smallvec::SmallVec;
 
 use super::chain::Chain;
 use super::window::Window;
@@ -13,7 +15,8 @@ pub const META_APPLIED: &str = "applied";
 /// The format that this version reads and writes.
 pub const STATE_FORMAT: &[u8] = b"jettradb state 1";
 
-/// The replicated metadata, which is written with every batch of entries.
+/// The replicated metadata, which is written with every batch of entries. It is cloned before each entry, so a clone
+/// shares its lists.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Meta {
     /// The offset from a log index to its revision.
@@ -31,7 +34,7 @@ pub struct Meta {
     /// The position of the continuous backup.
     pub chain: Chain,
     /// The encoded Raft log id of the last applied entry.
-    pub position: Bytes,
+    pub position: SmallVec<[u8; 16]>,
     /// The last applied Raft membership, encoded.
     pub membership: Option<Bytes>,
 }
@@ -49,7 +52,8 @@ impl Meta {
         let has_chain = self.chain != Chain::default();
         debug_assert!(!has_chain || self.window.is_some());
 
-        let mut out = vec![2 + u8::from(self.window.is_some()) + u8::from(has_chain), u8::from(self.index.is_some())];
+        let mut out = Vec::with_capacity(512 + self.membership.as_ref().map_or(0, Bytes::len));
+        out.extend([2 + u8::from(self.window.is_some()) + u8::from(has_chain), u8::from(self.index.is_some())]);
         for number in [self.index.unwrap_or(0), self.base, self.time_ms, self.changes_floor] {
             out.extend_from_slice(&number.to_be_bytes());
         }
@@ -95,7 +99,7 @@ impl Meta {
             changes,
             window,
             chain,
-            position: bytes.slice(38..behind),
+            position: SmallVec::from_slice(&bytes[38..behind]),
             membership: if has_membership {
                 Some(bytes.get(membership.clone()).map(|_| bytes.slice(membership))?)
             } else {
@@ -110,7 +114,7 @@ impl Meta {
 pub struct ChangeBytes {
     total: u64,
     /// Revisions with the cumulative size before each, oldest first.
-    marks: VecDeque<(u64, u64)>,
+    marks: Arc<VecDeque<(u64, u64)>>,
 }
 
 impl ChangeBytes {
@@ -122,7 +126,7 @@ impl ChangeBytes {
         self.total += bytes;
         let marked = self.marks.back().map_or(0, |(_, before)| *before);
         if self.total - marked >= most / Self::MARKS {
-            self.marks.push_back((rev + 1, self.total));
+            Arc::make_mut(&mut self.marks).push_back((rev + 1, self.total));
         }
     }
 
@@ -139,7 +143,7 @@ impl ChangeBytes {
             && self.total - before >= most
         {
             floor = rev;
-            self.marks.pop_front();
+            Arc::make_mut(&mut self.marks).pop_front();
         }
         floor
     }
@@ -149,7 +153,7 @@ impl ChangeBytes {
         out.extend_from_slice(&self.total.to_be_bytes());
         // `floor` keeps the count near `MARKS`.
         out.extend_from_slice(&(self.marks.len() as u16).to_be_bytes());
-        for (rev, before) in &self.marks {
+        for (rev, before) in self.marks.iter() {
             out.extend_from_slice(&rev.to_be_bytes());
             out.extend_from_slice(&before.to_be_bytes());
         }
@@ -159,7 +163,7 @@ impl ChangeBytes {
         let number = |at: usize| Some(u64::from_be_bytes(bytes.get(at..at + 8)?.try_into().ok()?));
         let count = u16::from_be_bytes(bytes.get(8..10)?.try_into().ok()?);
         let marks = (0..usize::from(count)).map(|n| Some((number(10 + 16 * n)?, number(18 + 16 * n)?)));
-        Some(ChangeBytes { total: number(0)?, marks: marks.collect::<Option<_>>()? })
+        Some(ChangeBytes { total: number(0)?, marks: Arc::new(marks.collect::<Option<_>>()?) })
     }
 }
 
@@ -186,7 +190,7 @@ mod tests {
 
     #[test]
     fn both_formats_are_read() {
-        let mut meta = Meta { index: Some(7), base: 3, position: Bytes::from_static(b"position"), ..Meta::default() };
+        let mut meta = Meta { index: Some(7), base: 3, position: SmallVec::from_slice(b"position"), ..Meta::default() };
         for membership in [None, Some(Bytes::new()), Some(Bytes::from_static(b"members"))] {
             meta.membership = membership;
             meta.changes = ChangeBytes::default();

@@ -1,6 +1,7 @@
 //! The recovery window: the recent revisions for which all versions, changes and dropped collections are retained.
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
@@ -68,7 +69,7 @@ pub struct Window {
     /// The oldest revision whose changes `maxChangeRevisions` alone would retain.
     changes_limit: u64,
     /// Oldest first.
-    segments: VecDeque<Segment>,
+    segments: Arc<VecDeque<Segment>>,
     extension: Option<Extension>,
 }
 
@@ -119,9 +120,10 @@ impl Window {
         let is_open = |last: &Segment| {
             is_full || (now.time_ms < last.start_ms + length_ms / SEGMENTS && last.bytes < max_bytes / SEGMENTS)
         };
-        match self.segments.back_mut() {
+        let segments = Arc::make_mut(&mut self.segments);
+        match segments.back_mut() {
             Some(last) if is_open(last) => (last.end, last.bytes) = (now, last.bytes + bytes),
-            _ => self.segments.push_back(Segment { start_ms: now.time_ms, end: now, bytes }),
+            _ => segments.push_back(Segment { start_ms: now.time_ms, end: now, bytes }),
         }
         self.shrink(now.time_ms.checked_sub(length_ms), max_bytes);
         self.deleted_ms = self.deleted_ms.max(now.time_ms.saturating_sub(settings.tombstone_ms));
@@ -136,13 +138,13 @@ impl Window {
             && (Some(first.end.time_ms) <= until_ms || self.bytes() > max_bytes)
         {
             self.floor = first.end;
-            self.segments.pop_front();
+            Arc::make_mut(&mut self.segments).pop_front();
         }
     }
 
     /// Gives up everything before `now`.
     pub fn clear(&mut self, now: RestorePoint) {
-        self.segments.clear();
+        self.segments = Arc::default();
         self.floor = now;
     }
 
@@ -205,7 +207,7 @@ impl Window {
         let segments = (0..next()?).map(|_| {
             Some(Segment { start_ms: next()?, end: RestorePoint { rev: next()?, time_ms: next()? }, bytes: next()? })
         });
-        let segments = segments.collect::<Option<_>>()?;
+        let segments = Arc::new(segments.collect::<Option<_>>()?);
 
         let mut extension = None;
         if !bytes.is_empty() {

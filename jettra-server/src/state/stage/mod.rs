@@ -17,6 +17,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use smallvec::SmallVec;
 
 use super::model::{
     DigestCheck, Envelope, Halt, META_APPLIED, Meta, RedoWriter, ReplacedVersion, Saves, ScrubTracker, Stats, StatsMap,
@@ -199,7 +200,7 @@ impl<'a> Stage<'a> {
             return Err(Halt::Misuse { what: format!("log entry {index} follows {applied}") });
         }
         self.meta.index = Some(index);
-        self.meta.position = Bytes::copy_from_slice(position);
+        self.meta.position = SmallVec::from_slice(position);
         self.rev = self.meta.base + index;
         let floor = (self.rev + 1).saturating_sub(self.core.settings.max_change_revisions);
         let by_bytes = self.meta.changes.floor(self.change_bytes());
@@ -279,8 +280,10 @@ impl<'a> Stage<'a> {
             self.entry.range(changes.0, changes.1).map(|(key, write)| key.len() + write.value().map_or(0, Bytes::len));
         self.recorded_bytes +=
             bytes.sum::<usize>() as u64 + std::mem::take(&mut self.legacy_descriptions).omitted_bytes;
-        self.run.append(std::mem::take(&mut self.entry));
-        for (collection, stats) in std::mem::take(&mut self.entry_stats) {
+
+        // Both keep their memory for the next command.
+        self.run.take_from(&mut self.entry);
+        while let Some((collection, stats)) = self.entry_stats.pop_first() {
             self.stats.set(collection, stats);
             self.touched.insert(collection);
         }
@@ -328,12 +331,12 @@ impl<'a> Stage<'a> {
         }
     }
 
-    pub fn put(&mut self, key: Vec<u8>, value: Bytes) {
+    pub fn put(&mut self, key: impl AsRef<[u8]>, value: Bytes) {
         self.entry.put(key, value);
     }
 
     /// Writes a key that must not exist in the store.
-    pub fn create(&mut self, key: Vec<u8>, value: Bytes) {
+    pub fn create(&mut self, key: impl AsRef<[u8]>, value: Bytes) {
         self.entry.create(key, value);
     }
 

@@ -104,7 +104,7 @@ impl Stage<'_> {
         self.end_saves();
         let n = self.next_change();
         let value = change.encode(collection, db, col, detail);
-        self.create(keys::change(self.rev, n), value);
+        self.create(keys::short_change(self.rev, n), value);
     }
 
     /// Appends a save to the change log, in the same record as the preceding saves if possible.
@@ -122,7 +122,7 @@ impl Stage<'_> {
     /// Stages the record of the last saves, if there is one.
     pub(super) fn end_saves(&mut self) {
         if let Some(saves) = self.saves.take() {
-            self.create(keys::change(self.rev, self.numbers.change - 1), saves.finish());
+            self.create(keys::short_change(self.rev, self.numbers.change - 1), saves.finish());
         }
     }
 
@@ -156,7 +156,7 @@ impl Stage<'_> {
             id.clone_into(top);
         }
         let envelope = Envelope { rev: self.rev, time_ms: self.now_ms(), created, ordinal, kept, content };
-        self.put(keys::current(collection, id), envelope.encode());
+        self.put(keys::short_current(collection, id), envelope.encode());
     }
 
     /// Records a change if the collection is a visible system collection.

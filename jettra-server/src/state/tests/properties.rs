@@ -273,7 +273,7 @@ fn play(script: &Script, store: Arc<Store>) -> State {
                 let (pin, then, next) = &pins[*at];
                 let copy = copy(&state, pin);
                 check_reads(&copy, then);
-                assert_eq!((copy.applied().index, &copy.applied().position), (pin.index(), pin.position()));
+                assert_eq!((copy.applied().index, &copy.applied().position[..]), (pin.index(), pin.position()));
                 for (commands, answers, _, _) in &script.runs[*next..=n] {
                     check_answers(&apply(&copy, commands), answers);
                 }

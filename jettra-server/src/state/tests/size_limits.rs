@@ -59,7 +59,9 @@ fn a_rule_that_left_the_cache_gives_the_same_results_and_steps() {
     for (document, is_valid) in [(br#"{"a":"X"}"#, true), (br#"{"a":"y"}"#, false)] {
         for n in 0..3 {
             let check = |rules: &Rules, allowance| {
-                let mut work = Work::within(LEGACY, StepBudget::new(MAX_STEPS).with_allowance(allowance));
+                let mut budget = StepBudget::new(MAX_STEPS);
+                budget.restart(feature::APPLY_BUDGET, allowance);
+                let mut work = Work::within(LEGACY, budget);
                 let result = rules.of("c")[n].check(document, &mut work);
                 (!work.steps.is_deferred()).then(|| (result, work.steps.used()))
             };

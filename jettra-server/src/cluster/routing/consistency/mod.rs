@@ -113,9 +113,10 @@ impl ReadBarrier {
     ///
     /// # Errors
     /// As [`Self::ready_to_read`]; `unavailable` while the cluster has no identity.
-    pub async fn catch_up_once(self: &Arc<Self>, call: &Call) -> Result<()> {
+    pub async fn catch_up_once(self: &Arc<Self>, limit: Duration) -> Result<()> {
         if !self.caught_up.load(Ordering::Relaxed) {
-            self.ready_to_read(call, Consistency::Linearizable, None).await?;
+            let call = Call::internal(limit);
+            Box::pin(self.ready_to_read(&call, Consistency::Linearizable, None)).await?;
             if !self.wait_for_identity(call.left()).await {
                 return Err(Error::unavailable("this cluster is still initializing: try again in a moment"));
             }
@@ -154,7 +155,7 @@ impl ReadBarrier {
         if limit.is_zero() {
             return;
         }
-        if let Err(e) = self.catch_up_once(&Call::internal(limit)).await {
+        if let Err(e) = self.catch_up_once(limit).await {
             tracing::debug!(error = %e, "could not catch up with a leader; using the local state");
         }
     }

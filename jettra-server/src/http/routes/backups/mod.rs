@@ -41,13 +41,13 @@ pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/restore/upload", Access::Role(ADMINISTER), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?", "skip?"], upload, BodyKind::Data),
 ];
 
-async fn create(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
     request.reject_idempotency_key()?;
     let db = request.query.non_empty("db").map(|db| DatabaseName::parse(&db)).transpose()?;
     Response::json(&backups::create(&app.service, &request.context, db).await?)
 }
 
-async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (detail, node) = (request.query.flag("detail")?, app.service.cluster.name());
     let local = backups::list(&app.service, &request.context)?;
     let describe =
@@ -59,7 +59,7 @@ async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
     if !request.query.flag("here")? {
         for member in peers::other_members(&app.service)? {
             // The backups of an unreachable member could not be used now.
-            all.extend(peers::list(&app.service, &request, &member, detail).await.unwrap_or_default());
+            all.extend(peers::list(&app.service, request, &member, detail).await.unwrap_or_default());
         }
         let name = |backup: &Value| backup.as_str().or_else(|| backup["file"].as_str()).unwrap_or_default().to_owned();
         all.sort_by_cached_key(|backup| by_time(&name(backup)));
@@ -69,11 +69,13 @@ async fn list(app: &Arc<App>, request: Request) -> Result<Response> {
     Response::json(&all)
 }
 
-async fn download(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn download(app: &Arc<App>, request: &Request) -> Result<Response> {
     let name = request.query.required("file")?.to_owned();
-    let backup = match peers::locate_or_fetch(&app.service, &request, &name).await? {
+    let backup = match peers::locate_or_fetch(&app.service, request, &name).await? {
         Location::Local(backup) => backup,
-        Location::Remote(member) => return peers::download(&app.service, *member, request, name).await,
+        Location::Remote(member) => {
+            return peers::download(&app.service, *member, request.without_upload(), name).await;
+        }
     };
     let length = backup.size()?;
     let Some(range) = ByteRange::of(request.header("range")?, length) else { return ByteRange::missing(length) };
@@ -81,24 +83,24 @@ async fn download(app: &Arc<App>, request: Request) -> Result<Response> {
     Ok(range.head(Response::output(output), length, &name))
 }
 
-async fn verify(app: &Arc<App>, request: Request) -> Result<Response> {
-    match peers::locate_or_fetch(&app.service, &request, request.query.required("file")?).await? {
+async fn verify(app: &Arc<App>, request: &Request) -> Result<Response> {
+    match peers::locate_or_fetch(&app.service, request, request.query.required("file")?).await? {
         Location::Local(backup) => {
             let Manifest { documents, rev, .. } = backup.verify().await?;
             Response::json(&json!({ "status": "verified", "documents": documents, "rev": rev }))
         }
-        Location::Remote(member) => peers::forward(&app.service, &member, &request).await,
+        Location::Remote(member) => peers::forward(&app.service, &member, request).await,
     }
 }
 
-async fn delete(app: &Arc<App>, request: Request) -> Result<Response> {
-    match peers::locate(&app.service, &request, request.query.required("file")?).await? {
+async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
+    match peers::locate(&app.service, request, request.query.required("file")?).await? {
         Location::Local(backup) => backup.delete(&app.service).await.and_then(|()| Response::status_only("deleted")),
-        Location::Remote(member) => peers::forward(&app.service, &member, &request).await,
+        Location::Remote(member) => peers::forward(&app.service, &member, request).await,
     }
 }
 
-async fn restore(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn restore(app: &Arc<App>, request: &Request) -> Result<Response> {
     let RestoreRequest { file, db, from, col, name, at, ttl, skip } = request.json()?;
     let at = at.map(|at| at.as_str().map_or_else(|| at.to_string(), str::to_owned));
     let collection = (col.as_deref(), name.as_deref());
@@ -107,13 +109,13 @@ async fn restore(app: &Arc<App>, request: Request) -> Result<Response> {
     if backups::was_restored(&app.service, &request.context).await? {
         return Response::status_only("restored");
     }
-    match peers::locate_or_fetch(&app.service, &request, &file).await? {
+    match peers::locate_or_fetch(&app.service, request, &file).await? {
         Location::Local(backup) => restored(None, backup.restore(&app.service, &request.context, options).await?),
-        Location::Remote(member) => peers::forward(&app.service, &member, &request).await,
+        Location::Remote(member) => peers::forward(&app.service, &member, request).await,
     }
 }
 
-async fn undo(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn undo(app: &Arc<App>, request: &Request) -> Result<Response> {
     let UndoRequest { db, col, at, name, into, ttl, skip } = request.json()?;
     let mut undo = Undo::database(&db, at, &name);
     undo.col = col;
@@ -126,7 +128,7 @@ async fn undo(app: &Arc<App>, request: Request) -> Result<Response> {
     }
 }
 
-async fn upload(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn upload(app: &Arc<App>, request: &Request) -> Result<Response> {
     request.reject_idempotency_key()?;
     let query = &request.query;
     let (from, collection) = (query.get("from").map(str::to_owned), (query.get("col"), query.get("as")));
@@ -135,7 +137,7 @@ async fn upload(app: &Arc<App>, request: Request) -> Result<Response> {
     let options =
         options.skipping(query.get("skip").unwrap_or_default().split_terminator(',').map(str::to_owned).collect())?;
     let (compression, file) =
-        (request.header("content-encoding")?.unwrap_or_default().to_owned(), Upload::of(&request)?);
+        (request.header("content-encoding")?.unwrap_or_default().to_owned(), Upload::of(request)?);
     let (name, result) = backups::restore_upload(&app.service, &request.context, options, compression, file).await?;
     restored(Some(name), result)
 }
@@ -163,7 +165,7 @@ fn restored(file: Option<String>, restored: Restored) -> Result<Response> {
     Response::json(&body)
 }
 
-async fn restoring(app: &Arc<App>, request: Request) -> Result<Response> {
+async fn restoring(app: &Arc<App>, request: &Request) -> Result<Response> {
     let counts = backups::restores_in_progress(&app.service, &request.context)?;
     Response::json(&counts.into_iter().map(|documents| json!({ "documents": documents })).collect::<Vec<_>>())
 }

@@ -13,9 +13,9 @@ use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::service::backup_schedule;
 
-pub(super) async fn get(app: &Arc<App>, request: Request) -> Result<Response> {
+pub(super) async fn get(app: &Arc<App>, request: &Request) -> Result<Response> {
     let index = backup_schedule::prepare_read(&app.service, &request.context).await?;
-    Ok(Response::json(&current(app, &request).await?)?.index(index))
+    Ok(Response::json(&current(app, request).await?)?.index(index))
 }
 
 /// The schedule, whose `last` is the newest scheduled backup that a reachable node or the bucket has now.
@@ -49,12 +49,12 @@ async fn current(app: &Arc<App>, request: &Request) -> Result<BackupReport> {
     Ok(report)
 }
 
-pub(super) async fn set(app: &Arc<App>, request: Request) -> Result<Response> {
+pub(super) async fn set(app: &Arc<App>, request: &Request) -> Result<Response> {
     backup_schedule::replace(&app.service, &request.context, request.json()?).await?;
-    Response::json(&current(app, &request).await?)
+    Response::json(&current(app, request).await?)
 }
 
-pub(super) async fn alter(app: &Arc<App>, request: Request) -> Result<Response> {
+pub(super) async fn alter(app: &Arc<App>, request: &Request) -> Result<Response> {
     backup_schedule::alter(&app.service, &request.context, request.json()?).await?;
-    Response::json(&current(app, &request).await?)
+    Response::json(&current(app, request).await?)
 }

@@ -1,0 +1,10 @@
+//! The headers of every response. A name that is given as text is parsed and copied each time that it is inserted.
+
+use axum::http::HeaderName;
+
+pub(super) const INDEX: HeaderName = HeaderName::from_static("x-jettra-index");
+pub(super) const LEADER: HeaderName = HeaderName::from_static("x-jettra-leader");
+pub(super) const NODE: HeaderName = HeaderName::from_static("x-jettra-node");
+pub(super) const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
+pub(super) const RESOURCE_POLICY: HeaderName = HeaderName::from_static("cross-origin-resource-policy");
+pub(super) const ROLE: HeaderName = HeaderName::from_static("x-jettra-role");
