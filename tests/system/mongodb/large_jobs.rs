@@ -88,10 +88,12 @@ async fn every_job_takes_smaller_steps_at_the_work_limit() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn concurrent_merges_on_a_unique_key_all_count_and_a_real_duplicate_names_the_target() {
-    const CLIENTS: i32 = 8;
+    const CLIENTS: i32 = 4;
+    // Enough that the clients compute their first batches at the same time.
+    const KEYS: i64 = 400;
     let (node, mut connection) = start().await;
     for db in DATABASES {
-        let documents: Vec<_> = (0..40).map(|k| doc! { "k": k, "other": k, "n": 1 }).collect();
+        let documents: Vec<_> = (0..KEYS).map(|k| doc! { "k": k, "other": k, "n": 1 }).collect();
         connection.run(db, doc! { "insert": "source", "documents": documents }).await.ok();
         for field in ["other", "k"] {
             create_unique_index(&mut connection, db, "totals", field).await;
@@ -108,14 +110,14 @@ async fn concurrent_merges_on_a_unique_key_all_count_and_a_real_duplicate_names_
             node.send(request.body(stages.to_string())).await.ok();
         };
         join_all((0..CLIENTS).map(merge)).await;
-        assert_eq!(count(&mut connection, db, "totals", doc! { "n": CLIENTS }).await, 40);
+        assert_eq!(count(&mut connection, db, "totals", doc! { "n": CLIENTS }).await, KEYS);
 
-        let collide = doc! { "$set": { "k": { "$add": ["$k", 100] }, "other": -1 } };
+        let collide = doc! { "$set": { "k": { "$add": ["$k", KEYS] }, "other": -1 } };
         for stage in [add_up("totals", "k"), doc! { "$out": "totals" }] {
             let message = connection.run(db, aggregate(&[collide.clone(), stage])).await.error(11000);
             assert!(message.contains(&format!("collection: {db}.totals index: other")), "{message}");
         }
-        assert_eq!(count(&mut connection, db, "totals", doc! {}).await, 40);
+        assert_eq!(count(&mut connection, db, "totals", doc! {}).await, KEYS);
     }
 }
 

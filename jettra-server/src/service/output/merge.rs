@@ -1,10 +1,13 @@
 //! `$merge`: writes the results in batches, each exactly once.
 //!
-//! A batch is written on the condition that the documents that it read are unchanged, and is computed again otherwise.
+//! A batch is written on the condition that the documents that it read are unchanged. Otherwise it is computed again,
+//! under a lease on the target.
 //!
 //! A retry of an idempotent request runs the pipeline on a new snapshot. Each batch therefore stores a digest of its
 //! results in its outcome, and the retry skips them only if it has produced the same ones. The request's own key records
 //! the completion.
+
+use std::time::Instant;
 
 use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
@@ -39,6 +42,8 @@ enum Progress {
     },
     /// Nothing was written, and the batch must be computed again.
     Retry,
+    /// Another client has written one of the documents first.
+    Conflict,
     /// Nothing is left to write.
     Complete,
 }
@@ -60,10 +65,8 @@ impl Attempt<'_> {
                 break;
             }
 
-            let (count, stored_digest) = match self.write_batch(&pending[..available], done, &mut size)? {
-                Progress::Written { count, digest } => (count, digest),
-                Progress::Retry => continue,
-                Progress::Complete => break,
+            let Some((count, stored_digest)) = self.write_in_turn(&pending[..available], done, &mut size)? else {
+                break;
             };
             debug_assert!(count > 0, "a batch makes progress");
 
@@ -86,7 +89,38 @@ impl Attempt<'_> {
         Ok(())
     }
 
-    /// Writes some of `rows`, which follow the first `done` results.
+    /// Writes some of `rows`, which follow the first `done` results. Returns their number and their stored digest, or `None`
+    /// if nothing is left to write.
+    fn write_in_turn(
+        &mut self,
+        rows: &[Bytes],
+        done: usize,
+        size: &mut StepSize,
+    ) -> Result<Option<(usize, Option<String>)>> {
+        let mut conflicts = 0;
+        loop {
+            let rows = &rows[..rows.len().min(size.documents())];
+            let started = Instant::now();
+            let progress = self.write_batch(rows, done, size);
+            self.writer.end_turn();
+
+            match progress? {
+                Progress::Written { count, digest } => return Ok(Some((count, digest))),
+                Progress::Complete => return Ok(None),
+                Progress::Retry => {}
+                Progress::Conflict => {
+                    conflicts += 1;
+                    let has_lease = self.writer.wait_for_turn(conflicts, started.elapsed(), self.budget)?;
+                    // A smaller batch is less likely to conflict, or to outlast its lease.
+                    if !has_lease || conflicts > 1 {
+                        size.resize(rows.len().div_ceil(2));
+                    }
+                }
+            }
+        }
+    }
+
+    /// Computes and proposes one batch.
     fn write_batch(&mut self, rows: &[Bytes], done: usize, size: &mut StepSize) -> Result<Progress> {
         self.budget.check()?;
         let (state, pin) = self.writer.snapshot()?;
@@ -120,11 +154,7 @@ impl Attempt<'_> {
             // The failure is that of a concurrent attempt's batch.
             Err(error) if is_replayed && is_recoverable(&error) => Ok(Progress::Retry),
             Err(error) if size.shrink_at_limit(count, &error) => Ok(Progress::Retry),
-            Err(error) if self.is_race(&error, rows, inserts)? => {
-                // A smaller batch is less likely to conflict again.
-                size.resize(count.div_ceil(2));
-                Ok(Progress::Retry)
-            }
+            Err(error) if self.is_race(&error, rows, inserts)? => Ok(Progress::Conflict),
             result => result,
         }
     }

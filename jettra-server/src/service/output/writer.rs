@@ -1,14 +1,18 @@
 //! Reads and writes the target of a pipeline from the thread of its query. All methods block.
 
+use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use tokio::runtime::Handle;
 
-use crate::cluster::{AssumedModels, Call, Cluster, Consistency};
+use crate::cluster::{AssumedModels, Call, Claims, Cluster, Consistency, Lease};
 use crate::document::size::DocumentLimit;
 use crate::document::{Document, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
+use crate::feature;
+use crate::query::Budget;
 use crate::query::source::Items;
 use crate::service::context::{Context, Namespace};
 use crate::service::job::{JobWriter, StepSize, step_call};
@@ -17,6 +21,8 @@ use crate::state::{Op, Outcome, Pin, RequestKey, State};
 
 /// The results that one command writes at most.
 pub(super) const MAX_STEP: StepSize = StepSize::new(1_000, 512 << 10);
+/// The interval at which a query that waits for a lease checks whether it should stop.
+const CANCEL_INTERVAL: Duration = Duration::from_millis(100);
 
 pub(super) struct Writer {
     pub cluster: Arc<Cluster>,
@@ -31,6 +37,8 @@ pub(super) struct Writer {
     /// The models that the request has assumed, as opposed to those of the target.
     request_models: AssumedModels,
     job: JobWriter,
+    /// The lease on the target, which the next command ends.
+    lease: Option<Lease>,
     runtime: Handle,
 }
 
@@ -48,6 +56,7 @@ impl Writer {
             limit: service.document_limit(context, model)?,
             request_models: context.call.models.clone(),
             job: JobWriter::new(&service.cluster),
+            lease: None,
             runtime: Handle::current(),
         })
     }
@@ -94,10 +103,43 @@ impl Writer {
     /// Applies a command exactly once, and returns its outcome, which may be a failure.
     pub fn submit(&mut self, op: Op, key: Option<RequestKey>) -> Result<Outcome> {
         self.request_models.make_final();
-        self.job.throttle()?;
-        let committed = self.job.write(&self.call, op, key)?;
+        let lease = self.lease.take();
+        if lease.is_none() {
+            self.job.throttle()?;
+        }
+
+        let call = Call { lease: lease.as_ref().map(Lease::id), ..self.call.clone() };
+        let committed = self.job.write(&call, op, key)?;
+        if let Some(lease) = lease {
+            lease.mark_used();
+        }
         self.index = committed.index;
         Ok(committed.outcome)
+    }
+
+    /// Queues for a lease on the target after a step has had `conflicts`, and has taken `attempt` the last time. Returns
+    /// whether it was granted.
+    pub fn wait_for_turn(&mut self, conflicts: u32, attempt: Duration, budget: &Budget) -> Result<bool> {
+        debug_assert!(self.lease.is_none(), "a holder never waits for another lease");
+        if self.cluster.state()?.feature_level() < feature::LEASES {
+            return Ok(false);
+        }
+
+        let call = step_call(&self.call);
+        let claims = Claims::collection(self.namespace.0.as_str(), self.namespace.1.as_str());
+        let mut request = pin!(self.cluster.routing.leases.acquire(&call, claims, conflicts, attempt));
+        self.lease = loop {
+            match self.runtime.block_on(async { tokio::time::timeout(CANCEL_INTERVAL, &mut request).await }) {
+                Ok(lease) => break lease,
+                Err(_) => budget.check()?,
+            }
+        };
+        Ok(self.lease.is_some())
+    }
+
+    /// Releases a lease that no command has used.
+    pub fn end_turn(&mut self) {
+        self.lease = None;
     }
 
     /// A result as it is stored. It gets an `_id` if it has none.
