@@ -1,7 +1,6 @@
 //! Queries in the shell against real nodes, as people type them.
 
-use crate::common::contention;
-use crate::common::{Cluster, Node, SECOND, activity};
+use crate::common::{Cluster, Node, SECOND, activity, contention};
 use serde_json::json;
 
 /// Runs commands in the database `shop`. Gives the exit code, what was printed, and what was complained of.

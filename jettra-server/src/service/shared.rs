@@ -147,8 +147,7 @@ impl Service {
     /// Reports the time that a command has waited for leases, if any.
     pub(super) fn record_wait(&self, context: &Context, op: &Op, committed: &Committed) {
         if !committed.waited.is_zero()
-            && let Ok(state) = self.cluster.state()
-            && let Some(query) = shapes::of_command(&state, op)
+            && let Some(query) = shapes::of_command(op)
         {
             self.activity.record_delay(context, query, Delay { conflicts: 0, waited: committed.waited });
         }

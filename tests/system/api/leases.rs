@@ -167,7 +167,7 @@ async fn only_a_conflict_is_reported_and_earns_a_lease() {
     begin_with_lease(&node).await;
     assert_eq!(leases([&node], "granted").await, 1);
     let entry = &node.get("/api/contention").await.ok()["queries"][0];
-    let query = json!({"database": "shop", "collection": "items", "kind": "transaction", "shape": "{_id: ?}"});
+    let query = json!({"database": "shop", "collection": "items", "kind": "transaction", "shape": "{sku: ?}"});
     assert_eq!((&entry["query"], &entry["conflicts"]), (&query, &json!(1)));
     assert_eq!(node.get("/api/contention?db=other").await.ok()["queries"], json!([]));
 }

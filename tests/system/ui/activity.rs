@@ -49,7 +49,7 @@ async fn conflicts_are_listed_by_collection_and_shape() {
 
     contention::begin(&node, Some(&contention::fail_transaction(&node).await)).await;
     contention::run(&node, None, contention::INCREMENT).await.ok();
-    browser.shows("#contention", "transaction {_id: ?}").await;
+    browser.shows("#contention", "transaction {sku: ?}").await;
     browser.pictures("contention", true).await;
     assert_eq!(browser.complaints().await, Vec::<String>::new());
 }

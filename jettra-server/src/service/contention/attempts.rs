@@ -121,12 +121,11 @@ pub async fn commit(
         return Ok(committed);
     };
 
-    let state = service.cluster.state()?;
-    let query = shapes::of_commit(&state, &command.op, loss);
+    let query = shapes::of_commit(&command.op, loss);
     service.activity.record_delay(context, query.clone(), Delay { conflicts: 1, waited: committed.waited });
 
     // A lease that expires before the commit would only delay others.
-    if state.feature_level() >= feature::LEASES && duration < MAX_LEASE_TERM {
+    if service.cluster.state()?.feature_level() >= feature::LEASES && duration < MAX_LEASE_TERM {
         attempt.history.user.clone_from(&context.principal.name);
         attempt.history.name = attempt.hints.name.take().unwrap_or_else(|| id.to_owned());
         attempt.history.attempt_ms = duration.as_millis() as u64;
