@@ -5,6 +5,7 @@
 //!
 //! Consecutive updates and deletes of single documents share a log entry (`update_sequence`).
 
+use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -200,7 +201,7 @@ impl Bulk {
         let done = self.apply(service, context, operations, &mut result).await;
         done.map_err(|error| result.summary.interrupted_by(error))?;
         if let Some((_, error)) = result.errors.first()
-            && Box::pin(service.is_caused_by_outdated_model(context, error)).await?
+            && service.is_caused_by_outdated_model(context, error).boxed().await?
         {
             service.check_models(context)?;
         }
@@ -267,12 +268,12 @@ impl Bulk {
         {
             pending.statements.push((n, spec.modification.change.is_none()));
             return match is_last || pending.updates.is_full() {
-                true => Box::pin(self.flush_updates(service, context, pending, result)).await,
+                true => self.flush_updates(service, context, pending, result).boxed().await,
                 false => Ok(n + 1),
             };
         }
         if !pending.updates.is_empty() {
-            let next = Box::pin(self.flush_updates(service, context, pending, result)).await?;
+            let next = self.flush_updates(service, context, pending, result).boxed().await?;
             if next < n || self.has_stopped(result) {
                 return Ok(next);
             }
@@ -330,7 +331,7 @@ impl Bulk {
         let (namespace, written) = (self.namespace.clone(), result.summary.written());
         let count = |done| result.summary.add(n, is_delete, done);
         let done = match may_split {
-            true => Box::pin(update_parts::run_in_parts(service, &context, namespace, spec, count)).await,
+            true => update_parts::run_in_parts(service, &context, namespace, spec, count).boxed().await,
             false => update_many::run(service, &context, namespace, spec).await.map(count),
         };
         let Err(error) = done else { return Ok(()) };

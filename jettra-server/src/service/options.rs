@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
+
 use super::context::{Context, Namespace};
 use super::parsing::off_runtime;
 use super::shared::Service;
@@ -82,7 +84,7 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
         return Err(Error::not_found(format!("database {db} has no collection {name}")));
     }
     if model.value(&json).member("capped").is_some() {
-        let index = Box::pin(output::capped::convert(service, context, (db, name), model, json)).await?;
+        let index = output::capped::convert(service, context, (db, name), model, json).boxed().await?;
         return Ok(Altered { index, index_change: None });
     }
     let mut changes = Vec::new();

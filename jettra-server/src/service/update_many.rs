@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use jettra_client::wire::Position;
 
 use super::activity::contention_log::Delay;
@@ -121,7 +122,7 @@ pub(super) async fn run_part(
     let spec = Arc::new(spec);
     let operation = operation
         .get_or_insert_with(|| service.activity.register(context, &db, Subject::Modify(col.clone(), spec.clone())));
-    let result = Box::pin(read_and_propose(service, context, (db, col), spec, operation)).await;
+    let result = read_and_propose(service, context, (db, col), spec, operation).boxed().await;
     operation.end(result.as_ref().err());
     result.inspect(|result| operation.add_returned(result.matched))
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
 use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
@@ -72,7 +73,7 @@ impl Writer {
                 if self.local.state()?.feature_level() < feature::SESSION_STEPS =>
             {
                 let key = RequestKey::Key { principal: principal.clone(), key: key.clone(), hash: String::new() };
-                Box::pin(self.commit_step_as(key, call, command)).await
+                self.commit_step_as(key, call, command).boxed().await
             }
             _ => self.commit(call, command).await,
         };
@@ -84,7 +85,7 @@ impl Writer {
             Err(error)
                 if command.request.is_some() && matches!(error.code(), ErrorCode::StorageFull | ErrorCode::Busy) =>
             {
-                Box::pin(self.recorded(call, command, &error)).await.ok_or(error)
+                self.recorded(call, command, &error).boxed().await.ok_or(error)
             }
             done => done,
         }
@@ -133,7 +134,7 @@ impl Writer {
     /// Proposes `command` on the leader and waits until it is applied there, without an audit entry.
     pub async fn commit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         if command.op.check_names(&|_| ValueModel::Json).is_err() {
-            Box::pin(self.check_bson_names(call, &command.op)).await?;
+            self.check_bson_names(call, &command.op).boxed().await?;
         }
         self.check_feature_level(call, command.op.feature_level()).await?;
         let level = self.local.state()?.feature_level();
@@ -146,7 +147,7 @@ impl Writer {
         command.check_readable(&unstamped)?;
 
         if self.local.state()?.needs_preflight(&command.op) {
-            Box::pin(self.preflight(call, command)).await?;
+            self.preflight(call, command).boxed().await?;
         }
         let own = call.principal == NODE_PRINCIPAL;
         // A command with a key is applied once, whatever happens to its answers: so it may be sent again.
@@ -214,7 +215,7 @@ impl Writer {
         if needed == 1 || needed <= self.local.state()?.feature_level() {
             return Ok(());
         }
-        Box::pin(self.reads.ready_to_read(call, Consistency::Linearizable, None)).await?;
+        self.reads.ready_to_read(call, Consistency::Linearizable, None).boxed().await?;
         let level = self.local.state()?.feature_level();
         if needed <= level {
             return Ok(());
@@ -272,7 +273,7 @@ impl Writer {
         }
         // The sender may run a version that does not check.
         if consensus.state().needs_preflight(&command.op) {
-            Box::pin(self.preflight(&Call::internal(limit), &command)).await?;
+            self.preflight(&Call::internal(limit), &command).boxed().await?;
         }
 
         let permit = self.gate.admit(consensus, &command.op, lease).await;
