@@ -104,7 +104,7 @@ mod tests {
         // Whatever the machine has, and other tests take.
         THREADS.add_permits(64);
         let (store, mut batch) = (Arc::new(Store::in_memory()), Batch::default());
-        (0..20_000u32).for_each(|n| batch.put(n.to_be_bytes().to_vec(), "v".into()));
+        (0..20_000u32).for_each(|n| batch.put(n.to_be_bytes(), "v".into()));
         store.apply(batch).unwrap();
         for order in [Order::Ascending, Order::Descending] {
             let scan = || Scan::new(Arc::clone(&store), Unbounded, Unbounded, order);

@@ -133,20 +133,20 @@ mod tests {
     fn what_is_new_and_goes_again_leaves_nothing() {
         let value = |text: &'static str| Bytes::from_static(text.as_bytes());
         let mut batch = Batch::default();
-        batch.create(b"a".to_vec(), value("1"));
-        batch.put(b"a".to_vec(), value("22"));
-        batch.put(b"b".to_vec(), value("3"));
+        batch.create(b"a", value("1"));
+        batch.put(b"a", value("22"));
+        batch.put(b"b", value("3"));
         assert_eq!((batch.len(), batch.size()), (2, 5));
         let mut later = Batch::default();
         later.delete(b"a".to_vec());
         later.delete(b"b".to_vec());
-        later.create(b"c".to_vec(), value("4"));
+        later.create(b"c", value("4"));
         batch.append(later);
         assert_eq!(batch.get(b"a"), None);
         assert_eq!(batch.get(b"b"), Some(&Write::Delete));
         assert_eq!((batch.len(), batch.size()), (2, 3));
         // It was deleted below this batch: whoever looks there must not find it.
-        batch.create(b"b".to_vec(), value("5"));
+        batch.create(b"b", value("5"));
         assert_eq!(batch.get(b"b"), Some(&Write::Put(value("5"))));
     }
 }

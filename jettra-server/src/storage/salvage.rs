@@ -57,7 +57,7 @@ impl Remains {
     pub fn add(&mut self, key: &[u8], value: Option<&[u8]>) -> Result<()> {
         let mut batch = Batch::default();
         let stored = [&self.layer.to_be_bytes()[..], &[u8::from(value.is_some())], value.unwrap_or_default()].concat();
-        batch.put(key.to_vec(), stored.into());
+        batch.put(key, stored.into());
         self.copy.apply(batch)
     }
 

@@ -16,7 +16,7 @@ const LIMIT: Duration = Duration::from_secs(60);
 fn put(store: &Store, pairs: &[(&str, &str)]) {
     let mut batch = Batch::default();
     for (key, value) in pairs {
-        batch.put(key.as_bytes().to_vec(), Bytes::copy_from_slice(value.as_bytes()));
+        batch.put(key.as_bytes(), Bytes::copy_from_slice(value.as_bytes()));
     }
     store.apply(batch).unwrap();
 }
@@ -42,9 +42,9 @@ fn a_batch_puts_and_deletes_and_the_last_write_counts(store: &Store) {
     let mut batch = Batch::default();
     batch.delete(b"a".to_vec());
     batch.delete(b"absent".to_vec());
-    batch.put(b"c".to_vec(), Bytes::from_static(b"old"));
-    batch.put(b"c".to_vec(), Bytes::from_static(b"new"));
-    batch.put(b"d".to_vec(), Bytes::from_static(b"x"));
+    batch.put(b"c", Bytes::from_static(b"old"));
+    batch.put(b"c", Bytes::from_static(b"new"));
+    batch.put(b"d", Bytes::from_static(b"x"));
     batch.delete(b"d".to_vec());
     store.apply(batch).unwrap();
     store.apply(Batch::default()).unwrap();
@@ -92,7 +92,7 @@ fn a_chunk_keeps_to_its_limit(store: &Store) {
 fn a_scan_goes_on_while_its_keys_are_written_and_deleted(store: &Store) {
     let mut batch = Batch::default();
     for n in 0..2000u32 {
-        batch.put(n.to_be_bytes().to_vec(), Bytes::from_static(b"v"));
+        batch.put(n.to_be_bytes(), Bytes::from_static(b"v"));
     }
     store.apply(batch).unwrap();
     let mut seen = Vec::new();
@@ -117,7 +117,7 @@ fn a_reader_sees_a_batch_whole(store: &Store) {
     let write = |n: u64| {
         let mut batch = Batch::default();
         for key in [&b"a"[..], b"m", b"z"] {
-            batch.put(key.to_vec(), Bytes::copy_from_slice(&n.to_be_bytes()));
+            batch.put(key, Bytes::copy_from_slice(&n.to_be_bytes()));
         }
         store.apply(batch).unwrap();
     };
@@ -144,7 +144,7 @@ fn large_values_come_back_whole(store: &Store) {
     for length in [0usize, 1, 4095, 65_536, 16 << 20] {
         let value: Vec<u8> = (0..length).map(|n| (n % 251) as u8).collect();
         let mut batch = Batch::default();
-        batch.put(b"large".to_vec(), Bytes::from(value.clone()));
+        batch.put(b"large", Bytes::from(value.clone()));
         store.apply(batch).unwrap();
         assert_eq!(store.get(b"large").unwrap().unwrap(), value);
     }
@@ -157,11 +157,11 @@ fn large_values_are_replaced_and_deleted_under_a_reader(store: &Store) {
     let check = |read: &Bytes| assert!(read.iter().all(|byte| *byte == read[0]), "a torn value");
     let write = |n: usize| {
         let mut batch = Batch::default();
-        batch.put(b"a".to_vec(), value(n));
+        batch.put(b"a", value(n));
         if n.is_multiple_of(7) {
             batch.delete(b"b".to_vec())
         } else {
-            batch.put(b"b".to_vec(), value(n))
+            batch.put(b"b", value(n))
         }
         store.apply(batch).unwrap();
     };

@@ -44,7 +44,7 @@ impl Importer {
             if key == keys::meta(META_APPLIED) && Meta::decode(&value).is_some_and(|meta| meta.window.is_some()) {
                 self.compactor = Some(Compactor::default());
             }
-            self.meta.put(key.to_vec(), value);
+            self.meta.put(&key, value);
             return Ok(());
         }
 
@@ -87,7 +87,7 @@ impl Output {
     fn put(&mut self, key: &[u8], value: &[u8]) -> Result<(), Halt> {
         let batch = self.pending.entry(key[0]).or_default();
         // A slice would keep its whole chunk in memory for as long as its key space is pending.
-        batch.put(key.to_vec(), Bytes::copy_from_slice(value));
+        batch.put(key, Bytes::copy_from_slice(value));
         if batch.size() < CHECKPOINT_BYTES && batch.len() < CHECKPOINT_RECORDS {
             return Ok(());
         }

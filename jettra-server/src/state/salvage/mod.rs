@@ -100,7 +100,7 @@ struct Builder<'a> {
 impl Builder<'_> {
     fn put(&self, key: &[u8], value: Bytes) -> Result<(), Halt> {
         let mut batch = Batch::default();
-        batch.put(key.to_vec(), value);
+        batch.put(key, value);
         Ok(self.store.apply(batch)?)
     }
 

@@ -221,7 +221,7 @@ proptest! {
                             batch.delete(key.to_vec());
                             model.remove(&key);
                         } else {
-                            batch.put(key.to_vec(), value.clone());
+                            batch.put(&key, value.clone());
                             model.insert(key, value);
                         }
                     }

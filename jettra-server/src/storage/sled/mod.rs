@@ -509,7 +509,7 @@ mod tests {
 
     fn put(engine: &SledEngine, key: &[u8], value: Vec<u8>) {
         let mut batch = Batch::default();
-        batch.put(key.to_vec(), value.into());
+        batch.put(key, value.into());
         engine.write(&batch).unwrap();
     }
 

@@ -276,7 +276,7 @@ impl Step<'_> {
         let record = StoredVersion::encode(&version, body.map(|body| (base, &body[..])));
         self.count(key, &record);
         self.freed_bytes += value.len();
-        self.batch.put(key.to_vec(), record);
+        self.batch.put(key, record);
         document.successor = Some(version);
         Ok(())
     }
