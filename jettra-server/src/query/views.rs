@@ -9,6 +9,7 @@ use parking_lot::Mutex;
 use super::exec::{self, Access, Collections, Executor};
 use super::logical::{Dependencies, Input, Operator, Pipeline, Plan, Scan, SortKey};
 use super::memory::Budget;
+use super::optimize::optimize;
 use super::source::{Found, Items};
 use crate::document::index_fault::IndexFault;
 use crate::document::options::{CollectionOptions, ViewDefinition};
@@ -78,10 +79,28 @@ impl Collections for WithViews {
     }
 
     fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access> {
-        if self.is_view(collection) {
-            return Ok(Access { is_narrowed: false, is_ordered: false });
+        let options = (self.options_of)(collection);
+        let Some(view) = options.as_ref().and_then(|options| options.view.as_ref()) else {
+            return self.stored.access(collection, filter, sort);
+        };
+        if self.depth == MAX_VIEW_DEPTH {
+            return Err(too_deep(collection));
         }
-        self.stored.access(collection, filter, sort)
+
+        // The view's own conditions narrow every search alike, so only the part of `filter` that reaches the source counts.
+        let mut pipeline = Pipeline::parse_view(&view.pipeline, filter.model())?;
+        pipeline.stages.retain(|stage| !matches!(stage.operator, Operator::Match(_)));
+        let mut plan = expand(&Scan::new(collection, filter.clone()), view, pipeline)?;
+        optimize(&mut plan);
+
+        let below = WithViews { depth: self.depth + 1, ..self.clone() };
+        let is_narrowed = match &plan.input {
+            Input::Scan(source) if !source.filter.has_search() => {
+                below.access(&source.collection, &source.filter, &Sort::by_id(filter.model()))?.is_narrowed
+            }
+            _ => false,
+        };
+        Ok(Access { is_narrowed, is_ordered: false })
     }
 
     fn collation(&self, collection: &str) -> Collation {

@@ -52,7 +52,7 @@ async fn in_pages(node: &Node, db: &str, col: &str) -> Vec<u64> {
     }
 }
 
-async fn begin(node: &Node, db: &str) -> (String, String) {
+pub(super) async fn begin(node: &Node, db: &str) -> (String, String) {
     let id = node.post("/api/tx/begin", "").await.ok()["txID"].as_str().unwrap().to_owned();
     (format!("{db}&tx={id}"), format!("/api/tx/commit?txID={id}"))
 }

@@ -1,6 +1,6 @@
-//! Random numbers in the foreign side of a `$lookup`.
+//! Random numbers and views in the foreign side of a `$lookup`.
 
-use super::collections::{DATABASES, insert, query, run_all, start};
+use super::collections::{DATABASES, begin, insert, query, run_all, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_document_of_a_lookup_gets_its_own_draw() {
@@ -31,5 +31,32 @@ async fn each_document_of_a_lookup_gets_its_own_draw() {
             assert!(distinct_draws(operands).await > 25, "{db}: {operands}");
         }
         assert_eq!(distinct_draws("from: 'c', pipeline: [{$sample: {size: 1, seed: 7}}]").await, 1);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lookup_from_a_view_conflicts_only_with_inserts_that_it_would_join() {
+    let setup = [
+        "db.c.createIndex({n: 1})",
+        "db.createView('trimmed', 'c', [{$unset: 'g'}])",
+        "db.createView('nested', 'trimmed', [{$match: {n: {$gte: 0}}}])",
+        "db.local.insertMany([{n: 1}, {n: 2}, {n: 3}])",
+    ];
+    let join = "db.local.aggregate([{$lookup: {from: 'nested', localField: 'n', foreignField: 'n', as: 'q'}}, \
+                {$project: {n: {$size: '$q'}}}])";
+
+    let (node, _) = start().await;
+    for db in DATABASES {
+        insert(&node, db, 0..100).await;
+        run_all(&node, db, &setup).await;
+
+        for (inserted, status) in [(500, 200), (3, 409)] {
+            let (inside, commit) = begin(&node, db).await;
+            assert_eq!(query(&node, &inside, join).await, [1, 1, 1]);
+            run_all(&node, &inside, &["db.reports.insertOne({})"]).await;
+
+            run_all(&node, db, &[&format!("db.c.insertOne({{n: {inserted}}})")]).await;
+            assert_eq!(node.post(&commit, "").await.status, status, "{db}: {inserted}");
+        }
     }
 }
