@@ -29,8 +29,8 @@ COLUMNS = [
     "Hot writer's p99, ms",
 ]
 HOT_PAUSE_SECONDS = 0.01
-# After this time, a transaction that conflicts counts as failed instead of being retried.
-RETRY_SECONDS = 60
+# This long after the start of a workload, a transaction that conflicts counts as failed instead of being retried.
+RETRY_SECONDS = 180
 
 
 @dataclass
