@@ -12,6 +12,7 @@ pub mod permissions;
 pub(crate) mod plural;
 pub mod random;
 pub mod s3;
+pub mod scheduler;
 pub mod signals;
 pub mod stdio;
 pub mod supervise;

@@ -17,6 +17,7 @@ use crate::peers::{NodeInfo, Peers, RPC_VERSION};
 use crate::raft::{Consensus, Member};
 use crate::state::{MemberDoc, State};
 use crate::sys::fatal::Kind;
+use crate::sys::scheduler::Scheduler;
 use crate::sys::supervise;
 use crate::tls::Tls;
 
@@ -29,6 +30,7 @@ pub struct LocalNode {
     pub promise: PromiseStore,
     pub split_brain: SplitBrainGuard,
     pub lifecycle: Lifecycle,
+    pub scheduler: Arc<Scheduler>,
     pub peers: Arc<Peers>,
     pub tls: Arc<Tls>,
 }
@@ -45,7 +47,8 @@ impl LocalNode {
         let promise = PromiseStore::load(&options.data_dir, &identity.get())?;
         let split_brain = SplitBrainGuard::load(&options.data_dir, &identity.get())?;
         let instance = crate::sys::random::hex::<8>();
-        Ok(Arc::new(LocalNode { options, instance, identity, promise, split_brain, lifecycle, peers, tls }))
+        let scheduler = Scheduler::new();
+        Ok(Arc::new(LocalNode { options, instance, identity, promise, split_brain, lifecycle, scheduler, peers, tls }))
     }
 
     /// What the node was configured with.
