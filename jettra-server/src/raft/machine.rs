@@ -9,18 +9,19 @@ use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt};
+use futures_util::{FutureExt as _, Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::log::{Entry, LogId, LogStore, Member};
+use super::prefetch;
 use super::store::{Fresh, StateStore};
 use super::types::{Reply, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::document::NodeName;
 use crate::planted::{self, Bug};
-use crate::state::{Halt, Importer, LogEntry, MemberInfo, Payload, Pin, State, UNMETERED_STEPS};
+use crate::state::{Halt, Importer, LogEntry, MemberInfo, Outcome, Payload, Pin, State, UNMETERED_STEPS};
 use crate::sys::supervise::panic_text;
 
 /// Bytes of entries applied in one batch, about.
@@ -72,6 +73,8 @@ pub struct Machine {
     log: Option<LogStore>,
     applied: watch::Sender<u64>,
     start: Arc<Mutex<Start>>,
+    /// Whether reads waited for the disk during the previous batch.
+    was_cold: bool,
     /// The next `apply` panics.
     #[cfg(test)]
     dies: bool,
@@ -94,6 +97,7 @@ impl Machine {
             log,
             applied,
             start: Arc::new(Mutex::new(at_start.map_or(Start::Empty, Start::At))),
+            was_cold: false,
             #[cfg(test)]
             dies: false,
         };
@@ -122,10 +126,20 @@ impl Machine {
         let bytes: usize = batch.iter().map(|(entry, _)| size(entry)).sum();
         let started = std::time::Instant::now();
         let state = self.store.state();
+
+        // After a prefetch all reads are warm, so the store alone would report only every other batch as cold.
+        let cold_reads = state.store().cold_reads();
+        let cold_before = cold_reads.count();
+        let is_cold = self.was_cold || cold_reads.are_likely();
+        if is_cold {
+            let commands = batch.iter().filter_map(|(entry, _)| command(entry)).collect();
+            prefetch::warm(&state, commands).boxed().await;
+        }
+
         // A few writes are applied in less time than it takes another thread to wake.
-        let is_inline = bytes <= MAX_INLINE_BYTES && !state.is_busy();
+        let is_inline = bytes <= MAX_INLINE_BYTES && !is_cold && !state.may_delay_writes();
         let work = Work {
-            state,
+            state: state.clone(),
             batch,
             is_inline,
             #[cfg(test)]
@@ -141,9 +155,11 @@ impl Machine {
             };
             next = applied.map_err(io::Error::other)?.map_err(|halt| self.store.ending(halt))?;
         }
+
+        self.was_cold = cold_reads.count() > cold_before;
         metrics::histogram!("jettra_apply_seconds").record(started.elapsed().as_secs_f64());
         self.applied.send_replace(last.index);
-        self.store.look_at(&self.store.state());
+        self.store.look_at(&state);
         Ok(())
     }
 }
@@ -164,20 +180,31 @@ impl Work {
     fn run(mut self) -> Result<Option<Work>, Halt> {
         #[cfg(test)]
         assert!(!self.dies, "a bug");
-        let outcomes =
-            apply_within(&self.state, &self.batch, if self.is_inline { MAX_INLINE_STEPS } else { u64::MAX })?;
+        let outcomes = apply_with(&self.batch, |entries| match self.is_inline {
+            true => self.state.apply_within(entries, MAX_INLINE_STEPS),
+            false => self.state.apply_shared(entries),
+        })?;
         for ((_, responder), outcome) in self.batch.drain(..outcomes.len()).zip(outcomes) {
             if let Some(responder) = responder {
                 responder.send(outcome);
             }
         }
-        if !self.batch.is_empty() {
+
+        let must_reclaim = self.state.owes();
+        if !self.batch.is_empty() || (must_reclaim && self.is_inline) {
             return Ok(Some(Work { is_inline: false, ..self }));
         }
-        if self.state.owes() && !(self.is_inline && self.state.is_busy()) {
+        if must_reclaim {
             self.state.reclaim_owed()?;
         }
         Ok(None)
+    }
+}
+
+fn command(entry: &Entry) -> Option<Bytes> {
+    match &entry.payload {
+        EntryPayload::Normal(command) => Some(command.0.clone()),
+        _ => None,
     }
 }
 
@@ -194,16 +221,15 @@ pub(super) fn apply_entries(
     mut batch: &[(Entry, Option<ApplyResponder<TypeConfig>>)],
 ) -> Result<(), Halt> {
     while !batch.is_empty() {
-        batch = &batch[apply_within(state, batch, u64::MAX)?.len()..];
+        batch = &batch[apply_with(batch, |entries| state.apply_within(entries, u64::MAX))?.len()..];
     }
     Ok(())
 }
 
-/// See [`State::apply_within`].
-fn apply_within(
-    state: &State,
+/// Converts the entries for `apply`, which applies a prefix of them, and converts its outcomes.
+fn apply_with(
     batch: &[(Entry, Option<ApplyResponder<TypeConfig>>)],
-    allowance: u64,
+    apply: impl FnOnce(&[LogEntry<'_>]) -> Result<Vec<Outcome>, Halt>,
 ) -> Result<Vec<Reply>, Halt> {
     let positions: Vec<[u8; 16]> = batch.iter().map(|(entry, _)| position(entry.log_id)).collect();
     let raws: Vec<Bytes> = batch
@@ -230,7 +256,7 @@ fn apply_within(
             },
         })
         .collect();
-    let outcomes = state.apply_within(&entries, allowance)?;
+    let outcomes = apply(&entries)?;
     Ok(entries
         .iter()
         .zip(outcomes)

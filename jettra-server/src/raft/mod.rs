@@ -22,7 +22,7 @@
 //!
 //! - `consensus`: the interface for the rest of the node; `commits`: commit statistics
 //! - `log`, `log_storage`, `types`: the log on disk, and openraft's traits and types for it
-//! - `store`, `machine`: the state on disk, and openraft's state machine over it
+//! - `store`, `machine`: the state on disk, and openraft's state machine over it; `prefetch`: its parallel reads
 //! - `network`, [`incoming`], `wire`: outgoing calls, incoming calls and their encoding
 //! - `append_stream`, `appends`: the two ends of a replication stream; `batch_limit`, `followers`: its size and progress
 //! - `snapshot`, `snapshot_sender`, `pace`: the format, sender and throttle of snapshots
@@ -49,6 +49,7 @@ mod machine;
 mod network;
 pub mod offline;
 mod pace;
+mod prefetch;
 mod snapshot;
 mod snapshot_sender;
 mod store;

@@ -126,7 +126,7 @@ impl ModifyBuilder<'_> {
 
         // Without a sort, a `json` database changes the matching document with the least id.
         let is_ordered = spec.model.is_json() || !modification.sort.parts.is_empty();
-        let source = query::Pinned::new(state.collection_at(db, col.as_str(), &state.pin()), spec.model);
+        let source = query::Pinned::new(state.collection_at(db, col.as_str(), &state.approximate_pin()), spec.model);
         let search = query::Search::new(&source, scan, is_ordered, self.may_extend().then(|| state.stats(db, col)));
         if modification.is_many { search.by_id() } else { search.access(|probe| off_runtime(probe)) }
     }

@@ -6,13 +6,13 @@
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use tokio::runtime::{Handle, RuntimeFlavor};
 
 use super::response_budget::{BudgetPermit, ResponseBudget};
 use crate::dialect::Change;
 pub use crate::dialect::ParseCost;
 use crate::error::{Error, Result};
 use crate::limits::PARSED_BYTES_PER_BYTE;
+pub use crate::sys::blocking::off_runtime;
 
 /// Requests up to this size need no permit unless they have a pattern.
 const SMALL_REQUEST_BYTES: usize = 16 << 10;
@@ -54,14 +54,6 @@ impl ParseCost {
     /// Runs the parser of a request that has been admitted.
     pub fn run<T>(self, parse: impl FnOnce() -> T) -> T {
         if self.is_small() { parse() } else { off_runtime(parse) }
-    }
-}
-
-/// Runs `work` after moving this thread's other tasks to another thread, if the runtime has several.
-pub fn off_runtime<T>(work: impl FnOnce() -> T) -> T {
-    match Handle::try_current().map(|runtime| runtime.runtime_flavor()) {
-        Ok(RuntimeFlavor::MultiThread) => tokio::task::block_in_place(work),
-        _ => work(),
     }
 }
 

@@ -12,7 +12,7 @@ use super::command::Op;
 use super::model::{
     Applied, DigestCheck, Halt, Ledger, LogEntry, META_FORMAT, Outcome, ReclaimCursors, STATE_FORMAT, ScrubTracker,
 };
-use super::pins::{Pin, Pins};
+use super::pins::{Pin, Pins, RunKind};
 use super::positions::DirectoryCache;
 use super::stage::{Gaps, ScanCache, Stage};
 use super::timeline::Timeline;
@@ -21,6 +21,7 @@ use crate::document::{DatabaseName, ValueModel};
 use crate::error::Error;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store};
+use crate::sys::blocking::off_runtime;
 
 /// The number of recent digest checks that a node remembers.
 const MAX_DIGEST_CHECKS: usize = 2;
@@ -37,7 +38,7 @@ struct Inner {
     store: Arc<Store>,
     /// The newest view. It is replaced only after the store has the writes that it describes.
     view: RwLock<Arc<View>>,
-    /// Serializes `apply`, maintenance steps and the creation of pins. Lock it before the other mutexes.
+    /// Serializes `apply` and maintenance steps. Lock it before the other mutexes.
     writer: Mutex<()>,
     pins: Arc<Pins>,
     directories: DirectoryCache,
@@ -151,11 +152,20 @@ impl State {
     /// caller must pass the rest again. With `u64::MAX`, at least one entry is applied.
     ///
     /// All entries are held in memory until the end: the caller bounds a call to about 1 MiB. After an error the node stops.
-    pub fn apply_within(&self, entries: &[LogEntry<'_>], mut allowance: u64) -> Result<Vec<Outcome>, Halt> {
+    pub fn apply_within(&self, entries: &[LogEntry<'_>], allowance: u64) -> Result<Vec<Outcome>, Halt> {
+        self.apply_runs(entries, allowance, RunKind::Exclusive)
+    }
+
+    /// Like [`State::apply_within`] without an allowance, for entries that may take long. No reader waits for them.
+    pub(crate) fn apply_shared(&self, entries: &[LogEntry<'_>]) -> Result<Vec<Outcome>, Halt> {
+        self.apply_runs(entries, u64::MAX, RunKind::Shared)
+    }
+
+    fn apply_runs(&self, entries: &[LogEntry<'_>], mut allowance: u64, kind: RunKind) -> Result<Vec<Outcome>, Halt> {
         let (mut outcomes, is_limited) = (Vec::with_capacity(entries.len()), allowance < u64::MAX);
         let (mut is_deferred, mut outcome_bytes) = (false, 0);
         while let Some(rest) = entries.get(outcomes.len()..).filter(|rest| !rest.is_empty() && !is_deferred) {
-            self.staged(|stage| {
+            self.staged_as(kind, |stage| {
                 for entry in rest {
                     let before = is_limited.then(|| stage.meta.clone());
                     stage.begin(entry.index, entry.position)?;
@@ -198,9 +208,19 @@ impl State {
 
     /// Writes what `write` stages as one atomic batch, and nothing after an error.
     pub(super) fn staged<T>(&self, write: impl FnOnce(&mut Stage<'_>) -> Result<T, Halt>) -> Result<T, Halt> {
-        let _one_writer = self.0.writer.lock();
+        self.staged_as(RunKind::Exclusive, write)
+    }
+
+    /// Like [`State::staged`], in a run of the given kind.
+    pub(super) fn staged_as<T>(
+        &self,
+        kind: RunKind,
+        write: impl FnOnce(&mut Stage<'_>) -> Result<T, Halt>,
+    ) -> Result<T, Halt> {
+        let _one_writer = self.writer();
         let view = self.view();
-        let mut stage = Stage::new(&self.0.store, &view, self.0.pins.revisions());
+        let (_run, pins) = self.0.pins.begin_run(view.rev(), kind);
+        let mut stage = Stage::new(&self.0.store, &view, pins);
         stage.has_system_garbage = self.0.has_system_garbage.load(Ordering::Relaxed);
         stage.scrub.clone_from(&self.0.scrub.lock());
         let mut queue_fronts = self.0.queue_fronts.lock();
@@ -266,8 +286,26 @@ impl State {
 
     /// Pins the state as it is after the last apply.
     pub fn pin(&self) -> Pin {
-        let _between_applies = self.0.writer.lock();
-        Pin::new(Arc::clone(&self.0.pins), self.view())
+        self.0.pins.pin(&self.0.view)
+    }
+
+    /// The newest view, for estimates only: reads through it may miss records that later writes replace. Unlike a real
+    /// pin, it costs the writer nothing.
+    pub(crate) fn approximate_pin(&self) -> Pin {
+        Pin::unregistered(self.view())
+    }
+
+    /// Whether `apply` may have to wait for maintenance or for the write buffer.
+    pub(crate) fn may_delay_writes(&self) -> bool {
+        self.0.writer.is_locked() || self.is_busy()
+    }
+
+    /// A stage whose writes will be discarded. It skips the same lookups in `collection` as the writer.
+    pub(super) fn scratch_stage(&self, view: &View, collection: CollectionId) -> Stage<'_> {
+        let mut stage = Stage::new(&self.0.store, view, Vec::new());
+        stage.highest_ids.extend(self.0.highest_ids.lock().get(&collection).map(|id| (collection, id.clone())));
+        stage.without_tombstones = Arc::clone(&self.0.ledger.lock().without_tombstones);
+        stage
     }
 
     /// Whether `pin` was taken from this state, rather than from one that a snapshot has replaced.
@@ -279,14 +317,14 @@ impl State {
         &self.0.store
     }
 
-    /// Blocks `apply`, maintenance steps and new pins while the guard is held.
+    /// Blocks `apply` and maintenance steps while the guard is held.
     pub(super) fn writer(&self) -> parking_lot::MutexGuard<'_, ()> {
-        self.0.writer.lock()
+        self.0.writer.try_lock().unwrap_or_else(|| off_runtime(|| self.0.writer.lock()))
     }
 
     /// The oldest view that a reader may use. It stays readable while [`State::writer`] is held.
     pub(super) fn oldest_view(&self) -> Arc<View> {
-        self.0.pins.oldest().unwrap_or_else(|| self.view())
+        self.0.pins.oldest(&self.0.view)
     }
 
     pub(super) fn ledger(&self) -> &Mutex<Ledger> {
@@ -298,9 +336,9 @@ impl State {
         self.0.has_system_garbage.store(false, Ordering::Relaxed);
     }
 
-    /// Whether any view is pinned. No pin is added while [`State::writer`] is held.
+    /// Whether any view is pinned. A pin that is added later needs none of the present garbage.
     pub(super) fn is_pinned(&self) -> bool {
-        self.0.pins.oldest().is_some()
+        !self.0.pins.is_empty()
     }
 
     pub(super) fn timeline(&self) -> parking_lot::MutexGuard<'_, Timeline> {

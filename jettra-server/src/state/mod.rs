@@ -39,7 +39,7 @@
 //! - `versions`: finds the versions of a document and expands deltas
 //! - `positions`, `timeline`: caches of the ranks of documents and the times of revisions
 //! - `stage`: buffers the writes of consecutive entries; `apply`: executes commands on a stage
-//! - `machine`: [`State`], the interface for the rest of the node
+//! - `machine`: [`State`], the interface for the rest of the node; `prefetch`: warms the caches for `apply`
 //! - `read`: documents, changes, snapshots and backups
 //! - `upkeep`: garbage collection and integrity checks
 //! - `salvage`: builds a state from the readable records of corrupt ones
@@ -50,6 +50,7 @@ mod machine;
 mod model;
 mod pins;
 mod positions;
+mod prefetch;
 mod read;
 mod salvage;
 mod stage;
@@ -78,6 +79,7 @@ pub use model::{
 };
 pub use model::{Fingerprint, NEW_TIMELINE};
 pub use pins::Pin;
+pub use prefetch::Prefetch;
 pub use read::{
     AsOf, Changes, ChangesLimit, CollectionView, Doc, Expander, Importer, InsertionOrder, Past, Saved, Tally, Wanted,
 };

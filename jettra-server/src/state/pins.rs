@@ -1,16 +1,44 @@
 //! Pins: while one exists, no record that is visible at its revision is deleted.
+//!
+//! A run of entries decides at its start which replaced records to keep, so it must know the pins by then. A *shared*
+//! run treats its starting revision as pinned, and readers pin that revision freely meanwhile. This leaves garbage for
+//! the reclaimer, so a short run is *exclusive* instead, unless readers have overlapped recent runs. A reader therefore
+//! waits for at most one short run, and never for maintenance, a checkpoint or a long command.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex, RwLock};
 
 use super::view::View;
+use crate::sys::blocking::off_runtime;
+
+/// The runs that are shared after a reader has overlapped one.
+const SHARED_RUNS: u32 = 32;
 
 /// Which revisions are pinned. Registration in memory only.
 #[derive(Debug, Default)]
-pub(super) struct Pins(Mutex<BTreeMap<u64, Pinned>>);
+pub(super) struct Pins {
+    registry: Mutex<Registry>,
+    run_ended: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct Registry {
+    pinned: BTreeMap<u64, Pinned>,
+    run: Option<RunKind>,
+    shared_runs_left: u32,
+    /// The readers that wait for the end of an exclusive run.
+    waiting: usize,
+}
+
+/// Whether readers can pin during a run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum RunKind {
+    Shared,
+    Exclusive,
+}
 
 /// The pins at one revision.
 #[derive(Debug)]
@@ -20,14 +48,62 @@ struct Pinned {
 }
 
 impl Pins {
-    /// The revisions that are pinned, oldest first.
-    pub fn revisions(&self) -> Vec<u64> {
-        self.0.lock().keys().copied().collect()
+    /// Pins the `newest` view.
+    pub fn pin(self: &Arc<Self>, newest: &RwLock<Arc<View>>) -> Pin {
+        let mut registry = self.registry.lock();
+        if registry.run.is_some() {
+            registry.shared_runs_left = SHARED_RUNS;
+        }
+        if registry.run == Some(RunKind::Exclusive) {
+            registry.waiting += 1;
+            off_runtime(|| self.run_ended.wait_while(&mut registry, |now| now.run == Some(RunKind::Exclusive)));
+            registry.waiting -= 1;
+        }
+
+        // Read under the lock, so that no pin is older than a view that `oldest` has returned.
+        let view = Arc::clone(&newest.read());
+        registry.pinned.entry(view.rev()).or_insert_with(|| Pinned { count: 0, view: Arc::clone(&view) }).count += 1;
+        Pin(Arc::new(Registration { pins: Arc::clone(self), view }))
     }
 
-    /// The oldest pinned view.
-    pub fn oldest(&self) -> Option<Arc<View>> {
-        self.0.lock().first_key_value().map(|(_, pinned)| Arc::clone(&pinned.view))
+    /// Starts a run after the revision `rev`. Returns the revisions that it must keep readable, oldest first.
+    pub fn begin_run(&self, rev: u64, wanted: RunKind) -> (RunGuard<'_>, Vec<u64>) {
+        let mut registry = self.registry.lock();
+        debug_assert!(registry.run.is_none(), "there is one writer");
+
+        let mut revisions: Vec<u64> = registry.pinned.range(..rev).map(|(rev, _)| *rev).collect();
+        let has_readers = registry.shared_runs_left > 0 || registry.waiting > 0 || registry.pinned.contains_key(&rev);
+        let kind = if has_readers { RunKind::Shared } else { wanted };
+        if kind == RunKind::Shared {
+            revisions.push(rev);
+        }
+
+        registry.run = Some(kind);
+        registry.shared_runs_left = registry.shared_runs_left.saturating_sub(1);
+        (RunGuard(self), revisions)
+    }
+
+    /// The oldest pinned view, or else the `newest` one.
+    pub fn oldest(&self, newest: &RwLock<Arc<View>>) -> Arc<View> {
+        let registry = self.registry.lock();
+        match registry.pinned.first_key_value() {
+            Some((_, pinned)) => Arc::clone(&pinned.view),
+            None => Arc::clone(&newest.read()),
+        }
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.registry.lock().pinned.is_empty()
+    }
+}
+
+/// A run in progress. It must be dropped after the run has published its view.
+pub(super) struct RunGuard<'a>(&'a Pins);
+
+impl Drop for RunGuard<'_> {
+    fn drop(&mut self) {
+        self.0.registry.lock().run = None;
+        self.0.run_ended.notify_all();
     }
 }
 
@@ -42,9 +118,9 @@ struct Registration {
 }
 
 impl Pin {
-    pub(super) fn new(pins: Arc<Pins>, view: Arc<View>) -> Self {
-        pins.0.lock().entry(view.rev()).or_insert_with(|| Pinned { count: 0, view: Arc::clone(&view) }).count += 1;
-        Pin(Arc::new(Registration { pins, view }))
+    /// A handle on `view` that keeps nothing readable.
+    pub(super) fn unregistered(view: Arc<View>) -> Self {
+        Pin(Arc::new(Registration { pins: Arc::default(), view }))
     }
 
     pub(super) fn view(&self) -> &View {
@@ -82,7 +158,7 @@ impl Pin {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        let mut pins = self.pins.0.lock();
+        let pins = &mut self.pins.registry.lock().pinned;
         let rev = self.view.rev();
         if let Some(pinned) = pins.get_mut(&rev) {
             pinned.count -= 1;

@@ -10,7 +10,7 @@
 //!   [`ReadAhead`]: long ones, on two threads
 //! - [`records`]: keys and values in the chunks of a snapshot or backup
 //! - [`Remains`]: the readable records of a corrupt store
-//! - `direct`: reads that bypass the page cache
+//! - `direct`: reads that bypass the page cache; `cold`: detects reads that wait for the disk
 //! - `open`, `format`: which engine a directory was made with, and its store
 //!
 //! # What a store promises
@@ -26,6 +26,7 @@
 
 mod ahead;
 mod batch;
+mod cold;
 mod direct;
 mod fjall;
 mod format;

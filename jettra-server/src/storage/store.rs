@@ -19,6 +19,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use super::batch::{Batch, Write};
+use super::cold::{ColdReads, MAX_OBSERVED_PAIRS};
 use super::scan::{Scan, as_slice};
 use super::{
     ChunkLimit, Engine, FileCheck, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Urgency, is_empty_range, keys,
@@ -46,6 +47,7 @@ type ReadChunk<'a> = &'a dyn Fn(Bound<&[u8]>, Bound<&[u8]>, ChunkLimit) -> Resul
 /// An ordered store of bytes: one writer, any number of readers.
 pub struct Store {
     engine: Box<dyn Engine>,
+    cold_reads: ColdReads,
     buffer: RwLock<Buffer>,
     /// Bytes that the fresh map may have; then a write makes room first.
     most: usize,
@@ -83,6 +85,7 @@ impl Store {
     pub fn new(engine: Box<dyn Engine>, buffer_bytes: usize) -> Self {
         Store {
             engine,
+            cold_reads: ColdReads::default(),
             buffer: RwLock::default(),
             most: buffer_bytes / 2,
             point: Mutex::new(()),
@@ -110,7 +113,12 @@ impl Store {
                 return Ok(write.value().cloned());
             }
         }
-        self.keep(self.engine.get(key))
+        self.keep(self.cold_reads.run(self.engine.is_busy(), || self.engine.get(key)))
+    }
+
+    /// Whether recent reads have waited for the disk.
+    pub fn cold_reads(&self) -> &ColdReads {
+        &self.cold_reads
     }
 
     /// Applies a batch atomically: a reader that has seen one key of it sees the others too. It is readable when this
@@ -278,7 +286,12 @@ impl Store {
     /// The first pairs between the bounds, in `order`; fewer than `limit` allows mean that there are no more. A scan in
     /// several such steps is *not* a view at one instant: revisions in the values decide what a consistent view shows.
     pub fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>> {
-        self.chunk_with(&|from, to, limit| self.engine.chunk(from, to, order, limit), from, to, order, limit)
+        let is_short = limit.pairs <= MAX_OBSERVED_PAIRS;
+        let read: ReadChunk<'_> = &|from, to, limit| {
+            let read = || self.engine.chunk(from, to, order, limit);
+            if is_short { self.cold_reads.run(self.engine.is_busy(), read) } else { read() }
+        };
+        self.chunk_with(read, from, to, order, limit)
     }
 
     /// An ascending [`Store::chunk`] that neither uses nor fills the engine's cache.

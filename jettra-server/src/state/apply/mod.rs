@@ -140,7 +140,7 @@ fn run_for(stage: &mut Stage<'_>, head: &Head, op: &Op) -> Result<(Outcome, bool
 }
 
 /// Runs an operation, and discards its writes if it fails.
-fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
+pub(super) fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
     let result = match op {
         Op::Write(write) => documents::writes(stage, std::slice::from_ref(write)),
         Op::Batch(writes) => documents::writes(stage, writes),

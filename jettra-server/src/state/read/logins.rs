@@ -3,6 +3,7 @@
 use crate::state::machine::State;
 use crate::state::model::ScramVerifier;
 use crate::state::model::{CLUSTER_DOC, Envelope, Halt, Issued, TokenDoc, User, system};
+use crate::state::versions::Versions;
 use crate::storage::keys;
 
 /// The record of a token.
@@ -58,10 +59,9 @@ impl State {
 impl State {
     /// A user's SCRAM verifier, with the user as of the same revision. May read the disk.
     pub(crate) fn scram_verifier(&self, name: &str) -> Result<Option<(User, ScramVerifier)>, Halt> {
-        let _between_applies = self.writer();
-        let Some(user) = self.user(name) else { return Ok(None) };
-        let stored = self.store().get(&keys::current(system::VERIFIERS, name))?;
-        let body = stored.map(|bytes| Envelope::decode(&bytes)).transpose()?.and_then(Envelope::into_body);
+        let pin = self.pin();
+        let Some(user) = pin.view().core.users.get(name).cloned() else { return Ok(None) };
+        let body = Versions::of(self.store(), system::VERIFIERS, name).at(pin.rev())?.and_then(Envelope::into_body);
         body.map(|body| Ok((user, system::parse(&body, "a SCRAM verifier")?))).transpose()
     }
 }

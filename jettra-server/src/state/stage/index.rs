@@ -121,6 +121,7 @@ impl Stage<'_> {
 
     /// Whether a pinned revision is in this half-open span. An end of 0 means that the span is open.
     pub(super) fn is_pinned_in(&self, (since, gone): (u64, u64)) -> bool {
-        self.pins.iter().any(|rev| since <= *rev && (gone == 0 || *rev < gone))
+        let first = self.pins.partition_point(|rev| *rev < since);
+        self.pins.get(first).is_some_and(|rev| gone == 0 || *rev < gone)
     }
 }

@@ -43,9 +43,9 @@ const MAX_HIGHEST_IDS: usize = 1024;
 /// The uncommitted writes of a run of entries, layered over the store.
 pub struct Stage<'a> {
     store: &'a Store,
-    /// Whether any view is pinned. No pin is added during a run.
+    /// Whether any view is pinned, or may be pinned during the run.
     pub pinned: bool,
-    /// The revisions of the pinned views.
+    /// The revisions of those views, in ascending order.
     pins: Vec<u64>,
     /// Whether versions of system documents that were stored for pins may still await the reclaimer.
     pub has_system_garbage: bool,
@@ -144,6 +144,7 @@ struct Numbers {
 
 impl<'a> Stage<'a> {
     pub fn new(store: &'a Store, view: &View, pins: Vec<u64>) -> Self {
+        debug_assert!(pins.is_sorted());
         Stage {
             store,
             pinned: !pins.is_empty(),
