@@ -8,6 +8,7 @@ use std::time::Duration;
 use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
 use tokio::io::{AsyncRead, AsyncWrite};
 
+use super::apply_backlog::{ApplyBacklog, MAX_DELAY};
 use super::consensus::Consensus;
 use super::log::{LogId, Vote};
 use super::types::TypeConfig;
@@ -26,16 +27,24 @@ pub async fn answer<R: AsyncRead + Unpin, W: AsyncWrite + Unpin>(
     may_go_on: impl Fn() -> bool,
 ) {
     let answered = async {
+        let mut backlog = ApplyBacklog::default();
         while let Some(request) = line.receiver.next().await? {
             if !may_go_on() {
                 return Ok(());
             }
             let request = read_append(request)?;
+            if let Some(index) = backlog.admit(&request) {
+                consensus.wait_applied(index, MAX_DELAY).await;
+            }
             if !consensus.contact().heard(leader) {
                 return Ok(());
             }
             // Raft has stopped. The leader learns the reason when it reconnects.
             let Some(answer) = append(&consensus, request).await else { return Ok(()) };
+            if !answer.is_success() {
+                // The entries of a rejected request will not be applied.
+                backlog = ApplyBacklog::default();
+            }
             line.sender.send(|out| Ok(serde_json::to_writer(out, &answer)?)).await?;
         }
         Err(io::Error::from(io::ErrorKind::UnexpectedEof))

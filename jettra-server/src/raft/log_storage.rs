@@ -88,14 +88,16 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
+        self.0.drain().await?;
         self.0.save_vote(*vote).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
-        committed.map_or(Ok(()), |committed| self.0.save_committed(committed))
+        committed.map_or(Ok(()), |committed| self.0.submit_committed(committed))
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
+        self.0.drain().await?;
         Ok(self.0.committed())
     }
 
@@ -104,14 +106,15 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        self.0.append(entries.into_iter().collect(), Box::new(|written| callback.io_completed(written))).await
+        self.0.submit_append(entries.into_iter().collect(), Box::new(|written| callback.io_completed(written))).await
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
+        self.0.drain().await?;
         self.0.truncate_after(last).await
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
-        self.0.purge(upto).await
+        self.0.submit_purge(upto).await
     }
 }

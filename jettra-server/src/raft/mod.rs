@@ -25,6 +25,7 @@
 //! - `store`, `machine`: the state on disk, and openraft's state machine over it; `prefetch`: its parallel reads
 //! - `network`, [`incoming`], `wire`: outgoing calls, incoming calls and their encoding
 //! - `append_stream`, `appends`: the two ends of a replication stream; `batch_limit`, `followers`: its size and progress
+//! - `apply_backlog`: back-pressure from a follower that applies slowly
 //! - `snapshot`, `snapshot_sender`, `pace`: the format, sender and throttle of snapshots
 //! - [`fetch`]: replaces a corrupt or lost state
 //! - `contact`, `candidates`, `succession`, `lease`: leader contact, tie-breaking, fast failover and read leases
@@ -32,6 +33,7 @@
 
 mod append_stream;
 mod appends;
+mod apply_backlog;
 mod batch_limit;
 mod candidates;
 mod commits;

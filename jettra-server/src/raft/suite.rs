@@ -121,6 +121,7 @@ async fn a_log_comes_back_as_it_was() {
     log.truncate_after(Some(LogId::new_term_index(1, 39))).await.unwrap();
     append(&mut log, (40..45).map(|i| entry(2, i, 100)).collect()).await;
     log.purge(LogId::new_term_index(1, 9)).await.unwrap();
+    log.0.drain().await.unwrap();
     log.0.write_mark().unwrap();
     drop(log);
 
@@ -202,6 +203,7 @@ async fn a_gap_between_chunks_is_damage_unless_all_before_it_was_purged() {
         let before = chunks(&path);
         let first = std::fs::read(&before[0]).unwrap();
         log.purge(LogId::new_term_index(1, purged)).await.unwrap();
+        log.0.drain().await.unwrap();
         drop(log);
         // Of two removals only the second one has reached the disk.
         std::fs::write(&before[0], first).unwrap();

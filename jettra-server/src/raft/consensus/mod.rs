@@ -271,6 +271,9 @@ impl Consensus {
         if let Err(e) = self.raft.shutdown().await {
             tracing::warn!(error = %e, "Raft did not stop cleanly");
         }
+        if let Err(e) = self.log.drain().await {
+            tracing::debug!(error = %e, "the log has failed before the shutdown");
+        }
         let log = self.log.clone();
         match tokio::task::spawn_blocking(move || log.write_mark()).await {
             Ok(Ok(())) => {}
@@ -314,6 +317,8 @@ fn raft_config(cluster: &str, settings: &Settings) -> openraft::Config {
         // A removed leader must stay until its followers have learned that the removal is committed.
         removed_leader_step_down: openraft::StepDownPolicy::After(millis(settings.election_min)),
         max_payload_entries: 4096,
+        // Each commit takes a slot until it is applied, and heartbeats stop while no slot is free.
+        state_machine_channel_size: Some(1 << 16),
         replication_lag_threshold: settings.retain_entries.saturating_mul(2),
         snapshot_policy: SnapshotPolicy::Never,
         // `bound_log` decides what is purged.

@@ -11,8 +11,10 @@ mod entry;
 mod fsyncs;
 mod group;
 mod mark;
+mod queue;
 mod read;
 mod recent;
+mod summary;
 mod survey;
 
 use std::fs::File;
@@ -39,7 +41,9 @@ pub(super) use self::group::Done;
 use self::group::{FlushWaiters, Flushed, Waiting, Writer};
 use self::mark::Mark;
 pub use self::mark::is_whole as mark_is_whole;
+use self::queue::Queue;
 use self::recent::Recent;
+use self::summary::Summary;
 pub use self::survey::{Position, Survey};
 pub(super) use self::survey::{ends_and, entries_from};
 use crate::planted::{self, Bug};
@@ -93,6 +97,9 @@ struct Durable {
 
 struct Shared {
     writer: Mutex<Writer>,
+    /// Locked after `writer`.
+    summary: Mutex<Summary>,
+    queue: Queue,
     recent: Mutex<Recent>,
     /// The last entry known to be on disk. A truncation lowers it.
     durable: watch::Sender<Durable>,
@@ -245,6 +252,8 @@ impl LogStore {
         let has_synced = log.log_state().vote().is_some() || purged > 0;
         Ok(LogStore {
             shared: Arc::new(Shared {
+                summary: Mutex::new(Summary::of(&log)),
+                queue: Queue::default(),
                 writer: Mutex::new(Writer::new(log)),
                 recent: Mutex::new(Recent::default()),
                 durable: watch::Sender::new(Durable { last, epoch: 0 }),
@@ -322,15 +331,19 @@ impl LogStore {
 
     /// Bytes the log takes on disk.
     pub fn disk_bytes(&self) -> u64 {
-        self.shared.writer.lock().log.on_disk_size()
+        self.shared.summary.lock().disk_bytes
+    }
+
+    /// The size at which a chunk is closed.
+    pub(super) fn chunk_bytes(&self) -> u64 {
+        self.shared.writer.lock().log.config().wal.chunk_max_size() as u64
     }
 
     /// The index of the first entry, and the index after the last.
     pub fn bounds(&self) -> (u64, u64) {
-        let writer = self.shared.writer.lock();
-        let state = writer.log.log_state();
-        let next = |id: Option<&StoredLogId>| id.map_or(0, |id| id.0.index + 1);
-        (next(state.purged()), next(state.last()))
+        let (purged, last) = self.ends();
+        let next = |id: Option<LogId>| id.map_or(0, |id| id.index + 1);
+        (next(purged), next(last))
     }
 
     /// The index after the last durable purge.
@@ -340,9 +353,8 @@ impl LogStore {
 
     /// Whether the log holds nothing at all, not even a vote.
     pub fn is_pristine(&self) -> bool {
-        let writer = self.shared.writer.lock();
-        let state = writer.log.log_state();
-        state.last().is_none() && state.vote().is_none() && state.purged().is_none()
+        let summary = self.shared.summary.lock();
+        summary.last.is_none() && summary.vote.is_none()
     }
 
     /// Whether the log holds something that survives a power cut.
@@ -352,13 +364,13 @@ impl LogStore {
 
     /// The vote last saved.
     pub(super) fn vote(&self) -> Option<Vote> {
-        self.shared.writer.lock().log.log_state().vote().map(|v| v.0)
+        self.shared.summary.lock().vote
     }
 
     /// The ids of the last purged entry and the last entry. They are equal if all entries are purged.
     pub(super) fn ends(&self) -> (Option<LogId>, Option<LogId>) {
-        let log = &self.shared.writer.lock().log;
-        (log.log_state().purged().map(|id| id.0), last_of(log))
+        let summary = self.shared.summary.lock();
+        (summary.purged, summary.last)
     }
 
     /// The last entry known to be committed.
@@ -404,23 +416,31 @@ impl LogStore {
             return Ok(());
         };
         let asked = Instant::now();
+        self.write_entries(&entries).await?;
+        self.shared.recent.lock().push(entries);
+        self.sync_entries(last, done, asked)
+    }
+
+    async fn write_entries(&self, entries: &[Entry]) -> io::Result<()> {
         let mut left = entries.iter();
-        loop {
+        while left.len() > 0 {
             self.shared.note(self.shared.chunks.ready(&self.shared.dir).await)?;
             let mut writer = self.shared.writer.lock();
             self.shared.note(self.append_some(&mut writer.log, &mut left))?;
-            if left.len() == 0 {
-                self.shared.recent.lock().push(entries);
-                let epoch = self.shared.durable.borrow().epoch;
-                let waiting = Waiting { done, last, epoch, asked };
-                if planted::has(Bug::AcknowledgeBeforeFlush) {
-                    drop(writer);
-                    group::tell(vec![waiting], &self.shared, &Ok(()));
-                    return Ok(());
-                }
-                return self.shared.note(writer.commit(waiting, &Arc::downgrade(&self.shared)));
-            }
+            self.shared.summary.lock().update(&writer.log);
         }
+        Ok(())
+    }
+
+    /// Calls `done` when the written entries, which end with `last`, are durable.
+    fn sync_entries(&self, last: LogId, done: Done, asked: Instant) -> io::Result<()> {
+        let epoch = self.shared.durable.borrow().epoch;
+        let waiting = Waiting { done, last, epoch, asked };
+        if planted::has(Bug::AcknowledgeBeforeFlush) {
+            group::tell(vec![waiting], &self.shared, &Ok(()));
+            return Ok(());
+        }
+        self.shared.note(self.shared.writer.lock().commit(waiting, &Arc::downgrade(&self.shared)))
     }
 
     /// Appends entries from `left` until it is empty or the log must wait for a new chunk.
@@ -457,7 +477,12 @@ impl LogStore {
         }
         self.shared.recent.lock().cut(next);
         tracing::info!(dir = %self.shared.dir.display(), next, "truncating log entries that conflict with the leader's");
-        self.synced(|log| log.truncate(next)).await?;
+        let truncate = |log: &mut RaftLog<LogTypes>| {
+            let written = log.truncate(next);
+            self.shared.summary.lock().last = last_of(log);
+            written
+        };
+        self.synced(truncate).await?;
         // The sync has also covered all remaining entries.
         self.shared.durable.send_modify(|durable| durable.last = durable.last.max(last));
         Ok(())
@@ -486,7 +511,9 @@ impl LogStore {
         self.shared.note(self.shared.chunks.ready(&self.shared.dir).await)?;
         let asked = {
             let mut writer = self.shared.writer.lock();
-            self.shared.chunks.write(&mut writer.log, write).and_then(|()| writer.flush(FlushWaiters::Wake(tx)))
+            let written = self.shared.chunks.write(&mut writer.log, write);
+            self.shared.summary.lock().update(&writer.log);
+            written.and_then(|()| writer.flush(FlushWaiters::Wake(tx)))
         };
         self.shared.note(asked)?;
         let stopped = |_| Err(io::Error::other("the log's writer has stopped"));
@@ -515,9 +542,16 @@ impl LogStore {
         if let Some(entries) = self.shared.recent.lock().read(start, end, max_bytes) {
             return Ok(entries);
         }
+
+        self.drain().await?;
         let log = self.clone();
-        let read = tokio::task::spawn_blocking(move || log.read_blocking(start, end, max_bytes)).await;
-        let read = read.map_err(io::Error::other)?;
+        let read = tokio::task::spawn_blocking(move || {
+            log.shared.queue.readers.fetch_add(1, Ordering::Relaxed);
+            let read = log.read_blocking(start, end, max_bytes);
+            log.shared.queue.readers.fetch_sub(1, Ordering::Relaxed);
+            read
+        });
+        let read = read.await.map_err(io::Error::other)?;
         if let Err(e) = &read {
             let what = format_args!("the raft log in {} cannot be read", self.shared.dir.display());
             self.shared.unread.get_or_init(|| FatalError::io(what, e));

@@ -1,0 +1,238 @@
+//! Keeps Raft's task, which also sends and answers heartbeats, from waiting for the disk.
+//!
+//! A write normally only fills a buffer. It waits if it fills a chunk, because the library then syncs the directory; if
+//! it purges; or if old entries are being read. Such a write, and every write after it, is queued for a thread that may
+//! block. Readers see a queued write immediately, and an append is still acknowledged only after its fsync.
+//!
+//! One task submits all writes. It calls [`LogStore::drain`] before a vote or a truncation.
+
+use std::collections::VecDeque;
+use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Instant;
+
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+use tokio::sync::oneshot;
+
+use super::{Done, Entry, LogId, LogStore, StoredPayload, summary};
+
+/// An upper limit on the size of a record without its payload.
+const RECORD_BYTES: usize = 40;
+/// An append waits while this many writes are queued. Raft limits the bytes in flight.
+const MAX_QUEUED: usize = 16_384;
+
+enum Write {
+    Append {
+        entries: Vec<Entry>,
+        done: Done,
+        asked: Instant,
+    },
+    Commit(LogId),
+    Purge(LogId),
+    /// Dropped when the earlier writes are done.
+    Barrier(oneshot::Sender<()>),
+}
+
+#[derive(Default)]
+pub struct Queue {
+    /// `None` unless a thread works on the queue.
+    writes: Mutex<Option<VecDeque<Write>>>,
+    /// The reads from disk in progress.
+    pub readers: AtomicUsize,
+}
+
+impl Queue {
+    /// The next write. After `None`, the calling thread no longer owns the queue.
+    fn pop(&self) -> Option<Write> {
+        let mut writes = self.writes.lock();
+        let next = writes.as_mut()?.pop_front();
+        if next.is_none() {
+            *writes = None;
+        }
+        next
+    }
+
+    fn is_full(&self) -> bool {
+        self.writes.lock().as_ref().is_some_and(|writes| writes.len() >= MAX_QUEUED)
+    }
+}
+
+impl LogStore {
+    /// [`LogStore::append`] without waiting for the disk.
+    pub(in crate::raft) async fn submit_append(&self, entries: Vec<Entry>, done: Done) -> io::Result<()> {
+        self.check_fault()?;
+        let bytes = entries.iter().map(|entry| StoredPayload(entry.payload.clone()).size() + RECORD_BYTES).sum();
+        if entries.is_empty() || self.reserve(bytes) {
+            return self.append(entries, done).await;
+        }
+        if self.shared.queue.is_full() {
+            self.drain().await?;
+        }
+
+        // Queued first, so that a reader who knows of the entries can wait for them.
+        let last = entries.last().map(|entry| entry.log_id);
+        self.enqueue(Write::Append { entries: entries.clone(), done, asked: Instant::now() });
+        self.shared.recent.lock().push(entries);
+        self.shared.summary.lock().last = last;
+        Ok(())
+    }
+
+    /// [`LogStore::save_committed`] without waiting for the disk.
+    pub(in crate::raft) fn submit_committed(&self, committed: LogId) -> io::Result<()> {
+        if self.reserve(RECORD_BYTES) {
+            return self.save_committed(committed);
+        }
+        self.enqueue(Write::Commit(committed));
+        Ok(())
+    }
+
+    /// [`LogStore::purge`], which waits for the disk only if it replaces the log by a snapshot.
+    pub(in crate::raft) async fn submit_purge(&self, upto: LogId) -> io::Result<()> {
+        let durable = self.shared.durable.borrow().last;
+        if durable.is_none_or(|durable| durable < upto || durable.index < upto.index) {
+            self.drain().await?;
+            return self.purge(upto).await;
+        }
+
+        self.enqueue(Write::Purge(upto));
+        let mut summary = self.shared.summary.lock();
+        summary.purged = summary.purged.max(Some(upto));
+        Ok(())
+    }
+
+    /// Waits until the library has all writes that were submitted before the call.
+    ///
+    /// # Errors
+    /// The log has failed.
+    pub(in crate::raft) async fn drain(&self) -> io::Result<()> {
+        let (barrier, passed) = oneshot::channel();
+        match &mut *self.shared.queue.writes.lock() {
+            Some(writes) => writes.push_back(Write::Barrier(barrier)),
+            None => drop(barrier),
+        }
+        passed.await.ok();
+        self.check_fault()
+    }
+
+    fn check_fault(&self) -> io::Result<()> {
+        self.fault().map_or(Ok(()), |fault| Err(io::Error::other(fault.to_string())))
+    }
+
+    /// Whether `bytes` can be written without waiting. If so, they are deducted from the open chunk.
+    fn reserve(&self, bytes: usize) -> bool {
+        let queue = &self.shared.queue;
+        if queue.writes.lock().is_some() || queue.readers.load(Ordering::Relaxed) > 0 || self.fault().is_some() {
+            return false;
+        }
+
+        let mut summary = self.shared.summary.lock();
+        let Some(left) = summary.chunk_bytes_left.checked_sub(bytes) else { return false };
+        summary.chunk_bytes_left = left;
+        true
+    }
+
+    fn enqueue(&self, write: Write) {
+        let mut writes = self.shared.queue.writes.lock();
+        if writes.is_none() {
+            let log = self.clone();
+            tokio::task::spawn_blocking(move || log.work_on_queue());
+        }
+        writes.get_or_insert_default().push_back(write);
+    }
+
+    fn work_on_queue(&self) {
+        while let Some(write) = self.shared.queue.pop() {
+            let result = catch_unwind(AssertUnwindSafe(|| Handle::current().block_on(self.execute(write))));
+            // The recorded error fails all later writes and stops the node.
+            drop(self.shared.note(result.unwrap_or_else(|_| Err(io::Error::other("a write panicked")))));
+        }
+    }
+
+    async fn execute(&self, write: Write) -> io::Result<()> {
+        match write {
+            Write::Append { entries, done, asked } => {
+                let Some(last) = entries.last().map(|entry| entry.log_id) else { return Ok(()) };
+                let written = match self.check_fault() {
+                    Ok(()) => self.write_entries(&entries).await,
+                    failed => failed,
+                };
+                match written {
+                    Ok(()) => self.sync_entries(last, done, asked)?,
+                    failed => done(failed),
+                }
+            }
+            Write::Commit(committed) => self.check_fault().and_then(|()| self.save_committed(committed))?,
+            Write::Purge(upto) => {
+                self.check_fault()?;
+                self.purge(upto).await?;
+            }
+            Write::Barrier(barrier) => drop(barrier),
+        }
+
+        let left = summary::chunk_bytes_left(&self.shared.writer.lock().log);
+        self.shared.summary.lock().chunk_bytes_left = left;
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::channel;
+    use std::time::Duration;
+
+    use openraft::EntryPayload;
+
+    use super::super::Proposal;
+    use super::*;
+
+    fn entry(index: u64, bytes: usize) -> Entry {
+        let payload = EntryPayload::Normal(Proposal(vec![b'x'; bytes].into()));
+        Entry { log_id: LogId::new_term_index(1, index), payload }
+    }
+
+    async fn submit(log: &LogStore, entry: &Entry) -> oneshot::Receiver<io::Result<()>> {
+        let (sender, acknowledged) = oneshot::channel();
+        log.submit_append(vec![entry.clone()], Box::new(|result| drop(sender.send(result)))).await.unwrap();
+        acknowledged
+    }
+
+    #[tokio::test]
+    async fn raft_continues_while_the_log_waits_for_the_disk() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("log");
+        let log = LogStore::open(&path).unwrap();
+        let entries = [entry(0, 10), entry(1, 9 << 20), entry(2, 10)];
+        submit(&log, &entries[0]).await.await.unwrap().unwrap();
+
+        let (locked, is_locked) = oneshot::channel();
+        let (release, released) = channel();
+        let shared = log.shared.clone();
+        let slow_disk = std::thread::spawn(move || {
+            let _writer = shared.writer.lock();
+            locked.send(()).unwrap();
+            released.recv_timeout(Duration::from_secs(60)).unwrap()
+        });
+        is_locked.await.unwrap();
+
+        // The first of these writes fills the chunk.
+        let mut first = submit(&log, &entries[1]).await;
+        log.submit_committed(entries[1].log_id).unwrap();
+        log.submit_purge(entries[0].log_id).await.unwrap();
+        let second = submit(&log, &entries[2]).await;
+        assert_eq!(log.bounds(), (1, 3));
+        assert!(log.read(2, 3, 0).await.unwrap() == entries[2..]);
+        assert!(first.try_recv().is_err(), "the entry is not on disk");
+
+        release.send(()).unwrap();
+        assert!(log.read(1, 3, usize::MAX).await.unwrap() == entries[1..]);
+        second.await.unwrap().unwrap();
+        first.await.unwrap().unwrap();
+        slow_disk.join().unwrap();
+
+        drop(log);
+        let log = LogStore::open(&path).unwrap();
+        assert_eq!((log.bounds(), log.committed()), ((1, 3), Some(entries[1].log_id)));
+    }
+}
