@@ -163,6 +163,8 @@ pub const UNCHANGED_INDEXES: u64 = 10;
 pub const CONFLICT_MESSAGES: u64 = 9;
 /// From this level on, a commit validates the values and queries that were observed, and carries update operators.
 pub const OBSERVED_READS: u64 = 10;
+/// From this level on, snapshots are compressed, and the leader answers the `log-floor` call.
+pub const CATCH_UP: u64 = 10;
 /// The level from which on there are indexes.
 pub const INDEXES: u64 = 3;
 /// The level from which on a member may be a read replica.

@@ -22,7 +22,7 @@ use crate::net::listener::Listener;
 use crate::net::slots::ConnectionSlots;
 use crate::offline::{recover, repair};
 use crate::peers::{Secret, Secrets};
-use crate::raft::Settings;
+use crate::raft::{LogGrowth, Settings};
 use crate::service::{Service, restore, transactions};
 use crate::storage;
 use crate::sys::fatal::{FatalError, Kind};
@@ -277,6 +277,10 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
             election_min: config.election_min,
             election_max: config.election_max,
             retain_entries: config.log_retain_entries,
+            log_growth: LogGrowth {
+                entries: config.log_retain_entries == Config::DEFAULT_LOG_ENTRIES,
+                bytes: config.log_retain_bytes == Config::DEFAULT_LOG_BYTES,
+            },
             in_flight_bytes: config.max_in_flight_bytes,
         },
         storage: storage::Options {

@@ -200,8 +200,15 @@ impl Cluster {
         let (id, cluster) = (membership.raft_id, &membership.cluster_id);
         local.peers.set_caller(local.identity.secrets(), cluster, id);
         let store = open_state(local, &membership, &log).await.map_err(|fault| local.lifecycle.describe(&fault))?;
-        let opened =
-            Consensus::open(id, cluster, &local.options().raft, log.clone(), store.clone(), self.peers.clone());
+        let opened = Consensus::open(
+            id,
+            cluster,
+            &local.options().raft,
+            log.clone(),
+            store.clone(),
+            self.peers.clone(),
+            local.scheduler.clone(),
+        );
         let consensus = match opened.await {
             Ok(consensus) => consensus,
             Err(fault) => {

@@ -12,6 +12,7 @@ fn alone(dir: &std::path::Path) -> Arc<Cluster> {
         election_min: Duration::from_millis(200),
         election_max: Duration::from_millis(400),
         retain_entries: 100,
+        log_growth: Default::default(),
         in_flight_bytes: 1 << 20,
     };
     let options = Options {

@@ -22,6 +22,10 @@ const MIB: usize = 1 << 20;
 const PEM: &str = "a PEM file, such as certs/db1/cert.pem";
 
 impl Config {
+    /// With these values of `LogRetainEntries` and `LogRetainBytes`, the log grows for members that are behind.
+    pub(crate) const DEFAULT_LOG_ENTRIES: u64 = 100_000;
+    pub(crate) const DEFAULT_LOG_BYTES: u64 = 256 << 20;
+
     /// The configuration that a file, an environment and a command line make together. Depends on
     /// nothing else.
     pub fn resolve(
@@ -106,8 +110,8 @@ pub(super) fn defaults() -> Config {
         storage_engine: EngineKind::Fjall,
         cache_bytes: (memory / 32).clamp(SMALL_CACHE_BYTES, 1024 * MIB),
         write_buffer_bytes: 64 * MIB,
-        log_retain_entries: 100_000,
-        log_retain_bytes: 256 << 20,
+        log_retain_entries: Config::DEFAULT_LOG_ENTRIES,
+        log_retain_bytes: Config::DEFAULT_LOG_BYTES,
         disk_reserve_bytes: 256 << 20,
         log_format: LogFormat::Human,
         log_level: "info".to_owned(),

@@ -9,9 +9,10 @@ use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use tokio::sync::mpsc;
 
+use super::consensus::Consensus;
 use super::log::{LogId, LogStore, Position, Vote};
 use super::machine::{apply_entries, log_id};
-use super::snapshot::{self, Reader};
+use super::snapshot::{self, Chunk, Reader};
 use super::store::{Fresh, StateStore};
 use crate::peers::StreamKey;
 use crate::state::{Halt, Importer, Pin, State};
@@ -22,17 +23,21 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Bytes of entries that [`rebuild`] applies in one batch.
 const REPLAY_BYTES: usize = 1 << 20;
 
-/// The pinned state as a stream of sealed chunks.
+/// The pinned state as a stream of sealed chunks, for the member with Raft id `to`.
 pub fn stream(
+    consensus: &Consensus,
+    to: u64,
     state: State,
     pin: Pin,
     key: StreamKey,
-) -> impl Stream<Item = Result<Bytes, std::convert::Infallible>> + Send {
+) -> impl Stream<Item = Result<Bytes, std::convert::Infallible>> + Send + use<> {
+    let transfer = consensus.transfers.begin(to);
     let (sender, receiver) = mpsc::channel::<Bytes>(4);
     tokio::task::spawn_blocking(move || {
         let runtime = tokio::runtime::Handle::current();
-        let send = |bytes: Bytes| {
-            let idle = async { tokio::time::timeout(IDLE_TIMEOUT, sender.send(bytes)).await };
+        let send = |chunk: Chunk| {
+            transfer.account(&chunk);
+            let idle = async { tokio::time::timeout(IDLE_TIMEOUT, sender.send(chunk.frame)).await };
             matches!(runtime.block_on(idle), Ok(Ok(())))
         };
         if let Err(e) = snapshot::write(&state, &pin, &key, send) {

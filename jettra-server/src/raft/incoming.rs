@@ -108,7 +108,7 @@ pub fn append<R: AsyncRead + Unpin + Send + 'static, W: AsyncWrite + Unpin + Sen
     Ok(())
 }
 
-/// Answers `vote`, `pre-vote` or `transfer` from the node that proved Raft id `proved`.
+/// Answers `vote`, `pre-vote`, `transfer` or `log-floor` from the node that proved Raft id `proved`.
 ///
 /// # Errors
 /// `bad_request`, `conflict`, `unavailable`; `unsupported` for other calls.
@@ -151,6 +151,10 @@ pub async fn call(consensus: &Consensus, name: &str, body: &Bytes, proved: u64) 
                 consensus.contact().handed_over(proved);
             }
             answer(&raft.handle_transfer_leader(call.body).await.map_err(stopped)?)
+        }
+        "log-floor" => {
+            check(consensus, &parse::<()>(body)?, proved)?;
+            answer(&consensus.log_floor())
         }
         other => Err(Error::new(
             jettra_client::wire::ErrorCode::Unsupported,

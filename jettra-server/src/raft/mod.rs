@@ -26,7 +26,8 @@
 //! - `network`, [`incoming`], `wire`: outgoing calls, incoming calls and their encoding
 //! - `append_stream`, `appends`: the two ends of a replication stream; `batch_limit`, `followers`: its size and progress
 //! - `apply_backlog`: back-pressure from a follower that applies slowly
-//! - `snapshot`, `snapshot_sender`, `pace`: the format, sender and throttle of snapshots
+//! - `snapshot`, `snapshot_sender`, `transfers`: the format, sender and accounting of snapshots
+//! - `retention`: how much of the log is kept
 //! - [`fetch`]: replaces a corrupt or lost state
 //! - `contact`, `candidates`, `succession`, `lease`: leader contact, tie-breaking, fast failover and read leases
 //! - [`offline`]: the log and the state of a stopped node; `fuzzed`: the parsers that `fuzz/` tests
@@ -50,21 +51,23 @@ mod log_storage;
 mod machine;
 mod network;
 pub mod offline;
-mod pace;
 mod prefetch;
+mod retention;
 mod snapshot;
 mod snapshot_sender;
 mod store;
 mod succession;
 #[cfg(test)]
 mod suite;
+mod transfers;
 mod types;
 mod wire;
 
-pub use consensus::{Committed, Consensus, NotLeader, Picture, Replication, Settings, log_alarm_bytes};
+pub use consensus::{Committed, Consensus, NotLeader, Picture, Replication, Settings};
 pub use contact::Cause;
 pub use log::{LogStore, Member, Position, Survey, mark_is_whole, mark_path};
 pub use openraft::ServerState;
+pub use retention::LogGrowth;
 pub use store::{
     StateStore, engine_in as state_engine, in_use as state_in_use, mark_damaged, point_to as point_state_to,
     snapshot_index_in, unmark_damaged,

@@ -7,14 +7,20 @@
 //! record  u32 length, u32 length, key, value; a large one spans chunks
 //! ```
 //! A stream without its end mark is not a snapshot.
+//!
+//! If the highest bit of a chunk's length is set, its records are one zstd frame. Only a state at
+//! [`feature::CATCH_UP`] or above is sent that way, so every version that can open the state can read the stream.
 
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
+use zstd::bulk::{Compressor, Decompressor};
 
 use super::log::Vote;
 use super::types::SnapshotMeta;
+use crate::feature;
 use crate::peers::StreamKey;
 use crate::state::{Halt, Importer, Pin, State};
 use crate::storage::records::{MAX_CHUNK_BYTES, RecordReader, RecordWriter};
@@ -26,6 +32,10 @@ const MAX_RECORD_BYTES: u64 = u32::MAX as u64;
 const VERSION: u32 = 2;
 /// Bytes that the head may have.
 const HEAD_LIMIT: usize = 1 << 20;
+/// Marks the length of a compressed chunk.
+const COMPRESSED: usize = 1 << 31;
+/// Higher levels would make the sender slower than a local network.
+const COMPRESSION_LEVEL: i32 = 1;
 
 /// The header of a snapshot stream.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -84,19 +94,49 @@ pub fn frame_head(head: &[u8]) -> Bytes {
     out.freeze()
 }
 
+/// A part of the stream, ready to be sent.
+pub struct Chunk {
+    pub frame: Bytes,
+    /// The size of its records before compression.
+    pub record_bytes: u64,
+    /// The time that it took to read and encode.
+    pub worked: Duration,
+}
+
+impl Chunk {
+    pub fn without_records(frame: Bytes) -> Self {
+        Chunk { frame, record_bytes: 0, worked: Duration::ZERO }
+    }
+}
+
 /// Writes the records of a pinned view in chunks to `send`, which returns whether to go on. Blocks.
 ///
 /// # Errors
 /// The state cannot be read.
-pub fn write(state: &State, pin: &Pin, key: &StreamKey, mut send: impl FnMut(Bytes) -> bool) -> Result<(), Halt> {
-    let (mut records, mut position) = (RecordWriter::default(), 0);
-    let mut emit = |chunk: &[u8]| {
-        let mut out = BytesMut::with_capacity(chunk.len() + 20);
-        out.put_u32(chunk.len() as u32);
-        out.put_slice(&key.seal(position, chunk));
+pub fn write(state: &State, pin: &Pin, key: &StreamKey, mut send: impl FnMut(Chunk) -> bool) -> Result<(), Halt> {
+    let may_compress = pin.feature_level() >= feature::CATCH_UP;
+    let mut compressor = if may_compress { Compressor::new(COMPRESSION_LEVEL).ok() } else { None };
+    let mut records = RecordWriter::default();
+    let mut position = 0;
+    let mut started = Instant::now();
+
+    let mut emit = |plain: &[u8]| {
+        let compressed = compressor.as_mut().and_then(|compressor| compressor.compress(plain).ok());
+        let (flag, content) = match &compressed {
+            Some(compressed) if compressed.len() < plain.len() => (COMPRESSED, &compressed[..]),
+            _ => (0, plain),
+        };
+
+        let mut out = BytesMut::with_capacity(content.len() + 20);
+        out.put_u32((flag | content.len()) as u32);
+        out.put_slice(&key.seal(position, content));
         position += 1;
-        send(out.freeze()).then_some(()).ok_or(())
+
+        let is_sent = send(Chunk { frame: out.freeze(), record_bytes: plain.len() as u64, worked: started.elapsed() });
+        started = Instant::now();
+        is_sent.then_some(()).ok_or(())
     };
+
     for record in state.export(pin) {
         if records.push(&record?, &mut emit).is_err() {
             return Ok(());
@@ -108,7 +148,7 @@ pub fn write(state: &State, pin: &Pin, key: &StreamKey, mut send: impl FnMut(Byt
     let mut end = BytesMut::with_capacity(28);
     end.put_u32(0);
     end.put_slice(&key.seal(position, &records.count.to_be_bytes()));
-    send(end.freeze());
+    send(Chunk::without_records(end.freeze()));
     Ok(())
 }
 
@@ -125,6 +165,7 @@ pub struct Reader {
     buffer: BytesMut,
     position: u64,
     records: RecordReader,
+    decompressor: Decompressor<'static>,
     ended: bool,
 }
 
@@ -137,6 +178,7 @@ impl Reader {
             buffer: BytesMut::new(),
             position: 0,
             records: RecordReader::new(MAX_RECORD_BYTES),
+            decompressor: Decompressor::default(),
             ended: false,
         }
     }
@@ -184,7 +226,8 @@ impl Reader {
     /// # Errors
     /// A chunk fails authentication, has a wrong length or follows the end marker; the importer fails.
     pub fn import(&mut self, key: &StreamKey, importer: &mut Importer) -> Result<(), String> {
-        while let Some(len) = self.peek_len() {
+        while let Some(word) = self.peek_len() {
+            let len = word & !COMPRESSED;
             if self.ended {
                 return Err("unexpected bytes after the end marker".into());
             }
@@ -201,7 +244,8 @@ impl Reader {
                 return Err(format!("chunk {} failed authentication", self.position));
             };
             self.position += 1;
-            self.check_free_space(len)?;
+            let records = if word > COMPRESSED { self.decompress(&records)? } else { records };
+            self.check_free_space(records.len())?;
             if len == 0 {
                 self.ended = true;
                 self.records.finish((&records[..]).get_u64())?;
@@ -215,6 +259,17 @@ impl Reader {
         Ok(())
     }
 
+    /// Allocates only the size that the frame declares, after checking it.
+    fn decompress(&mut self, frame: &[u8]) -> Result<Bytes, String> {
+        let declared = zstd::zstd_safe::get_frame_content_size(frame).ok().flatten();
+        let Some(size) = declared.filter(|size| *size <= MAX_CHUNK_BYTES as u64) else {
+            return Err("the size of a compressed chunk is missing or exceeds the limit".into());
+        };
+
+        let records = self.decompressor.decompress(frame, size as usize);
+        records.map(Bytes::from).map_err(|e| format!("a compressed chunk is invalid: {e}"))
+    }
+
     /// Whether the stream has ended exactly at its end marker.
     pub fn is_complete(&self) -> bool {
         self.ended && self.buffer.is_empty()
@@ -222,5 +277,25 @@ impl Reader {
 
     fn peek_len(&self) -> Option<usize> {
         self.buffer.get(..4).map(|mut b| b.get_u32() as usize)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn decompression_is_limited() {
+        let compress = |bytes: usize| zstd::bulk::compress(&vec![0; bytes], COMPRESSION_LEVEL).unwrap();
+        let mut reader = Reader::new(Path::new("."));
+        let small = compress(1_000);
+        assert_eq!(reader.decompress(&small).unwrap(), vec![0; 1_000]);
+
+        let unsized_frame = zstd::encode_all(&[0; 1_000][..], COMPRESSION_LEVEL).unwrap();
+        for invalid in
+            [compress(MAX_CHUNK_BYTES + 1), small.repeat(2), small[..small.len() - 1].to_vec(), unsized_frame]
+        {
+            assert!(reader.decompress(&invalid).is_err());
+        }
     }
 }

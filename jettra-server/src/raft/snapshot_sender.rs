@@ -9,9 +9,9 @@ use parking_lot::Mutex;
 use tokio::sync::{mpsc, watch};
 
 use super::followers::Follower;
-use super::pace::{Pace, Sending};
-use super::snapshot;
+use super::snapshot::{self, Chunk};
 use super::store::{self, StateStore};
+use super::transfers::Transfers;
 use crate::peers::{Peer, PeerError};
 use crate::state::{Pin, State};
 
@@ -25,9 +25,7 @@ const MAX_IDLE: Duration = Duration::from_secs(600);
 pub(super) struct SnapshotSender {
     pub store: Arc<StateStore>,
     /// Counts the transfers, so that the log after them is retained.
-    pub sending: Arc<Sending>,
-    /// The applied index: transfers are throttled while it advances.
-    pub applied: watch::Receiver<u64>,
+    pub transfers: Arc<Transfers>,
 }
 
 /// A transfer that failed.
@@ -55,41 +53,44 @@ impl SnapshotSender {
     ) -> Result<Bytes, Failure> {
         let (chunks, mut receiver) = mpsc::channel::<Bytes>(4);
         // A transfer counts from its first chunk. Attempts to reach a node that is down must not retain the log.
-        let guard = Arc::new(OnceLock::new());
+        let transfer = Arc::new(OnceLock::new());
         let progress = Arc::new(Mutex::new(Instant::now()));
-        let (to, sending) = (peer.target().raft_id, self.sending.clone());
-        let (body_guard, body_progress) = (Arc::clone(&guard), Arc::clone(&progress));
-        let body = futures_util::stream::poll_fn(move |context| {
-            let guard = body_guard.get_or_init(|| {
-                tracing::info!(to, "sending a snapshot");
-                sending.begin()
-            });
-            *body_progress.lock() = Instant::now();
-            let chunk = std::task::ready!(receiver.poll_recv(context));
-            guard.add(chunk.as_ref().map_or(0, Bytes::len));
-            std::task::Poll::Ready(chunk.map(Ok::<_, std::io::Error>))
-        });
-        let mut pace = Pace::new(self.sending.clone(), self.applied.clone());
+        let body = {
+            let to = peer.target().raft_id;
+            let transfers = Arc::clone(&self.transfers);
+            let transfer = Arc::downgrade(&transfer);
+            let progress = Arc::clone(&progress);
+            futures_util::stream::poll_fn(move |context| {
+                if let Some(transfer) = transfer.upgrade() {
+                    transfer.get_or_init(|| {
+                        tracing::info!(to, "sending a snapshot");
+                        transfers.begin(to)
+                    });
+                }
+                *progress.lock() = Instant::now();
+                receiver.poll_recv(context).map(|chunk| chunk.map(Ok::<_, std::io::Error>))
+            })
+        };
+
         // Dropped when this call ends. The HTTP connection may keep the body, and so the channel, for longer.
         let (_active, mut ended) = watch::channel(());
         let response = peer.stream("/raft/rpc/snapshot", head, |sealed_head, key| {
+            let transfer = Arc::clone(&transfer);
             tokio::task::spawn_blocking(move || {
                 let (state, pin) = *view;
                 let runtime = tokio::runtime::Handle::current();
-                let mut working_since = Instant::now();
-                let mut send = |bytes: Bytes| {
-                    let (worked, size) = (working_since.elapsed(), bytes.len());
-                    let sent = runtime.block_on(async {
+                let mut send = |chunk: Chunk| {
+                    if let Some(transfer) = transfer.get() {
+                        transfer.account(&chunk);
+                    }
+                    runtime.block_on(async {
                         tokio::select! {
-                            sent = chunks.send(bytes) => sent.is_ok(),
+                            sent = chunks.send(chunk.frame) => sent.is_ok(),
                             _ = ended.changed() => false,
                         }
-                    });
-                    std::thread::sleep(pace.rest(worked, size, Instant::now()));
-                    working_since = Instant::now();
-                    sent
+                    })
                 };
-                if send(snapshot::frame_head(&sealed_head))
+                if send(Chunk::without_records(snapshot::frame_head(&sealed_head)))
                     && let Err(e) = snapshot::write(&state, &pin, &key, send)
                 {
                     tracing::error!(error = %e, "reading the snapshot's view failed");
@@ -101,7 +102,7 @@ impl SnapshotSender {
             response = response => response,
             idle = follower.stalled(&progress, STALL, MAX_IDLE) => Err(peer.silent(idle)),
         };
-        response.map_err(|error| Failure { error, was_started: guard.get().is_some() })
+        response.map_err(|error| Failure { error, was_started: transfer.get().is_some() })
     }
 }
 

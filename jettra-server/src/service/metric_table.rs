@@ -83,6 +83,8 @@ pub const METRICS: &[Metric] = &[
         help: "Writes whose records were read in parallel before they were applied." },
     Metric { name: "jettra_store_cold_reads_total", kind: Kind::Counter,
         help: "Short reads of the store that were observed to wait for the disk." },
+    Metric { name: "jettra_snapshot_sent_bytes_total", kind: Kind::Counter,
+        help: "Bytes of snapshots sent to other members, after compression." },
     Metric { name: "jettra_log_first_index", kind: Kind::Gauge,
         help: "Index of the oldest retained Raft log entry." },
     Metric { name: "jettra_log_disk_bytes", kind: Kind::Gauge,

@@ -114,6 +114,11 @@ impl State {
         rev.saturating_sub(self.view().meta.base)
     }
 
+    /// The index in the log of the last purge of history; 0 if there was none.
+    pub(crate) fn last_purge_index(&self) -> u64 {
+        self.index_of(self.view().meta.window.as_ref().map_or(0, |window| window.purged.rev))
+    }
+
     /// The revision of the entry with this index in the log.
     pub fn rev_of(&self, index: u64) -> u64 {
         self.view().meta.base + index

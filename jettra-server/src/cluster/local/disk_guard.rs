@@ -109,6 +109,11 @@ impl DiskGuard {
         reserve.saturating_add(reserve / 4).saturating_sub(self.disk_free.load(Ordering::Relaxed))
     }
 
+    /// The free bytes above the reserve.
+    pub fn spare_bytes(&self) -> u64 {
+        self.disk_free.load(Ordering::Relaxed).saturating_sub(self.reserve())
+    }
+
     /// Looks how much room there is, each second.
     pub async fn refresh(&self) {
         let dir = self.local.options().data_dir.clone();

@@ -209,7 +209,7 @@ impl Maintenance {
             }
             let disk = consensus.log().disk_bytes();
             let missing = self.disk.missing_bytes();
-            consensus.bound_log(disk, disk_guard::log_limit(retain_bytes, disk, missing)).await;
+            consensus.bound_log(disk_guard::log_limit(retain_bytes, disk, missing), self.disk.spare_bytes()).await;
             disk_then = disk_then.min(disk);
             let grown = disk.saturating_sub(disk_then) >= POINT_BYTES.min(self.local.options().retain_bytes / 4)
                 || picture.applied.saturating_sub(index_then) >= self.local.options().raft.retain_entries

@@ -39,6 +39,7 @@ mod tests {
             election_min: Duration::from_millis(election_min),
             election_max: Duration::from_millis(election_max),
             retain_entries: 100,
+            log_growth: Default::default(),
             in_flight_bytes: 1 << 20,
         }
     }

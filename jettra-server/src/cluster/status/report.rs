@@ -11,7 +11,7 @@ use serde_json::json;
 use super::machines::MachineCache;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::node::LocalNode;
-use crate::raft::{Consensus, Envelope, log_alarm_bytes};
+use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 use crate::sys::clock::now_ms;
 use crate::sys::window_counter::WindowCounter;
@@ -213,7 +213,7 @@ impl Reports {
                 .filter_map(link)
                 .max_by_key(|link| link.round_trip_ms),
             log_bytes: consensus.log().disk_bytes(),
-            log_alarm_bytes: log_alarm_bytes(self.local.options().retain_bytes),
+            log_alarm_bytes: consensus.log_alarm_bytes(),
             snapshot_error: consensus.contact().snapshot_error(),
             is_draining: self.local.lifecycle.is_draining(),
         }

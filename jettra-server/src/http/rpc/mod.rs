@@ -143,6 +143,7 @@ const CALLS: &[Call] = &[
     call!("vote", Member, Little, raft::vote),
     call!("pre-vote", Member, Little, raft::pre_vote),
     call!("transfer", Member, Little, raft::transfer),
+    call!("log-floor", Member, Little, raft::log_floor),
     call!("snapshot", Member, Replication, Receives(app, incoming), raft::snapshot(&app, incoming)),
     call!("fetch-state", Member, Little, Sends(app, admitted, body), raft::fetch_state(&app, admitted, body)),
 ];

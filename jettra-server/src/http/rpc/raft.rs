@@ -40,6 +40,8 @@ raft_calls! {
     pre_vote = "pre-vote";
     /// `transfer`: the leader hands over.
     transfer = "transfer";
+    /// `log-floor`: the index after which members still need the log.
+    log_floor = "log-floor";
 }
 
 /// `append`: entries of the log and heartbeats, over a connection of their own.
@@ -101,12 +103,10 @@ pub(super) async fn snapshot(app: &Arc<App>, call: Incoming) -> Result<Vec<u8>> 
 pub(super) async fn fetch_state(app: &Arc<App>, admitted: Admitted, body: Bytes) -> Result<Body> {
     let (consensus, call) = between_members::<u64>(app, admitted.from, &body)?;
     let state = consensus.state();
-    let pinned = state.clone();
-    let pin = tokio::task::spawn_blocking(move || pinned.pin()).await;
-    let pin = pin.map_err(|e| Error::internal(e.to_string()))?;
+    let pin = state.pin();
     if pin.index().is_none_or(|index| index < call.body) {
         return Err(Error::unavailable("this member's state is older than the caller requires: try another member"));
     }
     tracing::info!(to = admitted.from, "sending the state to a member that has lost its own");
-    Ok(Body::from_stream(fetch::stream(state, pin, admitted.key.stream(admitted.sequence))))
+    Ok(Body::from_stream(fetch::stream(&consensus, admitted.from, state, pin, admitted.key.stream(admitted.sequence))))
 }

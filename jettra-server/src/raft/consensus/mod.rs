@@ -22,7 +22,7 @@ use tokio::sync::{Semaphore, watch};
 
 pub use self::picture::{Picture, Replication};
 pub use self::propose::{Committed, NotLeader};
-pub use self::upkeep::log_alarm_bytes;
+use self::upkeep::LogKeeper;
 use super::candidates::Candidates;
 use super::commits::Commits;
 use super::contact::Contact;
@@ -32,14 +32,16 @@ use super::log::{LogStore, Member};
 use super::log_storage::LogStorage;
 use super::machine::{Machine, Start};
 use super::network::Network;
-use super::pace::Sending;
+use super::retention::LogGrowth;
 use super::snapshot_sender::SnapshotSender;
 use super::store::StateStore;
+use super::transfers::Transfers;
 use super::types::TypeConfig;
 use crate::peers::Peers;
 use crate::planted::{self, Bug};
 use crate::state::State;
 use crate::sys::fatal::{FatalError, Kind};
+use crate::sys::scheduler::Scheduler;
 
 /// Raft's timings and bounds.
 #[derive(Debug, Clone)]
@@ -52,6 +54,8 @@ pub struct Settings {
     pub election_max: Duration,
     /// Entries retained before the last checkpoint, for lagging followers.
     pub retain_entries: u64,
+    /// How the log may grow for members that are behind.
+    pub log_growth: LogGrowth,
     /// The maximum size of all proposals in flight.
     pub in_flight_bytes: usize,
 }
@@ -81,9 +85,8 @@ pub struct Consensus {
     /// Until then a node with earlier state votes for nobody, not even itself, and serves no lease read.
     quiet_until: Instant,
     /// The snapshots that this node is sending.
-    sending: Arc<Sending>,
-    /// See [`Settings::retain_entries`].
-    retain_entries: u64,
+    pub(super) transfers: Arc<Transfers>,
+    keeper: LogKeeper,
     /// A paused node votes but does not campaign.
     paused: Arc<AtomicBool>,
 }
@@ -102,13 +105,14 @@ impl Consensus {
         log: LogStore,
         store: Arc<StateStore>,
         peers: Arc<Peers>,
+        scheduler: Arc<Scheduler>,
     ) -> std::result::Result<Arc<Self>, FatalError> {
         let config = Arc::new(raft_config(cluster, settings).validate().map_err(|e| FatalError::other(e.to_string()))?);
         let had_state = !log.is_pristine();
         let (applied_tx, applied) = watch::channel(0);
         let machine = Machine::new(store.clone(), Some(log.clone()), applied_tx);
         let start = machine.start();
-        let sending = Arc::new(Sending::default());
+        let transfers = Transfers::new(scheduler);
         let (followers, candidates) =
             (Arc::new(Followers::default()), Arc::new(Candidates::new(settings.election_min)));
         let network = Network {
@@ -118,7 +122,7 @@ impl Consensus {
             id,
             followers: followers.clone(),
             candidates: candidates.clone(),
-            snapshots: SnapshotSender { store: store.clone(), sending: sending.clone(), applied: applied.clone() },
+            snapshots: SnapshotSender { store: store.clone(), transfers: transfers.clone() },
         };
         let (failed_log, failed_store) = (log.clone(), store.clone());
         let fault = |cause: String| {
@@ -147,8 +151,8 @@ impl Consensus {
             });
         }
         let consensus = Arc::new(Consensus {
-            sending,
-            retain_entries: settings.retain_entries,
+            transfers,
+            keeper: LogKeeper::new(settings, &log),
             paused,
             raft,
             store,

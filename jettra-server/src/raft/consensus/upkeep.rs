@@ -1,75 +1,74 @@
-//! How much of the log is kept.
-//!
-//! The log is purged down to its retention limits, except for entries that a responsive follower still needs. Those are
-//! kept up to [`MAX_RETENTION_FACTOR`] times the limits. Beyond that the follower gets a snapshot instead.
+//! Purges the log as [`crate::raft::retention`] decides, and starts checkpoints.
 
+use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 use openraft::ServerState;
+use tokio::sync::Semaphore;
 
-use super::{Consensus, Picture};
-use crate::raft::log::CHUNK_BYTES;
-use crate::sys::fd_limit;
+use super::{Consensus, Picture, Settings};
+use crate::feature;
+use crate::peers::Target;
+use crate::raft::log::LogStore;
+use crate::raft::retention::{Extent, Limit, LogGrowth, MemberPosition, Resources, Retention};
+use crate::raft::wire::Envelope;
+use crate::sys::{fd_limit, host_metrics};
 
-/// The minimum number of entries in a purge by count.
-const PURGE_BATCH: u64 = 1024;
-
-/// For a follower that is behind, the log may grow to this multiple of the retained entries and bytes.
-const MAX_RETENTION_FACTOR: u64 = 4;
-/// While a snapshot is sent, one more entry is kept per this many bytes of it. The entries written during a long transfer
-/// must still be there at its end, or the follower needs the next snapshot at once.
-const SNAPSHOT_BYTES_PER_ENTRY: u64 = 256;
-/// No entries are kept for a follower that has been silent for this long.
+/// A follower that has been silent for this long is not responsive.
 const MAX_SILENCE: Duration = Duration::from_secs(5);
+const FLOOR_TIMEOUT: Duration = Duration::from_secs(5);
 
-fn thousandths(part: u64, whole: u64) -> u64 {
-    u64::try_from(u128::from(part) * 1000 / u128::from(whole.max(1))).unwrap_or(u64::MAX)
+/// The state of log retention between two decisions.
+pub(super) struct LogKeeper {
+    retain_entries: u64,
+    growth: LogGrowth,
+    memory_bytes: u64,
+    chunk_bytes: u64,
+    /// The floor that this node has computed as the leader, or last received. An outdated one only retains more.
+    floor: Arc<AtomicU64>,
+    /// The floor before this node became the leader. It stands for the members that have not responded since.
+    inherited_floor: AtomicU64,
+    /// Allows one request for the floor at a time.
+    request: Arc<Semaphore>,
+    alarm_bytes: AtomicU64,
 }
 
-/// The size above which the log is purged whatever a follower needs. Only whole chunks are freed, hence the minimum.
-fn max_bytes(retain_bytes: u64) -> u64 {
-    retain_bytes.saturating_mul(MAX_RETENTION_FACTOR).max(2 * CHUNK_BYTES.start())
-}
-
-/// The size that a log exceeds only if it cannot be purged. The margin covers a partly purged chunk and the entries
-/// since the last checkpoint.
-pub fn log_alarm_bytes(retain_bytes: u64) -> u64 {
-    max_bytes(retain_bytes).saturating_add(2 * CHUNK_BYTES.end())
-}
-
-/// The extent of the log.
-struct Extent {
-    first: u64,
-    entries: u64,
-    bytes: u64,
-    /// The last entry that a checkpoint covers.
-    checkpoint: u64,
-}
-
-impl Extent {
-    /// The index up to which the log must be purged to fit `max_entries` and `max_bytes`.
-    fn purge_point(&self, max_entries: u64, max_bytes: u64) -> u64 {
-        let by_entries = self.checkpoint.saturating_sub(max_entries);
-        let by_entries = if by_entries >= self.first + PURGE_BATCH { by_entries } else { self.first };
-        // Entries are assumed to be of one size; the next call corrects the error.
-        let surplus =
-            u128::from(self.entries) * u128::from(self.bytes.saturating_sub(max_bytes)) / u128::from(self.bytes.max(1));
-        (self.first + u64::try_from(surplus).unwrap_or(0)).max(by_entries).min(self.checkpoint)
+impl LogKeeper {
+    pub(super) fn new(settings: &Settings, log: &LogStore) -> Self {
+        let floor = log.bounds().0.saturating_sub(1);
+        LogKeeper {
+            retain_entries: settings.retain_entries,
+            growth: settings.log_growth,
+            memory_bytes: host_metrics::memory_limit().unwrap_or(0) as u64,
+            chunk_bytes: log.chunk_bytes(),
+            floor: Arc::new(AtomicU64::new(floor)),
+            inherited_floor: AtomicU64::new(floor),
+            request: Arc::new(Semaphore::new(1)),
+            alarm_bytes: AtomicU64::new(u64::MAX),
+        }
     }
 }
 
 impl Consensus {
-    /// Purges what a checkpoint covers of the log, which takes `disk` bytes, if it has more entries than are retained or
-    /// takes more than `retain_bytes`. Called about once a second.
-    pub async fn bound_log(&self, disk: u64, retain_bytes: u64) {
+    /// Purges the checkpointed entries that are no longer retained. `retain_bytes` is the base limit, and the disk has
+    /// `spare_bytes` above its reserve. Called about once a second.
+    pub async fn bound_log(&self, retain_bytes: u64, spare_bytes: u64) {
         let picture = self.picture();
+        let is_leader = picture.state == ServerState::Leader;
         self.followers.retain(|id| picture.member(id).is_some());
-        self.followers.sample((picture.state == ServerState::Leader).then_some(picture.last));
-        let (first, next) = self.log.bounds();
-        let log = Extent { first, entries: next - first, bytes: disk, checkpoint: picture.snapshot };
-        let upto = self.purge_point(&log, retain_bytes, &picture);
+        self.followers.sample(is_leader.then_some(picture.last));
+
+        let retention = self.retention(&picture, retain_bytes, spare_bytes);
+        self.keeper.alarm_bytes.store(retention.alarm_bytes(), Relaxed);
+        self.transfers.set_urgency(retention.fill());
+
+        let floor =
+            if is_leader { self.leader_floor(&retention, &picture) } else { self.follower_floor(&retention, &picture) };
+        let upto = retention.purge_point(floor);
         // Raft stalls while the log waits for a file descriptor, so a purge can wait for the next call.
-        if upto <= first || fd_limit::are_short() {
+        if upto <= retention.log.first || fd_limit::are_short() {
             return;
         }
         if let Err(e) = self.raft.trigger().purge_log(upto).await {
@@ -80,21 +79,81 @@ impl Consensus {
         self.followers.set_purge_point(upto);
     }
 
-    fn purge_point(&self, log: &Extent, retain_bytes: u64, picture: &Picture) -> u64 {
-        let (max_entries, max_bytes) =
-            (self.retain_entries.saturating_mul(MAX_RETENTION_FACTOR), max_bytes(retain_bytes));
-        if self.sending.holds_log() {
-            self.sending.set_held(thousandths(log.bytes, max_bytes).max(thousandths(log.entries, max_entries)));
-            return log
-                .purge_point(max_entries.saturating_add(self.sending.sent() / SNAPSHOT_BYTES_PER_ENTRY), max_bytes);
+    fn retention(&self, picture: &Picture, retain_bytes: u64, spare_bytes: u64) -> Retention {
+        let state = self.state();
+        let (first, next) = self.log.bounds();
+        let log = Extent { first, entries: next - first, bytes: self.log.disk_bytes(), checkpoint: picture.snapshot };
+        let base = Limit { entries: self.keeper.retain_entries, bytes: retain_bytes };
+
+        // The store's size takes time per collection, and is irrelevant for a short log.
+        let resources = Resources {
+            data_bytes: if log.bytes > 2 * retain_bytes { state.data_bytes() } else { 0 },
+            disk_bytes: spare_bytes.saturating_add(log.bytes),
+            memory_bytes: self.keeper.memory_bytes,
+            file_limit: fd_limit::limit() as u64,
+            chunk_bytes: self.keeper.chunk_bytes,
+        };
+        let extended = base.extended(self.keeper.growth, resources);
+        Retention {
+            log,
+            base,
+            extended,
+            erased: state.last_purge_index(),
+            snapshot_bytes: self.transfers.retained_for(),
         }
-        let required = log.purge_point(max_entries, max_bytes);
-        let is_responsive =
-            |id: &u64| picture.silence.get(id).copied().flatten().is_some_and(|silence| silence < MAX_SILENCE);
-        let positions = picture.matched.iter().filter(|(id, _)| is_responsive(id)).filter_map(|(_, matched)| *matched);
-        // A follower before the required point needs a snapshot in any case.
-        let needed = positions.filter(|matched| matched + 1 >= required);
-        needed.fold(log.purge_point(self.retain_entries, retain_bytes), u64::min)
+    }
+
+    fn leader_floor(&self, retention: &Retention, picture: &Picture) -> u64 {
+        let inherited = self.keeper.inherited_floor.load(Relaxed);
+        let members = picture.matched.iter().map(|(id, matched)| {
+            let silence = matched.and(picture.silence.get(id).copied().flatten());
+            let is_responsive = silence.is_some_and(|silence| silence < MAX_SILENCE);
+            MemberPosition { matched: matched.unwrap_or(inherited), is_responsive }
+        });
+
+        let floor = retention.floor(members);
+        self.keeper.floor.store(floor, Relaxed);
+        floor
+    }
+
+    fn follower_floor(&self, retention: &Retention, picture: &Picture) -> u64 {
+        let unneeded = retention.log.purge_point(retention.base);
+        let is_supported = self.state().feature_level() >= feature::CATCH_UP;
+        let floor = if is_supported { retention.follow(self.log_floor()) } else { retention.floor([]) };
+        if is_supported && floor < unneeded {
+            self.request_floor(picture);
+        }
+
+        self.keeper.inherited_floor.store(floor.min(unneeded), Relaxed);
+        floor
+    }
+
+    /// Asks the leader for its floor in the background. After a failure, the next decision asks again.
+    fn request_floor(&self, picture: &Picture) {
+        let Some(leader) = picture.believed.filter(|leader| *leader != self.id) else { return };
+        let Some(member) = picture.member(leader) else { return };
+        let Ok(permit) = self.keeper.request.clone().try_acquire_owned() else { return };
+
+        let peer = self.peers.get(&Target { url: member.url.clone(), raft_id: leader });
+        let call = Envelope { cluster: self.cluster.clone(), from: self.id, to: leader, body: () };
+        let floor = Arc::clone(&self.keeper.floor);
+        tokio::spawn(async move {
+            match peer.call_json("/raft/rpc/log-floor", &call, FLOOR_TIMEOUT).await {
+                Ok(index) => floor.store(index, Relaxed),
+                Err(e) => tracing::debug!(error = %e, "the leader did not report which entries its members need"),
+            }
+            drop(permit);
+        });
+    }
+
+    /// The index after which some member may still need the log.
+    pub(in crate::raft) fn log_floor(&self) -> u64 {
+        self.keeper.floor.load(Relaxed)
+    }
+
+    /// The size that the log exceeds only if it cannot be purged.
+    pub fn log_alarm_bytes(&self) -> u64 {
+        self.keeper.alarm_bytes.load(Relaxed)
     }
 
     /// Starts a checkpoint, up to which the log may then be purged.
