@@ -65,3 +65,15 @@ pub async fn curl(arguments: &[&str]) -> String {
     assert!(output.status.success(), "curl {arguments:?} failed: {errors}");
     String::from_utf8(output.stdout).expect("an answer in UTF-8")
 }
+
+/// Pseudo-random letters and digits, which stay large in a compressed snapshot.
+pub fn incompressible_text(bytes: usize, seed: usize) -> String {
+    const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+    let mut state = seed as u64;
+    let mut text = vec![0; bytes];
+    for byte in &mut text {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        *byte = ALPHABET[(state >> 58) as usize];
+    }
+    String::from_utf8(text).unwrap()
+}

@@ -131,9 +131,9 @@ keys! {
     WRITE_BUFFER_BYTES = "WriteBufferBytes", "JETTRA_WRITE_BUFFER_BYTES", Some("write-buffer-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
         "Size in bytes of the buffer that holds writes until the next checkpoint [default: 67108864]";
     LOG_RETAIN_ENTRIES = "LogRetainEntries", "JETTRA_LOG_RETAIN_ENTRIES", Some("log-retain-entries"), Kind::Number(1..=100_000_000),
-        "Number of Raft log entries retained for lagging followers [default: 100000]";
+        "Number of Raft log entries retained; the default grows while a member is behind [default: 100000]";
     LOG_RETAIN_BYTES = "LogRetainBytes", "JETTRA_LOG_RETAIN_BYTES", Some("log-retain-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
-        "Size in bytes of the Raft log retained for lagging followers [default: 268435456]";
+        "Size in bytes of the Raft log retained; the default grows while a member is behind [default: 268435456]";
     DISK_RESERVE_BYTES = "DiskReserveBytes", "JETTRA_DISK_RESERVE_BYTES", Some("disk-reserve-bytes"), Kind::Number(0..=BYTES_MAX),
         "Free disk space in bytes below which writes fail with `storage_full` [default: 268435456]";
     SQL_EXACT_ARITHMETIC = "SqlExactArithmetic", "JETTRA_SQL_EXACT_ARITHMETIC", Some("sql-exact-arithmetic"), Kind::Switch,

@@ -104,7 +104,7 @@ impl Consensus {
     }
 
     fn leader_floor(&self, retention: &Retention, picture: &Picture) -> u64 {
-        let inherited = self.keeper.inherited_floor.load(Relaxed);
+        let inherited = self.keeper.inherited_floor.load(Relaxed).max(retention.erased);
         let members = picture.matched.iter().map(|(id, matched)| {
             let silence = matched.and(picture.silence.get(id).copied().flatten());
             let is_responsive = silence.is_some_and(|silence| silence < MAX_SILENCE);

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::ops::Bound;
 use std::sync::Arc;
+use std::thread::JoinHandle;
 
 use bytes::Bytes;
 
@@ -10,12 +11,15 @@ use super::version_stream::Compactor;
 use crate::state::model::{Envelope, Halt, Lives, META_APPLIED, Meta, Stats};
 use crate::state::versions::Records;
 use crate::storage::keys::{self, CollectionId};
-use crate::storage::{Batch, Store};
+use crate::storage::{self, Batch, Store};
 
-/// The size of a checkpoint. A larger one would stall other users of the disk.
+/// The size of the first checkpoints.
 const CHECKPOINT_BYTES: usize = 8 << 20;
-/// The records of a checkpoint, which limit the memory of small ones.
+/// The records of the first checkpoints, which limit the memory of small ones.
 const CHECKPOINT_RECORDS: usize = 100_000;
+/// After this many checkpoints, both limits grow by [`LARGE_FACTOR`], so that a large store gets fewer tables.
+const SMALL_CHECKPOINTS: usize = 64;
+const LARGE_FACTOR: usize = 4;
 
 /// Fills an empty store from the records of a snapshot.
 ///
@@ -34,7 +38,7 @@ impl Importer {
         if store.scan(Bound::Unbounded, Bound::Unbounded).next().transpose()?.is_some() {
             return Err(Halt::Misuse { what: "cannot install a snapshot into a store that is not empty".to_owned() });
         }
-        let output = Output { store, pending: BTreeMap::new(), is_large: false };
+        let output = Output { store, pending: BTreeMap::new(), checkpoints: 0, writing: None };
         Ok(Importer { output, meta: Batch::default(), compactor: None, tally: Tally::default() })
     }
 
@@ -70,8 +74,9 @@ impl Importer {
 struct Output {
     store: Arc<Store>,
     pending: BTreeMap<u8, Batch>,
-    /// Whether the records need more than one checkpoint.
-    is_large: bool,
+    checkpoints: usize,
+    /// Compresses and writes the last batch while the next one is received and verified.
+    writing: Option<JoinHandle<storage::Result<()>>>,
 }
 
 impl Records for Output {
@@ -88,21 +93,37 @@ impl Output {
         let batch = self.pending.entry(key[0]).or_default();
         // A slice would keep its whole chunk in memory for as long as its key space is pending.
         batch.put(key, Bytes::copy_from_slice(value));
-        if batch.size() < CHECKPOINT_BYTES && batch.len() < CHECKPOINT_RECORDS {
+        let factor = if self.checkpoints < SMALL_CHECKPOINTS { 1 } else { LARGE_FACTOR };
+        if batch.size() < factor * CHECKPOINT_BYTES && batch.len() < factor * CHECKPOINT_RECORDS {
             return Ok(());
         }
 
+        let batch = std::mem::take(batch);
+        self.wait_for_checkpoint()?;
+        self.checkpoints += 1;
+
         // Compactions have compressed the original, but they only move tables that do not overlap.
-        self.is_large = true;
         self.store.compress_writes(true)?;
-        self.store.apply(std::mem::take(batch))?;
-        Ok(self.store.durable_point()?)
+        self.store.apply(batch)?;
+
+        let store = Arc::clone(&self.store);
+        match std::thread::Builder::new().name("import".to_owned()).spawn(move || store.durable_point()) {
+            Ok(thread) => self.writing = Some(thread),
+            Err(_) => self.store.durable_point()?,
+        }
+        Ok(())
     }
 
-    fn finish(self, meta: Batch) -> Result<(), Halt> {
-        for batch in self.pending.into_values() {
+    fn wait_for_checkpoint(&mut self) -> Result<(), Halt> {
+        let Some(thread) = self.writing.take() else { return Ok(()) };
+        Ok(thread.join().map_err(|_| Halt::Misuse { what: "a checkpoint of the import panicked".to_owned() })??)
+    }
+
+    fn finish(mut self, meta: Batch) -> Result<(), Halt> {
+        self.wait_for_checkpoint()?;
+        for batch in std::mem::take(&mut self.pending).into_values() {
             self.store.apply(batch)?;
-            if self.is_large {
+            if self.checkpoints > 0 {
                 self.store.durable_point()?;
             }
         }
@@ -110,6 +131,13 @@ impl Output {
         self.store.apply(meta)?;
         self.store.durable_point()?;
         Ok(self.store.compress_writes(false)?)
+    }
+}
+
+impl Drop for Output {
+    fn drop(&mut self) {
+        // The caller of an abandoned import removes the store's directory next.
+        drop(self.wait_for_checkpoint());
     }
 }
 

@@ -12,7 +12,7 @@ mod stale_reads;
 use serde_json::{Value, json};
 
 use self::proxy::Network;
-use crate::common::{Cluster, LIMIT, Node, eventually};
+use crate::common::{Cluster, LIMIT, Node, eventually, incompressible_text};
 
 /// Starts `voters` voters and then `replicas` read replicas, which reach each other through proxies.
 async fn start(voters: usize, replicas: usize, settings: Value) -> (Cluster, Network) {
@@ -55,7 +55,7 @@ async fn write(node: &Node, id: &str) {
 
 /// Writes `count` documents of 256 KiB, each in a log entry of its own, cycling through `ids` ids.
 async fn write_large(node: &Node, count: usize, ids: usize) {
-    let document = json!({ "text": "x".repeat(256 << 10) }).to_string();
+    let document = json!({ "text": incompressible_text(256 << 10, 0) }).to_string();
     for number in 0..count {
         node.put(&format!("/api/doc?db=shop&col=large&id={}", number % ids), &document).await.ok();
     }

@@ -1,5 +1,6 @@
 //! Nodes that the log no longer reaches are brought up by a snapshot, and then are like all others.
 
+mod catch_up;
 mod under_load;
 
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -7,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::common::{Cluster, Http, LIMIT, Node, SECOND, eventually, send, slow_fsync_library};
+use crate::common::{Cluster, Http, LIMIT, Node, SECOND, eventually, incompressible_text, send, slow_fsync_library};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use reqwest::Method;
@@ -72,9 +73,10 @@ async fn write_documents(node: &Node, run: &str, count: usize) {
 
 /// Writes megabytes of documents, a megabyte an entry.
 async fn write_megabytes(node: &Node, run: &str, count: usize) {
+    let texts: Vec<String> = (0..250).map(|n| incompressible_text(4 << 10, n)).collect();
     for number in 0..count {
         let documents: Vec<Value> =
-            (0..250).map(|n| json!({ "_id": format!("{run}-{number:03}-{n:03}"), "text": text(4) })).collect();
+            (0..250).map(|n| json!({ "_id": format!("{run}-{number:03}-{n:03}"), "text": texts[n] })).collect();
         node.post("/api/docs?db=shop&col=large", Value::from(documents)).await.ok();
     }
 }

@@ -117,7 +117,7 @@ async fn a_node_comes_back_by_snapshot_beside_writers() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "it measures, for minutes, and wants the machine to itself"]
 async fn soak_two_hundred_thousand_missed_writes() {
-    let (p99, memory) = comes_back_beside_writers(200_000, 15 * SECOND, json!({})).await;
+    let (p99, memory) = comes_back_beside_writers(200_000, 15 * SECOND, json!({ "LogRetainEntries": 90_000 })).await;
     println!("p99 {p99:.2} times as long, memory {memory:.0} MiB more");
     assert!(p99 < 1.5, "p99 rose to {p99} times what it was");
     assert!(memory < 64.0, "the leader's memory rose by {memory} MiB");
