@@ -127,9 +127,9 @@ keys! {
     STORAGE_ENGINE = "StorageEngine", "JETTRA_STORAGE_ENGINE", Some("storage-engine"), Kind::Text,
         "Storage engine of a new data directory, fjall or sled; an existing directory keeps its engine [default: fjall]";
     CACHE_BYTES = "CacheBytes", "JETTRA_CACHE_BYTES", Some("cache-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
-        "Maximum size of the document cache in bytes, in addition to the operating system's page cache [default: a 32nd of the container's or machine's memory, from 24 MiB to 1 GiB; 24 MiB with sled]";
+        "Maximum size of the document cache in bytes, in addition to the operating system's page cache [default: a 32nd of the container's or machine's memory, at least 24 MiB; 24 MiB with sled]";
     WRITE_BUFFER_BYTES = "WriteBufferBytes", "JETTRA_WRITE_BUFFER_BYTES", Some("write-buffer-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
-        "Size in bytes of the buffer that holds writes until the next checkpoint [default: 67108864]";
+        "Size in bytes of the buffer that holds writes until the next checkpoint [default: a 512th of the container's or machine's memory, from 64 to 256 MiB]";
     LOG_RETAIN_ENTRIES = "LogRetainEntries", "JETTRA_LOG_RETAIN_ENTRIES", Some("log-retain-entries"), Kind::Number(1..=100_000_000),
         "Number of Raft log entries retained; the default grows while a member is behind [default: 100000]";
     LOG_RETAIN_BYTES = "LogRetainBytes", "JETTRA_LOG_RETAIN_BYTES", Some("log-retain-bytes"), Kind::Number(1 << 20..=BYTES_MAX),

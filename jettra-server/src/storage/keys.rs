@@ -120,6 +120,12 @@ pub fn is_queried(key: &[u8]) -> bool {
     matches!(key.first(), Some(&(CURRENT | ENTRIES))) && collection(key).is_some_and(|id| id.0 >= 1 << 16)
 }
 
+/// The prefix of `key` that names its collection or index, or only its key space if that is not divided.
+pub fn group(key: &[u8]) -> &[u8] {
+    let length = if matches!(key.first(), Some(&(CURRENT | HISTORY | ENTRIES))) { ENTRY_KEY } else { 1 };
+    &key[..length.min(key.len())]
+}
+
 /// `CHANGES`, rev, n.
 pub fn change(rev: u64, n: u32) -> Vec<u8> {
     short_change(rev, n).to_vec()

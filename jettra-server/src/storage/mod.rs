@@ -10,6 +10,7 @@
 //!   [`ReadAhead`]: long ones, on two threads
 //! - [`records`]: keys and values in the chunks of a snapshot or backup
 //! - [`Remains`]: the readable records of a corrupt store
+//! - [`Throttle`]: slows writes while compaction is behind
 //! - `direct`: reads that bypass the page cache; `cold`: detects reads that wait for the disk
 //! - `open`, `format`: which engine a directory was made with, and its store
 //!
@@ -44,6 +45,7 @@ mod store;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod suite;
+mod throttle;
 #[cfg(test)]
 mod uncached_tests;
 
@@ -61,6 +63,7 @@ pub use open::{EngineKind, Options};
 pub use salvage::Remains;
 pub use scan::{Scan, as_slice, read_ahead_bytes};
 pub use store::Store;
+pub use throttle::{Backlog, Throttle};
 
 /// A result whose error stops the node.
 pub type Result<T, E = StorageError> = std::result::Result<T, E>;
@@ -201,9 +204,19 @@ pub trait Engine: Send + Sync + 'static {
         0
     }
 
-    /// The number of sorted runs that wait for a compaction. A read may have to search each of them.
-    fn unmerged_runs(&self) -> usize {
-        0
+    /// How far compaction is behind.
+    fn backlog(&self) -> Backlog {
+        Backlog::default()
+    }
+
+    /// Whether [`Engine::drop_files_under`] would delete a file.
+    fn has_files_under(&self, _prefixes: &[Vec<u8>]) -> bool {
+        false
+    }
+
+    /// Deletes the files whose keys all start with one of the prefixes. Blocks.
+    fn drop_files_under(&self, _prefixes: &[Vec<u8>]) -> Result<()> {
+        Ok(())
     }
 
     /// Does one bounded step of returning the space of deleted data to the file system. Returns whether there may be more to do.
@@ -211,7 +224,7 @@ pub trait Engine: Send + Sync + 'static {
         Ok(false)
     }
 
-    /// Sets whether new data is compressed immediately instead of by a later compaction. Blocks.
+    /// Sets whether new data is compressed immediately instead of by a later compaction.
     fn compress_writes(&self, _is_enabled: bool) -> Result<()> {
         Ok(())
     }
@@ -226,9 +239,9 @@ pub trait Engine: Send + Sync + 'static {
         Ok(false)
     }
 
-    /// Does one bounded step of removing deleted and overwritten data from the files, as far as the engine can. Returns the key
-    /// from which to continue, or `None` at the end.
-    fn erase_deleted(&self, from: &[u8]) -> Result<Option<Vec<u8>>> {
+    /// Does one bounded step of removing the deleted and overwritten data of the keys `from..=to` from the files, as far as
+    /// the engine can. Returns the key from which to continue, or `None` at the end.
+    fn erase_deleted(&self, from: &[u8], _to: &[u8]) -> Result<Option<Vec<u8>>> {
         Ok(self.release_space(Urgency::DiskLow)?.then(|| from.to_vec()))
     }
 

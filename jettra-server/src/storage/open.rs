@@ -74,7 +74,7 @@ impl Store {
             );
         }
         let engine: Box<dyn Engine> = match kind {
-            EngineKind::Fjall => Box::new(FjallEngine::open(path, options.cache_bytes)?),
+            EngineKind::Fjall => Box::new(FjallEngine::open(path, options.cache_bytes, options.buffer_bytes)?),
             EngineKind::Sled => {
                 Box::new(SledEngine::open(&SledConfig { cache_bytes: options.cache_bytes, ..SledConfig::new(path) })?)
             }

@@ -13,7 +13,7 @@
 use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
@@ -22,7 +22,8 @@ use super::batch::{Batch, Write};
 use super::cold::{ColdReads, MAX_OBSERVED_PAIRS};
 use super::scan::{Scan, as_slice};
 use super::{
-    ChunkLimit, Engine, FileCheck, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Urgency, is_empty_range, keys,
+    Backlog, ChunkLimit, Engine, FileCheck, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Throttle, Urgency,
+    is_empty_range, keys,
 };
 use crate::sys::supervise::DropGuard;
 
@@ -37,6 +38,13 @@ const WORTH_RELEASING: u64 = 32 << 20;
 const WORTH_RELEASING_IF_LOW: u64 = 256 << 10;
 /// Written or deleted bytes that justify the same once writes have paused.
 const WORTH_RELEASING_IF_QUIET: u64 = 1 << 20;
+/// A search for garbage samples every table, so in a large store it waits for this fraction of the store to change.
+const WORTH_SEARCHING_DIVISOR: u64 = 256;
+
+/// Batches are applied at this multiple of the rate that the engine asks for. The leader delays large commands before
+/// it proposes them, where they hold up no other write, so this limit mainly binds followers and offline commands.
+const APPLY_RATE_FACTOR: u32 = 4;
+const MAX_APPLY_DELAY: Duration = Duration::from_millis(500);
 
 /// Waits until what the state may hold already is safe elsewhere, too.
 type Before = Box<dyn Fn() -> std::io::Result<()> + Send + Sync>;
@@ -51,6 +59,7 @@ pub struct Store {
     buffer: RwLock<Buffer>,
     /// Bytes that the fresh map may have; then a write makes room first.
     most: usize,
+    throttle: Throttle,
     /// Held by whoever makes a durable point.
     point: Mutex<()>,
     /// What a durable point waits for before it writes.
@@ -83,18 +92,20 @@ impl Store {
     /// A store on `engine` whose buffer takes about `buffer_bytes` of memory: one half for what comes, one for what is
     /// being written.
     pub fn new(engine: Box<dyn Engine>, buffer_bytes: usize) -> Self {
+        let churn = WORTH_RELEASING_IF_QUIET + engine.backlog().stored_bytes;
         Store {
             engine,
             cold_reads: ColdReads::default(),
             buffer: RwLock::default(),
             most: buffer_bytes / 2,
+            throttle: Throttle::default(),
             point: Mutex::new(()),
             before: OnceLock::new(),
             failure: OnceLock::new(),
             deleted_in_buffer: AtomicU64::new(0),
             deleted_in_engine: AtomicU64::new(0),
             // The previous process may have left garbage.
-            churn: AtomicU64::new(WORTH_RELEASING_IF_QUIET),
+            churn: AtomicU64::new(churn),
         }
     }
 
@@ -122,9 +133,14 @@ impl Store {
     }
 
     /// Applies a batch atomically: a reader that has seen one key of it sees the others too. It is readable when this
-    /// returns and durable after the next durable point. Blocks where the buffer is full.
+    /// returns and durable after the next durable point. Blocks if the buffer is full or compaction is behind.
     pub fn apply(&self, batch: Batch) -> Result<()> {
         self.works()?;
+        let delay = self.backlog().delay_per_mib / APPLY_RATE_FACTOR;
+        if !delay.is_zero() {
+            std::thread::sleep(self.throttle.admit(Instant::now(), batch.size(), delay, MAX_APPLY_DELAY));
+        }
+
         // While no file can be opened the buffer takes more. It stays bounded: the log takes no more than its present file
         // holds then.
         if taken(&self.buffer.read().fresh) >= self.most && self.can_write() {
@@ -149,7 +165,9 @@ impl Store {
 
     /// Whether a call now would wait for something long, so that it belongs on a thread that may block.
     pub fn is_busy(&self) -> bool {
-        self.engine.is_busy() || taken(&self.buffer.read().fresh) >= self.most
+        self.engine.is_busy()
+            || !self.backlog().delay_per_mib.is_zero()
+            || taken(&self.buffer.read().fresh) >= self.most
     }
 
     /// Bytes that have to be free on the disk to write the buffer and to compact it with the earlier writes.
@@ -161,9 +179,23 @@ impl Store {
         self.engine.bytes_to_merge() + 2 * buffered as u64
     }
 
-    /// The number of sorted runs that wait for a compaction.
-    pub fn unmerged_runs(&self) -> usize {
-        self.engine.unmerged_runs()
+    /// How far compaction is behind.
+    pub fn backlog(&self) -> Backlog {
+        self.engine.backlog()
+    }
+
+    /// Deletes the files whose keys all start with one of the prefixes. Blocks.
+    ///
+    /// The other files may still have keys with these prefixes, and older versions of them may reappear. So nothing may
+    /// depend on those keys any more, and the caller must then delete the remaining ones.
+    pub fn drop_prefixes(&self, prefixes: &[Vec<u8>]) -> Result<()> {
+        if !self.engine.has_files_under(prefixes) || !self.can_write() {
+            return Ok(());
+        }
+
+        // After a crash, the log must not be replayed from before the drop.
+        self.durable_point()?;
+        self.keep(self.engine.drop_files_under(prefixes))
     }
 
     /// Notes that a batch which was just applied deleted `bytes` of keys and values.
@@ -185,7 +217,7 @@ impl Store {
         }
         let deleted = self.deleted_in_engine.load(Ordering::Relaxed);
         // Overwritten data is garbage too and is not counted, so a low disk is always worth a search.
-        if urgency == Urgency::Idle && deleted < threshold {
+        if urgency == Urgency::Idle && deleted < self.search_threshold(threshold) {
             return Ok(false);
         }
         let has_more = self.keep(self.engine.release_space(urgency))?;
@@ -196,6 +228,10 @@ impl Store {
                 .ok();
         }
         Ok(has_more)
+    }
+
+    fn search_threshold(&self, min_bytes: u64) -> u64 {
+        min_bytes.max(self.backlog().stored_bytes / WORTH_SEARCHING_DIVISOR)
     }
 
     /// One step of [`Store::release_space`] while writes have paused.
@@ -212,7 +248,7 @@ impl Store {
             return Ok(true);
         }
         let churn = self.churn.load(Ordering::Relaxed);
-        if churn < WORTH_RELEASING_IF_QUIET {
+        if churn < self.search_threshold(WORTH_RELEASING_IF_QUIET) {
             return Ok(false);
         }
         let has_more = self.keep(self.engine.release_space(Urgency::Quiet))?;
@@ -240,9 +276,9 @@ impl Store {
     }
 
     /// See [`Engine::erase_deleted`]. It covers the deletes up to the last checkpoint. Blocks.
-    pub fn erase_deleted(&self, from: &[u8]) -> Result<Option<Vec<u8>>> {
+    pub fn erase_deleted(&self, from: &[u8], to: &[u8]) -> Result<Option<Vec<u8>>> {
         self.works()?;
-        self.keep(self.engine.erase_deleted(from))
+        self.keep(self.engine.erase_deleted(from, to))
     }
 
     /// Whether a durable point can be made at the moment: not while too few files can be opened.

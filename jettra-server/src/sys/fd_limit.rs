@@ -51,6 +51,11 @@ pub fn fit(wanted: usize, limit: usize) -> Result<usize, String> {
     Ok(wanted.min(room))
 }
 
+/// The table files that a store keeps open. Two stores exist while a snapshot is installed.
+pub fn table_files(limit: usize) -> usize {
+    (limit.saturating_sub(4_096) / 16).clamp(48, 2_048)
+}
+
 /// Who has as many files open as may be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Shortage {

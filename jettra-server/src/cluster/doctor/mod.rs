@@ -59,11 +59,14 @@ impl Doctor {
 
     /// The response of `GET /api/cluster/doctor`.
     pub async fn report(&self) -> HealthReport {
-        let notices = match self.local.lifecycle.running() {
+        let mut notices = match self.local.lifecycle.running() {
             Some(consensus) => notices::all(&consensus).await,
             None => Vec::new(),
         };
-        HealthReport::new(self.diagnosis().await.findings, notices)
+
+        let diagnosis = self.diagnosis().await;
+        notices.extend(self.gather().await.members.iter().filter_map(notices::slowed_writes));
+        HealthReport::new(diagnosis.findings, notices)
     }
 
     /// The leader's view, or this node's own where the leader is not in reach.

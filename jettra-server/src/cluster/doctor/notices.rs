@@ -2,6 +2,7 @@
 
 use jettra_client::wire::{ClusterEvent, Finding};
 
+use super::input::MemberHealth;
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::schedule_changes::reductions;
 use crate::cluster::status::type_losses::{self, TypeLoss};
@@ -13,6 +14,26 @@ pub(super) async fn all(consensus: &Consensus) -> Vec<Finding> {
     let schedule = reduced_schedule(&recent_events(consensus).await);
     let types = type_losses::recorded(consensus).await.into_values().map(lost_types);
     schedule.into_iter().chain(types).collect()
+}
+
+pub(super) fn slowed_writes(member: &MemberHealth) -> Option<Finding> {
+    let slowdown = member.report.as_ref()?.slowdown?;
+
+    Some(Finding {
+        since: slowdown.since_ms,
+        what: format!(
+            "{} slows writes to about {} MiB/s because compaction is behind: {} MiB and {} sorted runs are waiting",
+            member.id,
+            slowdown.mib_per_second,
+            slowdown.backlog_bytes >> 20,
+            slowdown.runs
+        ),
+        works: "everything; large writes take longer".to_owned(),
+        at_risk: "no data; a follower that is slower than the leader falls behind".to_owned(),
+        next: "wait if this is a bulk load; otherwise give the node a faster disk, more free space or more cores"
+            .to_owned(),
+        collection: None,
+    })
 }
 
 fn reduced_schedule(events: &[ClusterEvent]) -> Option<Finding> {

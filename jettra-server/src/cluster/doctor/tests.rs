@@ -32,6 +32,7 @@ fn member(n: u64) -> MemberHealth {
         disk_total: 200 << 30,
         disk_reserve: 256 * MIB,
         unmerged_runs: 3,
+        slowdown: None,
         fsyncs: 1000,
         fsync_p99_us: 2_000,
         fsync_all_us: 1_500_000,

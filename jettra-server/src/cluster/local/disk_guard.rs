@@ -12,9 +12,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use jettra_client::wire::ErrorCode;
 
 use super::node::LocalNode;
+use super::write_throttle::WriteThrottle;
 use crate::backup::space::Space;
 use crate::error::{Error, Result};
 use crate::raft::{Consensus, ServerState};
+use crate::storage::Backlog;
+use crate::sys::clock::now_ms;
 
 /// What is kept for making room, at most, in bytes: some hundred thousand deletes.
 const LAST: u64 = 32 << 20;
@@ -42,6 +45,7 @@ pub struct DiskGuard {
     disk_free: AtomicU64,
     /// Bytes that the store needs for compaction.
     merge_bytes: AtomicU64,
+    pub throttle: WriteThrottle,
 }
 
 impl DiskGuard {
@@ -50,6 +54,7 @@ impl DiskGuard {
             local: local.clone(),
             disk_free: AtomicU64::new(u64::MAX),
             merge_bytes: AtomicU64::new(0),
+            throttle: WriteThrottle::default(),
         })
     }
 
@@ -125,7 +130,7 @@ impl DiskGuard {
         self.disk_free.store(free, Ordering::Relaxed);
         let merge = self.local.state().map_or(0, |state| state.store().bytes_to_merge());
         self.merge_bytes.store(merge, Ordering::Relaxed);
-        metrics::gauge!("jettra_store_unmerged_runs").set(self.unmerged_runs() as f64);
+        self.throttle.observe(self.backlog(), now_ms());
         let full = self.is_full();
         if full != was_full {
             let reserve = self.reserve();
@@ -139,9 +144,9 @@ impl DiskGuard {
         }
     }
 
-    /// The number of sorted runs in this node's store that wait for a compaction.
-    pub fn unmerged_runs(&self) -> usize {
-        self.local.state().map_or(0, |state| state.store().unmerged_runs())
+    /// How far this node's compaction is behind.
+    pub fn backlog(&self) -> Backlog {
+        self.local.state().map(|state| state.store().backlog()).unwrap_or_default()
     }
 
     /// Whether writes that bring something in are refused for lack of room on the disk.

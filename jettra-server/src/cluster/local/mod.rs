@@ -5,7 +5,7 @@
 //! - `lifecycle`: starting, running or stopping; `startup`, `shutdown`: opening and closing the stores
 //! - `repair`: replaces a corrupt state; `retired`: a member with a corrupt log; `incident`: the record of either
 //! - `maintenance`: checkpoints, log purging and garbage collection
-//! - `disk_guard`: rejects writes when the disk is nearly full
+//! - `disk_guard`: rejects writes when the disk is nearly full; `write_throttle`: slows them when compaction is behind
 //! - `clock`: cluster time
 //! - `split_brain`: fences a second cluster; `cluster_id`: which of two clusters is older
 //! - `founding`: the promise to found a cluster
@@ -31,3 +31,4 @@ pub mod shutdown;
 pub mod split_brain;
 pub mod startup;
 pub mod timeouts;
+pub mod write_throttle;

@@ -18,6 +18,7 @@ use super::permission::check_forwarded_permission;
 use crate::cluster::local::clock::ClusterClock;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::node::LocalNode;
+use crate::cluster::local::write_throttle::MIN_DELAYED_BYTES;
 use crate::document::ValueModel;
 use crate::error::{Cause, Error, Result};
 use crate::feature;
@@ -154,10 +155,11 @@ impl Writer {
         let repeatable = command.is_idempotent();
         let raw = &unstamped;
         let brings_in = command.op.brings_in();
-        let here = move |consensus: Arc<Consensus>, limit| async move {
+        let here = move |consensus: Arc<Consensus>, limit: Duration| async move {
             if !own {
                 self.disk.check_leader_space(&consensus, brings_in)?;
             }
+            let limit = self.throttle(raw.len(), limit).await;
             let permit = self.gate.admit(&consensus, &command.op, call.lease).await;
             self.propose_in_turn(&consensus, permit, raw, limit).await
         };
@@ -179,6 +181,19 @@ impl Writer {
             }
             Reached::There(_) => Err(wrong_answer()),
         }
+    }
+
+    /// Delays a command of `bytes` if compaction is behind. Returns what remains of its time `limit`.
+    async fn throttle(&self, bytes: usize, limit: Duration) -> Duration {
+        if bytes < MIN_DELAYED_BYTES {
+            return limit;
+        }
+
+        let delay = self.disk.throttle.delay(self.disk.backlog(), bytes, limit);
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).boxed().await;
+        }
+        limit - delay
     }
 
     /// Waits for the leases of other requests, then stamps and proposes a command.
@@ -276,6 +291,7 @@ impl Writer {
             self.preflight(&Call::internal(limit), &command).boxed().await?;
         }
 
+        let limit = self.throttle(unstamped.len(), limit).await;
         let permit = self.gate.admit(consensus, &command.op, lease).await;
         if permit.is_blocked() && transport == Transport::Batch && consensus.state().feature_level() >= feature::LEASES
         {

@@ -11,6 +11,7 @@ use serde_json::json;
 use super::machines::MachineCache;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::node::LocalNode;
+use crate::cluster::local::write_throttle::Slowdown;
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 use crate::sys::clock::now_ms;
@@ -44,6 +45,9 @@ pub struct Report {
     /// Sorted runs in its store that wait for a compaction.
     #[serde(default)]
     pub unmerged_runs: usize,
+    /// Present while it slows writes.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub slowdown: Option<Slowdown>,
     /// Fsyncs of the log in the last minute.
     pub fsyncs: u64,
     /// Ninety-nine of a hundred of them took no longer, in microseconds.
@@ -173,7 +177,8 @@ impl Reports {
             disk_free: machine.disk_free,
             disk_total: machine.disk_total,
             disk_reserve: self.disk.reserve(),
-            unmerged_runs: self.disk.unmerged_runs(),
+            unmerged_runs: self.disk.backlog().runs,
+            slowdown: self.disk.throttle.slowdown(),
             fsyncs: fsyncs.map_or(0, |f| f.count),
             fsync_p99_us: fsyncs.map_or(0, |f| u64::try_from(f.p99.as_micros()).unwrap_or(u64::MAX)),
             fsync_all_us: fsyncs.map_or(0, |f| u64::try_from(f.all.as_micros()).unwrap_or(u64::MAX)),

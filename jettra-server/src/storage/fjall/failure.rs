@@ -1,15 +1,41 @@
 //! What the library's errors and panics mean: damage, or something that the operating system refused.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::path::Path;
+use std::time::Instant;
 
 use lsm_tree::Error;
 
-use crate::storage::StorageError;
+use crate::storage::{Result, StorageError};
 use crate::sys::fatal::Kind;
+use crate::sys::fd_limit;
 use crate::sys::supervise::panic_text;
 
+/// Like [`guarded`], and repeats `call` for a while if it lacks file descriptors.
+pub(super) fn retrying<T>(path: &Path, doing: &str, call: impl Fn() -> lsm_tree::Result<T>) -> Result<T> {
+    let began = Instant::now();
+    loop {
+        match guarded(path, doing, &call) {
+            Err(e)
+                if matches!(e.kind, Kind::ProcessFiles | Kind::SystemFiles) && began.elapsed() < fd_limit::PATIENCE =>
+            {
+                std::thread::sleep(fd_limit::PAUSE);
+            }
+            done => return done,
+        }
+    }
+}
+
+/// Runs `call`, which uses the library, and converts its error or panic.
+pub(super) fn guarded<T>(path: &Path, doing: &str, call: impl FnOnce() -> lsm_tree::Result<T>) -> Result<T> {
+    match catch_unwind(AssertUnwindSafe(call)) {
+        Ok(done) => done.map_err(|e| of(path, doing, &e)),
+        Err(panic) => Err(panicked(path, doing, &*panic)),
+    }
+}
+
 /// What failed while `doing` something in the store at `path`.
-pub(super) fn of(path: &Path, doing: &str, error: &Error) -> StorageError {
+fn of(path: &Path, doing: &str, error: &Error) -> StorageError {
     let what = match error {
         Error::Io(e) => return StorageError::of_kind(path, Kind::of(e), format!("{doing} failed: {e}")),
         Error::ChecksumMismatch { .. } => "a block does not match its checksum",
@@ -28,7 +54,7 @@ pub(super) fn of(path: &Path, doing: &str, error: &Error) -> StorageError {
 }
 
 /// The library panics where it reads what it never wrote.
-pub(super) fn panicked(path: &Path, doing: &str, panic: &(dyn std::any::Any + Send)) -> StorageError {
+fn panicked(path: &Path, doing: &str, panic: &(dyn std::any::Any + Send)) -> StorageError {
     let text = panic_text(panic);
     StorageError::of_kind(path, Kind::of_words(text).unwrap_or(Kind::Damage), format!("{doing} failed: {text}"))
 }

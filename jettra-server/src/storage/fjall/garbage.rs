@@ -2,12 +2,13 @@
 //!
 //! Tombstones are small, so deleting much data does not start a normal compaction, and on a full disk none would fit.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::cmp::Reverse;
+use std::collections::VecDeque;
 use std::time::Instant;
 
-use super::guarded;
-use super::manifest::{Levels, TableEntry};
-use super::rewrite::{self, Located, Output, free_bytes};
+use super::failure::guarded;
+use super::pace::free_bytes;
+use super::rewrite::{self, Replacements, locate};
 use super::tables::{Run, Tables};
 use super::tree::Tree;
 use crate::storage::{Result, Urgency};
@@ -15,8 +16,10 @@ use crate::storage::{Result, Urgency};
 /// A table with fewer bytes of garbage is left as it is.
 const MIN_GARBAGE_BYTES: u64 = 64 << 10;
 /// One step ends after it has read this many bytes of tables.
-const STEP_BYTES: u64 = 128 << 20;
-/// The pause after a survey, as a multiple of its duration.
+const STEP_BYTES: u64 = 32 << 20;
+/// The number of tables that one step of a survey samples.
+const STEP_TABLES: usize = 64;
+/// The pause after a step of a survey, as a multiple of its duration.
 const SURVEY_REST: u32 = 3;
 
 /// A table that is worth rewriting.
@@ -30,125 +33,127 @@ struct Candidate {
 /// The progress of garbage collection between steps.
 #[derive(Default)]
 pub(super) struct Collector {
-    /// The rest of the last survey, the highest share of garbage first.
+    survey: Option<Survey>,
+    /// The rest of the survey's last findings, the highest share of garbage first.
     candidates: VecDeque<Candidate>,
     /// The version of the tree in which a survey of this urgency found nothing.
     clean: Option<(u64, Urgency)>,
-    next_survey: Option<Instant>,
+    next_sample: Option<Instant>,
+}
+
+/// One pass over all tables, by descending id, so that new tables do not prolong it.
+struct Survey {
+    urgency: Urgency,
+    /// The version of the tree at its start.
+    version: u64,
+    /// The tables with a lower id remain.
+    position: u64,
+    has_found: bool,
+    /// Whether tables were replaced, which can turn tombstones in other tables into garbage.
+    has_changed: bool,
 }
 
 /// The result of a step.
 pub(super) enum Step {
-    /// New tables are on disk and have to be put in use.
-    Replace(Replacements),
-    /// The next survey is not due yet.
-    Later,
+    More,
     /// A new survey found no garbage.
     NothingFound,
     /// The tree is the same as at the last survey, or no rewrite fits on the disk.
     Unchanged,
 }
 
-/// What replaces each rewritten table, by its number; `None` if it held only garbage.
-pub(super) struct Replacements(pub BTreeMap<u64, Option<TableEntry>>);
-
-impl Replacements {
-    /// A rewritten table has a subset of the keys of the original, so it takes the same position.
-    pub fn apply(&self, levels: &mut Levels) {
-        for level in levels {
-            for run in level.iter_mut() {
-                *run = run.iter().filter_map(|table| self.0.get(&table.id).copied().unwrap_or(Some(*table))).collect();
-            }
-            level.retain(|run| !run.is_empty());
-        }
-    }
-
-    pub fn new_tables(&self) -> Vec<u64> {
-        self.0.values().flatten().map(|table| table.id).collect()
-    }
-}
-
 impl Collector {
-    /// Rewrites the next few tables. Writes may run concurrently, because they only turn more entries into garbage. Compactions
-    /// may not.
+    /// Samples or rewrites the next few tables. Checkpoints may run concurrently, because they only turn more entries
+    /// into garbage. Compactions may not.
     pub fn step(&mut self, tree: &Tree, urgency: Urgency) -> Result<Step> {
         let tables = tree.tables();
-        if self.candidates.is_empty() {
-            if self.clean == Some((tables.version, urgency)) {
-                return Ok(Step::Unchanged);
-            }
-            let began = Instant::now();
-            if self.next_survey.is_some_and(|due| began < due) {
-                return Ok(Step::Later);
-            }
-            let surveyed = guarded(tree.path(), "estimating garbage", || survey(&tables, urgency));
-            self.next_survey = Some(Instant::now() + began.elapsed() * SURVEY_REST);
-            self.candidates = match surveyed {
-                Err(e) if e.is_shortage() => return Ok(Step::Later),
-                surveyed => surveyed?.into(),
-            };
-            if self.candidates.is_empty() {
-                self.clean = Some((tables.version, urgency));
-                return Ok(Step::NothingFound);
-            }
+        if self.clean == Some((tables.version, urgency)) {
+            return Ok(Step::Unchanged);
         }
-        self.rewrite_some(tree, &tables)
+        let began = Instant::now();
+        if self.candidates.is_empty() && self.next_sample.is_some_and(|due| began < due) {
+            return Ok(Step::More);
+        }
+
+        let fresh =
+            Survey { urgency, version: tables.version, position: u64::MAX, has_found: false, has_changed: false };
+        let mut survey = self.survey.take().filter(|survey| survey.urgency == urgency).unwrap_or(fresh);
+        if self.candidates.is_empty() {
+            self.candidates = guarded(&tree.path, "estimating garbage", || survey.advance(&tables))?.into();
+            self.next_sample = Some(Instant::now() + began.elapsed() * SURVEY_REST);
+        }
+        survey.has_found |= !self.candidates.is_empty();
+        survey.has_changed |= self.rewrite_some(tree, &tables)?;
+
+        if survey.position > 0 || !self.candidates.is_empty() {
+            self.survey = Some(survey);
+            return Ok(Step::More);
+        }
+        if !survey.has_found {
+            self.clean = Some((survey.version, urgency));
+            return Ok(Step::NothingFound);
+        }
+        Ok(if survey.has_changed { Step::More } else { Step::Unchanged })
     }
 
-    fn rewrite_some(&mut self, tree: &Tree, tables: &Tables) -> Result<Step> {
+    /// Returns whether a candidate was replaced, here or by a compaction.
+    fn rewrite_some(&mut self, tree: &Tree, tables: &Tables) -> Result<bool> {
         let runs: Vec<&Run> = tables.runs().collect();
-        let (mut replacements, mut read, mut is_stale) = (BTreeMap::new(), 0, false);
+        let mut replacements = Replacements::new();
+        let mut read = 0;
+        let mut has_changed = false;
         // The inputs stay on disk until the end of the step, and the log and checkpoints need space meanwhile.
-        let mut budget = free_bytes(&tree.dir) / 2;
+        let mut budget = free_bytes(&tree.folder.dir) / 2;
+
         while read < STEP_BYTES
             && let Some(candidate) = self.candidates.pop_front()
         {
             let Some(located) = locate(&runs).find(|located| located.table.id() == candidate.id) else {
-                // A compaction has replaced it since the survey.
-                is_stale = true;
+                has_changed = true;
                 continue;
             };
             let Some(left) = budget.checked_sub(candidate.bytes - candidate.garbage_bytes) else { continue };
-            let output = Output { dir: &tree.dir, id: tree.new_table_id()?, pace: &tree.settings.pace };
-            match guarded(tree.path(), "removing garbage", || rewrite::without_garbage(&located, None, &output)) {
-                Ok(table) => {
-                    replacements.insert(candidate.id, table);
+            match guarded(&tree.path, "removing garbage", || rewrite::without_garbage(tree, &located, None)) {
+                Ok(run) => {
+                    replacements.insert(candidate.id, run);
                     budget = left;
+                    has_changed = true;
                 }
                 Err(e) if e.is_shortage() => tracing::debug!(why = %e.what, "a table was not rewritten"),
                 Err(e) => return Err(e),
             }
             read += candidate.bytes;
         }
-        Ok(match replacements.is_empty() {
-            false => Step::Replace(Replacements(replacements)),
-            true if is_stale || !self.candidates.is_empty() => Step::Later,
-            true => Step::Unchanged,
-        })
+
+        rewrite::replace(tree, replacements)?;
+        Ok(has_changed)
     }
 }
 
-pub(super) fn locate<'a>(runs: &'a [&'a Run]) -> impl Iterator<Item = Located<'a>> {
-    runs.iter().enumerate().flat_map(move |(at, run)| {
-        run.iter().map(move |table| Located { table, newer: &runs[..at], older: &runs[at + 1..] })
-    })
-}
+impl Survey {
+    /// Samples the next tables, and returns those that are worth rewriting, the highest share of garbage first.
+    fn advance(&mut self, tables: &Tables) -> lsm_tree::Result<Vec<Candidate>> {
+        let runs: Vec<&Run> = tables.runs().collect();
+        let mut remaining: Vec<_> = locate(&runs).filter(|located| located.table.id() < self.position).collect();
+        remaining.retain(|located| located.table.bytes() >= MIN_GARBAGE_BYTES);
+        remaining.sort_unstable_by_key(|located| Reverse(located.table.id()));
+        self.position = remaining.get(STEP_TABLES).map_or(0, |located| located.table.id() + 1);
 
-/// The tables that are worth rewriting, the highest share of garbage first.
-fn survey(tables: &Tables, urgency: Urgency) -> lsm_tree::Result<Vec<Candidate>> {
-    let runs: Vec<&Run> = tables.runs().collect();
-    let mut candidates = Vec::new();
-    for located in locate(&runs).filter(|located| located.table.metadata.file_size >= MIN_GARBAGE_BYTES) {
-        let (bytes, garbage_bytes) = (located.table.metadata.file_size, located.garbage_bytes()?);
-        let worthwhile = match urgency {
-            Urgency::Idle => bytes / 2,
-            Urgency::Quiet => bytes / 6,
-            Urgency::DiskLow => 0,
-        };
-        if garbage_bytes >= MIN_GARBAGE_BYTES.max(worthwhile) {
-            candidates.push(Candidate { id: located.table.id(), bytes, garbage_bytes });
+        let mut candidates = Vec::new();
+        for located in remaining.iter().take(STEP_TABLES) {
+            let bytes = located.table.bytes();
+            let garbage_bytes = located.garbage_bytes()?;
+            let worthwhile = match self.urgency {
+                Urgency::Idle => bytes / 2,
+                Urgency::Quiet => bytes / 6,
+                Urgency::DiskLow => 0,
+            };
+            if garbage_bytes >= MIN_GARBAGE_BYTES.max(worthwhile) {
+                candidates.push(Candidate { id: located.table.id(), bytes, garbage_bytes });
+            }
         }
+
+        candidates.sort_by_key(|candidate| Reverse(candidate.garbage_bytes * 1000 / candidate.bytes));
+        Ok(candidates)
     }
-    candidates.sort_by_key(|candidate| std::cmp::Reverse(candidate.garbage_bytes * 1000 / candidate.bytes));
-    Ok(candidates)
 }

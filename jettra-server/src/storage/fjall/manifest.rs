@@ -7,8 +7,8 @@
 //! tree/tables/   the tables
 //! ```
 //!
-//! The library believes `current` and the manifest as they are. A flipped bit there would leave out tables without a word,
-//! and so would an older `current`, which a file system that lost a rename gives back. So both are looked at first.
+//! A flipped bit in `current` or the manifest would silently leave out tables. So would an older `current`, which a file
+//! system returns after it has lost a rename. Both are verified when the store is opened.
 //!
 //! A manifest is an archive of named sections (crate `sfa`). Only the section `tables` is read and written here:
 //!
@@ -22,12 +22,18 @@ use std::io::{self, Cursor, Read, Seek, SeekFrom, Write as _};
 use std::path::{Path, PathBuf};
 
 use bytes::{Buf as _, BufMut as _};
-use lsm_tree::Table;
 use xxhash_rust::xxh3::xxh3_128;
 
+use super::failure::guarded;
+use super::policy::LEVELS;
 use crate::storage::{Result, StorageError, mark_path};
 use crate::sys::checksummed;
 use crate::sys::fd_limit::patiently;
+
+/// A checkpoint fails rather than add to this many runs in level 0. A manifest can count 255.
+pub(super) const MAX_RUNS: usize = 200;
+/// The version of the library's file format.
+const FORMAT_VERSION: u8 = 3;
 
 /// What `current` says.
 struct Current {
@@ -48,17 +54,85 @@ impl Current {
 }
 
 /// The number of the manifest in use: it changes with each write and each merge.
-pub(super) fn number(tree: &Path) -> io::Result<u64> {
+fn number(tree: &Path) -> io::Result<u64> {
     Ok(Current::read(tree)?.manifest)
 }
 
-/// Where the tree of the store at `store` lies, which is made by `make` where there is none, and looked at where there is.
-pub(super) fn prepare(store: &Path, make: impl FnOnce(&Path) -> Result<()>) -> Result<PathBuf> {
-    let (fresh, tree, mark) = (store.join("tree.new"), store.join("tree"), mark_path(store));
+/// The manifest in use.
+pub(super) struct Manifest {
+    dir: PathBuf,
+    number: u64,
+    /// The names and contents of its sections.
+    sections: Vec<(Vec<u8>, Vec<u8>)>,
+}
+
+impl Manifest {
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    pub fn number(&self) -> u64 {
+        self.number
+    }
+
+    /// Whether `current` certainly still refers to this manifest.
+    pub fn is_current(&self) -> bool {
+        number(&self.dir).is_ok_and(|number| number == self.number)
+    }
+
+    /// Writes a manifest that lists `entries`, and puts it in use. Returns when both steps are on disk.
+    pub fn replace(&mut self, entries: &Entries) -> io::Result<()> {
+        let tables = encode(entries)?;
+        let mut archive = sfa::Writer::from_writer(Cursor::new(Vec::new()));
+        for (name, content) in &self.sections {
+            archive.start(name.clone())?;
+            archive.write_all(if name == TABLES { &tables } else { content })?;
+        }
+        let bytes = archive.into_inner().map_err(|e| io::Error::other(format!("{e:?}")))?.into_inner();
+
+        let next = self.number + 1;
+        crate::sys::files::write(&self.dir.join(format!("v{next}")), &bytes)?;
+        let pointer = [&next.to_le_bytes()[..], &xxh3_128(&bytes).to_le_bytes(), &[0]].concat();
+        crate::sys::files::write(&self.dir.join("current"), &pointer)?;
+
+        // If this fails, the next start removes the file.
+        fs::remove_file(self.dir.join(format!("v{}", self.number))).ok();
+        self.number = next;
+        Ok(())
+    }
+
+    /// Removes the other manifests, and the tables that `entries` does not list.
+    pub fn remove_unlisted_files(&self, entries: &Entries) -> io::Result<()> {
+        let tables = self.dir.join("tables");
+        // A copy of an empty store may lack the directory.
+        fs::create_dir_all(&tables)?;
+        // The last process may have ended before it synced `current`, and the previous manifest needs those files.
+        crate::sys::files::keep_name(&tables)?;
+
+        let listed: BTreeSet<u64> = entries.iter().flatten().flatten().map(|table| table.id).collect();
+        remove_files(&tables, |name| name.parse().is_ok_and(|id| !listed.contains(&id)))?;
+        remove_files(&self.dir, |name| name.starts_with('v') && name != format!("v{}", self.number))
+    }
+}
+
+fn remove_files(dir: &Path, is_removed: impl Fn(&str) -> bool) -> io::Result<()> {
+    for file in patiently(|| fs::read_dir(dir))? {
+        let file = file?;
+        if file.file_name().to_str().is_some_and(&is_removed) {
+            fs::remove_file(file.path())?;
+        }
+    }
+    Ok(())
+}
+
+/// Reads and verifies the manifest of the store in `store`. If the store is new, `make` first creates an empty tree.
+pub(super) fn open(store: &Path, make: impl FnOnce(&Path) -> Result<()>) -> Result<(Manifest, Entries)> {
+    let fresh = store.join("tree.new");
+    let tree = store.join("tree");
+    let mark = mark_path(store);
     let marked = marked(&mark).map_err(|e| StorageError::io(&mark, &e))?;
     if tree.exists() {
-        check(&tree, marked)?;
-        return Ok(tree);
+        return load(&tree, marked);
     }
     if marked.is_some() {
         return Err(StorageError::damage(&tree, "the tree is missing, although a checkpoint wrote to it"));
@@ -70,7 +144,7 @@ pub(super) fn prepare(store: &Path, make: impl FnOnce(&Path) -> Result<()>) -> R
     }
     make(&fresh)?;
     crate::sys::files::keep_all(&fresh).and_then(|()| crate::sys::files::replace(&fresh, &tree)).map_err(failed)?;
-    Ok(tree)
+    load(&tree, None)
 }
 
 /// Notes that a checkpoint has written manifest `number`, which must be on disk. Returns when the note is on disk.
@@ -87,7 +161,7 @@ fn marked(mark: &Path) -> io::Result<Option<u64>> {
 }
 
 /// Fails where the manifest in use is not as it was written, or older than `marked`.
-fn check(tree: &Path, marked: Option<u64>) -> Result<()> {
+fn load(tree: &Path, marked: Option<u64>) -> Result<(Manifest, Entries)> {
     let pointer = tree.join("current");
     let current = Current::read(tree).map_err(|e| StorageError::io(&pointer, &e))?;
     if marked.is_some_and(|marked| current.manifest < marked) {
@@ -98,9 +172,18 @@ fn check(tree: &Path, marked: Option<u64>) -> Result<()> {
     if xxh3_128(&bytes) != current.checksum {
         return Err(StorageError::damage(&manifest, "it does not match the checksum in `current`"));
     }
-    levels_of(&bytes).unwrap_or_default().iter().flatten().flatten().try_for_each(|table| {
-        let path = table_path(tree, table.id);
-        patiently(|| check_section_count(&mut fs::File::open(&path)?)).map_err(|e| StorageError::io(&path, &e))
+
+    guarded(&manifest, "opening", || {
+        let sections = sections(&bytes)?;
+        let format =
+            sections.iter().find(|(name, _)| name == b"format_version").and_then(|(_, content)| content.first());
+        if format != Some(&FORMAT_VERSION) {
+            return Err(lsm_tree::Error::InvalidVersion(format.copied().unwrap_or(0)));
+        }
+
+        let entries =
+            levels_of(&bytes).filter(|levels| levels.len() == LEVELS).ok_or(lsm_tree::Error::Unrecoverable)?;
+        Ok((Manifest { dir: tree.to_owned(), number: current.manifest, sections }, entries))
     })
 }
 
@@ -122,7 +205,7 @@ pub(super) fn check_section_count(table: &mut (impl Read + Seek)) -> io::Result<
 }
 
 /// The tables of the manifest in use, even if one bit of that manifest or of `current` has flipped.
-pub(super) fn corrected_levels(tree: &Path) -> io::Result<Levels> {
+pub(super) fn corrected_levels(tree: &Path) -> io::Result<Entries> {
     let pointer = fs::read(tree.join("current"))?;
     let checksum = pointer.get(8..).and_then(<[u8]>::first_chunk).map(|bytes| u128::from_le_bytes(*bytes));
     let is_current = |bytes: &[u8]| checksum.is_some_and(|checksum| (checksum ^ xxh3_128(bytes)).count_ones() <= 1);
@@ -132,8 +215,8 @@ pub(super) fn corrected_levels(tree: &Path) -> io::Result<Levels> {
     levels.ok_or_else(|| io::Error::new(io::ErrorKind::InvalidData, "the list of its tables is corrupt"))
 }
 
-/// The tables that an intact manifest lists.
-fn levels_of(manifest: &[u8]) -> Option<Levels> {
+/// The tables that an intact manifest lists. Of more than 255 runs, the library wrote only the lowest byte of their number.
+fn levels_of(manifest: &[u8]) -> Option<Entries> {
     let (_, tables) = sections(manifest).ok()?.into_iter().find(|(name, _)| name == TABLES)?;
     (0..tables.len()).step_by(256).find_map(|uncounted| decode(&tables, uncounted))
 }
@@ -150,14 +233,8 @@ pub(super) struct TableEntry {
     pub global_seqno: u64,
 }
 
-impl TableEntry {
-    pub fn of(table: &Table) -> TableEntry {
-        TableEntry { id: table.id(), checksum: table.checksum().into_u128(), global_seqno: table.global_seqno() }
-    }
-}
-
 /// The tables of each run of each level.
-pub(super) type Levels = Vec<Vec<Vec<TableEntry>>>;
+pub(super) type Entries = Vec<Vec<Vec<TableEntry>>>;
 
 pub(super) fn table_path(tree: &Path, id: u64) -> PathBuf {
     tree.join(format!("tables/{id}"))
@@ -178,23 +255,7 @@ fn sections(bytes: &[u8]) -> io::Result<Vec<(Vec<u8>, Vec<u8>)>> {
     archive.toc().iter().map(section).collect::<Option<_>>().ok_or_else(invalid)
 }
 
-/// Makes a copy of the manifest in use that lists `levels` instead, and puts the copy in use. Returns when both are on disk.
-pub(super) fn replace_tables(tree: &Path, levels: &Levels) -> io::Result<()> {
-    let current = number(tree)?;
-    let mut archive = sfa::Writer::from_writer(Cursor::new(Vec::new()));
-    for (name, content) in sections(&read(tree, current)?)? {
-        let content = if name == TABLES { encode(levels)? } else { content };
-        archive.start(name)?;
-        archive.write_all(&content)?;
-    }
-    let bytes = archive.into_inner().map_err(|e| io::Error::other(format!("{e:?}")))?.into_inner();
-    let next = current + 1;
-    crate::sys::files::write(&tree.join(format!("v{next}")), &bytes)?;
-    let pointer = [&next.to_le_bytes()[..], &xxh3_128(&bytes).to_le_bytes(), &[0]].concat();
-    crate::sys::files::write(&tree.join("current"), &pointer)
-}
-
-fn encode(levels: &Levels) -> io::Result<Vec<u8>> {
+fn encode(levels: &Entries) -> io::Result<Vec<u8>> {
     let too_many = |_| io::Error::other("the manifest cannot list that many runs");
     let mut out = vec![u8::try_from(levels.len()).map_err(too_many)?];
     for level in levels {
@@ -213,7 +274,7 @@ fn encode(levels: &Levels) -> io::Result<Vec<u8>> {
 }
 
 /// Parses the section `tables`, assuming that level 0 has `uncounted` more runs than the section states.
-fn decode(mut bytes: &[u8], mut uncounted: usize) -> Option<Levels> {
+fn decode(mut bytes: &[u8], mut uncounted: usize) -> Option<Entries> {
     let mut levels = Vec::new();
     for _ in 0..bytes.try_get_u8().ok()? {
         let mut level = Vec::new();
@@ -230,23 +291,4 @@ fn decode(mut bytes: &[u8], mut uncounted: usize) -> Option<Levels> {
         levels.push(level);
     }
     bytes.is_empty().then_some(levels)
-}
-
-/// The tables of the manifest in use if it lists more than 255 runs in level 0. The library then writes every run but only the
-/// lowest byte of their number.
-pub(super) fn overflowed_levels(tree: &Path) -> io::Result<Option<Levels>> {
-    let levels = levels_of(&read(tree, number(tree)?)?);
-    Ok(levels.filter(|levels| levels.first().is_some_and(|level| level.len() > usize::from(u8::MAX))))
-}
-
-/// Removes the table files that `levels` does not list, and returns the highest number that it lists.
-pub(super) fn remove_unlisted_tables(tree: &Path, levels: &Levels) -> io::Result<u64> {
-    let listed: BTreeSet<u64> = levels.iter().flatten().flatten().map(|table| table.id).collect();
-    for file in fs::read_dir(tree.join("tables"))? {
-        let file = file?;
-        if file.file_name().to_str().and_then(|name| name.parse::<u64>().ok()).is_some_and(|id| !listed.contains(&id)) {
-            fs::remove_file(file.path())?;
-        }
-    }
-    Ok(listed.last().copied().unwrap_or(0))
 }

@@ -15,7 +15,8 @@ use lsm_tree::table::block::decoder::ParsedItem as _;
 use lsm_tree::table::block::{BlockType, Header};
 use lsm_tree::table::{Block, DataBlock};
 
-use super::{guarded, manifest};
+use super::failure::guarded;
+use super::manifest;
 use crate::storage::salvage::Remains;
 use crate::storage::{Result, StorageError};
 

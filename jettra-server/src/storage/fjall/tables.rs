@@ -1,35 +1,45 @@
 //! The tables of one version of the tree, and reads over them.
-//!
-//! The library holds its version lock while it syncs a manifest, five fsyncs in a row, and its own reads wait for that lock.
-//! Reads therefore use a copy of the table list. The tree has no memtable contents, so the tables are all there is.
 
 use std::ops::Bound;
 
 use lsm_tree::table::filter::standard_bloom::Builder as Bloom;
-use lsm_tree::{AbstractTree as _, AnyTree, InternalValue, SeqNo, Slice, Table};
+use lsm_tree::{InternalValue, SeqNo, Slice};
 
 use super::extents::{Extent, Extents};
-use super::manifest::{Levels, TableEntry};
 use super::newest::Newest;
-use crate::storage::Order;
+use super::policy::{LEVELS, Shape, TableSizes};
+use super::table::{Caching, Table};
+use crate::storage::{Backlog, Order};
+
+pub(super) type Item = lsm_tree::Result<InternalValue>;
 
 /// Tables with disjoint key ranges, in key order.
 pub(super) type Run = Vec<Table>;
 
-/// The runs of each level. If two runs contain the same key, the earlier run has the newer version.
+/// The runs of each level. If two runs contain the same key, the earlier run has the newer version. No run is empty,
+/// and only level 0 has more than one.
+pub(super) type Levels = [Vec<Run>; LEVELS];
+
+/// An immutable list of tables. Their files exist for as long as it does.
 pub(super) struct Tables {
     /// The number of the manifest that lists these tables. That manifest is on disk.
     pub version: u64,
-    pub levels: Vec<Vec<Run>>,
+    pub levels: Levels,
+    pub shape: Shape,
+    /// Computed once, because every write asks for it.
+    pub backlog: Backlog,
+    /// The smallest cache that a table uses.
+    pub min_cache_bytes: u64,
     extents: Extents,
 }
 
 impl Tables {
-    /// The current tables of `tree`. Waits while a manifest is being written.
-    pub fn of(tree: &AnyTree) -> Tables {
-        let version = tree.current_version();
-        let levels = version.iter_levels().map(|level| level.iter().map(|run| run.to_vec()).collect()).collect();
-        Tables { version: version.id(), levels, extents: Extents::default() }
+    pub fn new(version: u64, levels: Levels, sizes: TableSizes) -> Tables {
+        let level_bytes = levels.each_ref().map(|level| bytes(level.iter().flatten()));
+        let shape = Shape::new(levels[0].len(), level_bytes, sizes);
+        let min_cache_bytes =
+            levels.iter().flatten().flatten().map(|table| table.cache.capacity()).min().unwrap_or(u64::MAX);
+        Tables { version, levels, shape, backlog: shape.backlog(), min_cache_bytes, extents: Extents::default() }
     }
 
     /// All runs, newest first.
@@ -47,39 +57,47 @@ impl Tables {
         self.runs().enumerate().filter(move |(n, _)| !skipped.contains(*n)).map(|(_, run)| run)
     }
 
-    /// The runs of level 0: those that checkpoints wrote and no compaction has moved down yet.
+    /// The runs that checkpoints wrote and no compaction has moved down yet.
     pub fn level_zero(&self) -> &[Run] {
-        self.levels.first().map_or(&[], Vec::as_slice)
+        &self.levels[0]
     }
 
-    /// The tables as a manifest lists them.
-    pub fn entries(&self) -> Levels {
-        let entries = |run: &Run| run.iter().map(TableEntry::of).collect();
-        self.levels.iter().map(|level| level.iter().map(entries).collect()).collect()
+    /// The only run of a level below level 0.
+    pub fn level(&self, level: usize) -> &[Table] {
+        debug_assert!(level > 0);
+        self.levels[level].first().map_or(&[], Vec::as_slice)
     }
 }
 
-/// Bytes that the tables of `runs` take on disk, without their indexes and filters.
-pub(super) fn bytes(runs: &[Run]) -> u64 {
-    runs.iter().flatten().map(|table| table.metadata.file_size).sum()
+/// Whether `levels` has the form that [`Levels`] and [`Run`] describe.
+pub(super) fn is_well_formed(levels: &Levels) -> bool {
+    let is_run = |run: &Run| !run.is_empty() && run.is_sorted_by(|a, b| a.last_key() < b.first_key());
+    levels.iter().flatten().all(is_run) && levels[1..].iter().all(|level| level.len() <= 1)
 }
 
-pub(super) fn first_key(table: &Table) -> &[u8] {
-    table.metadata.key_range.min()
+/// Adds tables to a level below level 0, in which they overlap nothing.
+pub(super) fn insert(level: &mut Vec<Run>, tables: impl IntoIterator<Item = Table>) {
+    let mut run = level.pop().unwrap_or_default();
+    for table in tables {
+        run.insert(run.partition_point(|other| other.last_key() < table.first_key()), table);
+    }
+    level.push(run);
 }
 
-pub(super) fn last_key(table: &Table) -> &[u8] {
-    table.metadata.key_range.max()
+pub(super) fn bytes<'a>(tables: impl IntoIterator<Item = &'a Table>) -> u64 {
+    tables.into_iter().map(Table::bytes).sum()
+}
+
+/// The table of `run` whose key range includes `key`.
+pub(super) fn covering<'a>(run: &'a [Table], key: &[u8]) -> Option<&'a Table> {
+    run.get(run.partition_point(|table| table.last_key() < key)).filter(|table| table.first_key() <= key)
 }
 
 /// The newest version of `key` in `runs`, which may be a tombstone.
 pub(super) fn find<'a>(runs: impl IntoIterator<Item = &'a Run>, key: &[u8]) -> lsm_tree::Result<Option<InternalValue>> {
     let hash = Bloom::get_hash(key);
-    for run in runs {
-        let table = run.get(run.partition_point(|table| last_key(table) < key));
-        if let Some(table) = table.filter(|table| first_key(table) <= key)
-            && let Some(item) = table.get(key, SeqNo::MAX, hash)?
-        {
+    for table in runs.into_iter().filter_map(|run| covering(run, key)) {
+        if let Some(item) = table.get(key, SeqNo::MAX, hash)? {
             return Ok(Some(item));
         }
     }
@@ -92,39 +110,73 @@ pub(super) fn scan<'a>(
     from: Bound<&[u8]>,
     to: Bound<&[u8]>,
     order: Order,
-) -> impl Iterator<Item = lsm_tree::Result<InternalValue>> + use<'a> {
+    caching: Caching,
+) -> impl Iterator<Item = Item> + use<'a> {
     let range = (from.map(Slice::from), to.map(Slice::from));
-    let mut readers = Vec::new();
-    for run in runs {
-        let tables = overlapping(run, from, to);
-        if !tables.is_empty() {
-            let range = range.clone();
-            readers.push(tables.iter().flat_map(move |table| table.range(range.clone())));
-        }
+    let runs = runs.map(|run| overlapping(run, from, to)).filter(|tables| !tables.is_empty());
+    Newest::new(runs.map(|tables| read(tables, range.clone(), caching)).collect(), order)
+}
+
+/// All versions of the keys of one run within `range`.
+pub(super) fn read(
+    run: &[Table],
+    range: (Bound<Slice>, Bound<Slice>),
+    caching: Caching,
+) -> impl DoubleEndedIterator<Item = Item> {
+    run.iter()
+        .flat_map(move |table| Opened(table.handle(caching).map(|table| table.range(range.clone())).map_err(Some)))
+}
+
+/// The items of a table, or the error of opening it.
+struct Opened<I>(Result<I, Option<lsm_tree::Error>>);
+
+impl<I: Iterator<Item = Item>> Iterator for Opened<I> {
+    type Item = Item;
+
+    fn next(&mut self) -> Option<Item> {
+        self.0.as_mut().map_or_else(|error| error.take().map(Err), I::next)
     }
-    Newest::new(readers, order)
+}
+
+impl<I: DoubleEndedIterator<Item = Item>> DoubleEndedIterator for Opened<I> {
+    fn next_back(&mut self) -> Option<Item> {
+        self.0.as_mut().map_or_else(|error| error.take().map(Err), I::next_back)
+    }
+}
+
+/// The first key of `runs` between the bounds in `order`, even if it is deleted.
+pub(super) fn seek<'a>(
+    runs: impl IntoIterator<Item = &'a Run>,
+    from: Bound<&[u8]>,
+    to: Bound<&[u8]>,
+    order: Order,
+) -> lsm_tree::Result<Option<Vec<u8>>> {
+    let first = scan(&mut runs.into_iter(), from, to, order, Caching::Cached).next().transpose()?;
+    Ok(first.map(|item| item.key.user_key.to_vec()))
 }
 
 /// The first and the last key of `run` from one key on and before another, tombstones included.
 fn extent(run: &Run, from: &[u8], to: &[u8]) -> lsm_tree::Result<Extent> {
-    let keys = |order| {
-        scan(&mut std::iter::once(run), Bound::Included(from), Bound::Excluded(to), order)
-            .map(|item| item.map(|item| item.key.user_key.to_vec()))
-    };
-    Ok(keys(Order::Ascending).next().transpose()?.zip(keys(Order::Descending).next().transpose()?))
+    let end = |order| seek([run], Bound::Included(from), Bound::Excluded(to), order);
+    Ok(end(Order::Ascending)?.zip(end(Order::Descending)?))
 }
 
 /// The tables of `run` that may have keys between the bounds.
 pub(super) fn overlapping<'a>(run: &'a [Table], from: Bound<&[u8]>, to: Bound<&[u8]>) -> &'a [Table] {
     let start = match from {
-        Bound::Included(key) => run.partition_point(|table| last_key(table) < key),
-        Bound::Excluded(key) => run.partition_point(|table| last_key(table) <= key),
+        Bound::Included(key) => run.partition_point(|table| table.last_key() < key),
+        Bound::Excluded(key) => run.partition_point(|table| table.last_key() <= key),
         Bound::Unbounded => 0,
     };
     let end = match to {
-        Bound::Included(key) => run.partition_point(|table| first_key(table) <= key),
-        Bound::Excluded(key) => run.partition_point(|table| first_key(table) < key),
+        Bound::Included(key) => run.partition_point(|table| table.first_key() <= key),
+        Bound::Excluded(key) => run.partition_point(|table| table.first_key() < key),
         Bound::Unbounded => run.len(),
     };
     run.get(start..end).unwrap_or_default()
+}
+
+/// The tables of `run` whose key ranges overlap that of `table`.
+pub(super) fn overlapped_by<'a>(run: &'a [Table], table: &Table) -> &'a [Table] {
+    overlapping(run, Bound::Included(table.first_key()), Bound::Included(table.last_key()))
 }

@@ -9,18 +9,19 @@ use bytes::Bytes;
 use lsm_tree::AbstractTree as _;
 use proptest::prelude::*;
 
-use super::compaction::MOST_RUNS;
-use super::tree::Settings;
-use super::{FjallEngine, MAX_RUNS};
+use super::FjallEngine;
+use super::failure::guarded;
+use super::manifest::MAX_RUNS;
+use super::policy::STOP_RUNS;
 use crate::storage::{Batch, ChunkLimit, Engine as _, Order, Urgency, keys};
 use crate::sys::files::disk_bytes;
 
-const ALL: ChunkLimit = ChunkLimit { pairs: usize::MAX, bytes: usize::MAX };
+pub(super) const ALL: ChunkLimit = ChunkLimit { pairs: usize::MAX, bytes: usize::MAX };
 
 /// A store whose thread merges nothing.
 fn open(dir: &Path) -> FjallEngine {
-    let mut engine = FjallEngine::open(dir, 1 << 20).unwrap();
-    drop(engine.compaction.wake.take());
+    let mut engine = FjallEngine::open(dir, 1 << 20, 64 << 20).unwrap();
+    engine.merges.join();
     engine
 }
 
@@ -37,20 +38,25 @@ fn write(engine: &FjallEngine, run: usize) {
     engine.write(&batch).unwrap();
 }
 
-fn table_files(dir: &Path) -> usize {
+pub(super) fn table_files(dir: &Path) -> usize {
     std::fs::read_dir(dir.join("tree/tables")).unwrap().count()
 }
 
-fn release_all(engine: &FjallEngine) {
+pub(super) fn release_all(engine: &FjallEngine) {
     while engine.release_space(Urgency::DiskLow).unwrap() {
         std::thread::sleep(Duration::from_millis(1));
     }
 }
 
+/// Opens the store as releases up to 0.3.0 do.
+pub(super) fn open_with_library(dir: &Path) -> lsm_tree::Result<lsm_tree::AnyTree> {
+    lsm_tree::Config::new(dir.join("tree"), Default::default(), Default::default()).open()
+}
+
 /// Adds `runs` overlapping runs through the library, without any limit. Run `n` sets key `[1, n]` and deletes key `[1, n - 2]`.
 fn ingest_unchecked(dir: &Path, runs: u16) {
     drop(open(dir));
-    let tree = Settings::new(dir, 1 << 20).open(&dir.join("tree")).unwrap();
+    let tree = open_with_library(dir).unwrap();
     let key = |run: u16| [&[1][..], &run.to_be_bytes()].concat();
     for run in 0..runs {
         let mut ingestion = tree.ingestion().unwrap();
@@ -68,26 +74,26 @@ fn ingest_unchecked(dir: &Path, runs: u16) {
 fn the_room_for_a_merge_counts_what_was_merged_before() {
     let dir = tempfile::tempdir().unwrap();
     let engine = with_runs(dir.path(), 2);
-    assert!(engine.compaction.merger.merge(2).unwrap());
-    assert_eq!(engine.unmerged_runs(), 0);
-    assert!(engine.bytes_to_merge() > 100_000);
+    assert!(engine.compactor.merge(0, u64::MAX).unwrap());
+    assert_eq!(engine.backlog().runs, 0);
+    assert!(engine.bytes_to_merge() > engine.backlog().stored_bytes);
 }
 
 #[test]
 fn a_merge_deletes_its_inputs() {
     let dir = tempfile::tempdir().unwrap();
     let engine = with_runs(dir.path(), 3);
-    assert!(engine.compaction.merger.merge(2).unwrap());
+    assert!(engine.compactor.merge(0, u64::MAX).unwrap());
     assert_eq!(table_files(dir.path()), 1);
 }
 
 #[test]
 fn a_write_waits_for_a_merge_where_there_are_too_many_runs() {
     let dir = tempfile::tempdir().unwrap();
-    let engine = with_runs(dir.path(), MOST_RUNS);
-    assert_eq!(engine.unmerged_runs(), MOST_RUNS);
-    write(&engine, MOST_RUNS);
-    assert_eq!(engine.unmerged_runs(), 1);
+    let engine = with_runs(dir.path(), STOP_RUNS);
+    assert_eq!(engine.backlog().runs, STOP_RUNS);
+    write(&engine, STOP_RUNS);
+    assert_eq!(engine.backlog().runs, 1);
 }
 
 #[test]
@@ -98,13 +104,13 @@ fn a_merge_that_finds_the_disk_full_leaves_nothing_and_is_made_later() {
     // There is room for its table, and none for the manifest.
     let manifests = ["", ".new"].map(|end| dir.path().join(format!("tree/v{}{end}", engine.tree.tables().version + 1)));
     manifests.iter().for_each(|manifest| std::os::unix::fs::symlink("/dev/full", manifest).unwrap());
-    assert!(!engine.compaction.merger.merge(2).unwrap());
-    assert!(!engine.compaction.merger.merge_small_runs(true).unwrap());
+    assert!(!engine.compactor.merge(0, u64::MAX).unwrap());
+    assert!(!engine.compactor.merge_small_runs(true).unwrap());
     assert_eq!(table_files(dir.path()), 3);
 
     manifests.iter().for_each(|manifest| std::fs::remove_file(manifest).unwrap());
     write(&engine, 3);
-    assert!(engine.compaction.merger.merge(2).unwrap());
+    assert!(engine.compactor.merge(0, u64::MAX).unwrap());
     drop(engine);
     assert_eq!(open(dir.path()).get(&[99]).unwrap().unwrap()[..], [3; 1_000]);
 }
@@ -127,7 +133,7 @@ fn a_write_fails_before_the_manifest_overflows() {
 
     manifests.iter().for_each(|manifest| std::fs::remove_file(manifest).unwrap());
     engine.write(&batch).unwrap();
-    assert!(engine.unmerged_runs() <= MOST_RUNS);
+    assert!(engine.backlog().runs <= STOP_RUNS);
 }
 
 #[test]
@@ -135,8 +141,7 @@ fn a_store_with_more_runs_than_the_manifest_counts_is_repaired_when_opened() {
     for runs in [256, 520] {
         let dir = tempfile::tempdir().unwrap();
         ingest_unchecked(dir.path(), runs);
-        let unrepaired =
-            super::guarded(dir.path(), "opening", || Settings::new(dir.path(), 1 << 20).open(&dir.path().join("tree")));
+        let unrepaired = guarded(dir.path(), "opening", || open_with_library(dir.path()));
         assert!(unrepaired.is_err(), "the library cannot read {runs} runs");
         for _ in 0..2 {
             let engine = open(dir.path());
@@ -168,9 +173,8 @@ fn deleted_data_and_its_tombstones_leave_the_disk() {
 fn reads_do_not_wait_for_a_manifest_to_be_written() {
     let dir = tempfile::tempdir().unwrap();
     let engine = with_runs(dir.path(), 2);
-    let library = engine.tree.library();
-    // The library holds this lock while it syncs. A read that took it would never return here.
-    let _syncing = library.get_version_history_lock();
+    // A read that took this lock would never return.
+    let _syncing = engine.tree.lock_edits();
     assert_eq!(engine.get(&[5]).unwrap().unwrap()[0], 1);
     assert_eq!(engine.chunk(Unbounded, Unbounded, Order::Descending, ALL).unwrap().len(), 100);
     assert!(engine.bytes_to_merge() > 0);
@@ -227,8 +231,8 @@ proptest! {
                     }
                     engine.write(&batch).unwrap();
                 }
-                Action::Merge => drop(engine.compaction.merger.merge(2).unwrap()),
-                Action::MergeSmallRuns => drop(engine.compaction.merger.merge_small_runs(true).unwrap()),
+                Action::Merge => drop(engine.compactor.merge(0, u64::MAX).unwrap()),
+                Action::MergeSmallRuns => drop(engine.compactor.merge_small_runs(true).unwrap()),
                 Action::ReleaseSpace => release_all(&engine),
                 Action::Reopen => {
                     drop(engine);
@@ -251,7 +255,7 @@ proptest! {
 fn dense_tombstones_are_removed_after_a_checkpoint_or_a_scan() {
     for is_reopened in [false, true] {
         let dir = tempfile::tempdir().unwrap();
-        let mut engine = FjallEngine::open(dir.path(), 1 << 20).unwrap();
+        let mut engine = FjallEngine::open(dir.path(), 1 << 20, 64 << 20).unwrap();
         let key = |n: u32| keys::current(keys::CollectionId(1 << 16), &format!("{n:04}"));
         let (mut puts, mut deletes) = (Batch::default(), Batch::default());
         (0..1_010).for_each(|n| puts.put(key(n), "job".into()));
@@ -262,7 +266,7 @@ fn dense_tombstones_are_removed_after_a_checkpoint_or_a_scan() {
         };
         if is_reopened {
             drop(engine);
-            engine = FjallEngine::open(dir.path(), 1 << 20).unwrap();
+            engine = FjallEngine::open(dir.path(), 1 << 20, 64 << 20).unwrap();
             assert_eq!(first(&engine), key(1_000));
         }
         assert!(engine.drop_tombstones(!is_reopened).unwrap());
@@ -274,8 +278,8 @@ fn dense_tombstones_are_removed_after_a_checkpoint_or_a_scan() {
 #[test]
 fn the_cache_grows_with_the_data_up_to_its_limit() {
     let dir = tempfile::tempdir().unwrap();
-    let mut engine = FjallEngine::open(dir.path(), 200 << 20).unwrap();
-    drop(engine.compaction.wake.take());
+    let mut engine = FjallEngine::open(dir.path(), 200 << 20, 64 << 20).unwrap();
+    engine.merges.join();
     for (run, (data_mib, cache_mib)) in
         [(1, 24), (30, 60), (59, 60), (1, 60), (150, 200), (900, 200)].into_iter().enumerate()
     {
@@ -284,4 +288,18 @@ fn the_cache_grows_with_the_data_up_to_its_limit() {
         assert!(engine.tree.tables().runs().flatten().all(|table| table.cache.capacity() == cache_mib << 20));
         assert_eq!(engine.get(&[7]).unwrap().unwrap(), vec![run as u8; 1_000]);
     }
+}
+
+#[test]
+fn uncached_reads_do_not_touch_the_cache() {
+    let dir = tempfile::tempdir().unwrap();
+    let engine = with_runs(dir.path(), 1);
+    let cached_bytes = || engine.tree.folder.cache.lock().size();
+
+    assert_eq!(engine.chunk_uncached(Unbounded, Unbounded, ALL).unwrap().len(), 100);
+    assert!(engine.check_files(&[], usize::MAX).unwrap().bytes > 100_000);
+    assert_eq!(cached_bytes(), 0);
+
+    engine.get(&[1]).unwrap();
+    assert!(cached_bytes() > 0);
 }

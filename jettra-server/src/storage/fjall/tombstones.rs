@@ -3,22 +3,23 @@
 //! A scan must pass every tombstone in its range, and tombstones are too small to start a compaction. Ranges in which a
 //! checkpoint wrote or a scan passed many of them are therefore compacted on their own.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::ops::Bound;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-use super::garbage::{Replacements, locate};
-use super::rewrite::{self, Output, free_bytes};
+use super::failure::guarded;
+use super::pace::free_bytes;
+use super::rewrite::{self, Replacements, locate};
+use super::table::{Caching, Table};
 use super::tables::{self, Run, Tables};
 use super::tree::Tree;
-use super::{guarded, manifest};
 use crate::storage::{Batch, MANY_TOMBSTONES, Order, Result, keys};
 
 const MAX_RANGES: usize = 256;
 /// One step covers about this many bytes of each run.
-const RUN_BYTES: u64 = 32 << 20;
+const RUN_BYTES: u64 = 16 << 20;
 /// The pause after a step, as a multiple of its duration, while the store is quiet and while it is written.
 const QUIET_REST: u32 = 2;
 const BUSY_REST: u32 = 20;
@@ -83,8 +84,14 @@ impl DeletedRanges {
 /// Whether tombstones dominate the start of a range. Deletes that are scattered over a large collection do not slow a scan.
 pub(super) fn is_dense(tables: &Tables, (first, last): &KeyRange) -> lsm_tree::Result<bool> {
     let (mut tombstones, mut live) = (0, 0);
-    for item in tables::scan(&mut tables.runs(), Bound::Included(first), Bound::Included(last), Order::Ascending)
-        .take(SAMPLE_KEYS)
+    for item in tables::scan(
+        &mut tables.runs(),
+        Bound::Included(first),
+        Bound::Included(last),
+        Order::Ascending,
+        Caching::Uncached,
+    )
+    .take(SAMPLE_KEYS)
     {
         *(if item?.is_tombstone() { &mut tombstones } else { &mut live }) += 1;
         if tombstones >= MANY_TOMBSTONES.max(live) || live > 2 * tombstones + MANY_TOMBSTONES {
@@ -95,7 +102,7 @@ pub(super) fn is_dense(tables: &Tables, (first, last): &KeyRange) -> lsm_tree::R
 }
 
 /// The last key that one step from `first` on covers.
-pub(super) fn step_end(tables: &Tables, (first, last): &KeyRange) -> Vec<u8> {
+fn step_end(tables: &Tables, (first, last): &KeyRange) -> Vec<u8> {
     let ends = tables.runs().filter_map(|run| {
         let mut bytes = 0;
         tables::overlapping(run, Bound::Included(first), Bound::Included(last)).iter().find(|table| {
@@ -103,35 +110,30 @@ pub(super) fn step_end(tables: &Tables, (first, last): &KeyRange) -> Vec<u8> {
             bytes >= RUN_BYTES
         })
     });
-    ends.map(tables::last_key).fold(&last[..], Ord::min).to_vec()
+    ends.map(Table::last_key).fold(&last[..], Ord::min).to_vec()
 }
 
-/// Rewrites every table that has garbage between the two keys. The replacements are valid only together: a tombstone goes in
-/// the same manifest as the entries that it hid. Returns `None` if disk space or file descriptors are lacking.
-pub(super) fn compact(tree: &Tree, first: &[u8], last: &[u8]) -> Result<Option<Replacements>> {
+/// Rewrites every table that has garbage at the start of `range`. Returns the last key that it covered, or `None` if
+/// the disk lacks the space.
+pub(super) fn compact(tree: &Tree, range: &KeyRange) -> Result<Option<Vec<u8>>> {
     let tables = tree.tables();
     let runs: Vec<&Run> = tables.runs().collect();
-    let mut replacements = Replacements(BTreeMap::new());
-    let mut rewrite_all = || -> Result<bool> {
-        for located in locate(&runs) {
-            if !guarded(tree.path(), "finding garbage", || located.has_garbage_in(first, last))? {
-                continue;
-            }
-            if located.table.metadata.file_size > free_bytes(&tree.dir) / 2 {
-                return Ok(false);
-            }
-            let output = Output { dir: &tree.dir, id: tree.new_table_id()?, pace: &tree.settings.pace };
-            let rewrite = || rewrite::without_garbage(&located, Some((first, last)), &output);
-            replacements.0.insert(located.table.id(), guarded(tree.path(), "removing tombstones", rewrite)?);
+    let first = &range.0;
+    let last = step_end(&tables, range);
+
+    let mut replacements = Replacements::new();
+    for located in locate(&runs) {
+        if !guarded(&tree.path, "finding garbage", || located.has_garbage_in(first, &last))? {
+            continue;
         }
-        Ok(true)
-    };
-    if rewrite_all().or_else(|e| if e.is_shortage() { Ok(false) } else { Err(e) })? {
-        return Ok(Some(replacements));
+        if located.table.bytes() > free_bytes(&tree.folder.dir) / 2 {
+            return Ok(None);
+        }
+        let rewrite = || rewrite::without_garbage(tree, &located, Some((first, &last)));
+        replacements.insert(located.table.id(), guarded(&tree.path, "removing tombstones", rewrite)?);
     }
-    for id in replacements.new_tables() {
-        // If this fails, the next opening of the tree removes the file.
-        std::fs::remove_file(manifest::table_path(&tree.dir, id)).ok();
-    }
-    Ok(None)
+
+    // A tombstone must go in the same manifest as the entries that it hid.
+    rewrite::replace(tree, replacements)?;
+    Ok(Some(last))
 }

@@ -1,167 +1,196 @@
-//! The open tree: the library's handle for writes and compactions, and the table list for reads.
+//! The open tree: the current list of tables, and its atomic replacement.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, Instant};
 
-use lsm_tree::config::{BlockSizePolicy, CompressionPolicy};
-use lsm_tree::{AbstractTree as _, AnyTree, Cache, CompressionType, DescriptorTable, SequenceNumberCounter};
-use parking_lot::{Mutex, RwLock};
+use lsm_tree::SequenceNumberCounter;
+use parking_lot::{Mutex, MutexGuard, RwLock};
 
-use super::manifest::{self, Levels};
+use super::failure::{guarded, retrying};
+use super::manifest::{self, Entries, Manifest, TableEntry};
 use super::pace::Pace;
-use super::tables::Tables;
-use super::{guarded, retrying};
-use crate::storage::{Result, StorageError};
-
-/// Tables that are kept open.
-pub(super) const OPEN_TABLES: usize = 48;
-/// What was written lately is merged again soon, and packing it takes more than the rest of a merge: only what has come to the
-/// second level is packed, which is most of it.
-const PACKED: [CompressionType; 3] = [CompressionType::None, CompressionType::None, CompressionType::Lz4];
-/// Bytes that are read, checked and cached together. Scans and merges pay by the block, a lone read by its bytes.
-pub(super) const BLOCK: u32 = 8 << 10;
+use super::policy::{Shape, TableSizes};
+use super::table::{Table, TableFile, TableFolder};
+use super::tables::{self, Levels, Run, Tables};
+use crate::storage::{Backlog, Result, StorageError};
 
 /// The cache starts at this size and grows with the data. Blocks of history and of replaced tables would fill any size.
 const FIRST_CACHE_BYTES: u64 = 24 << 20;
-
-/// What stays the same when the tree is reopened.
-pub(super) struct Settings {
-    /// The store's directory, for messages.
-    pub path: PathBuf,
-    pub pace: Pace,
-    /// The cache of the next opening.
-    pub cache: Mutex<Arc<Cache>>,
-    max_cache_bytes: u64,
-    /// Whether all levels are compressed from the next opening on.
-    pub compresses_writes: AtomicBool,
-    next_seqno: SequenceNumberCounter,
-    visible_seqno: SequenceNumberCounter,
-}
-
-impl Settings {
-    pub fn new(path: &Path, cache_bytes: usize) -> Settings {
-        Settings {
-            path: path.to_owned(),
-            pace: Pace::new(path.join("tree/tables")),
-            cache: Mutex::new(Arc::new(Cache::with_capacity_bytes(FIRST_CACHE_BYTES.min(cache_bytes as u64)))),
-            max_cache_bytes: cache_bytes as u64,
-            compresses_writes: AtomicBool::new(false),
-            next_seqno: SequenceNumberCounter::default(),
-            visible_seqno: SequenceNumberCounter::default(),
-        }
-    }
-
-    /// The size to which the cache should grow, if `data_bytes` no longer fit and the limit allows more.
-    pub fn larger_cache_bytes(&self, data_bytes: u64) -> Option<u64> {
-        let is_outgrown = self.cache.lock().capacity() < data_bytes.min(self.max_cache_bytes);
-        is_outgrown.then(|| data_bytes.saturating_mul(2).min(self.max_cache_bytes))
-    }
-
-    /// Opens or creates the tree in `dir`. The library removes every table and manifest that is not in use.
-    pub fn open(&self, dir: &Path) -> lsm_tree::Result<AnyTree> {
-        let cache = self.cache.lock().clone();
-        let compression =
-            if self.compresses_writes.load(Ordering::Relaxed) { [CompressionType::Lz4; 3] } else { PACKED };
-        let tree = lsm_tree::Config::new(dir, self.next_seqno.clone(), self.visible_seqno.clone())
-            .use_cache(cache)
-            .data_block_size_policy(BlockSizePolicy::all(BLOCK))
-            .data_block_compression_policy(CompressionPolicy::new(compression))
-            .use_descriptor_table(Some(Arc::new(DescriptorTable::new(OPEN_TABLES))))
-            .with_compaction_filter_factory(Some(Arc::new(self.pace.clone())))
-            .open()?;
-        if let Some(highest) = tree.get_highest_seqno() {
-            self.next_seqno.fetch_max(highest + 1);
-            self.visible_seqno.fetch_max(highest + 1);
-        }
-        Ok(tree)
-    }
-}
+/// How long the deletion of replaced tables waits for their readers. After that, the last reader deletes them.
+const READER_TIMEOUT: Duration = Duration::from_secs(1);
+const READER_POLL: Duration = Duration::from_millis(1);
 
 /// The tree of one store.
 pub(super) struct Tree {
-    pub settings: Settings,
-    /// The directory of the manifests.
-    pub dir: PathBuf,
-    library: Mutex<AnyTree>,
+    /// The store's directory.
+    pub path: PathBuf,
+    pub folder: Arc<TableFolder>,
+    pub pace: Pace,
+    pub max_cache_bytes: u64,
+    pub next_table_id: AtomicU64,
+    /// Orders the versions of a key. Each checkpoint takes one.
+    pub next_seqno: AtomicU64,
+    /// The size of all tables that were written since the store was opened.
+    pub written_bytes: AtomicU64,
+    sizes: TableSizes,
+    /// Never held during I/O, so reads do not wait.
     tables: RwLock<Arc<Tables>>,
-    /// Held while `tables` is renewed, so that an older list never replaces a newer one.
-    refreshing: Mutex<()>,
-    /// Shared during a read and exclusive while the tree is reopened, which deletes table files.
-    reading: RwLock<()>,
+    edits: Mutex<Edits>,
+}
+
+/// The state that is locked while the list of tables changes.
+pub(super) struct Edits {
+    manifest: Manifest,
+    /// Where the running merge will put its output.
+    pub reserved: Option<Reservation>,
+    /// Files that the manifest no longer lists.
+    replaced: Vec<Arc<TableFile>>,
+    /// The first permanent failure, after which the tree must not change.
+    pub failure: Option<StorageError>,
+}
+
+/// A key range of one level.
+pub(super) struct Reservation {
+    pub level: usize,
+    pub first: Vec<u8>,
+    pub last: Vec<u8>,
 }
 
 impl Tree {
-    pub fn open(settings: Settings, dir: PathBuf) -> Result<Tree> {
-        let library = guarded(&settings.path, "opening", || settings.open(&dir))?;
-        let tables = RwLock::new(Arc::new(Tables::of(&library)));
-        let (refreshing, reading) = (Mutex::default(), RwLock::default());
-        Ok(Tree { settings, dir, library: Mutex::new(library), tables, refreshing, reading })
+    /// Opens or creates the tree of the store in `path`, and removes the files that its manifest does not list.
+    pub fn open(path: &Path, max_cache_bytes: u64, sizes: TableSizes) -> Result<Tree> {
+        let counter = SequenceNumberCounter::default;
+        let create = |dir: &Path| guarded(path, "opening", || lsm_tree::Config::new(dir, counter(), counter()).open());
+        let (manifest, entries) = manifest::open(path, |dir| create(dir).map(drop))?;
+
+        let folder = TableFolder::new(manifest.dir(), FIRST_CACHE_BYTES.min(max_cache_bytes));
+        let tables = Tables::new(manifest.number(), open_tables(&folder, &entries)?, sizes);
+        manifest.remove_unlisted_files(&entries).map_err(|e| StorageError::io(manifest.dir(), &e))?;
+
+        let next = |number: fn(&Table) -> u64| tables.runs().flatten().map(number).max().unwrap_or(0) + 1;
+        Ok(Tree {
+            path: path.to_owned(),
+            folder,
+            pace: Pace::new(),
+            max_cache_bytes,
+            next_table_id: next(|table| table.id()).into(),
+            next_seqno: next(|table| table.get_highest_seqno()).into(),
+            written_bytes: AtomicU64::new(0),
+            sizes,
+            tables: RwLock::new(Arc::new(tables)),
+            edits: Mutex::new(Edits { manifest, reserved: None, replaced: Vec::new(), failure: None }),
+        })
     }
 
-    /// The store's directory.
-    pub fn path(&self) -> &Path {
-        &self.settings.path
-    }
-
-    /// The library's handle. The caller must exclude [`Tree::install`] for as long as it uses the handle.
-    pub fn library(&self) -> AnyTree {
-        self.library.lock().clone()
-    }
-
-    /// The tables as of the last [`Tree::refresh`]. To read their files, exclude [`Tree::install`] or use [`Tree::read`].
     pub fn tables(&self) -> Arc<Tables> {
         self.tables.read().clone()
     }
 
-    /// The number of runs in level 0.
-    pub fn runs(&self) -> usize {
-        self.tables.read().level_zero().len()
+    pub fn shape(&self) -> Shape {
+        self.tables.read().shape
+    }
+
+    pub fn backlog(&self) -> Backlog {
+        self.tables.read().backlog
     }
 
     /// Runs a read on the current tables.
     pub fn read<T>(&self, doing: &str, read: impl Fn(&Tables) -> lsm_tree::Result<T>) -> Result<T> {
-        retrying(self.path(), doing, || {
-            let _not_reopened = self.reading.read();
-            read(&self.tables())
-        })
+        retrying(&self.path, doing, || read(&self.tables()))
     }
 
-    /// Whether reads would wait at the moment.
-    pub fn is_reopening(&self) -> bool {
-        self.reading.is_locked_exclusive()
+    /// The tables do not change while the result is held.
+    pub fn lock_edits(&self) -> MutexGuard<'_, Edits> {
+        self.edits.lock()
     }
 
-    /// Makes the result of a write or compaction of the library visible to reads.
-    pub fn refresh(&self) {
-        let _one = self.refreshing.lock();
-        let tables = Arc::new(Tables::of(&self.library()));
-        let replaced = std::mem::replace(&mut *self.tables.write(), tables);
-        // This may delete the input files of a compaction, so it happens outside the readers' lock.
-        drop(replaced);
+    /// Changes the list of tables, atomically and durably. Tables that stay keep their cached blocks.
+    pub fn edit(&self, change: impl FnOnce(&mut Levels, Option<&Reservation>)) -> Result<()> {
+        let mut edits = self.edits.lock();
+        edits.failure.clone().map_or(Ok(()), Err)?;
+
+        let before = self.tables();
+        let mut levels = before.levels.clone();
+        change(&mut levels, edits.reserved.as_ref());
+        levels.iter_mut().for_each(|level| level.retain(|run| !run.is_empty()));
+        debug_assert!(tables::is_well_formed(&levels));
+
+        let run_entries = |run: &Run| run.iter().map(Table::entry).collect();
+        let entries = levels.iter().map(|level| level.iter().map(run_entries).collect()).collect();
+        if let Err(e) = edits.manifest.replace(&entries) {
+            let error = StorageError::io(&self.folder.dir, &e);
+            if !edits.manifest.is_current() {
+                // Either manifest may survive a crash, so the files of both stay.
+                files(&levels).for_each(|file| file.set_listed(true));
+                edits.failure = Some(error.clone());
+            }
+            return Err(error);
+        }
+
+        files(&before.levels).for_each(|file| file.set_listed(false));
+        files(&levels).for_each(|file| file.set_listed(true));
+        edits.replaced.extend(files(&before.levels).filter(|file| !file.is_listed()).cloned());
+
+        let after = Tables::new(edits.manifest.number(), levels, self.sizes);
+        self.pace.set_rest_factor(after.shape.rest_factor());
+        *self.tables.write() = Arc::new(after);
+        Ok(())
     }
 
-    /// Reserves the number of a new table.
-    pub fn new_table_id(&self) -> Result<u64> {
-        match self.library() {
-            AnyTree::Standard(tree) => Ok(tree.table_id_counter.next()),
-            AnyTree::Blob(_) => Err(StorageError::damage(self.path(), "the tree has the wrong type")),
+    /// Deletes the files of replaced tables, so that no read has to. The caller must hold none of them.
+    pub fn delete_replaced(&self) {
+        let replaced = std::mem::take(&mut self.edits.lock().replaced);
+        let began = Instant::now();
+        for file in replaced {
+            while Arc::strong_count(&file) > 1 && began.elapsed() < READER_TIMEOUT {
+                std::thread::sleep(READER_POLL);
+            }
         }
     }
 
-    /// Whether the manifest on disk is still the one that this process has open.
-    pub fn is_current(&self) -> std::io::Result<bool> {
-        Ok(manifest::number(&self.dir)? == self.tables().version)
+    /// The size of the cache for `data_bytes`, unless all tables already use such a cache.
+    pub fn larger_cache_bytes(&self, data_bytes: u64) -> Option<u64> {
+        let capacity = self.folder.cache.lock().capacity();
+        if capacity < data_bytes.min(self.max_cache_bytes) {
+            return Some(data_bytes.saturating_mul(2).min(self.max_cache_bytes));
+        }
+
+        // A checkpoint that ran during the last growth keeps the previous cache alive.
+        (self.tables().min_cache_bytes < capacity).then_some(capacity)
     }
 
-    /// Writes a manifest that lists `levels` and reopens the tree on it, which deletes the tables that it no longer lists. The
-    /// library has no other way to replace chosen tables. The caller must exclude writes and compactions.
-    pub fn install(&self, levels: &Levels) -> Result<()> {
-        manifest::replace_tables(&self.dir, levels).map_err(|e| StorageError::io(&self.dir, &e))?;
-        let _no_reads = self.reading.write();
-        let library = retrying(self.path(), "opening", || self.settings.open(&self.dir))?;
-        *self.library.lock() = library;
-        self.refresh();
-        Ok(())
+    pub fn count_written(&self, table: &Table) {
+        self.written_bytes.fetch_add(table.bytes(), Ordering::Relaxed);
+        metrics::counter!("jettra_store_table_written_bytes_total").increment(table.bytes());
     }
+}
+
+fn files(levels: &Levels) -> impl Iterator<Item = &Arc<TableFile>> {
+    levels.iter().flatten().flatten().map(Table::file)
+}
+
+fn open_tables(folder: &Arc<TableFolder>, entries: &Entries) -> Result<Levels> {
+    let open = |entry: &TableEntry| {
+        let file = TableFile::new(folder, entry.id);
+        file.set_listed(true);
+        retrying(&file.path(), "opening", || match Table::open(file.clone(), *entry) {
+            Err(lsm_tree::Error::Io(e)) if e.kind() == std::io::ErrorKind::NotFound => {
+                Err(lsm_tree::Error::Unrecoverable)
+            }
+            opened => opened,
+        })
+    };
+
+    // The format allows several runs in any level. Level 0 takes them, and all newer ones, in their order.
+    let last_unmerged = entries.iter().rposition(|runs| runs.len() > 1).unwrap_or(0);
+    let mut levels = Levels::default();
+    for (level, runs) in entries.iter().enumerate() {
+        let level = if level <= last_unmerged { 0 } else { level };
+        for run in runs {
+            levels[level].push(run.iter().map(open).collect::<Result<_>>()?);
+        }
+    }
+    Ok(levels)
 }

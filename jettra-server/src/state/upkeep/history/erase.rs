@@ -100,7 +100,7 @@ impl HistorySweep {
                 }
                 None => return Ok(false),
             },
-            Phase::RewritingFiles(from) => match state.store().erase_deleted(from)? {
+            Phase::RewritingFiles(from) => match state.store().erase_deleted(from, &[u8::MAX])? {
                 Some(next) if next == *from => return Ok(false),
                 Some(next) => *from = next,
                 None => {

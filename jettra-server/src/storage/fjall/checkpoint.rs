@@ -1,0 +1,117 @@
+//! Writes a batch as new tables.
+//!
+//! Most of a batch becomes a run of level 0. The exception is a long stretch of keys in a range where the store has
+//! none, such as the documents of a load with ascending ids, or a snapshot. It hides nothing, so it can go directly to
+//! the last level, and is never written again.
+
+use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::sync::atomic::Ordering;
+
+use lsm_tree::{InternalValue, ValueType};
+
+use super::failure::retrying;
+use super::policy::LEVELS;
+use super::table::Table;
+use super::tables::{self, Levels, Run, Tables};
+use super::tree::{Reservation, Tree};
+use super::writer::RunWriter;
+use crate::storage::batch::Write;
+use crate::storage::{Batch, Order, Result, keys};
+
+/// Level 0 is compressed only in a store of at least this many tables. In a smaller one, CPU time is the scarcer resource.
+const COMPRESSED_FROM_TABLES: u64 = 64;
+
+/// Consecutive keys of a batch.
+struct Stretch<'a> {
+    first: &'a [u8],
+    last: &'a [u8],
+    bytes: u64,
+}
+
+/// Returns when the batch is on disk and visible. Only one call may run at a time.
+pub(super) fn write(tree: &Tree, batch: &Batch, must_compress: bool) -> Result<()> {
+    let stretches = tree.read("write", |tables| appended_stretches(tables, batch))?;
+    let seqno = tree.next_seqno.fetch_add(1, Ordering::Relaxed);
+    let shape = tree.shape();
+    let is_compressed = must_compress || shape.bytes() >= COMPRESSED_FROM_TABLES * shape.table_bytes;
+
+    let (appended, others) = retrying(&tree.path, "write", || {
+        let mut appended = RunWriter::for_checkpoint(tree, seqno, true);
+        let mut others = RunWriter::for_checkpoint(tree, seqno, is_compressed);
+        let mut from = Unbounded;
+        for stretch in &stretches {
+            copy(batch.range(from, Excluded(stretch.first)), &mut others)?;
+            let writes = batch.range(Included(stretch.first), Included(stretch.last));
+            copy(writes.filter(|(_, write)| write.value().is_some()), &mut appended)?;
+            appended.end_table()?;
+            from = Excluded(stretch.last);
+        }
+        copy(batch.range(from, Unbounded), &mut others)?;
+        Ok((appended.finish()?, others.finish()?))
+    })?;
+
+    tree.edit(|levels, reserved| {
+        let mut unplaced = Run::new();
+        for table in appended {
+            match deepest_free_level(levels, reserved, &table) {
+                Some(level) => tables::insert(&mut levels[level], [table]),
+                None => unplaced.push(table),
+            }
+        }
+        levels[0].splice(..0, [others, unplaced]);
+    })
+}
+
+fn copy<'a>(writes: impl Iterator<Item = (&'a [u8], &'a Write)>, writer: &mut RunWriter<'_>) -> lsm_tree::Result<()> {
+    for (key, write) in writes {
+        writer.add(match write.value() {
+            // A copy is freed at once. Sharing the value would allocate a counter that lives as long as the batch.
+            Some(value) => InternalValue::from_components(key, &value[..], 0, ValueType::Value),
+            None => InternalValue::from_components(key, &[][..], 0, ValueType::Tombstone),
+        })?;
+    }
+    Ok(())
+}
+
+/// The large stretches of `batch` among whose keys the store has none. Compactions add no key, so this stays true.
+fn appended_stretches<'a>(tables: &Tables, batch: &'a Batch) -> lsm_tree::Result<Vec<Stretch<'a>>> {
+    let min_bytes = tables.shape.small_bytes();
+    let mut stretches = Vec::new();
+    for group in groups(batch.iter()).filter(|group| group.bytes >= min_bytes) {
+        let stored = tables::seek(tables.runs(), Included(group.first), Included(group.last), Order::Descending)?;
+        let from = match stored.as_deref() {
+            Some(key) if key == group.last => continue,
+            Some(key) => Excluded(key),
+            None => Included(group.first),
+        };
+
+        // If many keys arrive late, merging them would rewrite the appended tables anyway.
+        let tail = groups(batch.range(from, Included(group.last))).next();
+        stretches.extend(tail.filter(|tail| tail.bytes >= min_bytes.max(group.bytes / 4 * 3)));
+    }
+    Ok(stretches)
+}
+
+/// Divides ascending writes by [`keys::group`].
+fn groups<'a>(writes: impl Iterator<Item = (&'a [u8], &'a Write)>) -> impl Iterator<Item = Stretch<'a>> {
+    let mut writes = writes.peekable();
+    std::iter::from_fn(move || {
+        let first = writes.peek()?.0;
+        let mut stretch = Stretch { first, last: first, bytes: 0 };
+        while let Some((key, write)) = writes.next_if(|(key, _)| keys::group(key) == keys::group(first)) {
+            stretch.last = key;
+            stretch.bytes += write.value().map_or(0, |value| (key.len() + value.len()) as u64);
+        }
+        Some(stretch)
+    })
+}
+
+/// The deepest level in which `table` overlaps no other table, including the output of the running merge.
+fn deepest_free_level(levels: &Levels, reserved: Option<&Reservation>, table: &Table) -> Option<usize> {
+    let reserved =
+        reserved.filter(|range| table.first_key() <= &range.last[..] && &range.first[..] <= table.last_key());
+    (1..LEVELS).rfind(|level| {
+        reserved.is_none_or(|range| range.level != *level)
+            && levels[*level].iter().all(|run| tables::overlapped_by(run, table).is_empty())
+    })
+}

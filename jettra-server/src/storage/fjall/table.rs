@@ -1,0 +1,171 @@
+//! An open table, and the lifetime of its file.
+
+use std::fs::File;
+use std::ops::Deref;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
+
+use lsm_tree::{Cache, Checksum, CompressionType, DescriptorTable};
+use parking_lot::Mutex;
+
+use super::manifest::{self, TableEntry};
+use crate::sys::fd_limit;
+
+/// Bytes that are read, verified and cached together. Scans and merges pay per block, and a single read per byte.
+pub(super) const BLOCK_BYTES: u32 = 8 << 10;
+/// Part of the library's cache keys. Each store has its own caches, so one value serves all.
+const TREE_ID: u64 = 0;
+
+/// Whether a read uses and fills the block cache.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Caching {
+    Cached,
+    Uncached,
+}
+
+/// The directory and the caches that the tables of one store share.
+pub(super) struct TableFolder {
+    /// The directory of the manifests.
+    pub dir: PathBuf,
+    /// The cache of the tables that are opened from now on.
+    pub cache: Mutex<Arc<Cache>>,
+    empty_cache: Arc<Cache>,
+    descriptors: Arc<DescriptorTable>,
+}
+
+impl TableFolder {
+    pub fn new(dir: &Path, cache_bytes: u64) -> Arc<Self> {
+        Arc::new(TableFolder {
+            dir: dir.to_owned(),
+            cache: Mutex::new(Arc::new(Cache::with_capacity_bytes(cache_bytes))),
+            empty_cache: Arc::new(Cache::with_capacity_bytes(0)),
+            descriptors: Arc::new(DescriptorTable::new(fd_limit::table_files(fd_limit::limit()))),
+        })
+    }
+
+    /// Returns a cache of at least `bytes`. A larger one starts empty, because the library cannot resize a cache.
+    pub fn grow_cache(&self, bytes: u64) -> Arc<Cache> {
+        let mut cache = self.cache.lock();
+        if cache.capacity() < bytes {
+            *cache = Arc::new(Cache::with_capacity_bytes(bytes));
+        }
+        cache.clone()
+    }
+}
+
+/// A table's file. It is deleted with its last reference, unless the manifest lists it.
+pub(super) struct TableFile {
+    folder: Arc<TableFolder>,
+    id: u64,
+    is_listed: AtomicBool,
+}
+
+impl TableFile {
+    /// A file that no manifest lists yet.
+    pub fn new(folder: &Arc<TableFolder>, id: u64) -> Arc<Self> {
+        Arc::new(TableFile { folder: folder.clone(), id, is_listed: AtomicBool::new(false) })
+    }
+
+    pub fn path(&self) -> PathBuf {
+        manifest::table_path(&self.folder.dir, self.id)
+    }
+
+    pub fn set_listed(&self, is_listed: bool) {
+        self.is_listed.store(is_listed, Ordering::Relaxed);
+    }
+
+    pub fn is_listed(&self) -> bool {
+        self.is_listed.load(Ordering::Relaxed)
+    }
+
+    fn open(&self, entry: TableEntry, cache: Arc<Cache>) -> lsm_tree::Result<lsm_tree::Table> {
+        debug_assert_eq!(entry.id, self.id);
+        let path = self.path();
+        manifest::check_section_count(&mut File::open(&path)?)?;
+
+        let checksum = Checksum::from_raw(entry.checksum);
+        let descriptors = Some(self.folder.descriptors.clone());
+        let table =
+            lsm_tree::Table::recover(path, checksum, entry.global_seqno, TREE_ID, cache, descriptors, false, false)?;
+        if table.id() == self.id { Ok(table) } else { Err(lsm_tree::Error::Unrecoverable) }
+    }
+}
+
+impl Drop for TableFile {
+    fn drop(&mut self) {
+        if !self.is_listed() {
+            self.folder.descriptors.remove_for_table(&(TREE_ID, self.id).into());
+            // If this fails, the next start removes the file.
+            std::fs::remove_file(self.path()).ok();
+        }
+    }
+}
+
+/// An immutable sorted file. It dereferences to the library's handle that uses the cache.
+#[derive(Clone)]
+pub(super) struct Table(Arc<Handles>);
+
+/// The library binds a handle to one cache, so uncached reads need a second handle.
+struct Handles {
+    cached: lsm_tree::Table,
+    uncached: OnceLock<lsm_tree::Table>,
+    file: Arc<TableFile>,
+}
+
+impl Table {
+    pub fn open(file: Arc<TableFile>, entry: TableEntry) -> lsm_tree::Result<Table> {
+        let cache = file.folder.cache.lock().clone();
+        let cached = file.open(entry, cache)?;
+        Ok(Table(Arc::new(Handles { cached, uncached: OnceLock::new(), file })))
+    }
+
+    pub fn handle(&self, caching: Caching) -> lsm_tree::Result<&lsm_tree::Table> {
+        match (caching, self.0.uncached.get()) {
+            (Caching::Cached, _) => Ok(&self.0.cached),
+            (Caching::Uncached, Some(handle)) => Ok(handle),
+            (Caching::Uncached, None) => {
+                let handle = self.file().open(self.entry(), self.file().folder.empty_cache.clone())?;
+                Ok(self.0.uncached.get_or_init(|| handle))
+            }
+        }
+    }
+
+    pub fn file(&self) -> &Arc<TableFile> {
+        &self.0.file
+    }
+
+    pub fn entry(&self) -> TableEntry {
+        TableEntry { id: self.id(), checksum: self.checksum().into_u128(), global_seqno: self.global_seqno() }
+    }
+
+    /// The size on disk, without the index and the filter.
+    pub fn bytes(&self) -> u64 {
+        self.metadata.file_size
+    }
+
+    /// Whether its items take less than `bytes`, as far as its size and its number of full blocks tell.
+    pub fn is_smaller_than(&self, bytes: u64) -> bool {
+        self.bytes().max(self.metadata.data_block_count.saturating_sub(1) * u64::from(BLOCK_BYTES)) < bytes
+    }
+
+    pub fn first_key(&self) -> &[u8] {
+        self.metadata.key_range.min()
+    }
+
+    pub fn last_key(&self) -> &[u8] {
+        self.metadata.key_range.max()
+    }
+
+    pub fn is_compressed(&self) -> bool {
+        self.metadata.data_block_compression != CompressionType::None
+    }
+}
+
+impl Deref for Table {
+    type Target = lsm_tree::Table;
+
+    fn deref(&self) -> &lsm_tree::Table {
+        &self.0.cached
+    }
+}
