@@ -125,6 +125,8 @@ pub const INHERITED_HISTORY: u64 = 10;
 pub const BACKUP_DELTAS: u64 = 10;
 /// From this level on, a restore may exceed the limits on documents, databases and collections.
 pub const RESTORE_LIMITS: u64 = 10;
+/// From this level on, the errors for too many databases, collections or indexes have a fault id and name their setting.
+pub const COUNT_LIMIT_ERRORS: u64 = 10;
 /// From this level on, dropping a database records which users lose their access.
 pub const REVOKED_ACCESS: u64 = 10;
 /// From this level on, rules, indexes and read validation are charged against the step budget of a command.

@@ -21,6 +21,7 @@ pub(crate) enum CollectionFault {
     MergeVariables,
     NotInTransaction,
     OutputNotLast,
+    QuotaExceeded,
     SameName,
     TailDropped,
     TailOvertaken,
@@ -46,6 +47,7 @@ impl CollectionFault {
             Self::MergeVariables => "merge_variables",
             Self::NotInTransaction => "not_in_transaction",
             Self::OutputNotLast => "output_not_last",
+            Self::QuotaExceeded => "quota_exceeded",
             Self::SameName => "same_name",
             Self::TailDropped => "tail_dropped",
             Self::TailOvertaken => "tail_overtaken",
@@ -60,6 +62,7 @@ impl CollectionFault {
             Self::Exists | Self::MergeUnmatched => ErrorCode::Conflict,
             Self::IndexNotFound | Self::TailDropped => ErrorCode::NotFound,
             Self::TailOvertaken => ErrorCode::Compacted,
+            Self::QuotaExceeded => ErrorCode::TooLarge,
             _ => ErrorCode::BadRequest,
         };
         Error::new(code, message.into()).with_fault_id(self.id())

@@ -104,10 +104,7 @@ pub fn collection(fields: &Fields<'_>) -> Result<CollectionName> {
 
 /// Fails unless the collection exists.
 pub async fn find_collection(request: &Request<'_>, (db, name): &Namespace) -> Result<catalog::CollectionSize> {
-    let found = catalog::sizes(request.service, &request.context, db)
-        .await?
-        .into_iter()
-        .find(|collection| collection.name == *name);
+    let found = catalog::size(request.service, &request.context, db, name).await?;
     request.service.cluster.state()?.check_stored(db, name)?;
     found.ok_or_else(|| Error::not_found(format!("ns does not exist: {db}.{name}")))
 }

@@ -99,6 +99,20 @@ pub struct CollectionSize {
     pub indexes: Vec<(String, u64)>,
 }
 
+impl CollectionSize {
+    fn of(state: &State, db: &DatabaseName, name: &CollectionName) -> Option<Self> {
+        if name.is_reserved() || db.is_system() {
+            return None;
+        }
+
+        let history_bytes = state.collection_usage(db.as_str(), name.as_str())?.history_bytes;
+        let stats = state.stats(db, name);
+        let indexes = state.indexes(db, name).into_iter();
+        let indexes = indexes.map(|(index, _)| (index.definition.name.clone(), state.index_bytes(&index))).collect();
+        Some(CollectionSize { name: name.clone(), history_bytes, documents: stats.count, bytes: stats.bytes, indexes })
+    }
+}
+
 /// The sizes of a database's collections, without the reserved ones.
 ///
 /// # Errors
@@ -106,14 +120,24 @@ pub struct CollectionSize {
 pub async fn sizes(service: &Service, context: &Context, db: &DatabaseName) -> Result<Vec<CollectionSize>> {
     let (names, _) = collections(service, context, db).await?;
     let state = service.cluster.state()?;
-    let size = |name: CollectionName| {
-        let (stats, indexes) = (state.stats(db, &name), state.indexes(db, &name));
-        let indexes =
-            indexes.iter().map(|(index, _)| (index.definition.name.clone(), state.index_bytes(index))).collect();
-        let history_bytes = state.collection_usage(db.as_str(), name.as_str()).map_or(0, |usage| usage.history_bytes);
-        CollectionSize { name, history_bytes, documents: stats.count, bytes: stats.bytes, indexes }
-    };
-    Ok(names.into_iter().filter(|name| !name.is_reserved() && !db.is_system()).map(size).collect())
+    Ok(names.iter().filter_map(|name| CollectionSize::of(&state, db, name)).collect())
+}
+
+/// The size of one collection, unless it is missing or reserved.
+///
+/// # Errors
+/// As [`sizes`].
+pub async fn size(
+    service: &Service,
+    context: &Context,
+    db: &DatabaseName,
+    name: &CollectionName,
+) -> Result<Option<CollectionSize>> {
+    service.wait_until_readable(context).await?;
+    if !db.is_system() {
+        context.principal.may_use(db.as_str())?;
+    }
+    Ok(CollectionSize::of(&service.cluster.state()?, db, name))
 }
 
 pub async fn drop_database(service: &Service, context: &Context, name: DatabaseName) -> Result<u64> {

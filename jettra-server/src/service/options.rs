@@ -80,7 +80,7 @@ pub struct Altered {
 /// With the member `capped`, it converts the collection to a capped one.
 pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<Altered> {
     let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
-    if !state.list_collections(&db).contains(&name) {
+    if !state.has_collection(&db, &name) {
         return Err(Error::not_found(format!("database {db} has no collection {name}")));
     }
     if model.value(&json).member("capped").is_some() {
@@ -122,7 +122,7 @@ pub async fn rename(
 ) -> Result<u64> {
     let state = service.cluster.state()?;
     // A rename to a free name, or to the same one, works at every feature level.
-    let may_replace = state.feature_level() >= feature::COLLECTION_OPTIONS || state.list_collections(&db).contains(&to);
+    let may_replace = state.feature_level() >= feature::COLLECTION_OPTIONS || state.has_collection(&db, &to);
     if !drops_target || !may_replace || from == to {
         return catalog::rename_collection(service, context, db, (from, to)).await;
     }

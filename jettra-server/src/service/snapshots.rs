@@ -79,7 +79,7 @@ impl Snapshots {
             return Err(Error::new(ErrorCode::Compacted, message).with("rev", pin.rev()));
         }
         // Of what is not there nothing has to be kept.
-        if !state.list_collections(db).contains(col) {
+        if !state.has_collection(db, col) {
             return Ok(pin);
         }
         // Another revision at which it was the same needs no view of its own, unless that would be held for ever.

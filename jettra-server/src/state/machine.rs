@@ -14,7 +14,7 @@ use super::model::{
 };
 use super::pins::{Pin, Pins, RunKind};
 use super::positions::DirectoryCache;
-use super::stage::{Gaps, ScanCache, Stage};
+use super::stage::{ExpirySchedule, Gaps, ScanCache, Stage};
 use super::timeline::Timeline;
 use super::view::View;
 use crate::document::{DatabaseName, ValueModel};
@@ -49,8 +49,8 @@ struct Inner {
     scrub: Mutex<Option<ScrubTracker>>,
     /// See [`Stage::queue_fronts`].
     queue_fronts: Mutex<BTreeMap<CollectionId, String>>,
-    /// See [`Stage::expiry_cursors`].
-    expiry_cursors: Mutex<BTreeMap<CollectionId, Vec<u8>>>,
+    /// See [`Stage::expiry_cursors`]. A run holds it until the store and the view have its writes.
+    expiry_cursors: Mutex<ExpirySchedule>,
     /// See [`Stage::gaps`]; taken after `writer`.
     gaps: Mutex<Gaps>,
     /// See [`Stage::scan_cache`]; taken after `writer`.
@@ -358,9 +358,8 @@ impl State {
         &self.0.unreclaimed
     }
 
-    /// The key before which an expiry index has no live entry, if known.
-    pub(super) fn expiry_cursor(&self, index: CollectionId) -> Option<Vec<u8>> {
-        self.0.expiry_cursors.lock().get(&index).cloned()
+    pub(super) fn expiry_schedule(&self) -> parking_lot::MutexGuard<'_, ExpirySchedule> {
+        self.0.expiry_cursors.lock()
     }
 
     pub(super) fn reclaim_cursors(&self) -> &Mutex<ReclaimCursors> {

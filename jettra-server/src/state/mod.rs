@@ -77,7 +77,7 @@ pub use model::{
     Payload, RESTORING, RULES, Redo, SCRAM_VERIFIERS, ScramVerifier, Settings, Staging, StagingContents, Stats, User,
     UserRole, When, WriteResult, made_at, staging_name,
 };
-pub use model::{Fingerprint, NEW_TIMELINE};
+pub use model::{CatalogVersion, Fingerprint, NEW_TIMELINE};
 pub use pins::Pin;
 pub use prefetch::Prefetch;
 pub use read::{

@@ -172,7 +172,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
             definition(&fields, model, &default)
         })
         .collect::<Result<Vec<_>>>()?;
-    let is_new = !request.service.cluster.state()?.list_collections(&namespace.0).contains(&namespace.1);
+    let is_new = !request.service.cluster.state()?.has_collection(&namespace.0, &namespace.1);
     let mut context = request.context.clone();
     let limit = request.fields.count("maxTimeMS")?.filter(|ms| *ms > 0).map(|ms| Duration::from_millis(ms as u64));
     let deadline = Instant::now() + limit.unwrap_or(BUILD_TIMEOUT).min(BUILD_TIMEOUT);

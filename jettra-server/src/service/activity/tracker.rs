@@ -98,7 +98,7 @@ impl Tracker {
     /// Follows the catalog. The slow queries of a dropped database must not appear in a later one of the same name.
     pub fn maintain(&self) {
         let Ok(state) = self.cluster.state() else { return };
-        self.indexes.synchronize(|| state.index_ids());
+        self.indexes.synchronize(&state);
 
         let exists = |name: &str| DatabaseName::parse(name).is_ok_and(|db| state.value_model(&db).is_some());
         self.slow_log.retain_databases(exists);

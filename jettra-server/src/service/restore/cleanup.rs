@@ -61,7 +61,7 @@ async fn clear_once(service: &Arc<Service>, consensus: &Consensus) {
             remove(service, Op::DeleteDatabase { name: db }).await;
             continue;
         }
-        for name in state.list_collections(&db).into_iter().filter(|name| is_abandoned(name.as_str())) {
+        for name in state.staging_collections(&db).into_iter().filter(|name| is_abandoned(name.as_str())) {
             remove(service, Op::DeleteCollection { db: db.clone(), name }).await;
         }
     }

@@ -131,7 +131,7 @@ pub(super) fn restore(
 
 /// Whether a restored collection cannot get this name. Every database has `_rules`, so it is free while it is empty.
 pub(super) fn is_taken(state: &State, db: &DatabaseName, name: &CollectionName) -> bool {
-    if name.as_str() == RULES { state.count(db, name) > 0 } else { state.list_collections(db).contains(name) }
+    if name.as_str() == RULES { state.count(db, name) > 0 } else { state.has_collection(db, name) }
 }
 
 /// The first pass of a point-in-time restore. Returns its result, and an empty catalog for the second pass. Blocks.

@@ -31,12 +31,13 @@ impl Restores {
     pub fn progress(&self, state: &State, user: &str, sees: impl Fn(&str) -> bool) -> Vec<u64> {
         let mut areas = Vec::new();
         for db in state.list_databases().iter().filter_map(|database| DatabaseName::parse(&database.name).ok()) {
-            let (collections, is_visible) = (state.list_collections(&db), sees(db.as_str()));
+            let is_visible = sees(db.as_str());
             if staging_name(db.as_str()).is_some() {
+                let collections = state.list_collections(&db);
                 areas.push((db.to_string(), is_visible, collections.iter().map(|col| state.count(&db, col)).sum()));
             }
-            let staged = collections.iter().filter(|col| staging_name(col.as_str()).is_some());
-            areas.extend(staged.map(|col| (col.to_string(), is_visible, state.count(&db, col))));
+            let staged = state.staging_collections(&db);
+            areas.extend(staged.iter().map(|col| (col.to_string(), is_visible, state.count(&db, col))));
         }
         self.select(user, areas)
     }

@@ -6,9 +6,10 @@ use super::documents::delete;
 use super::indexes::{BACKGROUND_STEPS, UniqueClaims, correct_legacy_expiry};
 use crate::document::steps::StepBudget;
 use crate::feature;
-use crate::state::model::{Answer, AnswerOrHalt, Halt, Lives};
-use crate::state::stage::Stage;
-use crate::storage::{ChunkLimit, keys};
+use crate::state::model::{Answer, AnswerOrHalt, ExpiryIndex, Halt, Lives};
+use crate::state::stage::{Stage, expiry_key};
+use crate::storage::ChunkLimit;
+use crate::storage::keys::{self, CollectionId};
 
 /// The maximum number of documents that one command deletes.
 const MAX_DOCUMENTS: usize = 1_000;
@@ -20,17 +21,19 @@ pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer, AnswerOrHalt> {
     let (mut deleted, mut bytes) = (0, 0);
     // A rejection would stop expiry for good, so the steps only decide how many documents this command takes.
     stage.budget = StepBudget::new(u64::MAX);
-    let mut all = stage.core.catalog.expiry_indexes(stage.core.feature_level);
-    stage.expiry_cursors.retain(|known, _| all.iter().any(|(_, _, _, due)| due == known));
     let is_fair = stage.core.feature_level >= feature::DELETES;
-    if is_fair && !all.is_empty() {
-        // Rotate, so that an index with a permanent backlog does not starve the others.
-        let first = stage.rev as usize % all.len();
-        all.rotate_left(first);
-    }
-    for (db, col, collection, due) in all {
-        let mut reached = stage.expiry_cursors.get(&due).cloned().unwrap_or_else(|| keys::entry(due, &[], ""));
-        let end = keys::entry(due, &(stage.now_ms() + 1).to_be_bytes(), "");
+    // Rotate, so that an index with a permanent backlog does not starve the others.
+    let rotation = if is_fair { stage.rev } else { 0 };
+    let now_ms = stage.now_ms();
+
+    let mut visited = Vec::new();
+    for ExpiryIndex { id: due, db, col, collection } in stage.expiry_cursors.due(&stage.core, now_ms, rotation) {
+        if deleted >= MAX_DOCUMENTS || bytes >= MAX_BYTES {
+            break;
+        }
+
+        let mut reached = stage.expiry_cursors.search_range(due, now_ms).start;
+        let end = expiry_key(due, now_ms + 1);
         let mut from = Bound::Included(reached.clone());
         while deleted < MAX_DOCUMENTS && bytes < MAX_BYTES {
             let chunk = stage.chunk(from, &end, ChunkLimit { pairs: MAX_DOCUMENTS, bytes: 1 << 20 })?;
@@ -45,6 +48,7 @@ pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer, AnswerOrHalt> {
                 }
                 let id = keys::entry_id(place, lives.id_length);
                 let id = id.ok_or_else(|| Halt::damage("the id of an index entry is invalid"))?;
+                stage.expiry_cursors.record_expiry(due, now_ms);
                 let mut claims = UniqueClaims::default();
                 // A corrected entry counts as a deletion, so that the work of one command stays limited.
                 let size = match correct_legacy_expiry(stage, collection, due, id)? {
@@ -62,7 +66,23 @@ pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer, AnswerOrHalt> {
                 }
             }
         }
-        stage.expiry_cursors.insert(due, reached);
+        let is_drained = deleted < MAX_DOCUMENTS && bytes < MAX_BYTES;
+        visited.push((due, if is_drained { next_entry(stage, due, end)? } else { reached }));
+    }
+
+    // Only now, because an error would have discarded the deletions.
+    for (index, key) in visited {
+        stage.expiry_cursors.seek(index, key);
     }
     Ok(Answer::Done { changed: deleted > 0 })
+}
+
+/// A lower bound of the entries of an expiry index from the key `from` on.
+fn next_entry(stage: &Stage<'_>, index: CollectionId, from: Vec<u8>) -> Result<Vec<u8>, Halt> {
+    if stage.stats(index).count == 0 {
+        return Ok(expiry_key(index, u64::MAX));
+    }
+    let end = stage.expiry_cursors.search_range(index, stage.now_ms()).end;
+    let first = stage.chunk(Bound::Included(from), &end, ChunkLimit::ONE)?.into_iter().next();
+    Ok(first.map_or(end, |(key, _)| key))
 }

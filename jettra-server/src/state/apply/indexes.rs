@@ -77,7 +77,9 @@ pub(super) fn create(
         drop_index(stage, &known)?;
     } else if indexes.len() >= MAX_INDEXES {
         let message = format!("{db}/{col} has {MAX_INDEXES} indexes and that is the limit: drop one first");
-        return Err(Error::too_large(message).with("limit", MAX_INDEXES as u64).into());
+        let error = Error::too_large(message).with("limit", MAX_INDEXES as u64);
+        let has_fault = stage.core.feature_level >= feature::COUNT_LIMIT_ERRORS;
+        return Err(if has_fault { error.with_fault_id(IndexFault::InvalidDefinition.id()) } else { error }.into());
     }
     if stage.core.feature_level >= feature::SIZE_LIMITS {
         size_limits::check_index(&stage.core.catalog, (db, col), definition)?;

@@ -1,15 +1,14 @@
 //! Adds databases and collections to the catalog, on request or for their first document or index.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{json, restore_limits};
 use crate::document::ValueModel;
 use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::{CollectionName, DatabaseName};
-use crate::error::Error;
+use crate::error::{CollectionFault, Error};
 use crate::feature;
-use crate::state::model::{AnswerOrHalt, CatalogDoc, DEFAULT_ENGINE, Database, id_text, system};
+use crate::state::model::{AnswerOrHalt, CatalogDoc, DEFAULT_ENGINE, Database, SharedMap, id_text, system};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
@@ -55,13 +54,12 @@ pub(super) fn new_database(
 ) -> Result<u64> {
     let limit = restore_limits::max_databases(stage);
     if stage.core.catalog.database_count() >= limit as usize {
-        let message = format!("there are {limit} databases and that is the limit; delete one first");
-        return Err(Error::too_large(message).with("limit", limit).into());
+        return Err(limit_reached(stage, limit, "databases", "maxDatabases").into());
     }
     let id = next_id(stage)?;
     let engine = engine.unwrap_or(DEFAULT_ENGINE).to_owned();
     save_doc(stage, id, &database_doc(name, &engine, model))?;
-    let database = Database { id, engine, model, collections: BTreeMap::new() };
+    let database = Database { id, engine, model, collections: SharedMap::default() };
     Arc::make_mut(&mut stage.core.catalog).insert_database(name.clone(), database);
     for standard in STANDARD_COLLECTIONS {
         new_collection(stage, name, id, &CollectionName::parse(standard)?)?;
@@ -77,8 +75,7 @@ fn new_collection(
 ) -> Result<CollectionId> {
     let limit = restore_limits::max_collections(stage);
     if stage.core.catalog.collection_count() >= limit as usize {
-        let message = format!("there are {limit} collections and that is the limit; delete one first");
-        return Err(Error::too_large(message).with("limit", limit).into());
+        return Err(limit_reached(stage, limit, "collections", "maxCollections").into());
     }
     let id = CollectionId(next_id(stage)?);
     stage.begin_collection(id);
@@ -103,4 +100,14 @@ pub(super) fn collection_doc(database: u64, name: &CollectionName) -> CatalogDoc
 pub(super) fn save_doc(stage: &mut Stage<'_>, id: u64, doc: &CatalogDoc) -> Result<()> {
     stage.save(system::CATALOG, &id_text(id), json(doc)?)?;
     Ok(())
+}
+
+fn limit_reached(stage: &Stage<'_>, limit: u32, objects: &str, setting: &str) -> Error {
+    let problem = format!("there are {limit} {objects} and that is the limit");
+    let error = if stage.core.feature_level >= feature::COUNT_LIMIT_ERRORS {
+        CollectionFault::QuotaExceeded.error(format!("{problem}: raise the cluster setting {setting}, or drop one"))
+    } else {
+        Error::too_large(format!("{problem}; delete one first"))
+    };
+    error.with("limit", limit)
 }

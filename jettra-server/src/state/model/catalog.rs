@@ -5,13 +5,14 @@
 //! one write.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use serde::{Deserialize, Serialize};
 
 use super::halt::Halt;
 use super::index::{Index, IndexState};
 use super::options::StoredOptions;
+use super::shared_map::SharedMap;
 use super::{staging_name, system};
 use crate::document::Collation;
 use crate::document::ValueModel;
@@ -32,17 +33,41 @@ pub fn made_at(id: u64) -> u64 {
     id >> 16
 }
 
-/// All databases by name.
+/// All databases by name. A clone is cheap.
 #[derive(Debug, Clone)]
 pub struct Catalog {
-    databases: BTreeMap<DatabaseName, Arc<Database>>,
+    databases: SharedMap<DatabaseName, Arc<Database>>,
     /// The number of collections outside `_system`.
     collections: usize,
     /// The indexes of each collection that has some, oldest first.
-    indexes: BTreeMap<CollectionId, Arc<[Arc<Index>]>>,
+    indexes: SharedMap<CollectionId, Arc<[Arc<Index>]>>,
     /// The options of each collection that has some.
-    options: BTreeMap<CollectionId, StoredOptions>,
+    options: SharedMap<CollectionId, StoredOptions>,
+    /// The collection of each index that is being built or backfilled.
+    builds: SharedMap<CollectionId, CollectionId>,
     definition_bytes: u64,
+}
+
+/// Identifies one version of the catalog without retaining it. The default identifies none.
+#[derive(Debug, Default)]
+pub struct CatalogVersion(Weak<Catalog>);
+
+impl CatalogVersion {
+    /// Moves to `catalog`, and returns whether that is another version.
+    pub(in crate::state) fn update(&mut self, catalog: &Arc<Catalog>) -> bool {
+        // `Arc::make_mut` moves a value that has weak references, so a change always gives another address.
+        let previous = std::mem::replace(&mut self.0, Arc::downgrade(catalog));
+        !previous.ptr_eq(&self.0)
+    }
+}
+
+/// The index that orders the documents of a TTL index by their deadline.
+#[derive(Debug, Clone)]
+pub struct ExpiryIndex {
+    pub id: CollectionId,
+    pub db: DatabaseName,
+    pub col: CollectionName,
+    pub collection: CollectionId,
 }
 
 #[derive(Debug, Clone)]
@@ -50,7 +75,7 @@ pub struct Database {
     pub id: u64,
     pub engine: String,
     pub model: ValueModel,
-    pub collections: BTreeMap<CollectionName, CollectionId>,
+    pub collections: SharedMap<CollectionName, CollectionId>,
 }
 
 /// A document of `_catalog`.
@@ -92,18 +117,21 @@ pub enum CatalogDoc {
 impl Catalog {
     /// A catalog with only `_system`.
     pub fn new() -> Result<Catalog, Halt> {
-        let mut collections = BTreeMap::new();
+        let mut collections = SharedMap::default();
         for (name, id) in system::VISIBLE {
             collections.insert(CollectionName::parse(name).map_err(broken_name)?, id);
         }
         let system =
             Database { id: system::DATABASE, engine: OTHER_ENGINE.to_owned(), model: ValueModel::Json, collections };
-        let name = DatabaseName::parse(SYSTEM_DATABASE).map_err(broken_name)?;
+        let mut databases = SharedMap::default();
+        databases.insert(DatabaseName::parse(SYSTEM_DATABASE).map_err(broken_name)?, Arc::new(system));
+
         Ok(Catalog {
-            databases: BTreeMap::from([(name, Arc::new(system))]),
+            databases,
+            builds: SharedMap::default(),
             collections: 0,
-            indexes: BTreeMap::new(),
-            options: BTreeMap::new(),
+            indexes: SharedMap::default(),
+            options: SharedMap::default(),
             definition_bytes: 0,
         })
     }
@@ -117,7 +145,7 @@ impl Catalog {
             match doc {
                 CatalogDoc::Database { name, engine, model } => {
                     let name = DatabaseName::parse(&name).map_err(broken_name)?;
-                    catalog.insert_database(name.clone(), Database { id, engine, model, collections: BTreeMap::new() });
+                    catalog.insert_database(name.clone(), Database { id, engine, model, collections: SharedMap::default() });
                     names.insert(id, name);
                 }
                 CatalogDoc::Collection { database, name } => collections.push((CollectionId(id), database, name)),
@@ -189,15 +217,24 @@ impl Catalog {
 
     /// Returns false if the database does not exist.
     pub fn insert_collection(&mut self, database: &str, name: CollectionName, id: CollectionId) -> bool {
-        let Some(database) = self.databases.get_mut(database) else { return false };
-        if Arc::make_mut(database).collections.insert(name, id).is_none() {
-            self.collections += 1;
-        }
-        true
+        let previous = self.change_database(database, |database| database.collections.insert(name, id));
+        self.collections += usize::from(previous == Some(None));
+        previous.is_some()
+    }
+
+    /// Returns `None` if the database does not exist.
+    fn change_database<T>(&mut self, name: &str, change: impl FnOnce(&mut Database) -> T) -> Option<T> {
+        let (name, database) = self.databases.iter_from(name).next().filter(|(found, _)| found.as_str() == name)?;
+        let name = name.clone();
+        let mut database = Database::clone(database);
+
+        let result = change(&mut database);
+        self.insert_database(name, database);
+        Some(result)
     }
 
     pub fn remove_collection(&mut self, database: &str, name: &str) -> Option<CollectionId> {
-        let id = Arc::make_mut(self.databases.get_mut(database)?).collections.remove(name)?;
+        let id = self.change_database(database, |database| database.collections.remove(name))??;
         self.collections -= 1;
         Some(id)
     }
@@ -264,32 +301,23 @@ impl Catalog {
 
     /// The collection and index ids of the builds in progress, oldest first.
     pub fn builds(&self) -> Vec<(CollectionId, CollectionId)> {
-        let building = self
-            .all_indexes()
-            .filter(|index| matches!(index.state, IndexState::Building { .. }) || index.backfill.is_some());
-        let mut building: Vec<_> = building.map(|index| (index.collection, index.id)).collect();
-        building.sort_by_key(|(_, id)| *id);
-        building
+        self.builds.iter().map(|(id, collection)| (*collection, *id)).collect()
     }
 
-    /// The database name, collection name, collection id and expiry index id of each TTL index. Staging areas are
-    /// omitted once restores are verified, because their documents must not change.
-    pub fn expiry_indexes(
-        &self,
-        feature_level: u64,
-    ) -> Vec<(DatabaseName, CollectionName, CollectionId, CollectionId)> {
-        let due = |collection| {
-            let kept = self.indexes(collection);
-            kept.iter().filter(|index| index.is_kept()).filter_map(|index| index.due).collect::<Vec<_>>()
-        };
-        let all = self
-            .databases()
-            .flat_map(|(db, database)| database.collections.iter().map(move |(col, id)| (db, col, *id)));
+    /// The expiry indexes, ordered by the names of their collections. Staging areas are omitted once restores are
+    /// verified, because their documents must not change.
+    pub fn expiry_indexes(&self, feature_level: u64) -> Vec<ExpiryIndex> {
         let is_paused = |name: &str| feature_level >= feature::VERIFIED_RESTORES && staging_name(name).is_some();
-        let with = all.filter(|(db, col, id)| {
-            self.indexes.contains_key(id) && !is_paused(db.as_str()) && !is_paused(col.as_str())
-        });
-        with.flat_map(|(db, col, id)| due(id).into_iter().map(move |due| (db.clone(), col.clone(), id, due))).collect()
+
+        let mut all = Vec::new();
+        for (db, database) in self.databases().filter(|(db, _)| !is_paused(db.as_str())) {
+            for (col, &collection) in database.collections.iter().filter(|(col, _)| !is_paused(col.as_str())) {
+                let Some(indexes) = self.indexes.get(&collection) else { continue };
+                let ids = indexes.iter().filter(|index| index.is_kept()).filter_map(|index| index.due);
+                all.extend(ids.map(|id| ExpiryIndex { id, db: db.clone(), col: col.clone(), collection }));
+            }
+        }
+        all
     }
 
     /// Adds an index, or replaces the one with its id.
@@ -300,6 +328,13 @@ impl Catalog {
         if self.index(collection, id).is_none() {
             self.definition_bytes += index.definition.memory_bytes();
         }
+
+        if matches!(index.state, IndexState::Building { .. }) || index.backfill.is_some() {
+            self.builds.insert(id, collection);
+        } else {
+            self.builds.remove(&id);
+        }
+
         let mut indexes: Vec<_> =
             others.iter().filter(|other| other.id != id).cloned().chain([Arc::new(index)]).collect();
         indexes.sort_by_key(|index| index.id);
@@ -308,6 +343,8 @@ impl Catalog {
 
     pub fn remove_index(&mut self, collection: CollectionId, id: CollectionId) {
         self.definition_bytes -= self.index(collection, id).map_or(0, |index| index.definition.memory_bytes());
+        self.builds.remove(&id);
+
         let left: Vec<_> = self.indexes(collection).iter().filter(|index| index.id != id).cloned().collect();
         if left.is_empty() {
             self.indexes.remove(&collection);

@@ -16,6 +16,7 @@
 //! - [`system`]: the system collections. Their documents are in `catalog`, `member`, `user`, `role`, `event`, `audit`,
 //!   `drops`, `cluster` and `settings`
 //! - `progress`: the in-memory progress of maintenance
+//! - `shared_map`: the copy-on-write map of the catalog and the statistics
 
 pub mod audit;
 mod bulk_writes;
@@ -44,6 +45,7 @@ mod retention;
 mod role;
 mod rules;
 mod settings;
+mod shared_map;
 mod staging;
 mod stats;
 pub mod system;
@@ -53,7 +55,7 @@ mod window;
 
 pub use audit::{Audit, AuditDoc};
 pub use bulk_writes::ReplacedVersion;
-pub use catalog::{Catalog, CatalogDoc, DEFAULT_ENGINE, Database, id_text, made_at, options_of_doc, parse_id};
+pub use catalog::{Catalog, CatalogDoc, CatalogVersion, DEFAULT_ENGINE, Database, ExpiryIndex, id_text, made_at, options_of_doc, parse_id};
 pub use chain::{Chain, Fingerprint, NEW_TIMELINE, short_hash};
 pub use change::{Change, Changed, Saves, position_of};
 pub use cluster::{CLUSTER_DOC, ClusterDoc, ClusterIdentity, FEATURE_DOC, FeatureDoc, SETTINGS_DOC, SettingsDoc};
@@ -80,6 +82,7 @@ pub use settings::{
     BACKUP_BACKLOG, BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, SCRAM_VERIFIERS,
     Settings,
 };
+pub use shared_map::SharedMap;
 pub use staging::{RESTORING, Staging, StagingContents, staging_name};
 pub use stats::{Stats, StatsMap};
 pub use user::{BackupUser, Issued, ScramVerifier, TokenDoc, User, UserDoc};

@@ -1,10 +1,10 @@
 //! The count, size and digest of each collection, maintained with every write.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::shared_map::SharedMap;
 use crate::storage::keys::CollectionId;
 
 /// Keys the hash of a document for its collection's digest; never change it: replicas compare digests.
@@ -37,10 +37,16 @@ impl Stats {
         }
     }
 
+    fn minus(self, other: Stats) -> Stats {
+        Stats {
+            count: self.count.wrapping_sub(other.count),
+            bytes: self.bytes.wrapping_sub(other.bytes),
+            digest: self.digest.wrapping_sub(other.digest),
+        }
+    }
+
     pub fn remove(&mut self, id: &str, rev: u64, body: &[u8]) {
-        self.count = self.count.wrapping_sub(1);
-        self.bytes = self.bytes.wrapping_sub(body.len() as u64);
-        self.digest = self.digest.wrapping_sub(hash(id, rev, body));
+        *self = self.minus(Stats { count: 1, bytes: body.len() as u64, digest: hash(id, rev, body) });
     }
 
     /// The stored form: count u64, bytes u64, digest u128, big-endian.
@@ -87,42 +93,34 @@ fn hash(id: &str, rev: u64, body: &[u8]) -> u128 {
     hash.as_bytes().first_chunk().map_or(0, |first| u128::from_be_bytes(*first))
 }
 
-const SHARDS: usize = 64;
-
-/// The stats of all collections. A clone is cheap, and a write after it copies one shard.
-#[derive(Debug, Clone)]
-pub struct StatsMap(Vec<Arc<BTreeMap<CollectionId, Stats>>>);
-
-impl Default for StatsMap {
-    fn default() -> Self {
-        StatsMap(vec![Arc::default(); SHARDS])
-    }
+/// The stats of all collections. A clone is cheap.
+#[derive(Debug, Clone, Default)]
+pub struct StatsMap {
+    by_id: SharedMap<CollectionId, Stats>,
+    total: Stats,
 }
 
 impl StatsMap {
     pub fn get(&self, collection: CollectionId) -> Stats {
-        self.0[shard(collection)].get(&collection).copied().unwrap_or_default()
+        self.by_id.get(&collection).copied().unwrap_or_default()
     }
 
     /// Sets the stats of a collection; those of an empty one are left out.
     pub fn set(&mut self, collection: CollectionId, stats: Stats) {
-        let shard = Arc::make_mut(&mut self.0[shard(collection)]);
-        if stats == Stats::default() {
-            shard.remove(&collection);
-        } else {
-            shard.insert(collection, stats);
-        }
+        let is_empty = stats == Stats::default();
+        let previous = if is_empty { self.by_id.remove(&collection) } else { self.by_id.insert(collection, stats) };
+        self.total = self.total.plus(stats).minus(previous.unwrap_or_default());
+    }
+
+    /// The sum over all collections and indexes.
+    pub fn total(&self) -> Stats {
+        self.total
     }
 
     /// The statistics of all non-empty collections and indexes.
     pub fn all(&self) -> BTreeMap<CollectionId, Stats> {
-        self.0.iter().flat_map(|shard| shard.iter()).map(|(id, stats)| (*id, *stats)).collect()
+        self.by_id.iter().map(|(id, stats)| (*id, *stats)).collect()
     }
-}
-
-fn shard(collection: CollectionId) -> usize {
-    // Ids are a revision and a small number in the low 16 bits.
-    ((collection.0 >> 16) ^ collection.0) as usize % SHARDS
 }
 
 #[cfg(test)]

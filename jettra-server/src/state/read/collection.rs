@@ -84,20 +84,6 @@ impl State {
     pub fn builds(&self) -> Vec<(CollectionId, CollectionId)> {
         self.view().core.catalog.builds()
     }
-
-    /// Whether any document's TTL has passed at `now_ms` of cluster time.
-    pub fn has_overdue(&self, now_ms: u64) -> Result<bool, Halt> {
-        for (_, _, _, due) in self.view().core.catalog.expiry_indexes(self.feature_level()) {
-            let from = self.expiry_cursor(due).unwrap_or_else(|| keys::entry(due, &[], ""));
-            let to = keys::entry(due, &(now_ms + 1).to_be_bytes(), "");
-            for pair in self.store().scan(Bound::Included(from), Bound::Excluded(to)) {
-                if Lives::decode(&pair?.1)?.is_alive() {
-                    return Ok(true);
-                }
-            }
-        }
-        Ok(false)
-    }
 }
 
 impl CollectionView {

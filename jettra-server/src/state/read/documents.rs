@@ -70,7 +70,8 @@ impl State {
 
     /// An estimate of the uncompressed size of all documents and index entries in the store, without history.
     pub fn data_bytes(&self) -> u64 {
-        self.view().stats.all().values().map(|stats| stats.bytes + stats.count * RECORD_OVERHEAD).sum()
+        let total = self.view().stats.total();
+        total.bytes + total.count * RECORD_OVERHEAD
     }
 
     /// Count, bytes and digest of every collection that is not empty, the system's own included, by id.

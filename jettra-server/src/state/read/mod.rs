@@ -17,6 +17,7 @@ mod capped;
 mod changes;
 mod collection;
 mod documents;
+mod expiry;
 mod history;
 mod import;
 mod journal;

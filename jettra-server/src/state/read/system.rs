@@ -13,7 +13,7 @@ use crate::state::apply::{check_caller, outcome_of};
 use crate::state::command::{By, RequestKey};
 use crate::state::machine::State;
 use crate::state::model::{
-    ClusterIdentity, Database, Envelope, Halt, IndexState, MemberDoc, Outcome, RULES, SETTINGS_DOC, Settings, Staging,
+    CatalogVersion, RESTORING, ClusterIdentity, Database, Envelope, Halt, IndexState, MemberDoc, Outcome, RULES, SETTINGS_DOC, Settings, Staging,
     StagingContents, User, UserRole, staging_name, system,
 };
 use crate::state::pins::Pin;
@@ -34,6 +34,26 @@ impl State {
     pub fn list_collections(&self, db: &DatabaseName) -> Vec<CollectionName> {
         let view = self.view();
         view.core.catalog.database(db.as_str()).map(|db| db.collections.keys().cloned().collect()).unwrap_or_default()
+    }
+
+    /// Whether a collection or a view exists.
+    pub(crate) fn has_collection(&self, db: &DatabaseName, col: &CollectionName) -> bool {
+        self.view().core.catalog.collection(db.as_str(), col.as_str()).is_some()
+    }
+
+    /// The collections of a database that are staging areas.
+    pub(crate) fn staging_collections(&self, db: &DatabaseName) -> Vec<CollectionName> {
+        let view = self.view();
+        let Some(database) = view.core.catalog.database(db.as_str()) else { return Vec::new() };
+
+        let names = database.collections.iter_from(RESTORING).map(|(name, _)| name);
+        let candidates = names.take_while(|name| name.as_str().starts_with(RESTORING));
+        candidates.filter(|name| staging_name(name.as_str()).is_some()).cloned().collect()
+    }
+
+    /// Moves `known` to the current catalog, and returns whether the catalog has changed.
+    pub(crate) fn has_catalog_changed(&self, known: &mut CatalogVersion) -> bool {
+        known.update(&self.view().core.catalog)
     }
 
     /// The id of a database. It survives a rename and is never reused.

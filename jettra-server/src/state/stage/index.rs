@@ -23,7 +23,7 @@ impl Stage<'_> {
         // The length of an id fits into 16 bits.
         spans.id_length = id.len() as u16;
         self.count_entry(index, &place, id, Stats::add);
-        self.rewind_expiry_cursor(index, &place);
+        self.expiry_cursors.record_entry(index, &place);
         self.gaps.fill(&place);
         self.redo.record(EffectKind::Enter, index, id, key);
         self.put(place, spans.encode());
@@ -42,18 +42,11 @@ impl Stage<'_> {
         }
     }
 
-    /// Keeps the expiry cursor at or before a new entry.
-    fn rewind_expiry_cursor(&mut self, index: CollectionId, place: &[u8]) {
-        if let Some(due) = self.expiry_cursors.get_mut(&index).filter(|due| *place < due[..]) {
-            *due = place.to_vec();
-        }
-    }
-
     /// Adds an index entry without a lookup. The entry must never have existed.
     pub fn enter_first(&mut self, index: CollectionId, key: &[u8], id: &str) {
         let place = keys::entry(index, key, id);
         self.count_entry(index, &place, id, Stats::add);
-        self.rewind_expiry_cursor(index, &place);
+        self.expiry_cursors.record_entry(index, &place);
         self.gaps.fill(&place);
         self.redo.record(EffectKind::Enter, index, id, key);
         // The length of an id fits into 16 bits.

@@ -5,6 +5,7 @@
 //! `queue` evicts system records.
 
 mod backlog;
+mod expiry;
 mod gaps;
 mod history;
 mod index;
@@ -30,6 +31,7 @@ use crate::planted::{self, Bug};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store, as_slice, is_empty_range};
 
+pub use expiry::{ExpirySchedule, expiry_key};
 pub use gaps::Gaps;
 pub use queue::Queue;
 pub use scan_cache::ScanCache;
@@ -104,7 +106,7 @@ pub struct Stage<'a> {
     /// The last entry that was removed from each queue. A search starts there to skip the engine's tombstones.
     pub queue_fronts: BTreeMap<CollectionId, String>,
     /// The first entry of each expiry index that may be live. A search starts there to skip dead entries.
-    pub expiry_cursors: BTreeMap<CollectionId, Vec<u8>>,
+    pub expiry_cursors: ExpirySchedule,
     /// Stretches of indexes that are known to have no live entry.
     pub gaps: Gaps,
     /// The documents of recently scanned collections.
@@ -181,7 +183,7 @@ impl<'a> Stage<'a> {
             scrub: None,
             scrub_before: None,
             queue_fronts: BTreeMap::new(),
-            expiry_cursors: BTreeMap::new(),
+            expiry_cursors: ExpirySchedule::default(),
             gaps: Gaps::default(),
             scan_cache: ScanCache::default(),
             first_entry: None,
