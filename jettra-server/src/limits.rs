@@ -27,6 +27,10 @@ pub const LEADER_ROUND: Duration = Duration::from_secs(2);
 /// How long confirming the leader may take on any node, whoever waits: two such rounds, and the way.
 pub const CONFIRMING: Duration = Duration::from_secs(5);
 
+/// The default of `RequestTimeoutMs`.
+pub const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Stands for the absence of a time limit.
+pub const UNLIMITED: Duration = Duration::from_hours(10 * 365 * 24);
 /// How long a request may ask to wait at most (`timeout=`).
 pub const TIMEOUT: Duration = Duration::from_secs(600);
 /// A connection that sends no complete head for so long is closed.
@@ -109,6 +113,8 @@ pub const PEER_FIRST_CONTACT: Duration = Duration::from_secs(15);
 
 /// Open cursors of one node, and likewise its open change streams.
 pub const CURSORS: usize = 20_000;
+/// The change streams of drivers that read the change log concurrently. The others wait.
+pub const CHANGE_READERS: usize = 8;
 /// A cursor that is not read for this long is closed.
 pub const CURSOR_IDLE: Duration = Duration::from_secs(10 * 60);
 /// The estimated memory of a parsed pipeline or expression for each byte of its JSON.

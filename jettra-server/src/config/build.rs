@@ -13,6 +13,7 @@ use super::types::is_loopback;
 use super::values::{FileText, Flags, Values};
 use super::{Config, ConfigError, Loaded, LogFormat, NodeUrl, Secret};
 use crate::storage::EngineKind;
+use crate::sys::fd_limit;
 
 const DEFAULT_PORT: u16 = 8080;
 /// The default of `DrainMs` in a cluster: enough for a readiness probe that runs every second.
@@ -65,6 +66,7 @@ fn default_cache_bytes(engine: EngineKind) -> usize {
 pub(super) fn defaults() -> Config {
     let memory = crate::sys::host_metrics::memory_limit().unwrap_or(0);
     let timings = Timings::default();
+    let max_connections = fd_limit::default_connections(memory, fd_limit::limit());
     Config {
         host: "0.0.0.0".to_owned(),
         port: DEFAULT_PORT,
@@ -97,13 +99,14 @@ pub(super) fn defaults() -> Config {
         election_min: timings.election_min,
         election_max: timings.election_max,
         inactive_after: timings.inactive_after,
-        request_timeout: Duration::from_secs(10),
+        request_timeout: crate::limits::REQUEST_TIMEOUT,
+        mongo_max_time: Duration::ZERO,
         send_timeout: Duration::from_secs(30),
         slow_query: Duration::from_millis(100),
         drain: Duration::ZERO,
         max_body_bytes: 16 * MIB,
-        max_connections: 1_000,
-        max_connections_per_address: 500,
+        max_connections,
+        max_connections_per_address: max_connections.div_ceil(2),
         max_in_flight_bytes: 64 * MIB,
         max_answer_bytes: 128 * MIB,
         query_memory_bytes: (memory / 4).max(128 * MIB),
@@ -164,6 +167,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         election_max: timings.election_max,
         inactive_after: timings.inactive_after,
         request_timeout: milliseconds(values, keys::REQUEST_TIMEOUT_MS, default.request_timeout)?,
+        mongo_max_time: milliseconds(values, keys::MONGO_MAX_TIME_MS, default.mongo_max_time)?,
         send_timeout: milliseconds(values, keys::SEND_TIMEOUT_MS, default.send_timeout)?,
         slow_query: milliseconds(values, keys::SLOW_QUERY_MS, default.slow_query)?,
         drain: milliseconds(values, keys::DRAIN_MS, default_drain)?,

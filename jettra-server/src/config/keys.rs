@@ -106,6 +106,8 @@ keys! {
         "Show a member as INACTIVE after this many milliseconds without contact [default: 3000]";
     REQUEST_TIMEOUT_MS = "RequestTimeoutMs", "JETTRA_REQUEST_TIMEOUT_MS", Some("request-timeout-ms"), Kind::Number(100..=MS_MAX),
         "Timeout in milliseconds for requests that do not specify one [default: 10000]";
+    MONGO_MAX_TIME_MS = "MongoMaxTimeMs", "JETTRA_MONGO_MAX_TIME_MS", Some("mongo-max-time-ms"), Kind::Number(0..=24 * MS_MAX),
+        "Time limit in milliseconds for a driver's queries, writes and index builds without maxTimeMS; 0 is no limit [default: 0]";
     SEND_TIMEOUT_MS = "SendTimeoutMs", "JETTRA_SEND_TIMEOUT_MS", Some("send-timeout-ms"), Kind::Number(100..=MS_MAX),
         "Close a connection if the client reads no response data for this many milliseconds [default: 30000]";
     SLOW_QUERY_MS = "SlowQueryMs", "JETTRA_SLOW_QUERY_MS", Some("slow-query-ms"), Kind::Number(0..=MS_MAX),
@@ -115,7 +117,7 @@ keys! {
     MAX_BODY_BYTES = "MaxBodyBytes", "JETTRA_MAX_BODY_BYTES", Some("max-body-bytes"), Kind::Number(1_024..=1 << 30),
         "Maximum size of a request body in bytes [default: 16777216]";
     MAX_CONNECTIONS = "MaxConnections", "JETTRA_MAX_CONNECTIONS", Some("max-connections"), Kind::Number(16..=1_000_000),
-        "Maximum number of concurrent connections [default: 1000]";
+        "Maximum number of concurrent connections [default: one per 160 KiB of the container's or machine's memory, within the limit on open files, from 1000 to 50000]";
     MAX_CONNECTIONS_PER_ADDRESS = "MaxConnectionsPerAddress", "JETTRA_MAX_CONNECTIONS_PER_ADDRESS", Some("max-connections-per-address"), Kind::Number(1..=1_000_000),
         "Maximum number of concurrent connections from one remote address [default: half of MaxConnections]";
     MAX_IN_FLIGHT_BYTES = "MaxInFlightBytes", "JETTRA_MAX_IN_FLIGHT_BYTES", Some("max-in-flight-bytes"), Kind::Number(1_024..=BYTES_MAX),

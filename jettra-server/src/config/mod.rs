@@ -109,6 +109,9 @@ pub struct Config {
     /// How long a request may take that names no `timeout=`.
     #[serde(rename = "RequestTimeoutMs", serialize_with = "milliseconds")]
     pub request_timeout: Duration,
+    /// The default of a driver's `maxTimeMS`; zero for no limit.
+    #[serde(rename = "MongoMaxTimeMs", serialize_with = "milliseconds")]
+    pub mongo_max_time: Duration,
     /// How long a client may take nothing of its answer before it is cut off.
     #[serde(rename = "SendTimeoutMs", serialize_with = "milliseconds")]
     pub send_timeout: Duration,

@@ -178,6 +178,7 @@ impl Request {
             transaction: query.non_empty("tx"),
             read_options: query.read_options(),
             idempotency_key: Ok(None),
+            work_deadline: None,
             max_bson_bytes: None,
         };
         let mut request = Request { method, path, query, headers, body, upload: Mutex::default(), origin, context };

@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
@@ -14,18 +13,15 @@ use tokio_util::sync::CancellationToken;
 use super::client::{Client, Login};
 use super::failure::{self, Recovery};
 use super::frame::{HEADER_BYTES, Header, Message};
+use super::memory::{reserve_growth, reserve_message, reserve_reply};
 use super::server::Server;
 use super::{dispatch, monitoring};
 use crate::auth::{FarEnd, Origin};
-use crate::error::{Error, Result};
+use crate::error::Error;
 use crate::limits;
 use crate::net::acceptor::Accepted;
 use crate::net::connection::Wire;
-use crate::service::quotas::QuotaPermit;
-use crate::service::response_budget::{self, SMALL_RESPONSE_BYTES};
 
-/// Messages up to this size need neither a login nor a part of the memory budget.
-const SMALL_MESSAGE_BYTES: usize = 16 << 10;
 /// This much of a reply is copied after its header. For the rest, a second write costs less than the copy.
 const COPIED_REPLY_BYTES: usize = 128 << 10;
 const READ_BUFFER_BYTES: usize = 4 << 10;
@@ -74,7 +70,7 @@ async fn converse(
         }
         let header = Header::parse(&head).map_err(io::Error::other)?;
         let asking = client.connection.asks(None);
-        let memory = match reserve(server, client, head.len() + header.body_bytes).await {
+        let memory = match reserve_message(server, client, head.len() + header.body_bytes).await {
             Ok(memory) => memory,
             Err(error) => return reject(&mut stream, &header, error).await,
         };
@@ -86,6 +82,11 @@ async fn converse(
             Ok(message) => message,
             Err(error) => return reject(&mut stream, &header, error).await,
         };
+        let growth = match reserve_growth(server, &body).await {
+            Ok(growth) => growth,
+            Err(error) => return reject(&mut stream, &header, error).await,
+        };
+
         // A monitor counts as idle, and holds no part of the memory budget.
         if let Some(interval) = monitoring::reply_interval(server, &message).filter(|_| memory.is_none()) {
             drop(asking);
@@ -101,20 +102,9 @@ async fn converse(
             server.counters.bytes_out.add(frame.len() + reply.len() - copied);
             let mut reply = Some(reply).filter(|reply| reply.len() > copied).unwrap_or_default();
             reply.shrink_to_fit();
-            drop((body, memory));
+            drop((body, memory, growth));
             // The command has run, so a reply that does not fit is replaced by a closed connection, not by an error.
-            let is_large = frame.len() > SMALL_RESPONSE_BYTES;
-            let _memory = match is_large {
-                true => Some(
-                    server
-                        .service
-                        .response_budget
-                        .acquire(frame.len() + reply.len(), response_budget::MAX_WAIT)
-                        .await
-                        .map_err(io::Error::other)?,
-                ),
-                false => None,
-            };
+            let _memory = reserve_reply(server, frame.len() + reply.len()).await.map_err(io::Error::other)?;
             stream.write_all(&frame).await?;
             stream.write_all(reply.get(copied..).unwrap_or_default()).await?;
             stream.flush().await?;
@@ -150,31 +140,6 @@ async fn serve_monitor(
             return Ok(());
         }
     }
-}
-
-/// Reserves the memory for a message before it is read.
-async fn reserve(
-    server: &Server,
-    client: &Client,
-    bytes: usize,
-) -> Result<Option<(OwnedSemaphorePermit, QuotaPermit)>> {
-    if bytes <= SMALL_MESSAGE_BYTES {
-        return Ok(None);
-    }
-    let (service, limit) = (&server.service, server.max_message_bytes());
-    if bytes > limit {
-        return Err(Error::too_large(format!("the message has {bytes} bytes, and the limit is {limit}")));
-    }
-    let kib = bytes.div_ceil(1024).min(service.config.max_in_flight_bytes / 1024);
-    let quota =
-        service.quotas.bodies.acquire(&client.principal(service).await?, kib, service.config.request_timeout).await?;
-    let permit =
-        timeout(service.config.request_timeout, service.request_budget.clone().acquire_many_owned(kib as u32)).await;
-    let permit = permit
-        .ok()
-        .and_then(Result::ok)
-        .ok_or_else(|| Error::busy("in-flight requests use all of their memory budget: try again in a moment"))?;
-    Ok(Some((permit, quota)))
 }
 
 /// Answers a message that was not executed, and ends the connection, since the next message cannot be found.

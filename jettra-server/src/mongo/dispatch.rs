@@ -21,9 +21,9 @@ use crate::cluster::{AssumedModels, Call};
 use crate::document::ValueModel;
 use crate::document::extended::Typed;
 use crate::document::place::cut;
-use crate::error::Result;
-use crate::limits;
+use crate::error::{Error, Result};
 use crate::service::{Context, ReadLevel, ReadOptions, access, transactions};
+use crate::{limits, transaction};
 
 /// Writes the times of a reply. The signature is empty, because the node ignores the cluster times that clients send.
 fn write_times(out: &mut Writer, operation: ClusterTime, latest: ClusterTime) {
@@ -134,6 +134,11 @@ async fn run(
         return Err(unsupported(format_args!("the document sequence {}", cut(name))));
     }
     let mut context = context(server, client, (command, fields), principal, is_transaction)?;
+    // No client waits for such a query, so a disconnect cannot end it.
+    if !message.wants_reply && command.kind != Kind::Write {
+        context.work_deadline = context.work_deadline.min(Some(Instant::now() + limits::SCAN));
+    }
+
     match (&session, command.kind) {
         (Some(session), Kind::Read | Kind::Write) if is_transaction => {
             let first_write = || first_write::identify(fields, message);
@@ -157,12 +162,19 @@ async fn run(
     {
         transactions::abandon(service, &request.context, id).await;
     }
-    let is_late = |error: &_| request.context.has_timeout && Cause::of(error) == Cause::TIMEOUT;
-    result.map_err(|error| match is_late(&error) {
-        // Programs match on MongoDB's words.
-        true => fail(Cause::MAX_TIME_EXPIRED, format!("operation exceeded time limit: {}", error.message())),
-        false => error,
-    })
+    result.map_err(|error| name_time_limit(&request.context, error))
+}
+
+/// Reports the end of `maxTimeMS` or of its default with the code that drivers do not retry.
+fn name_time_limit(context: &Context, error: Error) -> Error {
+    let is_late = context.has_timeout || context.work_deadline.is_some_and(|deadline| deadline <= Instant::now());
+    if !is_late || Cause::of(&error) != Cause::TIMEOUT {
+        return error;
+    }
+
+    let default = if context.has_timeout { "" } else { " (its default is the node's MongoMaxTimeMs)" };
+    // Programs match on MongoDB's words.
+    fail(Cause::MAX_TIME_EXPIRED, format!("operation exceeded time limit{default}: {}", error.message()))
 }
 
 /// Calls the handler, and updates the counters.
@@ -215,8 +227,13 @@ fn context(
 ) -> Result<Context> {
     // For `getMore`, the limit is the time to wait for changes.
     let limit = fields.count("maxTimeMS")?.filter(|ms| *ms > 0 && command.name != "getMore");
-    let timeout =
-        limit.map_or(server.service.config.request_timeout, |ms| Duration::from_millis(ms as u64).min(limits::TIMEOUT));
+    let limit = limit.map(|ms| Duration::from_millis(ms as u64));
+    let config = &server.service.config;
+    let max_work = if is_transaction { transaction::LONGEST } else { limits::UNLIMITED };
+    let default_limit = Some(config.mongo_max_time).filter(|limit| !limit.is_zero());
+    let work_time = limit.or(default_limit).unwrap_or(max_work).min(max_work);
+    let timeout = limit.map_or(config.request_timeout, |limit| limit.min(limits::TIMEOUT));
+
     let call = Call {
         principal: principal.name.clone(),
         by: principal.by(),
@@ -241,6 +258,7 @@ fn context(
         principal,
         call,
         has_timeout: limit.is_some(),
+        work_deadline: Some(Instant::now() + work_time),
         transaction: None,
         read_options: Ok(read_options),
         idempotency_key: Ok(None),

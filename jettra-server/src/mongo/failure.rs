@@ -3,7 +3,7 @@
 use jettra_client::wire::ErrorCode;
 
 use super::encode::Writer;
-use super::{duplicate_key, expression_codes};
+use super::{advice, duplicate_key, expression_codes};
 use crate::document::extended::Typed;
 use crate::document::index_fault::IndexFault;
 use crate::document::{ValueModel, json, update};
@@ -87,6 +87,7 @@ causes! {
     TOO_LARGE = "too_large", 10334, "BSONObjectTooLarge";
     DUPLICATE_KEY = "duplicate_key", 11000, "DuplicateKey";
     INTERRUPTED = "interrupted", 11601, "Interrupted";
+    QUOTA_EXCEEDED = CollectionFault::QuotaExceeded.id(), 12501, "QuotaExceeded";
     OUT_OF_DISK = "out_of_disk", 14031, "OutOfDiskSpace";
     UNKNOWN_STAGE = ValueFault::UnknownStage.id(), 40324, "Location40324";
     NO_RECOVERY_TOKEN = "no_recovery_token", 50940, "Location50940";
@@ -220,7 +221,7 @@ pub fn write_error(out: &mut Writer, error: &Error, namespace: &str) {
             let stage = error.location().and_then(|path| path.rsplit('.').next()).unwrap_or_default();
             out.string("errmsg", &format!("Unrecognized pipeline stage name: '{stage}' ({})", error.message()));
         }
-        _ => out.string("errmsg", error.message()),
+        _ => out.string("errmsg", &advice::for_driver(error.message())),
     }
 }
 

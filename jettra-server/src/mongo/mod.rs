@@ -3,14 +3,16 @@
 //! Each node presents itself as a router, since it forwards writes and serves linearizable reads, or as a member of a
 //! replica set (`topology`).
 //!
-//! - `listener`, `connection`: accepting connections, and the messages of one
+//! - `listener`, `connection`: accepting connections, and the messages of one; `memory`: their budgets
 //! - `server`, `client`, `stream_state`: the state of the node, of a connection and of a change stream; `counters`: statistics
 //! - `frame`: OP_MSG and OP_QUERY; `monitoring`: streamed replies to `hello`; `cluster_time`: log indexes as times
 //! - `decode`, `encode`: from BSON to the JSON of a value model, and back; `batch`: the rows of a reply
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
 //! - `first_write`: identifies the write that begins a transaction
 //! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`, `duplicate_key`: error codes and labels
+//! - `advice`: the remedies in error messages
 
+mod advice;
 mod batch;
 mod client;
 mod cluster_time;
@@ -27,6 +29,7 @@ mod fields;
 mod first_write;
 mod frame;
 mod listener;
+mod memory;
 mod monitoring;
 mod request;
 mod server;

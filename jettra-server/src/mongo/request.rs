@@ -1,5 +1,7 @@
 //! A command as its handler sees it, and the handler's reply.
 
+use std::time::{Duration, Instant};
+
 use bson::{RawBsonRef, RawDocument};
 
 use super::client::Client;
@@ -13,7 +15,12 @@ use crate::dialect::Operation;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::service::execute::{Delivery, Outcome, execute};
-use crate::service::{Context, Namespace, Service, catalog};
+use crate::service::{Context, Namespace, Service, catalog, tail};
+
+/// How long `getMore` waits for new data by default.
+const DEFAULT_WAIT: Duration = Duration::from_secs(1);
+/// Default waits end at multiples of this interval, so that one wakeup of the node serves many idle cursors.
+const WAIT_ALIGNMENT_MS: u64 = 50;
 
 /// A command.
 pub struct Request<'a> {
@@ -30,6 +37,15 @@ impl<'a> Request<'a> {
     /// Executes an operation whose result is not a cursor.
     pub async fn execute(&self, db: DatabaseName, model: ValueModel, operation: Operation<'_>) -> Result<Outcome> {
         execute(self.service, &self.context, (db, model), operation, Delivery::Whole).await
+    }
+
+    /// The time until which a `getMore` on a change stream or a tailable cursor waits for data.
+    pub fn await_deadline(&self) -> Result<Instant> {
+        if let Some(ms) = self.fields.count("maxTimeMS")? {
+            return Ok(Instant::now() + Duration::from_millis(ms as u64).min(tail::MAX_WAIT));
+        }
+        let end_ms = (self.server.started.elapsed() + DEFAULT_WAIT).as_millis() as u64 + 1;
+        Ok(self.server.started + Duration::from_millis(end_ms.next_multiple_of(WAIT_ALIGNMENT_MS)))
     }
 
     pub fn database(&self) -> Result<DatabaseName> {

@@ -13,6 +13,7 @@ use super::tail_state::TailableCursor;
 use super::topology::ReplicaSet;
 use crate::service::Service;
 use crate::service::cursors::Registry;
+use crate::service::response_budget::ResponseBudget;
 
 /// The interval at which the node looks for a leader.
 const TICK: Duration = Duration::from_millis(100);
@@ -32,6 +33,10 @@ pub struct Server {
     pub transactions: Transactions,
     pub streams: Registry<ChangeStream>,
     pub tails: Registry<TailableCursor>,
+    /// The memory of finished replies that wait for a part of `MaxAnswerBytes`.
+    pub waiting_replies: ResponseBudget,
+    /// The memory by which messages grow unusually as JSON.
+    pub message_growth: ResponseBudget,
     pub started: Instant,
     /// Tells drivers that the node has restarted.
     pub process_id: ObjectId,
@@ -43,6 +48,10 @@ impl Server {
         Server {
             replica_set: ReplicaSet::of(&service),
             counters: Counters::default(),
+            waiting_replies: ResponseBudget::new(
+                service.config.query_memory_bytes.max(2 * service.config.max_answer_bytes),
+            ),
+            message_growth: ResponseBudget::new(service.config.max_in_flight_bytes),
             service,
             transactions: Transactions::default(),
             streams: Registry::default(),

@@ -8,6 +8,7 @@ use super::fields::Fields;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Result;
 use crate::query::logical::Pipeline;
+use crate::service::changes::Poller;
 
 /// A position in a stream.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -65,6 +66,7 @@ pub enum PreImage {
 pub struct ChangeStream {
     pub db: DatabaseName,
     pub col: Option<CollectionName>,
+    pub poller: Poller,
     pub pipeline: Pipeline,
     pub full_document: FullDocument,
     pub pre_image: PreImage,

@@ -2,10 +2,11 @@
 
 use crate::dialect::Find;
 use crate::service::Namespace;
-use crate::service::tail::TailPosition;
+use crate::service::tail::{Tail, TailPosition};
 
 pub struct TailableCursor {
     pub namespace: Namespace,
+    pub tail: Tail,
     /// Its offset and limit count down.
     pub find: Find,
     /// `None` before the first batch.

@@ -6,7 +6,7 @@ use std::os::fd::AsRawFd;
 use std::sync::Arc;
 use std::time::Duration;
 
-use socket2::SockRef;
+use socket2::{SockRef, TcpKeepalive};
 use tokio::net::TcpStream;
 
 use super::listener::Listener;
@@ -17,6 +17,8 @@ use crate::sys::log_limiter::LogLimiter;
 /// The unsent bytes of a response that the kernel buffers. With more, a slow client would seem to read nothing for a long
 /// time, and then much at once.
 const UNSENT_BYTES: u32 = 32 << 10;
+/// The idle time after which the kernel probes a client, so that a query does not outlive the machine that sent it.
+const KEEPALIVE: Duration = Duration::from_secs(120);
 const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(50);
 
 /// A listener, and the connection slots that it shares with the node's other listeners.
@@ -102,6 +104,7 @@ impl Acceptor {
         let socket = SockRef::from(&stream);
         let options = stream.set_nodelay(true).and_then(|()| socket.set_tcp_notsent_lowat(UNSENT_BYTES));
         // A client that has vanished sends no reset.
+        let options = options.and_then(|()| socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE)));
         if let Err(e) = options.and_then(|()| socket.set_tcp_user_timeout(Some(self.send_timeout))) {
             tracing::debug!(error = %e, "failed to set the options of a connection");
         }

@@ -15,7 +15,7 @@ use tokio::net::{TcpListener, TcpStream};
 use crate::peers::listeners_at;
 
 /// Connections that may wait in the kernel's queue.
-const BACKLOG: i32 = 1024;
+const BACKLOG: i32 = 4096;
 /// Tries to find a port that is free in both families, where any port will do.
 const TRIES: usize = 16;
 

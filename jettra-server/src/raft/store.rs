@@ -253,6 +253,7 @@ impl StateStore {
         }
         let (before, old) = std::mem::replace(&mut *self.current.write(), (generation, state));
         let used = Arc::downgrade(old.store());
+        old.feed().close();
         drop(old);
         fresh.store = None;
         remove_later(self.dir.join(before.to_string()), used);

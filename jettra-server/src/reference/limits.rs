@@ -70,8 +70,8 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
     ("Queries", &[
         ("Concurrent queries per node", Count(Reported("queries"))),
         ("Concurrent queries per node and user", Count(Reported("queriesOfOneUser"))),
-        ("Default timeout of a query", Time(Reported("querySeconds"))),
-        ("Duration of any query", time(limits::SCAN)),
+        ("Default timeout of a query over HTTP", Time(Reported("querySeconds"))),
+        ("Duration of a query over HTTP, or while the disk is full", time(limits::SCAN)),
         ("Memory of a query for data that cannot be spilled, such as one group; at most half of `QueryMemoryBytes`", Bytes(Reported("queryMemoryBytes"))),
         ("Size of a pipeline with the values of `let` in place of its variables", Bytes(Private("query/logical/bind.rs", "MAX_BOUND_BYTES"))),
         ("Running operations that are listed for each node, oldest first", Count(size(crate::limits::LISTED_OPERATIONS))),
@@ -115,7 +115,8 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
     ]),
     ("Transactions", &[
         ("Open transactions per node", Count(Reported("transactions"))),
-        ("Memory of all transactions of a node", Bytes(Private("transaction/mod.rs", "BYTES"))),
+        ("Memory of all transactions of a node, and of the index entries of one", Bytes(Private("transaction/memory.rs", "MAX_BYTES"))),
+        ("Further memory for statements that have already started", Bytes(Private("transaction/memory.rs", "HEADROOM_BYTES"))),
         ("Idle time of a transaction", Time(Reported("transactionIdleSeconds"))),
         ("Lifetime of a transaction", Time(Reported("transactionSeconds"))),
         ("Documents written", Count(Reported("transactionWrites"))),
@@ -147,6 +148,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Idle time of a cursor", time(limits::CURSOR_IDLE)),
         ("Documents in one message", Count(Private("mongo/frame.rs", "MAX_DOCUMENTS"))),
         ("Size of a message before login", Bytes(Private("mongo/connection.rs", "SMALL_MESSAGE_BYTES"))),
+        ("Change streams that read the change log concurrently", Count(Private("limits.rs", "CHANGE_READERS"))),
         ("Sessions whose last transaction a node remembers", Count(Private("mongo/sessions.rs", "MAX_SESSIONS"))),
     ]),
     ("Import, export and backup", &[

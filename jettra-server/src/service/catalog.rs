@@ -11,7 +11,7 @@ use crate::document::names::SYSTEM_DATABASE;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::error::Result;
-use crate::state::Op;
+use crate::state::{Op, State};
 
 /// Lists the databases that the user may see.
 pub async fn databases(service: &Service, context: &Context) -> Result<(Vec<DatabaseInfo>, u64)> {

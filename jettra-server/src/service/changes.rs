@@ -1,17 +1,19 @@
 //! The change feed for clients that poll: each request returns the changes after a position, or waits for some.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
+use futures_util::FutureExt as _;
 use jettra_client::wire::{ErrorCode, Position};
+use tokio::sync::OwnedSemaphorePermit;
 
+use super::response_budget::MAX_WAIT;
 use super::{Context, Service, access};
+use crate::cluster::Stop;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
-use crate::state::{Change, Changed, Changes, ChangesLimit};
+use crate::state::{Change, Changed, Changes, ChangesLimit, Scope, Subscription, Unread};
 
 const STEP: ChangesLimit = ChangesLimit { records: 1_024, bytes: 1 << 20 };
-/// The pause before looking again, so that writes to other collections do not wake a request for each of them.
-const PAUSE: Duration = Duration::from_millis(5);
 
 /// The position after every write that was acknowledged before this call.
 ///
@@ -37,53 +39,126 @@ pub async fn position_at(service: &Service, second: u64, rev: u64) -> Result<Pos
     Ok(Position::after(first.saturating_sub(1)))
 }
 
-/// The next changes of a collection or a whole database, and the position up to which there are no others. Waits for one
-/// until `until`.
-///
-/// # Errors
-/// `compacted` if the changes after `after` are no longer kept; `unauthorized` if the user changes during the wait.
-pub async fn poll(
-    service: &Service,
-    context: &Context,
-    (db, col): (&DatabaseName, Option<&CollectionName>),
-    mut after: Position,
-    until: Instant,
-) -> Result<(Vec<Changed>, Position)> {
-    access::check_read(&context.principal, db)?;
-    let (is_restricted, watched) = (context.principal.databases.is_some(), db.as_str());
-    loop {
-        let (db, col) = (db.clone(), col.cloned());
+/// A client's subscription to a collection or a database, which lasts across its requests.
+pub struct Poller {
+    db: DatabaseName,
+    scope: Scope,
+    subscription: Subscription,
+}
+
+/// The result of [`Poller::poll`].
+pub struct Polled {
+    pub changes: std::vec::IntoIter<Changed>,
+    /// There are no other changes up to this position.
+    pub through: Position,
+    /// Limits the number of requests that hold documents. Drop it before the next poll.
+    _permit: Option<OwnedSemaphorePermit>,
+}
+
+impl Polled {
+    fn empty(through: Position) -> Self {
+        Polled { changes: Vec::new().into_iter(), through, _permit: None }
+    }
+}
+
+impl Poller {
+    pub fn new(db: &DatabaseName, col: Option<&CollectionName>) -> Self {
+        let scope = Scope { db: db.to_string(), col: col.map(ToString::to_string) };
+        let mut subscription = Subscription::default();
+        subscription.add(scope.clone());
+        Poller { db: db.clone(), scope, subscription }
+    }
+
+    /// Waits until there may be a change after `after`, but not beyond `until`. It does not read the log.
+    ///
+    /// # Errors
+    /// `unauthorized` if the user changes, and `unavailable` if the node stops.
+    pub async fn wait(
+        &mut self,
+        service: &Service,
+        context: &Context,
+        after: Position,
+        until: Instant,
+    ) -> Result<Unread> {
+        access::check_read(&context.principal, &self.db)?;
+        let mut stop = service.cluster.stopped();
+        loop {
+            let state = service.cluster.state()?;
+            access::Grant::of(&context.principal).check(&state)?;
+            let unread = self.subscription.unread(state.feed(), after);
+            if matches!(unread, Unread::Range { .. }) || Instant::now() >= until {
+                return Ok(unread);
+            }
+            drop(state);
+
+            tokio::select! {
+                biased;
+                () = tokio::time::sleep_until(until.into()) => {}
+                () = self.subscription.changed() => {}
+                _ = stop.wait_for(|stop| *stop != Stop::Running) => {
+                    return Err(Error::unavailable("this node is stopping: use another node"));
+                }
+            }
+        }
+    }
+
+    /// The next changes after `after`. Waits for one until `until`.
+    ///
+    /// # Errors
+    /// `compacted` if they are no longer retained, and those of [`Self::wait`].
+    pub async fn poll(
+        &mut self,
+        service: &Service,
+        context: &Context,
+        mut after: Position,
+        until: Instant,
+    ) -> Result<Polled> {
+        loop {
+            let polled = match self.wait(service, context, after, until).await? {
+                Unread::Nothing { through } => return Ok(Polled::empty(through)),
+                Unread::Range { after, upto } => self.read(service, context, after, upto).boxed().await?,
+            };
+            if polled.changes.len() > 0 || Instant::now() >= until {
+                return Ok(polled);
+            }
+            after = polled.through;
+        }
+    }
+
+    /// Reads one step of the log, or nothing if memory stays short.
+    async fn read(&self, service: &Service, context: &Context, after: Position, upto: u64) -> Result<Polled> {
+        let Ok(Ok(permit)) = tokio::time::timeout(MAX_WAIT, service.change_readers.clone().acquire_owned()).await
+        else {
+            return Ok(Polled::empty(after));
+        };
+        // Responses that wait for memory go first, because one large document may become a response for every stream.
+        if service.response_budget.acquire(1, MAX_WAIT).await.is_err() {
+            return Ok(Polled::empty(after));
+        }
+
+        let scope = self.scope.clone();
+        let is_restricted = context.principal.databases.is_some();
         let read = service.read_state(move |state| {
-            let applied = state.applied();
-            let wanted = |other_db: &str, other_col: &str| {
-                other_db == db.as_str() && col.as_ref().is_none_or(|col| other_col == col.as_str())
-            };
+            let wanted = |db: &str, col: &str| scope.covers(db, col);
             let changes = match is_restricted {
-                true => state.changes_within(db.as_str(), after, applied.rev, wanted, STEP)?,
-                false => state.changes(after, applied.rev, wanted, STEP)?,
+                true => state.changes_within(&scope.db, after, upto, wanted, STEP)?,
+                false => state.changes(after, upto, wanted, STEP)?,
             };
-            Ok((changes, applied))
+            Ok((changes, permit))
         });
-        let (Changes::Run { mut changes, mut through }, applied) = read.await? else {
+        let (Changes::Run { mut changes, mut through }, permit) = read.await? else {
             return Err(Error::new(
                 ErrorCode::Compacted,
                 "the changes after this position are no longer kept: read the documents again, and watch from then on",
             ));
         };
+
         // After the read, so that no change that follows a revocation is returned.
         access::Grant::of(&context.principal).check(&service.cluster.state()?)?;
         // A database that gets the watched name is not a change of the watched one.
-        changes.retain(|changed| changed.db == watched);
+        changes.retain(|changed| changed.db == self.scope.db);
         merge_replacements(&mut changes, &mut through);
-        after = through;
-        let left = until.saturating_duration_since(Instant::now());
-        if !changes.is_empty() || left.is_zero() {
-            return Ok((changes, through));
-        }
-        if through >= Position::after(applied.rev) {
-            tokio::time::sleep(PAUSE).await;
-            service.cluster.consensus()?.wait_applied(applied.index.map_or(0, |index| index + 1), left).await;
-        }
+        Ok(Polled { changes: changes.into_iter(), through, _permit: Some(permit) })
     }
 }
 

@@ -1,5 +1,7 @@
 //! The request context: the caller, and the options that apply to any operation.
 
+use std::time::Instant;
+
 use serde::{Deserialize, Serialize};
 
 use crate::auth::Principal;
@@ -23,6 +25,9 @@ pub struct Context {
     pub call: Call,
     /// Whether the caller chose the deadline. Otherwise long operations use their own default.
     pub has_timeout: bool,
+    /// The deadline of queries and searches, which replaces their default timeouts. Each wait for the cluster still ends
+    /// with the deadline of `call`.
+    pub work_deadline: Option<Instant>,
     /// The id of the transaction that the operation belongs to.
     pub transaction: Option<String>,
     /// How recent a read must be.

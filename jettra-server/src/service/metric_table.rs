@@ -59,6 +59,8 @@ pub const METRICS: &[Metric] = &[
         help: "Bytes that queries have written to temporary disk space." },
     Metric { name: "jettra_watchers", kind: Kind::Gauge,
         help: "Open change streams on this node." },
+    Metric { name: "jettra_change_log_reads_total", kind: Kind::Counter,
+        help: "Reads of the change log. Idle change streams cause none." },
     Metric { name: "jettra_logins_total", kind: Kind::Counter,
         help: "Password checks: right, wrong, slowed (rejected by the rate limit) or busy (no capacity to check)." },
     Metric { name: "jettra_rpc_refused_total", kind: Kind::Counter,

@@ -1,7 +1,7 @@
 //! The state that all operations of a node share, and their common steps.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
@@ -59,6 +59,8 @@ pub struct Service {
     pub(super) query_memory: Arc<Pool>,
     /// One permit per running import.
     pub(super) imports: Arc<Semaphore>,
+    /// One permit per change stream that holds changes which it has read.
+    pub(super) change_readers: Arc<Semaphore>,
     /// One permit per running scan.
     scans: Arc<Semaphore>,
     query_pool: QueryPool,
@@ -68,10 +70,24 @@ impl Context {
     /// The context for the next step of a long operation: the default timeout applies to each step.
     pub(super) fn renewed(&self, service: &Service) -> Context {
         let mut context = self.clone();
-        if !self.has_timeout {
-            context.call.deadline = std::time::Instant::now() + service.config.request_timeout;
-        }
+        let timeout = if self.has_timeout { limits::TIMEOUT } else { service.config.request_timeout };
+        context.call.deadline = match self.work_deadline {
+            Some(deadline) => deadline.min(Instant::now() + timeout),
+            None if self.has_timeout => self.call.deadline,
+            None => Instant::now() + timeout,
+        };
         context
+    }
+
+    /// The deadline of the search for the documents of an update. A configured `RequestTimeoutMs` limits it for all clients.
+    pub(super) fn search_deadline(&self, service: &Service) -> Instant {
+        let may_run_long = self.has_timeout || service.config.request_timeout == limits::REQUEST_TIMEOUT;
+        self.work_deadline.filter(|_| may_run_long).unwrap_or(self.call.deadline)
+    }
+
+    /// Excludes the duration of a search from the time that the request may wait for the cluster.
+    pub(super) fn discount_search(&mut self, service: &Service, elapsed: Duration) {
+        self.call.deadline = self.search_deadline(service).min(self.call.deadline + elapsed);
     }
 
     /// Like [`Self::renewed`], for a further command of a write, with its own [key](RequestKey::step).
@@ -103,6 +119,7 @@ impl Service {
             cursors: Registry::default(),
             query_memory,
             imports: Arc::new(Semaphore::new(limits::IMPORTS)),
+            change_readers: Arc::new(Semaphore::new(limits::CHANGE_READERS)),
             scans: Arc::new(Semaphore::new(limits::SCANS)),
             query_pool: QueryPool::default(),
             config,

@@ -4,10 +4,11 @@ use std::fmt;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use jettra_client::wire::{ErrorCode, Position};
+use futures_util::FutureExt as _;
+use jettra_client::wire::Position;
 
 use super::activity::subject::Subject;
-use super::changes;
+use super::changes::Poller;
 use super::context::{Context, Namespace};
 use super::query::view::{self, Scope, View};
 use super::shared::{Service, internal};
@@ -15,6 +16,7 @@ use crate::document::names::shown;
 use crate::error::{CollectionFault, Error, Result};
 use crate::query::Cursor;
 use crate::query::logical::Scan;
+use crate::state::Unread;
 
 /// The longest wait for new documents in one request.
 pub const MAX_WAIT: Duration = Duration::from_secs(30);
@@ -22,7 +24,7 @@ pub const MAX_WAIT: Duration = Duration::from_secs(30);
 const BATCH_BYTES: usize = 1 << 20;
 
 /// A point in the insertion order of one collection.
-#[derive(Debug, Clone, Copy)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TailPosition {
     order: u64,
     after: u64,
@@ -44,6 +46,7 @@ impl TailPosition {
 }
 
 /// The documents after a position.
+#[derive(Clone)]
 pub struct TailBatch {
     /// Each with the position that follows it.
     pub documents: Vec<(TailPosition, Bytes)>,
@@ -56,39 +59,70 @@ pub struct TailBatch {
     rev: u64,
 }
 
-/// Returns the next documents of a scan in insertion order, up to its limit, and waits for the first one until `until`.
-///
-/// # Errors
-/// `compacted` if unread documents were evicted; `not_found` if the collection is missing or was replaced.
-pub async fn poll(
-    service: &Service,
-    context: &Context,
-    namespace: &Namespace,
-    (scan, mut after): (&Scan, Option<TailPosition>),
-    until: Instant,
-) -> Result<TailBatch> {
-    if context.transaction.is_some() {
-        return Err(CollectionFault::NotInTransaction.error("a collection cannot be tailed in a transaction"));
+/// The reader of one collection with one filter.
+pub struct Tail {
+    namespace: Namespace,
+    poller: Poller,
+    /// The last batch, if it found nothing up to the end. It stays the result until the collection changes.
+    at_end: Option<TailBatch>,
+}
+
+impl Tail {
+    pub fn new(namespace: Namespace) -> Self {
+        Tail { poller: Poller::new(&namespace.0, Some(&namespace.1)), namespace, at_end: None }
     }
-    if scan.filter.has_search() {
-        return Err(Error::bad_request("a collection cannot be tailed with $text or $near"));
+
+    /// Makes the next poll run its query, with the consistency of its request.
+    pub fn refresh(&mut self) {
+        self.at_end = None;
     }
-    loop {
-        let (context, scan) = (context.renewed(service), scan.clone());
-        let (scope, subject) =
-            (Scope::parsed_in(scan.filter.model(), namespace.clone()), Subject::Scan("find", scan.clone()));
-        let batch =
-            view::compute(service, &context, scope, subject, move |view, _| read(view, scan, after)).await?.value;
-        if !batch.documents.is_empty() || Instant::now() >= until {
-            return Ok(batch);
+
+    /// Returns the next documents of a scan in insertion order, up to its limit. Waits for the first one until `until`.
+    ///
+    /// # Errors
+    /// `compacted` if unread documents were evicted; `not_found` if the collection is missing or was replaced.
+    pub async fn poll(
+        &mut self,
+        service: &Service,
+        context: &Context,
+        scan: &Scan,
+        mut after: Option<TailPosition>,
+        until: Instant,
+    ) -> Result<TailBatch> {
+        if context.transaction.is_some() {
+            return Err(CollectionFault::NotInTransaction.error("a collection cannot be tailed in a transaction"));
         }
-        match changes::poll(service, &context, (&namespace.0, Some(&namespace.1)), Position::after(batch.rev), until)
-            .await
-        {
-            Ok((changes, _)) if changes.is_empty() => return Ok(batch),
-            Err(error) if error.code() != ErrorCode::Compacted => return Err(error),
-            _ => after = Some(batch.through),
+        if scan.filter.has_search() {
+            return Err(Error::bad_request("a collection cannot be tailed with $text or $near"));
         }
+
+        let started = Instant::now();
+        let mut empty = self.at_end.take().filter(|batch| Some(batch.through) == after && started < until);
+        let batch = loop {
+            if let Some(batch) = empty {
+                match self.poller.wait(service, context, Position::after(batch.rev), until).await? {
+                    Unread::Nothing { .. } => break batch,
+                    Unread::Range { .. } => after = Some(batch.through),
+                }
+            }
+
+            // Waiting for documents does not count against the limit on work.
+            let work_deadline = context.work_deadline.map(|deadline| deadline + started.elapsed());
+            let context = Context { work_deadline, ..context.clone() }.renewed(service);
+            let scope = Scope::parsed_in(scan.filter.model(), self.namespace.clone());
+            let subject = Subject::Scan("find", scan.clone());
+            let scan = scan.clone();
+            let query = view::compute(service, &context, scope, subject, move |view, _| read(view, scan, after));
+
+            let batch = query.boxed().await?.value;
+            if !batch.documents.is_empty() || Instant::now() >= until {
+                break batch;
+            }
+            empty = Some(batch);
+        };
+
+        self.at_end = (batch.documents.is_empty() && scan.limit != Some(0)).then(|| batch.clone());
+        Ok(batch)
     }
 }
 

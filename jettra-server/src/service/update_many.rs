@@ -36,6 +36,7 @@ use crate::feature;
 use crate::limits;
 use crate::query::Cursor;
 use crate::query::logical::{FindProjection, Scan};
+use crate::query::memory::Consumer;
 use crate::query::source::Found;
 use crate::state::Image;
 use crate::state::{self, Action, Changes, ChangesLimit, Command, Op, Search, State, Write};
@@ -165,6 +166,7 @@ async fn read_and_propose(
         ));
     }
 
+    let context = &mut context.clone();
     let mut retries = Retries::new(service, &db, &col);
     loop {
         match attempt(service, context, (&db, &col), &spec, operation, &mut retries).await {
@@ -182,7 +184,7 @@ async fn read_and_propose(
 /// Reads the documents and writes the new ones; a conflict with the detail `rev` where others were quicker.
 async fn attempt(
     service: &Service,
-    context: &Context,
+    context: &mut Context,
     (db, col): (&DatabaseName, &CollectionName),
     spec: &Arc<UpdateSpec>,
     operation: &Arc<Tracked>,
@@ -191,13 +193,14 @@ async fn attempt(
     operation.set_queued();
     // The barrier of the first attempt makes every later read of this request linearizable.
     let is_current = retries.has_lease();
-    let admission = pin!(async {
+    let admission = async {
         if !is_current {
             service.wait_until_readable(context).await?;
         }
         service.scan_permit(context.call.left()).await
-    });
-    let (turn, tracked) = (operation.switch.unless_killed(admission).await?, operation.clone());
+    };
+    let turn = operation.switch.unless_killed(pin!(admission)).await?;
+    let tracked = operation.clone();
     let (state, now_ms, budget) =
         (service.cluster.state()?, service.cluster.time_ms(), search_budget(service, context, operation));
     let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.document_limit(context, spec.model)?);
@@ -232,7 +235,13 @@ async fn attempt(
         Ok((gathered, search))
     });
     let key = context.key()?;
-    let (Gathered { matched, writes, rows, document, .. }, search) = match gathered.await {
+    let started = Instant::now();
+    let gathered = gathered.await;
+    if retries.may_take_long() {
+        context.discount_search(service, started.elapsed());
+    }
+
+    let (Gathered { matched, writes, rows, document, .. }, search) = match gathered {
         Ok(gathered) => gathered,
         // A repeat of what was done gets its answer, whatever the documents are like since.
         Err(error) => return earlier_result(service, context).await?.ok_or(error),
@@ -267,7 +276,8 @@ async fn attempt(
 }
 
 fn search_budget(service: &Service, context: &Context, operation: &Tracked) -> Budget {
-    let (deadline, switch) = (context.call.deadline, operation.switch.clone());
+    let deadline = context.search_deadline(service);
+    let switch = operation.switch.clone();
     Budget::new(&service.query_memory, move || match Instant::now() > deadline {
         true => Err(Error::timeout(
             "the search for matching documents timed out; nothing was written: create an index for the condition, or allow more time with timeout=",
@@ -334,6 +344,9 @@ impl UpdateSpec {
         source.options().map_or(Ok(()), |options| options.check_stored(col.as_str()))?;
         let executor = Arc::new(database).executor(budget.clone());
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
+        // The cap lets the reservation delay a statement, but not fail it. `RETURNING` reserves memory itself.
+        let max_reserved = if self.returning.is_some() { 0 } else { budget.max_required_bytes() / 4 };
+        let mut memory = budget.reservation(Consumer::Named("the update"));
         let editor = self.editor()?;
         let condition = &*self.modification.prepared_condition(col, &executor)?;
         let sort = &self.modification.sort;
@@ -386,6 +399,7 @@ impl UpdateSpec {
                     );
                     return Err(Error::too_large(message));
                 }
+                memory.grow(bytes.min(max_reserved) - memory.bytes())?;
                 gathered.stored_bytes += found.body.len() as u64;
                 gathered.writes.push(write);
             }

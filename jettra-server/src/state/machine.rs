@@ -9,6 +9,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::apply;
 use super::command::Op;
+use super::feed::{self, ChangeFeed};
 use super::model::{
     Applied, DigestCheck, Halt, Ledger, LogEntry, META_FORMAT, Outcome, ReclaimCursors, STATE_FORMAT, ScrubTracker,
 };
@@ -43,6 +44,7 @@ struct Inner {
     pins: Arc<Pins>,
     directories: DirectoryCache,
     timeline: Mutex<Timeline>,
+    feed: Arc<ChangeFeed>,
     /// The results of the last `digest_check` commands, oldest first.
     checks: Mutex<VecDeque<DigestCheck>>,
     /// The progress of the scrub.
@@ -73,6 +75,7 @@ impl State {
         check_format(&store)?;
         let view = View::load(&store)?;
         let has_system_garbage = AtomicBool::new(view.meta.index.is_some());
+        let feed = ChangeFeed::at(view.rev());
         let mut timeline = Timeline::default();
         timeline.record(view.rev(), view.meta.time_ms / 1000);
         Ok(State(Arc::new(Inner {
@@ -82,6 +85,7 @@ impl State {
             pins: Arc::default(),
             directories: DirectoryCache::default(),
             timeline: Mutex::new(timeline),
+            feed,
             checks: Mutex::default(),
             scrub: Mutex::default(),
             queue_fronts: Mutex::default(),
@@ -251,7 +255,10 @@ impl State {
         self.0.has_system_garbage.store(stage.has_system_garbage, Ordering::Relaxed);
         let checks = std::mem::take(&mut stage.checks);
         let mut scrub = stage.scrub.take();
+        let have_users_changed = !Arc::ptr_eq(&view.core.users, &stage.core.users);
         let (batch, view) = stage.finish();
+        let rev = view.rev();
+        let changes = feed::distinct_records(&batch);
         if let Some(tracker) = &mut scrub {
             tracker.note_writes(&batch);
         }
@@ -259,6 +266,7 @@ impl State {
         self.0.store.apply(batch)?;
         *self.0.view.write() = Arc::new(view);
         *self.0.scrub.lock() = scrub;
+        self.0.feed.publish(rev, &changes, have_users_changed);
         let mut kept = self.0.checks.lock();
         kept.extend(checks);
         let surplus = kept.len().saturating_sub(MAX_DIGEST_CHECKS);
@@ -348,6 +356,10 @@ impl State {
 
     pub(super) fn timeline(&self) -> parking_lot::MutexGuard<'_, Timeline> {
         self.0.timeline.lock()
+    }
+
+    pub(crate) fn feed(&self) -> &Arc<ChangeFeed> {
+        &self.0.feed
     }
 
     pub(super) fn directories(&self) -> &DirectoryCache {

@@ -40,12 +40,14 @@
 //! - `positions`, `timeline`: caches of the ranks of documents and the times of revisions
 //! - `stage`: buffers the writes of consecutive entries; `apply`: executes commands on a stage
 //! - `machine`: [`State`], the interface for the rest of the node; `prefetch`: warms the caches for `apply`
+//! - `feed`: wakes the readers of the change log
 //! - `read`: documents, changes, snapshots and backups
 //! - `upkeep`: garbage collection and integrity checks
 //! - `salvage`: builds a state from the readable records of corrupt ones
 
 mod apply;
 mod command;
+mod feed;
 mod machine;
 mod model;
 mod pins;
@@ -69,6 +71,7 @@ pub use command::{
     stamp,
 };
 pub use command::{DeferredUpdate, ObservedQuery, ObservedValues, ScanPosition, StatementContext};
+pub use feed::{Scope, Subscription, Unread};
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;
 pub use model::{

@@ -35,6 +35,16 @@ pub fn limit() -> usize {
     getrlimit(Resource::RLIMIT_NOFILE).map_or(usize::MAX, |(soft, _)| usize::try_from(soft).unwrap_or(usize::MAX))
 }
 
+/// The default of `MaxConnections` for a node with `memory` bytes and `limit` descriptors. The store and the log may
+/// each use an eighth of the descriptors.
+pub fn default_connections(memory: usize, limit: usize) -> usize {
+    /// Several times the buffers and the task of a connection, which leaves most of the memory for other uses.
+    const MEMORY_PER_CONNECTION: usize = 160 << 10;
+
+    let descriptors = (limit - limit / 4).saturating_sub(OWN);
+    (memory / MEMORY_PER_CONNECTION).min(descriptors).clamp(1_000, 50_000)
+}
+
 /// The connections that fit below `limit`, `wanted` at most.
 ///
 /// # Errors
@@ -130,6 +140,15 @@ mod tests {
     #![allow(clippy::unwrap_used)]
 
     use super::*;
+
+    #[test]
+    fn the_default_fits_thirty_pools_behind_one_address_on_a_small_node() {
+        assert!(default_connections(1 << 30, 65_536) / 2 >= 30 * 102);
+        assert_eq!(default_connections(1 << 30, 4_096), 2_720);
+        assert_eq!(default_connections(0, 65_536), 1_000);
+        assert_eq!(default_connections(1 << 30, 1_024), 1_000);
+        assert_eq!(default_connections(1 << 40, usize::MAX), 50_000);
+    }
 
     #[test]
     fn connections_fit_below_the_limit_or_the_node_does_not_start() {

@@ -6,14 +6,17 @@
 //! at the revision of its beginning.
 //!
 //! - [`Transactions`]: those of this node, and their end
-//! - `work`: what one has read and written; `writes`: its uncommitted documents and their index entries
+//! - `work`: what one has read and written; `writes`: its uncommitted documents; `entries`: their index entries
+//! - `memory`: the limit that all transactions share
 //! - `reads`: its read set; `observer`, `recorded_scan`: the records of scans; `deferred`: updates that commit as operators
 //! - `id`: what an id says
 //! - `source`: a collection as one sees it
 //! - `session`: one request within one; `unique`: its check of unique indexes
 
 mod deferred;
+mod entries;
 mod id;
+mod memory;
 mod observer;
 mod reads;
 mod recorded_scan;
@@ -28,7 +31,6 @@ mod writes;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
@@ -36,6 +38,7 @@ use tokio::sync::OwnedMutexGuard;
 
 pub use self::deferred::Operators;
 pub use self::id::{begun_ms, is_on};
+use self::memory::Charge;
 pub use self::reads::READS;
 pub use self::session::Session;
 #[cfg(test)]
@@ -57,8 +60,6 @@ const MAX_AGE_ON_FULL_DISK: Duration = Duration::from_secs(20);
 pub const MOST: usize = 1_000;
 /// What one user may have of those: others come in beside him.
 const OF_ONE: usize = MOST / 4 * 3;
-/// Bytes that all of a node hold together, about.
-const BYTES: usize = 256 << 20;
 /// How long it is told why one has ended.
 pub const REMEMBERED: Duration = Duration::from_secs(10 * 60);
 /// How many ended ones are told of: the last ones.
@@ -76,6 +77,7 @@ struct Held {
     ended: HashMap<String, Ended>,
     /// Their ids, the oldest first.
     order: VecDeque<String>,
+    memory: Charge,
 }
 
 impl Held {
@@ -120,8 +122,6 @@ pub struct Transaction {
     used: Mutex<Instant>,
     state: State,
     pin: Pin,
-    /// What it holds, about.
-    bytes: Arc<AtomicUsize>,
     /// Taken by one request after the other.
     turn: Arc<tokio::sync::Mutex<()>>,
     /// Shared with its open cursors, which record their reads.
@@ -160,7 +160,7 @@ impl Transactions {
             )));
         }
         let now = Instant::now();
-        let work = Work::default();
+        let work = Work::new(held.memory.sibling());
         let transaction = Arc::new(Transaction {
             id: id::new(raft_id, state.time_ms().max(now_ms.saturating_sub(MAX_CLOCK_SKEW_MS))),
             by,
@@ -168,7 +168,6 @@ impl Transactions {
             used: Mutex::new(now),
             pin: state.pin(),
             state,
-            bytes: work.size(),
             turn: Arc::default(),
             work: Arc::new(Mutex::new(work)),
         });
@@ -199,15 +198,7 @@ impl Transactions {
     /// # Errors
     /// `busy`.
     pub fn check_room(&self) -> Result<()> {
-        let bytes: usize = self.0.lock().open.values().map(|one| one.bytes.load(Ordering::Relaxed)).sum();
-        if bytes < BYTES {
-            return Ok(());
-        }
-        Err(Error::busy(format!(
-            "the transactions on this node have reached their memory limit of {} MiB: commit or roll back some of \
-             them, or try again in a moment",
-            BYTES >> 20
-        )))
+        self.0.lock().memory.check_admission()
     }
 
     /// Ends one.
@@ -261,6 +252,11 @@ impl Transactions {
     pub fn tidy(&self, is_disk_full: bool, may: impl Fn(&By) -> bool) {
         let open: Vec<_> = self.0.lock().open.values().cloned().collect();
         for transaction in open {
+            // A statement is still running.
+            if transaction.turn.try_lock().is_err() {
+                *transaction.used.lock() = Instant::now();
+            }
+
             let blocks_space = is_disk_full && transaction.begun.elapsed() > MAX_AGE_ON_FULL_DISK;
             let why = if blocks_space {
                 format!("it was open for more than {} s while its node's disk was full", MAX_AGE_ON_FULL_DISK.as_secs())

@@ -9,11 +9,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
+use super::entries::Entries;
 use super::reads::{Read, Recorder};
 use super::recorded_scan::RecordedScan;
 use super::session::{Session, failed};
 use super::work::Work;
-use super::writes::{Documents, Entries, Place, keys};
+use super::writes::{Documents, Place, keys};
 use crate::document::index_contents::Contents;
 use crate::document::options::CollectionOptions;
 use crate::document::path_set::PathSet;
@@ -122,16 +123,21 @@ impl Within {
         Box::new(RecordedScan::new(items, &self.noting.work, move |last| noting.note(range(last)).unwrap_or_default()))
     }
 
-    fn own_entries(&self, index: &Index) -> Arc<Entries> {
+    fn own_entries(&self, index: &Index) -> Result<Arc<Entries>> {
         let mut work = self.noting.work.lock();
         if work.writes.count() == self.write_count {
             return work.own_entries(&self.noting.place, index);
         }
-        let entries = self
-            .own
-            .iter()
-            .flat_map(|(id, body)| keys(index, body.as_ref()).into_iter().map(|key| (key.into(), id.clone())));
-        self.earlier_entries.lock().entry(index.id).or_insert_with(|| Arc::new(entries.collect())).clone()
+
+        let mut earlier = self.earlier_entries.lock();
+        if let Some(entries) = earlier.get(&index.id) {
+            return Ok(Arc::clone(entries));
+        }
+        let mut entries = Entries::new(work.memory.sibling());
+        for (id, body) in self.own.iter() {
+            entries.add(id, keys(index, body.as_ref()), 0)?;
+        }
+        Ok(Arc::clone(earlier.entry(index.id).or_insert(Arc::new(entries))))
     }
 }
 
@@ -231,11 +237,13 @@ impl Source for Within {
 
     fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
         let known = self.indexes.iter().find(|known| known.id == index);
-        let entries = known.map(|index| self.own_entries(index));
-        let entries = entries.unwrap_or_default();
+        let entries = match known.map(|index| self.own_entries(index)).transpose() {
+            Ok(entries) => entries.unwrap_or_default(),
+            Err(error) => return Box::new(std::iter::once(Err(error))),
+        };
         let at = |key: &[u8]| (Bytes::copy_from_slice(key), String::new());
         let own = walk((at(from), to.map(at)), order, move |bounds| {
-            first(entries.range::<(Bytes, String), _>(bounds), order).map(|entry| (entry.clone(), ()))
+            first(entries.set.range::<(Bytes, String), _>(bounds), order).map(|entry| (entry.clone(), ()))
         });
         let own = own.map(|((key, id), ())| Entry { key, id });
         let (from_key, to_key) = (from.to_vec(), to.map(<[u8]>::to_vec));

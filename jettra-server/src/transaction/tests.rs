@@ -273,3 +273,31 @@ fn writes_elsewhere_do_not_disturb_a_range() {
     let lost = commit(Step::Get(3), save("d", 1, 1)).unwrap_err();
     assert_eq!(lost.detail("lost_to").unwrap()["id"], "d", "{lost}");
 }
+
+#[tokio::test]
+async fn index_entries_and_writes_stop_at_the_memory_limit_and_free_their_memory() {
+    let log = Log::new();
+    let transactions = Transactions::default();
+    let session = transactions.begin(log.state.clone(), None, 1, 0).unwrap().enter().await.session();
+    let writes: Vec<_> = (0..100).map(|n| save(&n.to_string(), n, 0)).collect();
+    session.write(&writes).unwrap();
+    let count_entries = || {
+        let source = session.database(place().0, ValueModel::Json).source("accounts");
+        let mut entries = source.entries(source.indexes()[0].id, &[], None, crate::storage::Order::Ascending);
+        entries.try_fold(0, |count, entry| entry.map(|_| count + 1))
+    };
+
+    // Other transactions take all but a few KiB while the statement runs.
+    let mut others = transactions.0.lock().memory.sibling();
+    while others.check_growth(4_096).is_ok() {
+        others.set(others.bytes() + 1_024);
+    }
+    assert!(count_entries().unwrap_err().message().contains("memory limit"));
+    assert!(session.write(&writes).unwrap_err().message().contains("memory limit"));
+    others.check_growth(2_048).unwrap();
+
+    drop(others);
+    assert_eq!(count_entries().unwrap(), 103);
+    let too_many = entries::Entries::default().add("a", vec![vec![0]], memory::MAX_BYTES).unwrap_err();
+    assert_eq!(too_many.code(), jettra_client::wire::ErrorCode::TooLarge);
+}

@@ -40,9 +40,10 @@ impl Session {
         key: &[u8],
         id: &str,
     ) -> Result<Option<String>> {
-        let own = self.work.lock().own_entries(place, index);
+        let own = self.work.lock().own_entries(place, index)?;
         let start = (bytes::Bytes::copy_from_slice(key), String::new());
-        if let Some((_, other)) = own.range(start..).take_while(|entry| entry.0 == key).find(|entry| entry.1 != id) {
+        if let Some((_, other)) = own.set.range(start..).take_while(|entry| entry.0 == key).find(|entry| entry.1 != id)
+        {
             return Ok(Some(other.clone()));
         }
         let end = crate::storage::keys::after_prefix(key);

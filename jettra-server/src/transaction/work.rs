@@ -1,13 +1,14 @@
 //! What a transaction has read and written.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 
+use super::entries::Entries;
+use super::memory::Charge;
 use super::reads::{ReadSet, Recorder};
-use super::writes::{Entries, Place, WriteKind, Writes};
+use super::writes::{Place, WriteKind, Writes};
 use crate::document::ValueModel;
 use crate::document::path_set::PathSet;
 use crate::error::{Error, Result};
@@ -48,8 +49,8 @@ pub(super) struct Work {
     /// The steps that `apply` needs for the deferred updates.
     pub deferred_steps: u64,
     pub reads: ReadSet,
-    /// What all of it takes, about.
-    size: Arc<AtomicUsize>,
+    /// Its estimated memory, without index entries.
+    pub memory: Charge,
     /// What it is committed with.
     command: Option<Command>,
     /// Whether it was rolled back.
@@ -65,15 +66,14 @@ pub(super) struct Work {
 pub(super) type RecordRange = dyn Fn() + Send + Sync;
 
 impl Work {
-    /// What it takes, about, from now on.
-    pub fn size(&self) -> Arc<AtomicUsize> {
-        Arc::clone(&self.size)
+    pub fn new(memory: Charge) -> Self {
+        Work { memory, ..Work::default() }
     }
 
-    fn measure(&self) {
+    fn measure(&mut self) {
         let entries = self.writes.count() + self.answers.len();
-        let bytes = self.writes.bytes() + self.writes.entry_bytes() + self.reads.memory() + self.answered;
-        self.size.store(bytes + entries * ENTRY, Ordering::Relaxed);
+        let bytes = self.writes.bytes() + self.reads.memory() + self.answered;
+        self.memory.set(bytes + entries * ENTRY);
     }
 
     /// Whether somebody has asked to commit it.
@@ -117,10 +117,8 @@ impl Work {
     }
 
     /// The entries of its own documents in an index.
-    pub fn own_entries(&mut self, place: &Place, index: &Index) -> Arc<Entries> {
-        let entries = self.writes.entries(place, index);
-        self.measure();
-        entries
+    pub fn own_entries(&mut self, place: &Place, index: &Index) -> Result<Arc<Entries>> {
+        self.writes.entries(place, index, &self.memory)
     }
 
     /// Writes a document, or deletes it.
@@ -136,9 +134,11 @@ impl Work {
             );
             return Err(Error::too_large(message).with("limit", WRITES as u64));
         }
+        self.memory.check_growth(bytes - self.writes.bytes())?;
+
         // Not a part of a request's body: that would keep all of it.
         let body = body.map(|body| Bytes::copy_from_slice(&body));
-        self.writes.push(place, id, body, kind);
+        self.writes.push(place, id, body, kind, &self.memory);
         self.measure();
         Ok(())
     }
@@ -173,6 +173,8 @@ impl Work {
             self.check_open()?;
         }
         if self.command.is_none() && self.writes.count() > 0 {
+            // `apply` needs the same memory again.
+            self.writes.clear_entries();
             self.finish_reads();
             self.reads.check()?;
             let key = self.options.commit_key.clone().unwrap_or_else(|| key(id, by));

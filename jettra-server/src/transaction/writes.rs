@@ -3,12 +3,15 @@
 //! Derived data is updated from the write log when a query needs it, so a statement costs time in proportion to what it
 //! reads and to the writes since the last statement, not to the size of the transaction.
 
-use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::sync::Arc;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 
+use super::entries::Entries;
+use super::memory::Charge;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, ValueModel};
+use crate::error::Result;
 use crate::feature;
 use crate::query::source::Index;
 use crate::state::{Action, DeferredUpdate, Write};
@@ -19,11 +22,8 @@ pub(super) type Place = (DatabaseName, CollectionName);
 /// The documents that a transaction wrote to one collection, by id; `None` is a deletion.
 pub(super) type Documents = BTreeMap<String, Option<Bytes>>;
 
-/// The index entries of those documents: key and id.
-pub(super) type Entries = BTreeSet<(Bytes, String)>;
-
-/// The approximate memory of an index entry beyond its key and id.
-const ENTRY_BYTES: usize = 128;
+/// The approximate memory of an entry of [`Documents`], without its body.
+const DOCUMENT_BYTES: usize = 160;
 
 /// The writes of a transaction.
 #[derive(Debug, Default)]
@@ -35,7 +35,8 @@ pub(super) struct Writes {
     /// Per index: the log position up to which writes were examined, and whether one had several keys.
     multikey: HashMap<u64, (usize, bool)>,
     entries: HashMap<u64, IndexEntries>,
-    entry_bytes: usize,
+    /// Earlier versions of `documents` that cursors still read.
+    copies: Vec<(Weak<Documents>, Charge)>,
     /// Per collection: the log position up to which writes were counted, and the change in the number of documents.
     counts: BTreeMap<Place, (usize, i64)>,
 }
@@ -60,7 +61,7 @@ pub(super) struct WriteKind {
     pub deferred: Option<DeferredUpdate>,
 }
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct IndexEntries {
     position: usize,
     entries: Arc<Entries>,
@@ -94,15 +95,22 @@ impl Writes {
         self.bytes
     }
 
-    /// The approximate memory of the index entries derived so far.
-    pub fn entry_bytes(&self) -> usize {
-        self.entry_bytes
+    /// Frees the index entries. They are derived again if a query needs them.
+    pub fn clear_entries(&mut self) {
+        self.entries.clear();
     }
 
     /// Saves a document, or deletes it if `body` is `None`.
-    pub fn push(&mut self, place: &Place, id: &str, body: Option<Bytes>, kind: WriteKind) {
-        let documents = Arc::make_mut(self.documents.entry(place.clone()).or_default());
-        let previous = documents.insert(id.to_owned(), body.clone());
+    pub fn push(&mut self, place: &Place, id: &str, body: Option<Bytes>, kind: WriteKind, memory: &Charge) {
+        let documents = self.documents.entry(place.clone()).or_default();
+        if Arc::strong_count(documents) > 1 {
+            let mut charge = memory.sibling();
+            charge.set(documents.len() * DOCUMENT_BYTES);
+            self.copies.retain(|(copy, _)| copy.strong_count() > 0);
+            self.copies.push((Arc::downgrade(documents), charge));
+        }
+
+        let previous = Arc::make_mut(documents).insert(id.to_owned(), body.clone());
         let write = Logged { place: place.clone(), id: id.to_owned(), body, previous, kind };
         self.bytes += write.bytes();
         self.log.push(write);
@@ -112,7 +120,6 @@ impl Writes {
     pub fn truncate(&mut self, count: usize) {
         if self.entries.values().any(|entries| entries.position > count) {
             self.entries.clear();
-            self.entry_bytes = 0;
         }
         for write in self.log.drain(count..).rev() {
             self.bytes -= write.bytes();
@@ -144,20 +151,24 @@ impl Writes {
     }
 
     /// The entries of the written documents in `index`.
-    pub fn entries(&mut self, place: &Place, index: &Index) -> Arc<Entries> {
-        let IndexEntries { position, entries } = self.entries.entry(index.id).or_default();
-        for write in since(&self.log, place, position) {
-            let entries = Arc::make_mut(entries);
-            for key in keys(index, write.previous.as_ref().and_then(Option::as_ref)) {
-                self.entry_bytes -= ENTRY_BYTES + key.len() + write.id.len();
-                entries.remove(&(key.into(), write.id.clone()));
+    pub fn entries(&mut self, place: &Place, index: &Index, memory: &Charge) -> Result<Arc<Entries>> {
+        // They are taken out of the map, so that an error frees them.
+        let empty = || IndexEntries { position: 0, entries: Arc::new(Entries::new(memory.sibling())) };
+        let IndexEntries { mut position, mut entries } = self.entries.remove(&index.id).unwrap_or_else(empty);
+
+        let mut writes = since(&self.log, place, &mut position).peekable();
+        if writes.peek().is_some() {
+            let other_bytes = self.entries.values().map(|other| other.entries.bytes()).sum();
+            let mut changed = Arc::try_unwrap(entries).or_else(|shared| shared.try_clone())?;
+            for write in writes {
+                changed.remove(&write.id, keys(index, write.previous.as_ref().and_then(Option::as_ref)));
+                changed.add(&write.id, keys(index, write.body.as_ref()), other_bytes)?;
             }
-            for key in keys(index, write.body.as_ref()) {
-                self.entry_bytes += ENTRY_BYTES + key.len() + write.id.len();
-                entries.insert((key.into(), write.id.clone()));
-            }
+            entries = Arc::new(changed);
         }
-        Arc::clone(entries)
+
+        self.entries.insert(index.id, IndexEntries { position, entries: Arc::clone(&entries) });
+        Ok(entries)
     }
 
     /// The change in the number of documents of a collection. `is_stored` says whether an id is in the snapshot.

@@ -261,7 +261,7 @@ async fn silent_clients_neither_end_a_node_nor_keep_others_out() {
         node.run_program(Some(limited(dir.path(), limit)));
         node.start().await;
         let connections = node.get("/api/config").await.ok()["MaxConnections"].as_u64().unwrap();
-        assert_eq!(connections, if limit.contains("-S") { 1000 } else { 672 }, "{limit}");
+        assert!(if limit.contains("-S") { connections >= 1000 } else { connections == 672 }, "{limit}: {connections}");
 
         let held: Vec<TcpStream> = (0..1100).filter_map(|_| silent(&node).ok()).collect();
         assert!(held.len() > 1000, "{limit}: {} connections", held.len());

@@ -16,6 +16,7 @@
 //! - `large_jobs`: steps at limits, races and rejected documents
 //! - `explain`: plans and hints; `long_ids`: long values of `_id`
 //! - `cursors`: snapshots and ownership; `suspended`: their memory and their end
+//! - `idle_streams`: the cost of waiting for changes; `limits`: time limits and quotas
 //! - `sizes`: limits as BSON; `streams`: change events; `arguments`: options and DBRefs
 
 #[path = "../../common/mongo/mod.rs"]
@@ -29,9 +30,11 @@ mod counters;
 mod cursors;
 mod explain;
 mod framing;
+mod idle_streams;
 mod large_jobs;
 mod late_copies;
 mod leases;
+mod limits;
 mod login;
 mod long_ids;
 mod names;

@@ -60,7 +60,8 @@ async fn tail(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (scan, _) = spec.cost().run(|| spec.parse(&namespace.1, model))?;
     // The last read needs a part of the request's time.
     let max_wait = if context.has_timeout { tail::MAX_WAIT.min(context.call.left() / 2) } else { tail::MAX_WAIT };
-    let batch = tail::poll(service, context, &namespace, (&scan, after), Instant::now() + wait.min(max_wait)).await?;
+    let until = Instant::now() + wait.min(max_wait);
+    let batch = tail::Tail::new(namespace).poll(service, context, &scan, after, until).await?;
     let documents = batch.documents.iter().map(|(_, json)| raw(json)).collect::<Result<_>>()?;
     Ok(Response::json(&TailResponse { documents, position: batch.through.to_string() })?.index(batch.index))
 }

@@ -21,7 +21,8 @@ use crate::query::logical::Pipeline;
 use crate::service::activity::reports;
 use crate::service::parsing::off_runtime;
 
-const SLOW_LOG: &str = "read the slow-query log at GET /api/slow-queries or on the web UI's Activity page";
+const SLOW_LOG: &str =
+    "read the slow-query log with `show slow queries` in jettra-shell or on the web UI's Activity page";
 
 /// Extended JSON in the normal form that filters and pipelines expect.
 pub fn document(row: &Value) -> Result<Bytes> {

@@ -2,10 +2,10 @@
 //!
 //! A resume token is a position in the log, so it is valid on every node.
 
-use std::collections::VecDeque;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use jettra_client::wire::{ErrorCode, Position};
 use serde_json::json;
 use tokio::sync::Mutex;
@@ -25,6 +25,7 @@ use crate::mongo::stream_state::{ChangeStream, FullDocument, Phase, PreImage, To
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
+use crate::service::changes::{Polled, Poller};
 use crate::service::parsing::ParseCost;
 use crate::service::{changes, documents};
 use crate::state::{Change, Changed};
@@ -33,9 +34,6 @@ const OPTIONS: [&str; 5] =
     ["fullDocument", "fullDocumentBeforeChange", "resumeAfter", "startAfter", "startAtOperationTime"];
 /// The stages that treat each event by itself.
 const STAGES: [&str; 7] = ["$match", "$project", "$addFields", "$set", "$unset", "$replaceRoot", "$replaceWith"];
-/// How long `getMore` waits for an event by default, and at most.
-const WAIT: Duration = Duration::from_secs(1);
-const MAX_WAIT: Duration = Duration::from_secs(30);
 const BATCH_BYTES: usize = 1 << 20;
 
 pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], size: usize) -> Result<Reply> {
@@ -61,11 +59,13 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
     let db = request.database()?;
     let now = changes::now(request.service, &request.context, &db).await?;
     if request.model(&db).await.is_json() {
-        return Err(unsupported("a change stream on a json database, which GET /api/watch serves,"));
+        return Err(unsupported("a change stream on a json database"));
     }
     let start_time = options.get("startAtOperationTime").map(ClusterTime::parse).transpose()?;
+    let col = request.fields.first().and_then(|(_, name)| name.as_str()).map(CollectionName::parse).transpose()?;
     let mut stream = ChangeStream {
-        col: request.fields.first().and_then(|(_, name)| name.as_str()).map(CollectionName::parse).transpose()?,
+        poller: Poller::new(&db, col.as_ref()),
+        col,
         db,
         pipeline: ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, ValueModel::Bson))?,
         full_document: match options.text("fullDocument")?.unwrap_or("default") {
@@ -122,8 +122,7 @@ async fn start(request: &Request<'_>, options: &Fields<'_>, now: Position) -> Re
 
 pub async fn more(request: &Request<'_>, (id, stream): (i64, &Mutex<ChangeStream>), size: usize) -> Result<Reply> {
     let mut stream = stream.try_lock().map_err(|_| Error::busy(format!("cursor {id} is in use by another request")))?;
-    let wait = request.fields.count("maxTimeMS")?.map_or(WAIT, |ms| Duration::from_millis(ms as u64).min(MAX_WAIT));
-    let batch = stream.next_events(request, Batch::next(request.server), size, Instant::now() + wait).await;
+    let batch = stream.next_events(request, Batch::next(request.server), size, request.await_deadline()?).await;
     let stays_open = batch.is_ok() && stream.token.phase != Phase::Invalidated;
     if !stays_open {
         request.server.streams.remove(&request.context.principal, id);
@@ -159,32 +158,27 @@ impl ChangeStream {
         if !request.server.has_leader() {
             return Err(Error::no_leader("this node has no leader: resume the stream on another node"));
         }
-        let (mut bytes, mut pending) = (0, VecDeque::new());
-        let mut through = None;
+
+        let mut bytes = 0;
+        let mut pending: Option<Polled> = None;
         while batch.rows() < size && bytes < BATCH_BYTES && self.token.phase != Phase::Invalidated {
             let before = self.token;
             let fields = if self.token.phase == Phase::Ending {
                 self.token.phase = Phase::Invalidated;
                 vec![("operationType", br#""invalidate""#.to_vec())]
-            } else if let Some(changed) = pending.pop_front() {
-                self.describe(request, &changed).await?
+            } else if let Some(changed) = pending.as_mut().and_then(|polled| polled.changes.next()) {
+                self.describe(request, &changed).boxed().await?
             } else {
+                let through = pending.take().map(|polled| polled.through);
                 self.token.position = through.unwrap_or(self.token.position);
                 if through.is_some() && (batch.rows() > 0 || Instant::now() >= until) {
                     break;
                 }
-                let polled = changes::poll(
-                    request.service,
-                    &request.context,
-                    (&self.db, self.col.as_ref()),
-                    self.token.position,
-                    until,
-                )
-                .await;
-                let (changes, position) = polled.map_err(|error| {
+
+                let polled = self.poller.poll(request.service, &request.context, self.token.position, until).await;
+                pending = Some(polled.map_err(|error| {
                     if error.code() == ErrorCode::Compacted { recast(&error, Cause::HISTORY_LOST) } else { error }
-                })?;
-                (pending, through) = (changes.into(), Some(position));
+                })?);
                 continue;
             };
             let Some(row) = self.event(request, fields).await?.pop() else { continue };

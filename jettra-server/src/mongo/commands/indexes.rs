@@ -155,9 +155,6 @@ pub(super) async fn existing(
         .collect())
 }
 
-/// The longest that `createIndexes` waits for its builds.
-const BUILD_TIMEOUT: Duration = Duration::from_hours(24);
-
 pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let namespace = request.namespace()?;
     access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
@@ -174,8 +171,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
         .collect::<Result<Vec<_>>>()?;
     let is_new = !request.service.cluster.state()?.has_collection(&namespace.0, &namespace.1);
     let mut context = request.context.clone();
-    let limit = request.fields.count("maxTimeMS")?.filter(|ms| *ms > 0).map(|ms| Duration::from_millis(ms as u64));
-    let deadline = Instant::now() + limit.unwrap_or(BUILD_TIMEOUT).min(BUILD_TIMEOUT);
+    let deadline = context.work_deadline.unwrap_or(context.call.deadline);
     let wanted =
         wanted.into_iter().flatten().map(|index| reconcile(index.with_default_collation(default.clone())?, &before));
     let mut wanted = wanted.collect::<Result<Vec<_>>>()?;
@@ -241,9 +237,9 @@ async fn build_together(
     group: &[IndexDefinition],
 ) -> Result<()> {
     let (mut building, mut result) = (Vec::new(), Ok(()));
-    let mut is_ready = |definition, wait| {
+    let mut is_ready = |definition, wait: Duration| {
         context.call.deadline = deadline.min(Instant::now() + limits::TIMEOUT);
-        build(request, context.clone(), namespace, definition, wait)
+        build(request, context.clone(), namespace, definition, wait.min(context.call.left()))
     };
     for (n, definition) in group.iter().enumerate() {
         let wait = if n + 1 == group.len() { limits::INDEX_BUILD } else { Duration::ZERO };

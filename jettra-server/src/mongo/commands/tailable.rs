@@ -1,6 +1,6 @@
 //! Tailable cursors on capped collections.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use jettra_client::wire::ErrorCode;
 use tokio::sync::Mutex;
@@ -14,10 +14,8 @@ use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
 use crate::mongo::tail_state::TailableCursor;
 use crate::query::logical::Scan;
-use crate::service::{Namespace, tail};
-
-/// How long `getMore` waits by default.
-const WAIT: Duration = Duration::from_secs(1);
+use crate::service::Namespace;
+use crate::service::tail::Tail;
 
 pub fn is_requested(fields: &Fields<'_>) -> Result<bool> {
     if fields.is_set("awaitData")? && !fields.is_set("tailable")? {
@@ -32,8 +30,13 @@ pub async fn open(request: &Request<'_>, namespace: Namespace, find: Find, size:
             "a tailable cursor takes neither singleBatch nor a sort other than {$natural: 1}",
         ));
     }
-    let mut cursor =
-        TailableCursor { namespace, find, position: None, awaits_data: request.fields.is_set("awaitData")? };
+    let mut cursor = TailableCursor {
+        tail: Tail::new(namespace.clone()),
+        namespace,
+        find,
+        position: None,
+        awaits_data: request.fields.is_set("awaitData")?,
+    };
     let (mut batch, name) = (Batch::first(request.server), cursor.name());
     // As in MongoDB, a cursor on an empty or missing collection is closed at once.
     let stays_open = match cursor.fill(request, &mut batch, size, Instant::now()).await {
@@ -46,10 +49,14 @@ pub async fn open(request: &Request<'_>, namespace: Namespace, find: Find, size:
 
 pub async fn more(request: &Request<'_>, (id, cursor): (i64, &Mutex<TailableCursor>), size: usize) -> Result<Reply> {
     let mut cursor = cursor.try_lock().map_err(|_| Error::busy(format!("cursor {id} is in use by another request")))?;
-    let wait =
-        request.fields.count("maxTimeMS")?.map_or(WAIT, |ms| Duration::from_millis(ms as u64).min(tail::MAX_WAIT));
+    // A node without a leader would never see another document. The query reports that.
+    if !request.server.has_leader() {
+        cursor.tail.refresh();
+    }
+
+    let deadline = request.await_deadline()?;
     let stays_open = cursor.find.scan.limit != Some(0);
-    let until = Instant::now() + if cursor.awaits_data && stays_open { wait } else { Duration::ZERO };
+    let until = if cursor.awaits_data && stays_open { deadline } else { Instant::now() };
     let mut batch = Batch::next(request.server);
     let filled = cursor.fill(request, &mut batch, size, until).await;
     if filled.is_err() || !stays_open {
@@ -69,8 +76,7 @@ impl TailableCursor {
         loop {
             let wanted = size.min(scan.limit.unwrap_or(usize::MAX)).saturating_add(scan.offset);
             let next = Scan { offset: 0, limit: Some(wanted), ..scan.clone() };
-            let found =
-                tail::poll(request.service, &request.context, &self.namespace, (&next, self.position), until).await?;
+            let found = self.tail.poll(request.service, &request.context, &next, self.position, until).await?;
             let default = request.service.cluster.state()?.collation(&self.namespace.0, self.namespace.1.as_str());
             let filter = scan.collated(&default).filter.clone();
             fields.collate(scan.collation.as_ref().unwrap_or(&default));

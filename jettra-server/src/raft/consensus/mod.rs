@@ -256,11 +256,6 @@ impl Consensus {
         *self.applied.borrow()
     }
 
-    /// A subscription to the applied index.
-    pub fn applied(&self) -> watch::Receiver<u64> {
-        self.applied.clone()
-    }
-
     /// Waits until the entry at `index` is applied here; false when `limit` runs out before.
     pub async fn wait_applied(&self, index: u64, limit: Duration) -> bool {
         let mut applied = self.applied.clone();

@@ -1,21 +1,17 @@
 //! How often the queries of this node have used each index.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use parking_lot::{Mutex, RwLock};
+use parking_lot::RwLock;
 
 use crate::document::{CollectionName, DatabaseName};
-use crate::state::{CatalogVersion, State};
+use crate::state::State;
 use crate::sys::clock::now_ms;
 
 /// Counters by index id, which survives a rename and is never reused.
 #[derive(Default)]
-pub struct IndexCounters {
-    counters: RwLock<BTreeMap<u64, Counter>>,
-    /// The catalog at the last synchronization.
-    catalog: Mutex<CatalogVersion>,
-}
+pub struct IndexCounters(RwLock<BTreeMap<u64, Counter>>);
 
 struct Counter {
     uses: AtomicU64,
@@ -30,9 +26,9 @@ impl Default for Counter {
 
 impl IndexCounters {
     pub fn count(&self, index: u64) {
-        let counted = self.counters.read().get(&index).map(|counter| counter.uses.fetch_add(1, Relaxed));
+        let counted = self.0.read().get(&index).map(|counter| counter.uses.fetch_add(1, Relaxed));
         if counted.is_none() {
-            self.counters.write().entry(index).or_default().uses.fetch_add(1, Relaxed);
+            self.0.write().entry(index).or_default().uses.fetch_add(1, Relaxed);
         }
     }
 
@@ -45,19 +41,19 @@ impl IndexCounters {
 
     /// The number of uses, and the time at which counting began.
     pub fn get(&self, index: u64) -> (u64, u64) {
-        self.counters
+        self.0
             .read()
             .get(&index)
             .map_or_else(|| (0, now_ms()), |counter| (counter.uses.load(Relaxed), counter.since_ms))
     }
 
     /// Starts the counters of new indexes and removes those of dropped ones.
-    pub fn synchronize(&self, state: &State) {
-        if !state.has_catalog_changed(&mut self.catalog.lock()) || state.index_ids().iter().eq(self.counters.read().keys()) {
+    pub fn synchronize(&self, existing: impl Fn() -> BTreeSet<u64>) {
+        if existing().iter().eq(self.0.read().keys()) {
             return;
         }
         // The catalog is read again under the lock, so that the first use of a new index is not removed.
-        let mut counters = self.counters.write();
-        *counters = state.index_ids().into_iter().map(|id| (id, counters.remove(&id).unwrap_or_default())).collect();
+        let mut counters = self.0.write();
+        *counters = existing().into_iter().map(|id| (id, counters.remove(&id).unwrap_or_default())).collect();
     }
 }

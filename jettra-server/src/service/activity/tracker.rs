@@ -20,6 +20,7 @@ use crate::error::{Cause, Error};
 use crate::query::Budget;
 use crate::query::advice::is_wasteful;
 use crate::service::context::Context;
+use crate::state::CatalogVersion;
 use crate::sys::{clock, random};
 
 /// A node's running operations, and the records of those that have ended.
@@ -33,6 +34,8 @@ pub struct Tracker {
     pub(super) slow_log: SlowLog,
     pub(super) contention: ContentionLog,
     pub indexes: IndexCounters,
+    /// The catalog with which `indexes` was last synchronized.
+    catalog: Mutex<CatalogVersion>,
 }
 
 impl Tracker {
@@ -46,6 +49,7 @@ impl Tracker {
             slow_log: SlowLog::default(),
             contention: ContentionLog::default(),
             indexes: IndexCounters::default(),
+            catalog: Mutex::default(),
         })
     }
 
@@ -98,7 +102,9 @@ impl Tracker {
     /// Follows the catalog. The slow queries of a dropped database must not appear in a later one of the same name.
     pub fn maintain(&self) {
         let Ok(state) = self.cluster.state() else { return };
-        self.indexes.synchronize(&state);
+        if state.has_catalog_changed(&mut self.catalog.lock()) {
+            self.indexes.synchronize(|| state.index_ids());
+        }
 
         let exists = |name: &str| DatabaseName::parse(name).is_ok_and(|db| state.value_model(&db).is_some());
         self.slow_log.retain_databases(exists);

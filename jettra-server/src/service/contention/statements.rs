@@ -12,6 +12,8 @@ use crate::state::Command;
 
 /// The pause before an attempt without a lease.
 const RETRY_DELAY: Duration = Duration::from_millis(5);
+/// The attempts whose searches do not count against the deadline. A statement that keeps conflicting must end.
+const MAX_LONG_ATTEMPTS: u32 = 8;
 
 /// The attempts of one statement on one collection.
 pub struct Retries<'a> {
@@ -36,6 +38,11 @@ impl<'a> Retries<'a> {
     /// Whether this attempt has a lease. This node has then applied all earlier writes to the leased documents.
     pub fn has_lease(&self) -> bool {
         self.lease.is_some()
+    }
+
+    /// Whether the search of this attempt may extend the deadline.
+    pub fn may_take_long(&self) -> bool {
+        self.conflicts < MAX_LONG_ATTEMPTS
     }
 
     /// Proposes the command of this attempt, which ends its lease.

@@ -2,6 +2,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
@@ -17,6 +18,8 @@ pub struct Cursor {
     pub(super) transaction: Option<String>,
     pub(super) session: Option<String>,
     pub(super) pin: Pin,
+    /// The time limit of each further batch, if the query had its own limit.
+    pub(super) batch_timeout: Option<Duration>,
     /// Rows that were read but not returned yet.
     pub(super) buffer: VecDeque<Bytes>,
     pub(super) rest: Rest,

@@ -8,6 +8,7 @@ pub(super) mod expiry;
 pub(super) mod registry;
 
 use std::collections::VecDeque;
+use std::time::Instant;
 
 use bytes::Bytes;
 
@@ -22,6 +23,7 @@ use super::{access, documents};
 use crate::document::Collation;
 use crate::document::ValueModel;
 use crate::error::{Cause, Error, Result};
+use crate::limits;
 use crate::query::exec::Resumable;
 use crate::query::logical::{Input, Operator, Plan};
 
@@ -101,12 +103,24 @@ pub(super) async fn open(
         is_last: is_single_batch,
         is_in_transaction: context.transaction.is_some(),
     };
+    let own_deadline = context.work_deadline.filter(|_| context.has_timeout);
+    let batch_timeout =
+        own_deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()).max(limits::QUERY));
     let scope = Scope::parsed_in(model, namespace.clone());
     let started = view::compute(service, context, scope, subject, move |view, executor| {
         Ok((read(Box::new(Resumable::start(plan, executor)?), limit, &view.operation)?, view.pin.clone()))
     });
     let ((buffer, rest), pin) = started.await?.value;
-    let mut cursor = Cursor { namespace, model, transaction: context.transaction.clone(), session, pin, buffer, rest };
+    let mut cursor = Cursor {
+        namespace,
+        model,
+        transaction: context.transaction.clone(),
+        session,
+        pin,
+        batch_timeout,
+        buffer,
+        rest,
+    };
     cursor.deliver(size, sink)?;
     let stays_open = !is_single_batch && !cursor.is_exhausted();
     stays_open.then(|| service.cursors.insert(&context.principal, cursor)).transpose()
@@ -187,6 +201,8 @@ impl Cursor {
         let scope =
             Scope { resumed: Some((self.pin.clone(), query.budget().clone())), ..Scope::new(self.namespace.clone()) };
         let subject = Subject::GetMore(description);
+        let work_deadline = self.batch_timeout.map(|timeout| Instant::now() + timeout).or(context.work_deadline);
+        let context = &Context { work_deadline, ..context.clone() };
         let batch = view::compute(service, context, scope, subject, move |view, _| read(query, limit, &view.operation));
         let (rows, rest) = batch.await?.value;
         self.buffer.extend(rows);

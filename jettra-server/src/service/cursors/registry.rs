@@ -80,6 +80,10 @@ impl<T> Registry<T> {
     /// Closes the cursors that have been idle for too long.
     pub fn expire(&self, is_disk_full: bool) {
         self.0.lock().retain(|_, slot| {
+            // A request is still using the cursor.
+            if Arc::strong_count(&slot.cursor) > 1 {
+                slot.used = Instant::now();
+            }
             slot.used.elapsed() < limits::CURSOR_IDLE && !(is_disk_full && slot.opened.elapsed() > MAX_AGE_ON_FULL_DISK)
         });
     }

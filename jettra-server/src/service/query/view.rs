@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
+use jettra_client::wire::ErrorCode;
 use tokio::sync::oneshot;
 
 use super::rows::{QueryResult, ReadPosition};
@@ -171,20 +172,20 @@ async fn admit_and_run(
     let at = at.map(|rev| (rev, service.snapshots.clone(), context.principal.name.clone()));
     let (state, overlay) =
         (service.cluster.state()?, service.cluster.status.renderer.overlay(&namespace.0, &namespace.1)?);
-    let timeout = match (context.has_timeout, is_full_scan) {
-        (true, _) => context.call.left(),
-        (false, true) => limits::SCAN,
-        (false, false) => limits::QUERY,
-    };
     let grant = Grant::of(&context.principal);
-    let (deadline, pool) = (Instant::now() + timeout, service.query_memory.clone());
-    let quota = service.quotas.queries.acquire(&context.principal, 1, timeout).await?;
+    let pool = service.query_memory.clone();
+    let deadline = query_deadline(context, is_full_scan);
+    let admission_time = || deadline.saturating_duration_since(Instant::now()).min(limits::SCAN);
+    let has_space = disk_check(service);
+
+    let quota = service.quotas.queries.acquire(&context.principal, 1, admission_time()).await?;
     let job = move |sink: &mut Sink<Head>| {
         let (_quota, session, db) = (quota, entered.map(Entered::session), namespace.0.clone());
         let (is_wanted, is_authorized) =
             (sink.cancellation_check(deadline), grant.clone().periodic_check(state.clone()));
         let switch = operation.switch.clone();
-        let check = move || switch.check().and_then(|()| is_wanted()).and_then(|()| is_authorized());
+        let check =
+            move || switch.check().and_then(|()| is_wanted()).and_then(|()| is_authorized()).and_then(|()| has_space());
         let (pin, budget) = match resumed {
             Some((pin, budget)) => {
                 budget.resume(check);
@@ -205,7 +206,7 @@ async fn admit_and_run(
         let result = view.map_err(QueryError::Failed).and_then(run);
         conclude(sink, &operation, result)
     };
-    let (head, output) = service.stream(deadline.saturating_duration_since(Instant::now()), job).await?;
+    let (head, output) = service.stream(admission_time(), job).await?;
     let (index, next) = head?;
     let Some(index) = index else { return Ok(QueryResult { value: output, position: None, next }) };
     let rev = service.cluster.state()?.rev_of(index);
@@ -213,6 +214,28 @@ async fn admit_and_run(
         service.snapshots.release((&db, &col), rev);
     }
     Ok(QueryResult { value: output, position: Some(ReadPosition { index, rev: Some(rev) }), next })
+}
+
+fn query_deadline(context: &Context, is_full_scan: bool) -> Instant {
+    match context.work_deadline {
+        Some(deadline) => deadline,
+        None if context.has_timeout => context.call.deadline,
+        None if is_full_scan => Instant::now() + limits::SCAN,
+        None => Instant::now() + limits::shortened_in_tests(limits::QUERY),
+    }
+}
+
+/// A check that ends a long query while the disk is full, because its snapshot keeps dropped data from being freed.
+fn disk_check(service: &Service) -> impl Fn() -> Result<()> + use<> {
+    let cluster = service.cluster.clone();
+    let started = Instant::now();
+    move || {
+        if cluster.disk.is_full() && started.elapsed() > limits::SCAN {
+            let message = "the query was ended because this node's disk is full: free space, or use another node";
+            return Err(Error::new(ErrorCode::StorageFull, message));
+        }
+        Ok(())
+    }
 }
 
 /// Records how a query ended, and passes its error to the client if the response has not started.

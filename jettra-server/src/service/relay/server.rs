@@ -40,6 +40,7 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
         transaction: Some(transaction.clone()),
         read_options,
         idempotency_key,
+        work_deadline: None,
         max_bson_bytes: None,
     };
     let collector = &mut Collector::default();

@@ -1,16 +1,16 @@
 //! Change streams: committed changes in log order, from any node.
 //!
 //! A watcher first catches up by reading the changes after its position from the state, in steps. It then subscribes to
-//! the feed and costs nothing until a watched collection changes. If it falls behind the feed, it catches up again; if its
+//! the broadcast and costs nothing until a watched collection changes. If it falls behind the broadcast, it catches up again; if its
 //! client stalls, it is disconnected. It holds no pin or lock between steps, so a snapshot can be installed at any time.
 //!
 //! - `watcher`: the task that serves one stream
-//! - `feed`: the newest changes, read once for all watchers
+//! - `broadcast`: the newest changes, read once for all watchers
 //! - `filter`: the documents that one client wants
 //! - `outbox`: the events that one client has not read yet
 //! - `memory`: the memory budget of all watchers
 
-mod feed;
+mod broadcast;
 mod filter;
 mod format;
 mod memory;
@@ -23,7 +23,7 @@ use futures_util::StreamExt as _;
 use jettra_client::wire::{ErrorCode, Position};
 use tokio::sync::Semaphore;
 
-use self::feed::{Feed, Scope};
+use self::broadcast::Broadcast;
 use self::filter::WatchFilter;
 pub use self::format::EventFormat;
 use self::memory::Memory;
@@ -36,7 +36,7 @@ use super::stream::ChunkStream;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::state::State;
+use crate::state::{Scope, State};
 
 /// The changes that a client wants.
 pub struct WatchSpec {
@@ -53,7 +53,7 @@ pub struct WatchSpec {
 pub struct Watches {
     format: &'static EventFormat,
     permits: Arc<Semaphore>,
-    feed: Arc<Feed>,
+    broadcast: Arc<Broadcast>,
     memory: Arc<Memory>,
 }
 
@@ -62,7 +62,7 @@ impl Watches {
     pub fn new(format: &'static EventFormat, max_connections: usize) -> Self {
         let permits = Arc::new(Semaphore::new((max_connections / 2).clamp(1, limits::WATCHERS)));
         let memory = Arc::new(Memory::new(format.change));
-        Watches { format, permits, feed: Arc::new(Feed::new(memory.clone())), memory }
+        Watches { format, permits, broadcast: Arc::new(Broadcast::new(memory.clone())), memory }
     }
 
     /// Opens a change stream. Returns its events and the log index at which it was opened.
@@ -86,7 +86,7 @@ impl Watches {
         let watcher = Watcher {
             format: self.format,
             cluster: service.cluster.clone(),
-            feed: self.feed.clone(),
+            broadcast: self.broadcast.clone(),
             memory: self.memory.clone(),
             scope: Scope { db: spec.db.to_string(), col: spec.col.map(|col| col.to_string()) },
             filter: filter.map(Arc::new),

@@ -8,7 +8,7 @@ use jettra_client::wire::Position;
 use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
-use super::feed::{Event, Feed, Scope, Subscription, Taken};
+use super::broadcast::{Broadcast, Event, Receiver, Taken};
 use super::filter::WatchFilter;
 use super::format::EventFormat;
 use super::memory::{Memory, Step};
@@ -19,7 +19,7 @@ use crate::limits;
 use crate::planted::{self, Bug};
 use crate::service::access::Grant;
 use crate::service::quotas::QuotaPermit;
-use crate::state::{ChangesLimit, State};
+use crate::state::{ChangesLimit, Scope, State};
 use crate::sys::log_limiter::LogLimiter;
 
 /// A client that leaves an event unread for this long is disconnected if other watchers wait for memory.
@@ -33,7 +33,7 @@ static DISCONNECTED: LazyLock<LogLimiter> = LazyLock::new(LogLimiter::default);
 pub(super) struct Watcher {
     pub format: &'static EventFormat,
     pub cluster: Arc<Cluster>,
-    pub feed: Arc<Feed>,
+    pub broadcast: Arc<Broadcast>,
     pub memory: Arc<Memory>,
     pub scope: Scope,
     /// Which saved documents are told; none: all.
@@ -108,11 +108,11 @@ impl Watcher {
 
     async fn tell_everything(&mut self) -> End {
         loop {
-            // Up to now without a seat, where the way may be long; then to where the feed begins.
+            // Up to now without a seat, where the way may be long; then to where the broadcast begins.
             let near = async {
                 let now = self.state()?.applied().rev;
                 self.catch_up(now).await?;
-                let (seat, begins) = self.feed.join(&self.cluster, self.scope.clone())?;
+                let (seat, begins) = self.broadcast.join(&self.cluster, self.scope.clone())?;
                 if planted::has(Bug::SkipAChange) {
                     self.position = self.position.max(Position::after(begins));
                 }
@@ -172,8 +172,8 @@ impl Watcher {
         Ok(())
     }
 
-    /// Tells what the feed brings, until this watcher has fallen behind it.
-    async fn follow(&mut self, seat: &Subscription) -> Result<(), End> {
+    /// Tells what the broadcast brings, until this watcher has fallen behind it.
+    async fn follow(&mut self, seat: &Receiver) -> Result<(), End> {
         loop {
             match seat.take() {
                 Taken::Changes(changes) => {

@@ -145,7 +145,10 @@ impl Catalog {
             match doc {
                 CatalogDoc::Database { name, engine, model } => {
                     let name = DatabaseName::parse(&name).map_err(broken_name)?;
-                    catalog.insert_database(name.clone(), Database { id, engine, model, collections: SharedMap::default() });
+                    catalog.insert_database(
+                        name.clone(),
+                        Database { id, engine, model, collections: SharedMap::default() },
+                    );
                     names.insert(id, name);
                 }
                 CatalogDoc::Collection { database, name } => collections.push((CollectionId(id), database, name)),

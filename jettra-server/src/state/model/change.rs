@@ -180,6 +180,13 @@ impl Changed {
         Some((take_name(&mut rest)?, take_name(&mut rest)?))
     }
 
+    /// The database and the collection of a record, followed by the new names if it is a rename.
+    pub(in crate::state) fn collections(value: &[u8]) -> impl Iterator<Item = (&str, &str)> {
+        let count = if value.get(8) == Some(&RENAMED) { 2 } else { 1 };
+        let mut rest = value.get(9..).unwrap_or_default();
+        std::iter::from_fn(move || Some((take_name(&mut rest)?, take_name(&mut rest)?))).take(count)
+    }
+
     /// The collection's id and the changes of a record, in order and without their documents.
     pub(in crate::state) fn decode(key: &[u8], value: &[u8]) -> Result<(CollectionId, Vec<Changed>), Halt> {
         let last = position_of(key)?;

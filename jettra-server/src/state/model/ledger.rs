@@ -69,11 +69,23 @@ pub struct Ledger {
     pub without_tombstones: Arc<BTreeSet<CollectionId>>,
     /// During the replay of an archive, the store's applied bytes at which space is freed next.
     pub replay_cleanup_bytes: u64,
+    /// No record expires before this cluster time. It is `None` after an account has changed.
+    first_expiry_ms: Option<u64>,
 }
 
 impl Ledger {
     pub fn account(&mut self, collection: CollectionId) -> &mut Account {
+        self.first_expiry_ms = None;
         self.accounts.entry(collection).or_default()
+    }
+
+    /// Whether further records expire if cluster time advances from `from_ms` to `to_ms`.
+    pub fn has_expiry_between(&mut self, from_ms: u64, to_ms: u64) -> bool {
+        let timed = || self.accounts.values().filter_map(|account| account.census).map(|census| census.by_time);
+        let first = || timed().filter_map(|records| records.span).map(|(first, _)| first).min().unwrap_or(u64::MAX);
+
+        *self.first_expiry_ms.get_or_insert_with(first) <= to_ms
+            && timed().any(|records| records.expired(to_ms) > records.expired(from_ms))
     }
 
     /// Records that a tombstone of `bytes` has moved out of `CURRENT`.

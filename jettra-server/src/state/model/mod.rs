@@ -55,7 +55,10 @@ mod window;
 
 pub use audit::{Audit, AuditDoc};
 pub use bulk_writes::ReplacedVersion;
-pub use catalog::{Catalog, CatalogDoc, CatalogVersion, DEFAULT_ENGINE, Database, ExpiryIndex, id_text, made_at, options_of_doc, parse_id};
+pub use catalog::{
+    Catalog, CatalogDoc, CatalogVersion, DEFAULT_ENGINE, Database, ExpiryIndex, id_text, made_at, options_of_doc,
+    parse_id,
+};
 pub use chain::{Chain, Fingerprint, NEW_TIMELINE, short_hash};
 pub use change::{Change, Changed, Saves, position_of};
 pub use cluster::{CLUSTER_DOC, ClusterDoc, ClusterIdentity, FEATURE_DOC, FeatureDoc, SETTINGS_DOC, SettingsDoc};

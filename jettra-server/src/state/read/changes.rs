@@ -3,6 +3,7 @@
 //! A record has the names that its database and collection had at its revision, so a lagging watcher sees the same
 //! events as a current one. Renames and drops are therefore changes too.
 
+use std::cell::LazyCell;
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
@@ -36,7 +37,7 @@ pub enum Changes {
 /// How much one call of [`State::changes`] may read.
 #[derive(Debug, Clone, Copy)]
 pub struct ChangesLimit {
-    /// The number of changes to examine, selected or not.
+    /// The number of records to examine, and of changes in those with a wanted name.
     pub records: usize,
     /// Bytes of changes and documents after which no further one is taken.
     pub bytes: usize,
@@ -56,14 +57,16 @@ impl State {
         let view = self.view();
         let own = view.core.catalog.database(db);
         let made_at = own.map_or(u64::MAX, |own| made_at(own.id));
-        let here: BTreeSet<CollectionId> = own.into_iter().flat_map(|own| own.collections.values().copied()).collect();
+        let here = LazyCell::new(|| {
+            own.into_iter().flat_map(|own| own.collections.values()).copied().collect::<BTreeSet<_>>()
+        });
         let record = own.map(|own| Versions::of(self.store(), system::CATALOG, &id_text(own.id)).current());
         let named_at = record.transpose()?.flatten().map_or(u64::MAX, |record| record.rev);
         self.changes_of(after, upto, wanted, limit, |collection, changed| {
             let is_its_end = matches!(changed.change, Change::Dropped) && changed.position.rev > made_at;
             // This includes collections that were dropped since. A database that was replaced at `named_at` has only drops there.
             let is_own = changed.db == db && changed.position.rev >= named_at && changed.change != Change::Dropped;
-            here.contains(&collection) || is_its_end || is_own
+            is_own || is_its_end || here.contains(&collection)
         })
     }
 
@@ -119,6 +122,8 @@ impl State {
         if after >= through {
             return Ok(Changes::Run { changes: Vec::new(), through: after });
         }
+
+        metrics::counter!("jettra_change_log_reads_total").increment(1);
         let (from, to) = (keys::change(after.rev, after.n), keys::change(upto, u32::MAX));
         let pairs = ChunkLimit { pairs: limit.records, bytes: limit.bytes };
         let chunk = self.store().chunk(Bound::Excluded(&from), Bound::Included(&to), Order::Ascending, pairs)?;
@@ -135,6 +140,10 @@ impl State {
             if Changed::is_nameless(&value) {
                 return Ok(Changes::Compacted { oldest: upto });
             }
+            if Changed::only_collection(&value).is_some_and(|(db, col)| !wanted(db, col)) {
+                continue;
+            }
+
             let (collection, of_record) = Changed::decode(&key, &value)?;
             let share = value.len() / of_record.len();
             for changed in of_record.into_iter().filter(|changed| changed.position > after) {

@@ -51,13 +51,7 @@ impl State {
     pub fn is_history_due(&self, now_ms: u64) -> bool {
         let view = self.view();
         let Some(window) = &view.meta.window else { return false };
-        let has_expired = self
-            .ledger()
-            .lock()
-            .accounts
-            .values()
-            .filter_map(|account| account.census)
-            .any(|census| census.by_time.expired(now_ms) > census.by_time.expired(view.meta.time_ms));
+        let has_expired = self.ledger().lock().has_expiry_between(view.meta.time_ms, now_ms);
         has_expired
             || window.due_ms(&view.core.settings).is_some_and(|due_ms| due_ms <= now_ms)
             || !view.core.policies.releasable(&view.core.settings, window, now_ms).is_empty()

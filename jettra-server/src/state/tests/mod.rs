@@ -8,6 +8,8 @@ mod concurrency;
 mod conflicts;
 mod dates;
 mod documents;
+mod expiry_schedule;
+mod feed;
 mod history;
 mod indexes;
 mod inherited_history;

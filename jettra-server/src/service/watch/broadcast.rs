@@ -1,12 +1,10 @@
-//! The newest changes: read and written as events once, given to all that watch them.
+//! Reads and encodes the newest changes once for all watchers.
 //!
-//! One task reads, while there are watchers, whatever was applied, and looks into the documents of what is watched
-//! only. A watcher has a seat: a bounded queue of events that it shares with the others. Who does not empty it in time
-//! loses it, and reads for itself until it has caught up.
+//! One task subscribes to the state's change feed for all watched scopes. Each watcher has a bounded queue of shared
+//! events. If the queue overflows, the watcher reads the log itself until it has caught up.
 //!
-//! What makes the way from reading for oneself to the feed free of gaps: a seat is taken under the same lock under
-//! which the task notes up to where it is about to read (`claimed`) and for whom. Whoever sits down afterwards reads up
-//! to there for itself; everything later the feed brings.
+//! A watcher joins under the lock under which the task selects the revisions and scopes of its next read. The watcher
+//! reads up to the revision that is applied at that moment, and the task delivers everything later.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -20,7 +18,7 @@ use super::memory::{Memory, Step};
 use crate::cluster::{Cluster, Stop};
 use crate::document::ValueModel;
 use crate::error::Result;
-use crate::state::{Change, Changed, ChangesLimit};
+use crate::state::{Change, Changed, ChangesLimit, Scope, State, Subscription, Unread};
 use crate::sys::supervise::DropGuard;
 
 /// Events that wait at a seat, at most.
@@ -30,22 +28,6 @@ const QUEUED_BYTES: usize = 1 << 20;
 
 /// What is read at once.
 const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
-
-/// What is watched.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Scope {
-    /// A database.
-    pub db: String,
-    /// One of its collections, or all.
-    pub col: Option<String>,
-}
-
-impl Scope {
-    /// Whether a change of this collection is told.
-    pub fn covers(&self, db: &str, col: &str) -> bool {
-        self.db == db && self.col.as_deref().is_none_or(|own| own == col)
-    }
-}
 
 /// What any of several scopes covers.
 #[derive(Debug, Default)]
@@ -96,17 +78,17 @@ pub(super) enum Taken {
 }
 
 /// The newest changes, for all watchers of a node.
-pub(super) struct Feed {
+pub(super) struct Broadcast {
     inner: Mutex<Inner>,
     memory: Arc<Memory>,
 }
 
 #[derive(Default)]
 struct Inner {
-    /// Whether the task runs: it does while there are seats.
+    /// Whether the task runs. The first watcher starts it.
     running: bool,
-    /// Up to this revision the task reads now, for those who sat here when it began.
-    claimed: u64,
+    /// Covers the scopes of `seats`.
+    subscription: Subscription,
     /// Everything up to this revision is in the queues.
     published: u64,
     seats: BTreeMap<Scope, BTreeMap<u64, Queue>>,
@@ -124,32 +106,43 @@ struct Queue {
     wake: Arc<Notify>,
 }
 
-/// A place at the feed, until it is dropped.
-pub(super) struct Subscription {
-    feed: Arc<Feed>,
+/// A place at the broadcast, until it is dropped.
+pub(super) struct Receiver {
+    broadcast: Arc<Broadcast>,
     scope: Scope,
     number: u64,
     wake: Arc<Notify>,
 }
 
-impl Feed {
+impl Broadcast {
     /// One without seats.
     pub fn new(memory: Arc<Memory>) -> Self {
-        Feed { inner: Mutex::default(), memory }
+        Broadcast { inner: Mutex::default(), memory }
     }
 
     /// A seat, and the revision up to which its owner has to read for itself.
     ///
     /// # Errors
     /// As [`Cluster::state`].
-    pub fn join(self: &Arc<Self>, cluster: &Arc<Cluster>, scope: Scope) -> Result<(Subscription, u64)> {
-        let now = cluster.state()?.applied().rev;
+    pub fn join(self: &Arc<Self>, cluster: &Arc<Cluster>, scope: Scope) -> Result<(Receiver, u64)> {
         let mut inner = self.inner.lock();
+        inner.subscription.add(scope.clone());
+        let now = match cluster.state() {
+            Ok(state) => state.applied().rev,
+            Err(error) => {
+                inner.release(&scope);
+                return Err(error);
+            }
+        };
+
+        if inner.seats.is_empty() {
+            inner.published = now;
+        }
         if !inner.running {
             inner.running = true;
-            (inner.claimed, inner.published) = (now, now);
             tokio::spawn(run(self.clone(), cluster.clone(), now));
         }
+
         inner.last += 1;
         let (number, queue) = (inner.last, Queue::default());
         let wake = queue.wake.clone();
@@ -158,7 +151,7 @@ impl Feed {
         if seats.len() == 1 {
             inner.note_interest();
         }
-        Ok((Subscription { feed: self.clone(), scope, number, wake }, inner.claimed))
+        Ok((Receiver { broadcast: self.clone(), scope, number, wake }, now))
     }
 
     /// Gives the events to those who watch them; everything through the position has been read.
@@ -182,13 +175,14 @@ impl Feed {
             }
         }
         // Of a revision that was read in part, nothing can be said yet.
-        inner.published = if through.n == u32::MAX { through.rev } else { through.rev.saturating_sub(1) };
+        let complete = if through.n == u32::MAX { through.rev } else { through.rev.saturating_sub(1) };
+        inner.published = inner.published.max(complete);
     }
 
     /// The changes up to `rev` cannot be read here: everybody has to see for itself.
     fn skip_to(&self, rev: u64) {
         let mut inner = self.inner.lock();
-        (inner.claimed, inner.published) = (rev, rev);
+        inner.published = inner.published.max(rev);
         inner.seats.values_mut().flat_map(BTreeMap::values_mut).for_each(Queue::fall_behind);
     }
 
@@ -196,6 +190,7 @@ impl Feed {
     fn close(&self) {
         let mut inner = self.inner.lock();
         inner.running = false;
+        inner.subscription = Subscription::default();
         let seats = std::mem::take(&mut inner.seats);
         inner.note_interest();
         seats.values().flat_map(BTreeMap::values).for_each(|queue| queue.wake.notify_one());
@@ -206,19 +201,27 @@ impl Feed {
         DropGuard::new(move || self.close())
     }
 
-    /// For whom to read, after noting that it is done up to `upto`; none where nobody is left, and the task ends.
-    fn claim(&self, upto: u64) -> Option<Arc<Interest>> {
+    /// The next part of the log to read, and the scopes to read it for.
+    fn claim(&self, state: &State, after: Position) -> (Unread, Arc<Interest>) {
         let mut inner = self.inner.lock();
         if inner.seats.is_empty() {
-            inner.running = false;
-            return None;
+            inner.published = state.applied().rev;
         }
-        inner.claimed = inner.claimed.max(upto);
-        Some(inner.interest.clone())
+        let after = after.max(Position::after(inner.published));
+        (inner.subscription.unread(state.feed(), after), inner.interest.clone())
     }
 }
 
 impl Inner {
+    /// Stops following a scope, unless it has a watcher.
+    fn release(&mut self, scope: &Scope) {
+        if self.seats.get(scope).is_none_or(BTreeMap::is_empty) {
+            self.seats.remove(scope);
+            self.subscription.remove(scope);
+            self.note_interest();
+        }
+    }
+
     fn note_interest(&mut self) {
         let mut interest = Interest::default();
         for scope in self.seats.keys() {
@@ -250,10 +253,16 @@ impl Queue {
     }
 }
 
-impl Subscription {
+impl Receiver {
     /// What is in the queue.
     pub fn take(&self) -> Taken {
-        let mut inner = self.feed.inner.lock();
+        let mut inner = self.broadcast.inner.lock();
+        if let Some(Unread::Nothing { through }) =
+            inner.subscription.unread_if_registered(Position::after(inner.published))
+        {
+            inner.published = through.rev;
+        }
+
         let through = inner.published;
         match inner.seats.get_mut(&self.scope).and_then(|seats| seats.get_mut(&self.number)) {
             None => Taken::Closed,
@@ -272,64 +281,58 @@ impl Subscription {
     }
 }
 
-impl Drop for Subscription {
+impl Drop for Receiver {
     fn drop(&mut self) {
-        let mut inner = self.feed.inner.lock();
+        let mut inner = self.broadcast.inner.lock();
         if let Some(seats) = inner.seats.get_mut(&self.scope) {
             seats.remove(&self.number);
-            if seats.is_empty() {
-                inner.seats.remove(&self.scope);
-                inner.note_interest();
-            }
+            inner.release(&self.scope);
         }
     }
 }
 
-/// Reads what was applied after revision `from`, as long as somebody sits here and the node runs.
-async fn run(feed: Arc<Feed>, cluster: Arc<Cluster>, from: u64) {
+/// Reads what was applied after revision `from`, until the node stops.
+async fn run(broadcast: Arc<Broadcast>, cluster: Arc<Cluster>, from: u64) {
     // Where it dies, those who sit here must not wait for it.
-    let ended = feed.clone().closed_unless_done();
-    follow(feed, cluster, from).await;
+    let ended = broadcast.clone().closed_unless_done();
+    follow(broadcast, cluster, from).await;
     ended.done();
 }
 
-async fn follow(feed: Arc<Feed>, cluster: Arc<Cluster>, from: u64) {
+async fn follow(broadcast: Arc<Broadcast>, cluster: Arc<Cluster>, from: u64) {
     let mut after = Position::after(from);
     let mut stop = cluster.stopped();
-    let Some(mut applied) = cluster.running().map(|consensus| consensus.applied()) else { return feed.close() };
     loop {
-        let turn = tokio::select! {
-            turn = feed.memory.turn() => turn,
-            _ = stop.wait_for(|stop| *stop != Stop::Running) => return feed.close(),
+        let Ok(state) = cluster.state() else { return broadcast.close() };
+        let (Unread::Range { after: start, upto }, interest) = broadcast.claim(&state, after) else {
+            // A state that is held would keep its store open after a snapshot has replaced it.
+            drop(state);
+            let changed = broadcast.inner.lock().subscription.changed();
+            tokio::select! {
+                () = changed => continue,
+                _ = stop.wait_for(|stop| *stop != Stop::Running) => return broadcast.close(),
+            }
         };
-        applied.mark_unchanged();
-        let Ok(state) = cluster.state() else { return feed.close() };
-        let upto = state.applied().rev;
-        let Some(interest) = feed.claim(upto) else { return };
+
         let is_watched = move |db: &str, col: &str| interest.covers(db, col);
-        let read = async { turn?.read(move || state.changes(after, upto, is_watched, STEP)).await };
+        let read =
+            async { broadcast.memory.turn().await?.read(move || state.changes(start, upto, is_watched, STEP)).await };
         let read = tokio::select! {
             read = read => read,
-            _ = stop.wait_for(|stop| *stop != Stop::Running) => return feed.close(),
+            _ = stop.wait_for(|stop| *stop != Stop::Running) => return broadcast.close(),
         };
         match read {
             Ok(Step::Run { events, through }) => {
-                feed.publish(&events, through);
+                broadcast.publish(&events, through);
                 after = through;
             }
             Ok(Step::Compacted { .. }) => {
-                feed.skip_to(upto);
+                broadcast.skip_to(upto);
                 after = Position::after(upto);
             }
             Err(e) => {
                 tracing::error!(error = e, "failed to read the change log");
-                return feed.close();
-            }
-        }
-        if after >= Position::after(upto) {
-            tokio::select! {
-                changed = applied.changed() => if changed.is_err() { return feed.close() },
-                _ = stop.wait_for(|stop| *stop != Stop::Running) => return feed.close(),
+                return broadcast.close();
             }
         }
     }
@@ -341,17 +344,17 @@ mod tests {
 
     #[tokio::test]
     async fn who_watches_what_dies_is_told_and_the_next_one_begins_anew() {
-        let feed = Arc::new(Feed::new(Arc::default()));
+        let broadcast = Arc::new(Broadcast::new(Arc::default()));
         let scope = Scope { db: "shop".to_owned(), col: None };
         let queue = Queue::default();
         let wake = queue.wake.clone();
         {
-            let mut inner = feed.inner.lock();
+            let mut inner = broadcast.inner.lock();
             inner.running = true;
             inner.seats.entry(scope.clone()).or_default().insert(1, queue);
         }
-        let seat = Subscription { feed: feed.clone(), scope, number: 1, wake };
-        let own = feed.clone();
+        let seat = Receiver { broadcast: broadcast.clone(), scope, number: 1, wake };
+        let own = broadcast.clone();
         let dies = tokio::spawn(async move {
             let _ended = own.closed_unless_done();
             tokio::task::yield_now().await;
@@ -360,6 +363,6 @@ mod tests {
         seat.wake().await;
         assert!(matches!(seat.take(), Taken::Closed));
         assert!(dies.await.is_err());
-        assert!(!feed.inner.lock().running);
+        assert!(!broadcast.inner.lock().running);
     }
 }
