@@ -123,6 +123,10 @@ pub const EXTENDED_WINDOW: u64 = 10;
 pub const INHERITED_HISTORY: u64 = 10;
 /// From this level on, a backup contains previous versions as deltas.
 pub const BACKUP_DELTAS: u64 = 10;
+/// From this level on, the leader may limit the documents in a step of an index build or of expiry.
+pub const SIZED_STEPS: u64 = 10;
+/// From this level on, members report their background jobs to each other.
+pub const JOB_REPORTS: u64 = 10;
 /// From this level on, a restore may exceed the limits on documents, databases and collections.
 pub const RESTORE_LIMITS: u64 = 10;
 /// From this level on, the errors for too many databases, collections or indexes have a fault id and name their setting.

@@ -7,7 +7,7 @@
 //! From the lowest layer to the highest. A module imports only modules listed before it.
 //!
 //! - `limits`, `error`, [`feature`], [`planted`]: limits, the public error type, feature levels, injected bugs
-//! - `sys`: clock, files, signals, throttling and task supervision
+//! - `sys`: clock, files, signals, the job scheduler and task supervision
 //! - `storage`: ordered keys and values, atomic batches, checkpoints
 //! - [`config`]: settings from the file, the environment and flags
 //! - `document`: names, JSON, filters, updates, index keys and validation rules

@@ -40,7 +40,7 @@ aggregate c [{$match: {name: 'ADA'}}, {$count: 'collated'}] --collation {locale:
 batch {"operations": [{"op": "delete", "db": "shop", "col": "c", "id": "a"}]}
 begin; commit; begin; rollback
 watch c {$unknown: 1}; tail missing
-show operations; kill missing; show slow queries; show contention
+show operations; kill missing; show slow queries; show contention; show jobs
 export c c.json; import c.json copy
 backup shop; show backups; schedule backups never; alter backup schedule keep=3; show backup schedule
 verify backup missing.zip; fetch backup missing.zip copy.zip; drop backup missing.zip

@@ -4,7 +4,7 @@ use crate::client::JettraClient;
 use crate::error::Result;
 use crate::request::Request;
 use crate::retry::Safety;
-use crate::wire::{ContentionList, IndexUsageList, OperationList, SlowQueryList, StatusAnswer};
+use crate::wire::{ContentionList, IndexUsageList, JobList, OperationList, SlowQueryList, StatusAnswer};
 
 impl JettraClient {
     /// The operations that are running on any node, in one database or in all that the user may read.
@@ -52,6 +52,14 @@ impl JettraClient {
     /// See [`Error`](crate::Error).
     pub async fn get_contention(&self, database: Option<&str>) -> Result<ContentionList> {
         self.outside().call_json(Request::read("/api/contention").maybe("db", database)).await
+    }
+
+    /// The background jobs of all nodes and their progress. Only administrators may list them.
+    ///
+    /// # Errors
+    /// See [`Error`](crate::Error).
+    pub async fn get_jobs(&self) -> Result<JobList> {
+        self.outside().call_json(Request::read("/api/jobs")).await
     }
 
     /// How often each secondary index was used on all nodes, in one database or in all that the user may read.

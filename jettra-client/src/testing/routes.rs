@@ -84,6 +84,7 @@ fn read(store: &Store, place: usize, call: &Call) -> Reply {
         }
         "/api/operations" => Reply::json(&json!({"operations": [], "missingNodes": []})),
         "/api/slow-queries" => Reply::json(&json!({"queries": [], "thresholdMs": 100, "missingNodes": []})),
+        "/api/jobs" => Reply::json(&json!({"jobs": [], "missingNodes": []})),
         "/api/contention" => Reply::json(&json!({"queries": [], "missingNodes": []})),
         "/api/history" => Reply::json(&json!({"collections": [], "purging": false})),
         "/api/index/usage" => Reply::json(&json!({"indexes": [], "missingNodes": []})),

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::{FutureExt as _, TryStreamExt as _};
 use object_store::ObjectStoreExt as _;
 use object_store::aws::AmazonS3;
 use object_store::list::{PaginatedListOptions, PaginatedListResult, PaginatedListStore as _};
@@ -20,6 +21,8 @@ use crate::sys::supervise::contain;
 
 /// The size of one part of an upload, unless that would exceed [`MAX_PARTS`].
 const PART_BYTES: u64 = 8 << 20;
+/// The parts of one upload that are in flight together.
+const CONCURRENT_PARTS: usize = 4;
 /// Slightly below the limit of S3.
 const MAX_PARTS: u64 = 9_000;
 /// The time limit of a request, in addition to the time that its data needs at [`MIN_BYTES_PER_SECOND`].
@@ -195,13 +198,21 @@ impl Bucket {
         }
         let mut upload = self.send(0, self.store.put_multipart(&self.key(&name))).await?;
         let sent = async {
-            loop {
+            // Parts are numbered in the order of the calls to `put_part`.
+            let parts = futures_util::stream::try_unfold((file, &mut upload), |(mut file, upload)| async move {
                 let chunk = next(&mut file, part).await.map_err(unread)?;
                 if chunk.is_empty() {
-                    return self.send(part, upload.complete()).await.map(drop);
+                    return Ok(None);
                 }
-                self.send(part, async { upload.put_part(chunk.into()).await }).await?;
-            }
+                Ok::<_, String>(Some((upload.put_part(chunk.into()), (file, upload))))
+            });
+            // The parts share the link, so each gets the time of all.
+            let in_flight_bytes = part * CONCURRENT_PARTS as u64;
+            parts
+                .try_for_each_concurrent(CONCURRENT_PARTS, |request| self.send(in_flight_bytes, request))
+                .boxed()
+                .await?;
+            self.send(part, upload.complete()).await.map(drop)
         };
         let sent = sent.await;
         if sent.is_err() {

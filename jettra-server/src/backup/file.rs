@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use zip::write::SimpleFileOptions;
 use zip::{CompressionMethod, ZipArchive, ZipWriter};
 
+use super::output::SyncingWriter;
 use super::users;
 use crate::document::DatabaseName;
 use crate::document::date::Moment;
@@ -94,22 +95,30 @@ fn zip_failed(path: &Path) -> impl Fn(zip::result::ZipError) -> String + '_ {
     }
 }
 
-/// Writes a backup of the database `db`, or of all, to `path`; on disk when it returns. `go_on` is asked now and then, with the
-/// number of records so far and the bytes to be written next. Gives also the hash that the file ends with. Blocks.
+/// The progress of [`write`].
+#[derive(Debug, Clone, Copy)]
+pub struct Progress {
+    pub records: u64,
+    pub expected_records: u64,
+    /// The bytes that are written next.
+    pub next_bytes: usize,
+}
+
+/// Writes a backup of the database `db`, or of all, to `path`, and syncs it. `go_on` is called between its steps.
+/// Also returns the hash that the file ends with. Blocks.
 ///
 /// # Errors
 /// I/O errors, and what `go_on` says.
 pub fn write(
     path: &Path,
     state: &State,
-    pin: &Pin,
     cluster: &str,
     db: Option<&DatabaseName>,
-    mut go_on: impl FnMut(u64, usize) -> Result<()>,
+    mut go_on: impl FnMut(Progress) -> Result<()>,
 ) -> Result<(Manifest, String)> {
     let failed = failed(path);
-    let file = File::options().create(true).truncate(true).read(true).write(true).open(path).map_err(&failed)?;
-    let mut zip = ZipWriter::new(BufWriter::with_capacity(1 << 20, file));
+    let mut file = File::options().create(true).truncate(true).read(true).write(true).open(path).map_err(&failed)?;
+    let mut zip = ZipWriter::new(BufWriter::with_capacity(1 << 20, SyncingWriter::new(&file)));
     let options = SimpleFileOptions::default().compression_method(CompressionMethod::Stored).large_file(true);
     zip.start_file(RECORDS, options).map_err(zip_failed(path))?;
     let mut packed = zstd::Encoder::new(&mut zip, 1).map_err(&failed)?;
@@ -118,7 +127,12 @@ pub fn write(
         let head = [chunk.len() as u32, crc_fast::crc32_iso_hdlc(chunk)].map(u32::to_be_bytes);
         packed.write_all(head.as_flattened()).and_then(|()| packed.write_all(chunk)).map_err(&failed)
     };
-    for (record, count) in state.backup(pin, db).map_err(|e| e.to_string())?.zip(1..) {
+
+    let pin = state.pin();
+    let export = state.backup(&pin, db).map_err(|e| e.to_string())?;
+    let expected_records = export.expected_records();
+    let mut go_on = |records, next_bytes| go_on(Progress { records, expected_records, next_bytes });
+    for (record, count) in export.zip(1..) {
         records
             .push(&record.map_err(|e| e.to_string())?, |chunk| go_on(count, chunk.len()).and_then(|()| emit(chunk)))?;
     }
@@ -127,23 +141,26 @@ pub fn write(
     packed.write_all(&[0; 4]).and_then(|()| packed.write_all(&records.count.to_be_bytes())).map_err(&failed)?;
     packed.finish().map_err(&failed)?;
 
-    let mut manifest = manifest(state, pin, cluster, db);
+    let mut manifest = manifest(state, &pin, cluster, db);
     let key = &state.settings().backup_users;
     if db.is_none() {
-        manifest.since = state.remembers_since(pin).map_err(|e| e.to_string())?;
+        manifest.since = state.remembers_since(&pin).map_err(|e| e.to_string())?;
     }
     if db.is_none() && !key.is_empty() {
-        let (users, count) = state.users_for_backup(pin).map_err(|e| e.to_string())?;
+        let (users, count) = state.users_for_backup(&pin).map_err(|e| e.to_string())?;
         zip.start_file(USERS, options.large_file(false)).map_err(zip_failed(path))?;
         zip.write_all(&users::seal(&users, key)?).map_err(&failed)?;
         manifest.users = Some(count);
     }
+    drop(pin);
+
     zip.start_file(MANIFEST, options.large_file(false)).map_err(zip_failed(path))?;
     let json = serde_json::to_vec_pretty(&manifest).map_err(|e| e.to_string())?;
     zip.write_all(&json).map_err(&failed)?;
     zip.set_comment("0".repeat(HASH)).map_err(zip_failed(path))?;
-    let mut file = zip.finish().map_err(zip_failed(path))?.into_inner().map_err(|e| failed(e.into_error()))?;
-    let hash = hash(&mut file).map_err(&failed)?;
+    zip.finish().map_err(zip_failed(path))?.into_inner().map_err(|e| failed(e.into_error()))?;
+
+    let hash = hash(&mut file, || go_on(count, 0).map_err(std::io::Error::other)).map_err(&failed)?;
     let sealed = file.seek(SeekFrom::End(-(HASH as i64))).and_then(|_| file.write_all(hash.as_bytes()));
     sealed.and_then(|()| file.sync_all()).map_err(&failed)?;
     Ok((manifest, hash))
@@ -179,13 +196,14 @@ fn manifest(state: &State, pin: &Pin, cluster: &str, db: Option<&DatabaseName>) 
 }
 
 /// The hash of a file but for its last bytes, where it stands itself.
-fn hash(file: &mut (impl Read + Seek)) -> std::io::Result<String> {
+fn hash(file: &mut (impl Read + Seek), mut go_on: impl FnMut() -> std::io::Result<()>) -> std::io::Result<String> {
     let length = file.seek(SeekFrom::End(0))?.saturating_sub(HASH as u64);
     file.seek(SeekFrom::Start(0))?;
     let mut hasher = blake3::Hasher::new();
     let mut buffer = vec![0; 1 << 20];
     let mut rest = BufReader::new(file).take(length);
     loop {
+        go_on()?;
         match rest.read(&mut buffer)? {
             0 => return Ok(hasher.finalize().to_hex().to_string()),
             read => hasher.update(&buffer[..read]),
@@ -240,7 +258,7 @@ impl Backup {
     /// # Errors
     /// As [`Self::open`].
     pub fn from_file(mut file: impl Input, path: &Path) -> Result<Backup> {
-        let found = hash(&mut file).map_err(failed(path))?;
+        let found = hash(&mut file, || Ok(())).map_err(failed(path))?;
         let file: Box<dyn Input> = Box::new(file);
         let mut zip = ZipArchive::new(BufReader::new(file)).map_err(zip_failed(path))?;
         if zip.by_name(MANIFEST).is_err() {

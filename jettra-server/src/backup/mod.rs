@@ -29,6 +29,7 @@ pub mod chain;
 pub mod file;
 pub mod names;
 pub mod outage;
+mod output;
 pub mod recovery;
 pub mod repository;
 pub mod retention;

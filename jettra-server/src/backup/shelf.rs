@@ -19,16 +19,14 @@ use crate::document::date::Moment;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::state::State;
+use crate::sys::scheduler::{JobKind, Scheduler};
 use crate::sys::supervise::Waiting;
-use crate::sys::throttle::Throttle;
 
 /// Characters of the longest name of a backup's file.
 const LONGEST: usize = 200;
 /// How much the thread that writes a backup gives way to clients.
 #[cfg(target_os = "linux")]
 const NICENESS: i32 = 5;
-/// Beside many writes it works one part in so many of the time.
-const SHARE: u32 = 10;
 
 /// The folder of a node's backups.
 pub struct Shelf {
@@ -38,6 +36,7 @@ pub struct Shelf {
     /// What the names of this node's unfinished files end with: others may write into the same folder.
     unfinished: String,
     turn: Arc<Semaphore>,
+    scheduler: Arc<Scheduler>,
     /// What is being written, and how many records there are so far.
     under_way: Mutex<Option<String>>,
     records: AtomicU64,
@@ -45,7 +44,7 @@ pub struct Shelf {
 
 impl Shelf {
     /// The backups of `node`. What an earlier process of it left unfinished is removed.
-    pub fn new(space: Space, node: &str) -> Arc<Shelf> {
+    pub fn new(space: Space, node: &str, scheduler: Arc<Scheduler>) -> Arc<Shelf> {
         let dir = space.backup_dir.clone();
         let unfinished = format!("~{node}.part");
         for file in std::fs::read_dir(&dir).into_iter().flatten().flatten() {
@@ -60,6 +59,7 @@ impl Shelf {
             dir,
             unfinished,
             turn: Arc::new(Semaphore::new(1)),
+            scheduler,
             under_way,
             records,
         })
@@ -131,9 +131,9 @@ impl Shelf {
     }
 
     /// Deletes a backup that is no longer needed here.
-    pub fn remove(&self, name: &str) {
+    pub async fn remove(&self, name: &str) {
         if let Ok(path) = self.path(name)
-            && let Err(error) = std::fs::remove_file(&path)
+            && let Err(error) = tokio::fs::remove_file(&path).await
         {
             tracing::warn!(path = %path.display(), %error, "failed to remove a backup");
         }
@@ -180,16 +180,21 @@ impl Shelf {
             // Elsewhere it would be the whole process.
             #[cfg(target_os = "linux")]
             rustix::process::setpriority_process(None, NICENESS).ok();
-            let pin = state.pin();
-            let (mut courtesy, mut rested) = (Throttle::new(SHARE, pin.rev()), Instant::now());
+            let job = shelf.scheduler.start(JobKind::Backup, &file);
+            let mut rested = Instant::now();
             let mut code = ErrorCode::Internal;
-            let go_on = |records, bytes: usize| {
-                if let Err(full) = shelf.space.check(bytes as u64) {
+            let go_on = |progress: file::Progress| {
+                if progress.next_bytes > 0
+                    && let Err(full) = shelf.space.check(progress.next_bytes as u64)
+                {
                     code = ErrorCode::StorageFull;
                     return Err(format!("{}: {full}", shelf.dir.display()));
                 }
-                shelf.records.store(records, Ordering::Relaxed);
-                std::thread::sleep(courtesy.rest(rested.elapsed(), state.applied().rev, 0));
+
+                shelf.records.store(progress.records, Ordering::Relaxed);
+                job.set_done(progress.records);
+                job.set_total(progress.expected_records);
+                std::thread::sleep(job.rest(rested.elapsed()));
                 rested = Instant::now();
                 if is_given_up.load(Ordering::Relaxed) {
                     Err("the backup was cancelled by its caller".to_owned())
@@ -197,7 +202,7 @@ impl Shelf {
                     Ok(())
                 }
             };
-            let written = file::write(&part, &state, &pin, &cluster, db.as_ref(), go_on);
+            let written = file::write(&part, &state, &cluster, db.as_ref(), go_on);
             let written = written.map_err(|why| Error::new(code, why)).and_then(|(manifest, digest)| {
                 let replaced = crate::sys::files::replace(&part, &path).and_then(|()| std::fs::metadata(&path));
                 let bytes = replaced.map_err(|e| failed(&path, &e))?.len();
@@ -206,6 +211,7 @@ impl Shelf {
             if written.is_err() {
                 std::fs::remove_file(&part).ok();
             }
+            drop(job);
             *shelf.under_way.lock() = None;
             // Who hears that it is done may ask for the next one at once.
             drop(turn);
@@ -268,7 +274,7 @@ mod tests {
         }
         std::fs::write(dir.path().join(".x.zip~other.part"), "").unwrap();
         let space = Space { backup_dir: dir.path().into(), data_dir: dir.path().into(), reserve: Box::new(|| 0) };
-        let shelf = Shelf::new(space, "n");
+        let shelf = Shelf::new(space, "n", Scheduler::new());
         assert_eq!(shelf.names(), ["c_20261216000000.zip", "b_20261217000000.zip", "a_20261218000000_2.zip"]);
         assert!(!shelf.unfinished("x.zip").exists() && dir.path().join(".x.zip~other.part").exists());
         assert_eq!(stamp(1_797_543_840_000), "20261217214400");

@@ -1,9 +1,11 @@
 //! Keeps backups out of the disk reserve.
 
-use std::io::{self, Read, Write};
+use std::fs::File;
+use std::io::{self, Read};
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
+use super::output::SyncingWriter;
 use crate::sys::host_metrics::disk_space;
 
 /// The bytes that a copy writes between two checks.
@@ -50,7 +52,8 @@ impl Space {
     ///
     /// # Errors
     /// Those of [`Self::check`], and I/O errors.
-    pub fn copy(&self, mut from: impl Read, mut to: impl Write) -> io::Result<()> {
+    pub fn copy(&self, mut from: impl Read, to: &File) -> io::Result<()> {
+        let mut to = SyncingWriter::new(to);
         loop {
             self.check(0)?;
             if io::copy(&mut from.by_ref().take(STEP_BYTES), &mut to)? < STEP_BYTES {

@@ -56,7 +56,7 @@ const MOVED_MODULES: &[(&str, &[&str])] = &[
     ("cluster::upgrade", &["cluster::membership::upgrade"]),
     ("cluster::upkeep", &["cluster::local::maintenance"]),
     ("clock", &["sys::clock"]),
-    ("courtesy", &["sys::throttle"]),
+    ("courtesy", &["sys::scheduler"]),
     ("data_dir", &["offline::data_dir"]),
     ("demo", &["cli::demo"]),
     ("descriptors", &["sys::fd_limit"]),

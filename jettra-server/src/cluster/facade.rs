@@ -107,6 +107,7 @@ impl Cluster {
         consistency: Consistency,
         min_index: Option<u64>,
     ) -> Result<u64> {
+        self.local.scheduler.note_read();
         self.routing.reads.ready_to_read(call, consistency, min_index).await
     }
 

@@ -127,7 +127,7 @@ impl Cluster {
         let identity = IdentityStore::new(options.data_dir.clone(), identity, secrets, secret_is_ours);
         let local = LocalNode::new(options, identity, peers.clone(), tls.clone())?;
         let (disk, clock) = (DiskGuard::new(&local), ClusterClock::new(&local));
-        let backups = Shelf::new(disk.backup_space(), &local.name());
+        let backups = Shelf::new(disk.backup_space(), &local.name(), local.scheduler.clone());
         let routing = Routing::new(&local, &disk, &clock);
         let status = Monitoring::new(&local, &disk, &routing.writer, machine, &samples, &wrong_passwords);
         let membership = Members::new(&local, &routing, &status);
@@ -326,7 +326,10 @@ impl Cluster {
                 gate.release(id);
                 Ok(Forwarded::Released)
             }
-            Work::ReadIndex(lease) => consensus.read_index(lease).await?.map(Forwarded::ReadIndex),
+            Work::ReadIndex(lease) => {
+                self.local.scheduler.note_read();
+                consensus.read_index(lease).await?.map(Forwarded::ReadIndex)
+            }
         };
         done.map_err(|not| not_leader(&not))
     }

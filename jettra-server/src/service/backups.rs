@@ -109,7 +109,7 @@ impl LocalBackup {
             let download = || {
                 directory.space.check(size)?;
                 let fetched = TempPath::try_from_path(&path)?;
-                directory.space.copy(remote, File::create_new(&path)?).map(|()| fetched)
+                directory.space.copy(remote, &File::create_new(&path)?).map(|()| fetched)
             };
             let fetched = download().map_err(|e| failed(&path, &e))?;
             Ok(Some(LocalBackup { path, _fetched: Some(fetched) }))
@@ -161,7 +161,7 @@ impl LocalBackup {
     }
 
     pub async fn delete(self, service: &Service) -> Result<()> {
-        std::fs::remove_file(&self.path).map_err(|e| failed(&self.path, &e))?;
+        tokio::fs::remove_file(&self.path).await.map_err(|e| failed(&self.path, &e))?;
         // Without a majority the alarm cannot be written now; the periodic check raises it later.
         tokio::time::timeout(LEADER_WAIT, service.cluster.check_backups()).await.ok();
         Ok(())
@@ -208,9 +208,7 @@ pub async fn restore_upload(
     let (target, directory) = (path.clone(), directory.clone());
     let receive = move || {
         let receive = || {
-            directory
-                .space
-                .copy(compressed::reader(&compression, upload).map_err(std::io::Error::other)?, &mut file)?;
+            directory.space.copy(compressed::reader(&compression, upload).map_err(std::io::Error::other)?, &file)?;
             file.flush()?;
             file.sync_all()?;
             crate::sys::files::replace(&partial, &target)?;

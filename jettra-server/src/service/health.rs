@@ -121,6 +121,7 @@ pub async fn update_gauges(service: &Service) {
     if let Some(ms) = service.cluster.tls.earliest_expiry() {
         metrics::gauge!("jettra_tls_expiry_timestamp_seconds").set((ms / 1000) as f64);
     }
+    service.cluster.local.scheduler.update_gauges();
     update_raft_gauges(service);
 }
 

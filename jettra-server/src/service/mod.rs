@@ -11,7 +11,7 @@
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
 //! - [`options`], [`tail`], `output`: collection options, following a capped collection, and `$out` and `$merge`
 //! - [`import`], [`export`], [`backups`], [`restore`], [`undo`]: bulk data, written through `bulk_load`
-//! - `job`: the steps of a write that takes many commands; `update_parts`: such an update
+//! - `job`: the steps of a write that takes many commands; `update_parts`, `update_slices`: such an update
 //! - [`watch`], [`changes`]: the change feed, pushed and polled
 //! - [`users`], [`admin`], [`backup_schedule`], [`health`]: administration
 //! - [`activity`]: running operations, slow queries and index usage
@@ -67,6 +67,7 @@ pub mod update_many;
 mod update_one;
 mod update_parts;
 mod update_sequence;
+mod update_slices;
 pub mod update_spec;
 pub mod users;
 pub mod violations;

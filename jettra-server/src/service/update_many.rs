@@ -22,6 +22,7 @@ use super::context::{Context, Namespace};
 use super::documents::fresh_id;
 use super::shared::{Service, blocking};
 use super::transactional_update::Statement;
+use super::update_slices::{PendingPart, WritePosition};
 use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{access, rules, transactions};
 use crate::dialect::Change;
@@ -241,7 +242,7 @@ async fn attempt(
         context.discount_search(service, started.elapsed());
     }
 
-    let (Gathered { matched, writes, rows, document, .. }, search) = match gathered {
+    let (Gathered { matched, mut writes, positions, rows, document, has_more, .. }, search) = match gathered {
         Ok(gathered) => gathered,
         // A repeat of what was done gets its answer, whatever the documents are like since.
         Err(error) => return earlier_result(service, context).await?.ok_or(error),
@@ -252,6 +253,14 @@ async fn attempt(
         return Ok(UpdateResult { rows: Some(rows), document, ..UpdateResult::new(matched, &[], index) });
     }
     operation.set_committing();
+    if spec.may_slice && (has_more || spec.after.is_some()) && search.is_none() && !retries.has_lease() {
+        // The statement is not atomic, so the unchanged documents need no checks.
+        writes.truncate(positions.len());
+        rules::prepare_new(service, &context.call, &writes).await?;
+        let pending = Some(Box::new(PendingPart { matched, writes, positions }));
+        return Ok(UpdateResult { pending, document, ..UpdateResult::new(0, &[], 0) });
+    }
+
     // Under a lease the `amend` succeeds, whereas a declined `modify` would use the lease up.
     if !retries.has_lease()
         && let (1, [write]) = (matched, &writes[..])
@@ -290,6 +299,8 @@ fn search_budget(service: &Service, context: &Context, operation: &Tracked) -> B
 pub(super) struct Gathered {
     pub matched: u64,
     pub writes: Vec<Write>,
+    /// The positions of the changed documents, if the writes may be committed in slices.
+    positions: Vec<WritePosition>,
     /// The stored size of the documents in `writes`.
     stored_bytes: u64,
     /// A check for each document that matches and stays the same, with its size.
@@ -402,6 +413,11 @@ impl UpdateSpec {
                 memory.grow(bytes.min(max_reserved) - memory.bytes())?;
                 gathered.stored_bytes += found.body.len() as u64;
                 gathered.writes.push(write);
+                if self.may_slice {
+                    gathered
+                        .positions
+                        .push(WritePosition { cursor: Cursor::of(&found, sort), matched: gathered.matched + 1 });
+                }
             }
             gathered.matched += 1;
             if !self.modification.is_many {

@@ -1,14 +1,18 @@
 //! An update or a delete by filter that may take several commands, as a driver's `updateMany` does.
 
+use std::sync::Arc;
+
+use super::activity::tracker::Tracked;
 use super::context::{Context, Namespace};
 use super::job::StepSize;
 use super::shared::Service;
 use super::update_many::run_part;
 use super::update_spec::{UpdateResult, UpdateSpec};
 use crate::document::Filter;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::limits;
 use crate::query::Cursor;
+use crate::sys::scheduler::{JobKind, LogJob};
 
 /// Updates in as many commands as the matching documents need. `applied` gets the result of each command, which
 /// stays applied if a later one fails.
@@ -16,39 +20,98 @@ pub(super) async fn run_in_parts(
     service: &Service,
     context: &Context,
     namespace: Namespace,
-    mut spec: UpdateSpec,
+    spec: UpdateSpec,
     mut applied: impl FnMut(UpdateResult),
 ) -> Result<()> {
-    let mut size = StepSize::new(limits::BULK_DOCUMENTS, service.config.max_body_bytes / 2);
-    let mut step = context.clone();
-    let mut parts = 0_u64;
-    let mut operation = None;
-    loop {
-        spec.part = context.transaction.is_none().then_some(size);
-        match run_part(service, &step, namespace.clone(), spec.clone(), &mut operation).await {
-            Ok(mut part) => {
-                let continuation = part.document.take();
-                applied(part);
-                let Some(token) = continuation else { return Ok(()) };
+    let job = service.cluster.local.scheduler.start(JobKind::LargeWrite, format!("{}/{}", namespace.0, namespace.1));
+    let mut parts = Parts {
+        namespace,
+        spec,
+        size: StepSize::new(limits::BULK_DOCUMENTS, service.config.max_body_bytes / 2),
+        operation: None,
+        steps: LogJob::new(job, service.cluster.state()?.applied().rev),
+        was_interrupted: false,
+    };
 
-                let token = spec.model.value(&token).text();
-                spec.after = Some(Cursor::parse(&token, &Filter::all(spec.model), &spec.modification.sort)?);
-                spec.modification.is_upsert = false;
-                size.grow();
+    let mut step = context.clone();
+    let mut count = 0_u64;
+    while parts.run_next(service, &step, &mut applied).await? {
+        count += 1;
+        step = context.step(service, &format!("part {count}"));
+    }
+    Ok(())
+}
+
+/// The progress of a split update.
+struct Parts {
+    namespace: Namespace,
+    spec: UpdateSpec,
+    size: StepSize,
+    operation: Option<Arc<Tracked>>,
+    steps: LogJob,
+    /// Whether a slice of the previous part was rejected.
+    was_interrupted: bool,
+}
+
+impl Parts {
+    /// Returns whether another part follows.
+    async fn run_next(
+        &mut self,
+        service: &Service,
+        context: &Context,
+        applied: &mut impl FnMut(UpdateResult),
+    ) -> Result<bool> {
+        self.spec.part = context.transaction.is_none().then_some(self.size);
+        // A retry must derive the same commands from the same results, whereas slices depend on the load.
+        let is_retryable = !matches!(context.idempotency_key, Ok(None));
+        self.spec.may_slice = !std::mem::take(&mut self.was_interrupted) && !is_retryable && self.spec.part.is_some();
+
+        self.steps.note_own_requests(1);
+        let mut part =
+            match run_part(service, context, self.namespace.clone(), self.spec.clone(), &mut self.operation).await {
+                Ok(part) => part,
+                Err(error) => return self.shrink_after(error).map(|()| true),
+            };
+        let continuation = part.document.take();
+
+        if let Some(pending) = part.pending.take() {
+            let operation = self.operation.clone().ok_or_else(|| Error::internal("a search was not registered"))?;
+            let committed = pending.commit(service, context, &operation, &mut self.steps, applied).await;
+            if let Some(interruption) = committed.inspect_err(|error| operation.end(Some(error)))? {
+                interruption.after.into_iter().for_each(|after| self.continue_after(after));
+                self.size.resize(interruption.documents);
+                self.was_interrupted = true;
+                return Ok(true);
             }
-            Err(error) => {
-                // Only `apply` names a position. It has stored the error, so a retry continues with the same keys.
-                let may_split = spec.part.is_some() && error.operation().is_some();
-                if !may_split || !size.shrink_at_limit(size.documents(), &error) {
-                    return Err(error);
-                }
-                if let Some(operation) = &operation {
-                    operation.clear_failure();
-                }
-            }
+        } else {
+            self.steps.note_own_requests(usize::from(part.rev.is_some()));
+            self.steps.job.advance(part.matched);
+            applied(part);
         }
 
-        parts += 1;
-        step = context.step(service, &format!("part {parts}"));
+        let Some(token) = continuation else { return Ok(false) };
+        let token = self.spec.model.value(&token).text();
+        self.continue_after(Cursor::parse(&token, &Filter::all(self.spec.model), &self.spec.modification.sort)?);
+        self.size.grow();
+        Ok(true)
+    }
+
+    fn continue_after(&mut self, last: Cursor) {
+        self.spec.after = Some(last);
+        self.spec.modification.is_upsert = false;
+    }
+
+    /// Returns the error, unless a smaller part may avoid it.
+    fn shrink_after(&mut self, error: Error) -> Result<()> {
+        // Only `apply` names a position. It has stored the error, so a retry continues with the same keys.
+        let may_split = self.spec.part.is_some() && error.operation().is_some();
+        if !may_split || !self.size.shrink_at_limit(self.size.documents(), &error) {
+            return Err(error);
+        }
+
+        if let Some(operation) = &self.operation {
+            operation.clear_failure();
+        }
+        Ok(())
     }
 }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::documents::unexpected_result;
 use super::job::StepSize;
 use super::parsing::ParseCost;
+use super::update_slices::PendingPart;
 use crate::dialect::{Change, Modification, Returning};
 use crate::document::update::Update;
 use crate::document::{Collate, Collation, ValueModel};
@@ -37,6 +38,9 @@ pub struct UpdateResult {
     /// A retry gets it from the stored result.
     #[serde(skip)]
     pub document: Option<Bytes>,
+    /// The writes that the caller must still commit; see [`UpdateSpec::may_slice`].
+    #[serde(skip)]
+    pub(super) pending: Option<Box<PendingPart>>,
 }
 
 impl UpdateResult {
@@ -51,6 +55,7 @@ impl UpdateResult {
             index,
             rows: None,
             document: None,
+            pending: None,
         }
     }
 
@@ -81,6 +86,8 @@ pub struct UpdateSpec {
     pub(super) fields: FindProjection,
     /// The size of the next command, if the update may take several and so need not be atomic.
     pub(super) part: Option<StepSize>,
+    /// Whether the caller commits the writes if the update turns out to need several parts.
+    pub(super) may_slice: bool,
     /// The last document of the previous part.
     pub(super) after: Option<Cursor>,
     /// Whether `apply` has already declined to evaluate it.
@@ -98,6 +105,7 @@ impl UpdateSpec {
             image: None,
             fields: FindProjection::whole(model),
             part: None,
+            may_slice: false,
             after: None,
             is_declined: false,
         }

@@ -87,6 +87,6 @@ pub use read::{
     AsOf, Changes, ChangesLimit, CollectionView, Doc, Expander, Importer, InsertionOrder, Past, Saved, Tally, Wanted,
 };
 pub use salvage::{Loss, SalvagedLog, salvage};
-pub use upkeep::{Backlog, Difference, HistorySweep, Replay, SCRUB_STEP, Scrub, Scrubbed, compare};
+pub use upkeep::{Backlog, Difference, Erasure, HistorySweep, Replay, SCRUB_STEP, Scrub, Scrubbed, compare};
 
 pub use crate::storage::keys::CollectionId;

@@ -23,13 +23,28 @@ pub struct Scan<S> {
     order: Order,
     fetched: VecDeque<Pair>,
     chunk_pairs: usize,
+    is_cached: bool,
     pub(super) ended: bool,
 }
 
 impl<S: Deref<Target = Store>> Scan<S> {
     /// The pairs of `store` between the bounds, in `order`.
     pub fn new(store: S, from: Bound<Vec<u8>>, to: Bound<Vec<u8>>, order: Order) -> Self {
-        Scan { store, from, to, order, fetched: VecDeque::new(), chunk_pairs: FIRST_CHUNK, ended: false }
+        Scan {
+            store,
+            from,
+            to,
+            order,
+            fetched: VecDeque::new(),
+            chunk_pairs: FIRST_CHUNK,
+            is_cached: true,
+            ended: false,
+        }
+    }
+
+    /// An ascending scan of a whole range that neither uses nor fills the engine's cache.
+    pub fn uncached(store: S, from: Bound<Vec<u8>>, to: Bound<Vec<u8>>) -> Self {
+        Scan { chunk_pairs: LAST_CHUNK, is_cached: false, ..Scan::new(store, from, to, Order::Ascending) }
     }
 
     /// The pairs behind those that were fetched; only the last chunk may be empty.
@@ -40,7 +55,11 @@ impl<S: Deref<Target = Store>> Scan<S> {
     fn fetch(&mut self) -> Result<Vec<Pair>> {
         let limit = ChunkLimit { pairs: self.chunk_pairs, bytes: CHUNK_BYTES };
         self.chunk_pairs = (self.chunk_pairs * GROWTH).min(LAST_CHUNK);
-        let chunk = self.store.chunk(as_slice(&self.from), as_slice(&self.to), self.order, limit)?;
+        let chunk = if self.is_cached {
+            self.store.chunk(as_slice(&self.from), as_slice(&self.to), self.order, limit)?
+        } else {
+            self.store.chunk_uncached(as_slice(&self.from), as_slice(&self.to), limit)?
+        };
         match chunk.last().filter(|_| limit.is_reached_by(&chunk)) {
             None => self.ended = true,
             Some((key, _)) => match self.order {

@@ -17,5 +17,4 @@ pub mod scheduler;
 pub mod signals;
 pub mod stdio;
 pub mod supervise;
-pub mod throttle;
 pub mod window_counter;

@@ -1,4 +1,4 @@
-// The Activity page: running operations, slow queries, contention and index usage of all nodes.
+// The Activity page: running operations, background jobs, slow queries, contention and index usage of all nodes.
 
 import { api, pause, session } from "../api.js";
 import { confirm, failure } from "../dialog.js";
@@ -17,6 +17,8 @@ import { chip, link, panel, update } from "../panel.js";
  *   lastSeen: number}} ContendedQuery
  * @typedef {{database: string, collection: string, name: string, uses: number, since: number, bytes: number,
  *   unique: boolean, ttl: boolean}} IndexUsage
+ * @typedef {{node: string, kind: string, subject: string, done: number, total?: number, unit: string,
+ *   elapsedMs: number, workedMs: number, position: number}} Job
  * @typedef {(pending: string, work: () => Promise<string>) => Promise<void>} Perform Runs an action and shows its result.
  */
 /**
@@ -38,17 +40,22 @@ export function activityPage(main) {
     await refresh();
   };
   const running = panel("operations", "Running operations", operationColumns(perform), (operation) => operation.id);
+  const isAdmin = session.may("admin");
+  const jobs = panel("jobs", "Background jobs", jobColumns(), ({ position }) => String(position));
   const slow = panel("slow-queries", "Slow queries", slowColumns(perform), ({ query }) => JSON.stringify(query));
   const contention = panel("contention", "Contention", contentionColumns(), ({ query }) => JSON.stringify(query));
   const usage = panel("index-usage", "Index usage", usageColumns(), (index) => `${index.database}/${index.collection}/${index.name}`);
   fill(main, h("div", { class: "stack activity-page" }, h("h1", { class: "visually-hidden" }, "Activity"),
-    problem, outcome, running.element, slow.element, contention.element, usage.element));
+    problem, outcome, running.element, isAdmin && jobs.element, slow.element, contention.element, usage.element));
 
   async function refresh() {
     try {
-      const paths = ["operations", "slow-queries", "contention", "index/usage"];
+      const paths = ["operations", "slow-queries", "contention", "index/usage", ...(isAdmin ? ["jobs"] : [])];
       const lists = await Promise.all(paths.map((path) => api.get(`/api/${path}`)));
-      const [{ operations }, { queries, thresholdMs }, { queries: contended }, { indexes }] = lists;
+      const [{ operations }, { queries, thresholdMs }, { queries: contended }, { indexes }, background] = lists;
+      /** @type {Omit<Job, "position">[]} */
+      const listed = background?.jobs ?? [];
+      jobs.show(listed.map((job, position) => ({ ...job, position })), "On all nodes, oldest first", "No job is running.");
       running.show(operations, "On all nodes, oldest first", "No operation is running.");
       slow.show(queries, `Took at least ${duration(thresholdMs)}, timed out or were killed`, "No slow query has been recorded.");
       contention.show(contended, "Conflicts and waits of concurrent writers", "No write has conflicted or waited.");
@@ -139,6 +146,23 @@ function slowColumns(perform) {
     { name: "Suggested index", cell: ({ query, suggestedIndexes }) => (suggestedIndexes.length
       ? h("div", null, suggestedIndexes.map((index) => suggestion(query, index, perform)))
       : h("span", { class: "muted" }, "none")) },
+  ];
+}
+
+/** @returns {Column<Job>[]} */
+function jobColumns() {
+  /** @param {Job} job */
+  function progress({ done, total, unit }) {
+    const format = unit === "bytes" ? bytes : count;
+    return `${format(done)}${total ? ` of about ${format(total)}` : ""}${unit === "bytes" ? "" : ` ${unit}`}`;
+  }
+  return [
+    { name: "Job", cell: ({ kind, subject }) =>
+      h("div", { class: "row" }, kind.replaceAll("_", " "), subject && h("code", null, subject)) },
+    { name: "Node", cell: ({ node }) => node },
+    { name: "Progress", class: "number", cell: progress },
+    { name: "Time", class: "number", cell: ({ elapsedMs }) => duration(elapsedMs) },
+    { name: "Worked", class: "number", cell: ({ workedMs }) => duration(workedMs) },
   ];
 }
 

@@ -4,7 +4,7 @@
 //! cluster's own writes continue. These still grow the log, so below a second, smaller reserve only the cluster's own writes do.
 //!
 //! Slightly above the first reserve the disk counts as low on any node, which then shortens its log and frees the space of deleted
-//! data as fast as it can (see `maintenance`).
+//! data as fast as it can (see `tasks::cleanup`).
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

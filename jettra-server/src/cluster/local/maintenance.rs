@@ -8,15 +8,8 @@ use super::lifecycle::Stop;
 use super::node::LocalNode;
 use super::repair::record_corruption;
 use crate::raft::{Consensus, LogStore};
-use crate::state::{Halt, HistorySweep, State};
-use crate::storage::Urgency;
 use crate::sys::fatal::FatalError;
 use crate::sys::fd_limit;
-
-/// Superseded keys deleted each second while nobody writes, at most.
-const RECLAIM_KEYS: usize = 10_000;
-/// And how long that may take.
-const RECLAIM: Duration = Duration::from_millis(300);
 
 /// Bytes of the log behind which a durable point is made, at most: a node that died replays what came since the last
 /// one, and what comes while one is being made. After a load of a million documents on a busy machine nodes were ready in
@@ -26,18 +19,6 @@ const POINT_BYTES: u64 = 32 << 20;
 /// The interval between checkpoints, and the interval while the disk is low: the log is purged only up to a checkpoint.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(30);
 const CHECKPOINT_INTERVAL_IF_LOW: Duration = Duration::from_secs(5);
-
-/// The pause between two steps of releasing disk space, and the pause when there was nothing to release.
-const RELEASE_PAUSE: Duration = Duration::from_millis(100);
-const RELEASE_IDLE_PAUSE: Duration = Duration::from_secs(1);
-/// How long releasing space stays urgent after the disk was low, so that it does not stop just above the reserve.
-const URGENT_AFTER_LOW: Duration = Duration::from_secs(60);
-
-/// The store is quiet if it took fewer than `QUIET_BYTES` in this time.
-const QUIET_AFTER: Duration = Duration::from_secs(5);
-const QUIET_BYTES: u64 = 64 << 10;
-/// How long the history is swept between two pauses, and the length of such a pause.
-const SWEEP_SLICE: Duration = Duration::from_millis(20);
 
 /// Lowers `LogRetainBytes` to what the limit of open files allows.
 fn retainable_bytes(configured: u64) -> u64 {
@@ -53,35 +34,6 @@ fn retainable_bytes(configured: u64) -> u64 {
     retained.min(configured)
 }
 
-/// Deletes up to about `max_keys` superseded keys, in steps between which others write. Returns whether more may be left.
-fn reclaim(state: &State, max_keys: usize) -> Result<bool, Halt> {
-    let (began, mut keys) = (Instant::now(), 0);
-    while keys < max_keys && began.elapsed() < RECLAIM {
-        match state.reclaim_owed()? {
-            0 => return Ok(false),
-            deleted => keys += deleted,
-        }
-    }
-    Ok(true)
-}
-
-/// Does one step of turning deleted data into free disk space. Returns whether there may be more to do.
-fn release_space(state: &State, urgency: Urgency) -> Result<bool, Halt> {
-    let is_reclaiming = urgency == Urgency::DiskLow && reclaim(state, usize::MAX)?;
-    Ok(state.store().release_space(urgency)? || is_reclaiming)
-}
-
-/// Sweeps the history for one slice of time. Returns whether there is more to do.
-fn sweep_history(state: &State, sweep: &mut HistorySweep) -> Result<bool, Halt> {
-    let began = Instant::now();
-    while sweep.step(state)? {
-        if began.elapsed() >= SWEEP_SLICE {
-            return Ok(true);
-        }
-    }
-    sweep.erase_purged(state)
-}
-
 /// The background work on the log and the store.
 pub struct Maintenance {
     local: Arc<LocalNode>,
@@ -91,66 +43,6 @@ pub struct Maintenance {
 impl Maintenance {
     pub fn new(local: &Arc<LocalNode>, disk: &Arc<DiskGuard>) -> Arc<Self> {
         Arc::new(Maintenance { local: local.clone(), disk: disk.clone() })
-    }
-
-    /// Returns the space of deleted data to the file system, and fits the cache to the data, until the node stops. A step may
-    /// take seconds, so this runs beside [`Self::run`].
-    async fn keep_releasing_space(self: Arc<Self>, consensus: Arc<Consensus>) {
-        let (mut stop, mut pause) = (self.local.lifecycle.stopped(), RELEASE_IDLE_PAUSE);
-        let mut last_low = None;
-        let (mut last_busy, mut bytes_then) = (Instant::now(), 0);
-        loop {
-            tokio::select! {
-                () = tokio::time::sleep(pause) => {}
-                _ = stop.wait_for(|s| *s != Stop::Running) => return,
-            }
-            if self.disk.missing_bytes() > 0 {
-                last_low = Some(Instant::now());
-            }
-            let was_low = last_low.is_some_and(|at: Instant| at.elapsed() < URGENT_AFTER_LOW);
-            let state = consensus.state();
-            let bytes = state.store().applied_bytes();
-            if bytes.abs_diff(bytes_then) >= QUIET_BYTES {
-                (last_busy, bytes_then) = (Instant::now(), bytes);
-            }
-            let urgency = match was_low {
-                true => Urgency::DiskLow,
-                false if last_busy.elapsed() >= QUIET_AFTER => Urgency::Quiet,
-                false => Urgency::Idle,
-            };
-            let step = move || {
-                if !was_low {
-                    state.store().fit_cache(state.data_bytes())?;
-                }
-                release_space(&state, urgency)
-            };
-            pause = match tokio::task::spawn_blocking(step).await {
-                Ok(Ok(true)) => RELEASE_PAUSE,
-                Ok(Ok(false)) => RELEASE_IDLE_PAUSE,
-                Ok(Err(halt)) => return consensus.store().fail(&halt),
-                Err(e) => return self.local.lifecycle.fail(e.to_string()),
-            };
-        }
-    }
-
-    /// Applies the retention rule to this node's store until the node stops.
-    async fn keep_sweeping_history(self: Arc<Self>, consensus: Arc<Consensus>) {
-        let (mut stop, mut pause) = (self.local.lifecycle.stopped(), SWEEP_SLICE);
-        let mut sweep = HistorySweep::default();
-        loop {
-            tokio::select! {
-                () = tokio::time::sleep(pause) => {}
-                _ = stop.wait_for(|s| *s != Stop::Running) => return,
-            }
-            let state = consensus.state();
-            (pause, sweep) = match tokio::task::spawn_blocking(move || (sweep_history(&state, &mut sweep), sweep)).await
-            {
-                Ok((Ok(true), sweep)) => (SWEEP_SLICE, sweep),
-                Ok((Ok(false), sweep)) => (RELEASE_IDLE_PAUSE, sweep),
-                Ok((Err(halt), _)) => return consensus.store().fail(&halt),
-                Err(e) => return self.local.lifecycle.fail(e.to_string()),
-            };
-        }
     }
 
     /// Each second: the log's mark, durable points by bytes and time, and a look whether Raft lives.
@@ -197,16 +89,6 @@ impl Maintenance {
                 return self.halt(&consensus, &fault).await;
             }
             self.disk.refresh().await;
-            // What was superseded while nobody writes goes as well.
-            let state = consensus.state();
-            match tokio::task::spawn_blocking(move || reclaim(&state, RECLAIM_KEYS)).await {
-                Ok(Ok(_)) => {}
-                Ok(Err(halt)) => {
-                    consensus.store().fail(&halt);
-                    continue;
-                }
-                Err(e) => return self.local.lifecycle.fail(e.to_string()),
-            }
             let disk = consensus.log().disk_bytes();
             let missing = self.disk.missing_bytes();
             consensus.bound_log(disk_guard::log_limit(retain_bytes, disk, missing), self.disk.spare_bytes()).await;
@@ -240,8 +122,6 @@ impl Maintenance {
     /// Starts the work. It ends when the node stops.
     pub fn start(self: Arc<Self>, consensus: &Arc<Consensus>) {
         self.local.supervise("the log and store maintenance task", self.clone().run(consensus.clone()));
-        self.local.supervise("the task that releases disk space", self.clone().keep_releasing_space(consensus.clone()));
-        self.local.supervise("the history sweep", self.clone().keep_sweeping_history(consensus.clone()));
         self.local.supervise("the task that monitors Raft", self.clone().halt_on_raft_panic(consensus.clone()));
     }
 }

@@ -4,7 +4,7 @@
 //! - `identity`, `addresses`: the files `node.json` and `members.json`; `identity_store`: identity and secrets at run time
 //! - `lifecycle`: starting, running or stopping; `startup`, `shutdown`: opening and closing the stores
 //! - `repair`: replaces a corrupt state; `retired`: a member with a corrupt log; `incident`: the record of either
-//! - `maintenance`: checkpoints, log purging and garbage collection
+//! - `maintenance`: checkpoints and log purging
 //! - `disk_guard`: rejects writes when the disk is nearly full; `write_throttle`: slows them when compaction is behind
 //! - `clock`: cluster time
 //! - `split_brain`: fences a second cluster; `cluster_id`: which of two clusters is older

@@ -113,7 +113,7 @@ async fn tidy(cx: &TaskContext, consensus: &Consensus, local: &BackupView) {
     {
         for name in expired(cx, consensus, &view) {
             tracing::info!(name, "deleting an expired backup");
-            cx.backups.remove(&name);
+            cx.backups.remove(&name).await;
         }
     }
 }

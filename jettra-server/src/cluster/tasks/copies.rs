@@ -127,7 +127,9 @@ impl Copies {
             if !surplus(cx, local).is_empty()
                 && let Some(view) = local.confirm(cx, consensus).await
             {
-                surplus(cx, &view).into_iter().for_each(|name| cx.backups.remove(name));
+                for name in surplus(cx, &view) {
+                    cx.backups.remove(name).await;
+                }
             }
         }
 

@@ -1,4 +1,4 @@
-//! Advances index builds and deletes expired documents.
+//! Advances index builds.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -6,79 +6,72 @@ use std::time::{Duration, Instant};
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use crate::cluster::routing::call::Call;
-use crate::limits;
 use crate::raft::Consensus;
 use crate::state::{Command, Op};
-use crate::sys::throttle::Throttle;
+use crate::sys::scheduler::{JobKind, LogJob};
+use crate::{feature, limits};
 
-/// Between two looks while there is nothing to build.
+/// The pause while there is nothing to build.
 const IDLE: Duration = Duration::from_millis(100);
-/// Between two looks for documents whose time is over.
-const OVERDUE: Duration = Duration::from_secs(1);
-/// How long one look goes on.
-const LOOK: Duration = Duration::from_secs(1);
-/// Beside many writes, which wait during a step, builds take one part in so many of the time.
-const SHARE: u32 = 4;
+/// A run starts no further step after this time.
+pub(super) const RUN: Duration = Duration::from_secs(1);
 /// How long one step may take.
 const LIMIT: Duration = Duration::from_secs(10);
 
-/// Proposes steps of builds, and expiries.
+/// Proposes the steps of builds.
 #[derive(Default)]
-pub(super) struct Indexes {
-    /// When it was last looked for documents whose time is over.
-    looked: Option<Instant>,
-    /// Whether there was more to build at the last look.
-    is_building: bool,
+pub(super) struct IndexBuilds {
+    /// Covers all builds, which advance together.
+    steps: Option<LogJob>,
 }
 
-impl PeriodicTask for Indexes {
-    const NAME: &'static str = "the index build and expiry task";
+impl PeriodicTask for IndexBuilds {
+    const NAME: &'static str = "the index build task";
     const LEADER_ONLY: bool = true;
 
     fn due(&self) -> Due {
-        Due::After(if self.is_building { Duration::ZERO } else { IDLE })
+        Due::After(if self.steps.is_some() { Duration::ZERO } else { IDLE })
+    }
+
+    fn reset(&mut self) {
+        self.steps = None;
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         let began = Instant::now();
-        self.is_building = true;
-        let rev = || consensus.state().applied().rev;
-        let mut throttle = Throttle::new(SHARE, rev());
-        while began.elapsed() < LOOK {
-            let step = Instant::now();
-            let mut builds = consensus.state().builds();
+        while began.elapsed() < RUN {
+            let state = consensus.state();
+            let mut builds = state.builds();
             builds.truncate(limits::INDEX_BUILDS);
-            let steps = builds
-                .iter()
-                .map(|(collection, index)| propose(cx, Op::BuildIndex { collection: *collection, index: *index }));
-            let done = futures_util::future::join_all(steps).await;
-            if !done.contains(&true) {
-                self.is_building = false;
-                break;
+            if builds.is_empty() {
+                return self.reset();
             }
-            let rest = throttle.rest(step.elapsed(), rev(), done.len() as u64);
-            if !rest.is_zero() {
-                tokio::time::sleep(rest).await;
+
+            let rev = state.applied().rev;
+            let start = || LogJob::new(cx.local.scheduler.start(JobKind::IndexBuild, ""), rev);
+            let steps = self.steps.get_or_insert_with(start);
+            let (done, total) = state.build_progress(&builds);
+            steps.job.set_done(done);
+            steps.job.set_total(total);
+
+            let limit = steps.limit(rev).filter(|_| state.feature_level() >= feature::SIZED_STEPS);
+            let proposals = builds.iter().map(|&(collection, index)| match limit {
+                Some(documents) => propose(cx, Op::BuildIndexUpTo { collection, index, documents: documents as u64 }),
+                None => propose(cx, Op::BuildIndex { collection, index }),
+            });
+            let started = Instant::now();
+            if !futures_util::future::join_all(proposals).await.contains(&true) {
+                return self.reset();
             }
-        }
-        if self.looked.is_none_or(|looked| looked.elapsed() >= OVERDUE) {
-            self.looked = Some(Instant::now());
-            let (state, now_ms) = (consensus.state().clone(), cx.clock.time_ms());
-            let is_overdue = tokio::task::spawn_blocking(move || state.has_overdue(now_ms)).await;
-            // A store that fails ends the node by itself.
-            let (began, mut is_level) = (Instant::now(), !matches!(is_overdue, Ok(Ok(true))));
-            while !is_level && began.elapsed() < LOOK {
-                is_level = !propose(cx, Op::Expire).await;
-            }
-            if !is_level {
-                self.looked = None;
-            }
+
+            steps.note_own_requests(builds.len());
+            steps.rest(started.elapsed(), limit).await;
         }
     }
 }
 
-/// Whether it did something.
-async fn propose(cx: &TaskContext, op: Op) -> bool {
+/// Proposes a step, and returns whether it changed anything.
+pub(super) async fn propose(cx: &TaskContext, op: Op) -> bool {
     let done = cx.writer.submit(&Call::internal(LIMIT), &Command::new(op)).await;
     match done.and_then(|done| done.outcome.into_result()) {
         Ok(crate::state::Answer::Done { changed }) => changed,

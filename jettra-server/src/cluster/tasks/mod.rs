@@ -6,7 +6,8 @@
 //! - `digests`: compares the members' data; `scrub`: verifies the data on this node's disk
 //! - `repairs`: reports repaired corruption in the event log
 //! - `sampler`: collects throughput, latency and lag
-//! - `indexes`: advances index builds and deletes expired documents
+//! - `indexes`: advances index builds; `expiry`: deletes expired documents
+//! - `cleanup`: deletes garbage, expired history and purged data, and frees their space
 //! - `history`: advances the recovery window, and shortens it if a disk is nearly full
 //! - `backups`: creates scheduled backups; `copies`: uploads them; `missing_backups`: raises an alarm if one disappears
 //! - `archiver`, `archive_audit`: the continuous backup and its gaps; `backup_health`: the ages of backups
@@ -24,6 +25,8 @@
 //! Add a file with a type that implements `runner::PeriodicTask`, and a line in [`start`]. A task that proposes commands sets
 //! `LEADER_ONLY`. Each run derives the pending work from the state and does a bounded part of it, so the next leader can continue.
 //!
+//! Long work on this node's store implements `store_job::StoreJob` instead, and runs within the scheduler's budget.
+//!
 //! `local::maintenance` is not a periodic task, because failures of the log and the store wake it.
 
 mod addresses;
@@ -32,10 +35,12 @@ mod archiver;
 mod backup_health;
 mod backup_view;
 mod backups;
+mod cleanup;
 pub mod context;
 mod copies;
 pub mod digests;
 mod elections;
+mod expiry;
 mod failure_detector;
 mod forks;
 mod full_leader;
@@ -54,6 +59,7 @@ mod runner;
 pub mod sampler;
 pub mod schedule;
 mod scrub;
+mod store_job;
 
 use std::sync::Arc;
 
@@ -71,7 +77,8 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, other_clusters::ForeignPeers);
     runner::spawn(cx, consensus, other_clusters::ClaimRelay);
     runner::spawn(cx, consensus, sampler::Sampler::default());
-    runner::spawn(cx, consensus, indexes::Indexes::default());
+    runner::spawn(cx, consensus, indexes::IndexBuilds::default());
+    runner::spawn(cx, consensus, expiry::Expiry::default());
     runner::spawn(cx, consensus, history::WindowKeeper::default());
     runner::spawn(cx, consensus, backups::Backups::default());
     runner::spawn(cx, consensus, rules::UnenforcedRules::default());
@@ -82,7 +89,11 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, elections::Elections::default());
     runner::spawn(cx, consensus, digests::Comparison::default());
     runner::spawn(cx, consensus, repairs::RepairReport::default());
-    runner::spawn(cx, consensus, scrub::Passes::default());
+    store_job::spawn::<scrub::Passes>(cx, consensus);
+    store_job::spawn::<cleanup::Reclaimer>(cx, consensus);
+    store_job::spawn::<cleanup::Sweeper>(cx, consensus);
+    store_job::spawn::<cleanup::Purger>(cx, consensus);
+    store_job::spawn::<cleanup::SpaceRelease>(cx, consensus);
     runner::spawn(cx, consensus, health_check::HealthCheck);
     runner::spawn(cx, consensus, progress::ProgressCheck);
 }

@@ -1,29 +1,24 @@
 //! Verifies all data on this node's disk once per `scrubIntervalMs`. Corruption starts a repair.
 
-use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use super::context::TaskContext;
-use super::runner::{Due, PeriodicTask};
-use crate::raft::Consensus;
-use crate::state::{SCRUB_STEP, Scrub, Scrubbed, State};
+use super::store_job::{Input, Next, POLL, StoreJob};
+use crate::state::{Halt, SCRUB_STEP, Scrub, Scrubbed, State};
+use crate::sys::scheduler::JobKind;
 
 /// The pause after the start of the node and after each pass, unless the interval is shorter.
 const REST: Duration = Duration::from_secs(60);
-/// The longest sleep, after which a changed setting takes effect.
-const POLL: Duration = Duration::from_secs(1);
+/// A pass that is behind its schedule makes up at most this much time.
+const MAX_CATCH_UP: Duration = Duration::from_secs(1);
 const MIN_KEYS_PER_SECOND: f64 = 200.0;
-const MAX_KEYS_PER_SECOND: f64 = 20_000.0;
 /// The bytes of a file that count as one key.
 const BYTES_PER_KEY: usize = 16 << 10;
-/// The pause after a step is at least this multiple of its duration, which limits the scrub to a fifth of a core.
-const PAUSE_FACTOR: u32 = 4;
 /// The most previous versions per document that the estimate assumes.
 const MAX_VERSIONS: u32 = 10;
 
 /// The keys per second at which a pass takes half of the interval.
 fn rate(keys: u64, interval: Duration) -> f64 {
-    (2.0 * keys as f64 / interval.as_secs_f64()).clamp(MIN_KEYS_PER_SECOND, MAX_KEYS_PER_SECOND)
+    (2.0 * keys as f64 / interval.as_secs_f64()).max(MIN_KEYS_PER_SECOND)
 }
 
 /// Schedules the passes and their steps.
@@ -32,7 +27,6 @@ pub(super) struct Passes {
     /// The start of the latest pass.
     began: Option<Instant>,
     last_step: Step,
-    pause: Duration,
     /// The keys that the latest pass has checked.
     read: u64,
     /// An estimate of all keys.
@@ -40,31 +34,30 @@ pub(super) struct Passes {
 }
 
 struct Step {
-    ended: Instant,
-    took: Duration,
+    /// Its time in the schedule.
+    at: Instant,
     keys: usize,
 }
 
 impl Default for Passes {
     fn default() -> Self {
-        let last_step = Step { ended: Instant::now(), took: Duration::ZERO, keys: 0 };
-        Passes { scrub: None, began: None, last_step, pause: POLL, read: 0, expected: 0 }
+        let last_step = Step { at: Instant::now(), keys: 0 };
+        Passes { scrub: None, began: None, last_step, read: 0, expected: 0 }
     }
 }
 
 impl Passes {
     /// When the next step is due; `None` if the scrub is turned off.
     fn next_step(&self, interval: Duration) -> Option<Instant> {
-        let Step { ended, took, keys } = self.last_step;
+        let Step { at, keys } = self.last_step;
         if interval.is_zero() {
             return None;
         }
         if self.scrub.is_none() {
-            return Some(ended + REST.min(interval)).max(self.began.map(|began| began + interval));
+            return Some(at + REST.min(interval)).max(self.began.map(|began| began + interval));
         }
 
-        let paced = Duration::from_secs_f64(keys as f64 / rate(self.expected, interval));
-        Some(ended + paced.max((PAUSE_FACTOR * took).min(REST)))
+        Some(at + Duration::from_secs_f64(keys as f64 / rate(self.expected, interval)))
     }
 
     fn begin(&mut self, state: &State) -> Scrub {
@@ -75,7 +68,7 @@ impl Passes {
         Scrub::new(state)
     }
 
-    fn record(&mut self, scrubbed: Scrubbed, took: Duration) {
+    fn record(&mut self, scrubbed: Scrubbed, due: Instant) {
         let keys = match scrubbed {
             Scrubbed::Bytes(bytes) => {
                 metrics::counter!("jettra_scrub_bytes_total").increment(bytes as u64);
@@ -96,67 +89,75 @@ impl Passes {
         };
 
         self.read += keys as u64;
-        self.last_step = Step { ended: Instant::now(), took, keys };
+        self.last_step = Step { at: due + due.elapsed().saturating_sub(MAX_CATCH_UP), keys };
         metrics::gauge!("jettra_scrub_progress").set((self.read as f64 / self.expected.max(1) as f64).min(1.0));
     }
 }
 
-impl PeriodicTask for Passes {
+impl StoreJob for Passes {
+    const KIND: JobKind = JobKind::Scrub;
     const NAME: &'static str = "the scrub";
 
-    fn due(&self) -> Due {
-        Due::After(self.pause)
-    }
-
-    async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
-        let state = consensus.state();
-        if let Some(outdated) = self.scrub.take_if(|scrub| !scrub.is_of(&state)) {
-            // This may close the replaced store, which blocks.
-            tokio::task::spawn_blocking(move || drop(outdated));
-            self.began = None;
+    fn step(&mut self, Input { state, job, .. }: &Input) -> Result<Next, Halt> {
+        // A new member has no data until its snapshot is installed.
+        if state.applied().index.is_none() {
+            return Ok(Next::Idle(POLL));
         }
 
-        let due = self.next_step(state.settings().scrub_interval()).filter(|_| !state.is_busy());
-        self.pause = due.map_or(POLL, |due| due.saturating_duration_since(Instant::now()).min(POLL));
-        if !self.pause.is_zero() {
-            return;
+        let Some(due) = self.next_step(state.settings().scrub_interval()) else { return Ok(Next::Idle(POLL)) };
+        let pause = due.saturating_duration_since(Instant::now()).min(POLL);
+        if !pause.is_zero() {
+            return Ok(if self.scrub.is_some() { Next::Wait(pause) } else { Next::Idle(pause) });
         }
 
-        let mut scrub = self.scrub.take().unwrap_or_else(|| self.begin(&state));
-        let started = Instant::now();
-        match tokio::task::spawn_blocking(move || scrub.step(SCRUB_STEP).map(|scrubbed| (scrub, scrubbed))).await {
-            Ok(Ok((scrub, scrubbed))) => {
-                self.scrub = (scrubbed != Scrubbed::Pass).then_some(scrub);
-                self.record(scrubbed, started.elapsed());
-            }
-            Ok(Err(halt)) => {
-                consensus.store().fail(&halt);
-                self.pause = REST;
-            }
-            Err(e) => cx.local.lifecycle.fail(e.to_string()),
+        let mut scrub = self.scrub.take().unwrap_or_else(|| self.begin(state));
+        let scrubbed = scrub.step(SCRUB_STEP)?;
+        if scrubbed == Scrubbed::Pass {
+            self.record(scrubbed, Instant::now());
+            return Ok(Next::Idle(Duration::ZERO));
         }
+
+        self.scrub = Some(scrub);
+        self.record(scrubbed, due);
+        job.set_done(self.read);
+        job.set_total(self.expected);
+        Ok(Next::Continue)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::sync::Arc;
+
     use super::*;
+    use crate::storage::Store;
+    use crate::sys::scheduler::Scheduler;
 
     const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
     #[test]
-    fn a_pass_fits_into_its_interval_within_the_limits_of_the_rate() {
+    fn a_pass_fits_into_its_interval_however_large_the_store_is() {
         assert_eq!(rate(0, DAY), 200.0);
-        for keys in [1_000_000, 100_000_000] {
+        for keys in [1_000_000, 100_000_000, 10_000_000_000] {
             assert!(keys as f64 / rate(keys, DAY) < DAY.as_secs_f64());
         }
-        assert_eq!(rate(u64::MAX, DAY), 20_000.0);
+    }
+
+    #[test]
+    fn a_member_without_data_starts_no_pass() {
+        let state = State::open(Arc::new(Store::in_memory())).unwrap();
+        let input = Input { state, job: Scheduler::new().start(JobKind::Scrub, ""), is_disk_low: false };
+        let mut passes = Passes::default();
+        passes.last_step.at -= REST;
+
+        assert_eq!(passes.step(&input).unwrap(), Next::Idle(POLL));
+        assert_eq!(passes.began, None);
     }
 
     #[test]
     fn the_interval_schedules_the_passes_and_zero_turns_them_off() {
         let mut passes = Passes::default();
-        let start = passes.last_step.ended;
+        let start = passes.last_step.at;
         assert_eq!(passes.next_step(Duration::ZERO), None);
         assert_eq!(passes.next_step(DAY), Some(start + REST));
         assert_eq!(passes.next_step(POLL), Some(start + POLL));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use jettra_client::wire::{ContendedQuery, RunningOperation, SlowQuery};
+use jettra_client::wire::{BackgroundJob, ContendedQuery, RunningOperation, SlowQuery};
 use serde::{Deserialize, Serialize};
 
 use super::tracker::Tracker;
@@ -14,6 +14,7 @@ use crate::service::context::{Context, Namespace};
 use crate::service::relay::call_member;
 use crate::service::shared::{Service, blocking};
 use crate::state::{Index, MemberDoc, State};
+use crate::sys::scheduler::{JobStatus, Scheduler};
 use crate::{feature, limits};
 
 /// How long a report waits for a nearby member.
@@ -37,6 +38,7 @@ pub enum Request {
         db: Option<String>,
         primary: Option<String>,
     },
+    Jobs,
     Kill {
         number: u64,
         user: String,
@@ -53,6 +55,7 @@ pub struct Response {
     pub(super) contention: Vec<ContendedQuery>,
     /// For each index id: the uses, and the time at which counting began.
     pub(super) index_usage: Vec<(u64, (u64, u64))>,
+    pub(super) jobs: Vec<BackgroundJob>,
     pub(super) kill: KillResult,
 }
 
@@ -70,10 +73,11 @@ pub(super) enum KillResult {
 /// Serves a request on this node. It needs neither a leader nor a query thread.
 pub async fn respond(service: &Service, request: Request) -> Result<Response> {
     let (tracker, state, node) = (service.activity.clone(), service.cluster.state()?, service.cluster.name());
-    blocking(move || Ok(response(&tracker, &state, &node, request))).await
+    let scheduler = service.cluster.local.scheduler.clone();
+    blocking(move || Ok(response(&tracker, &scheduler, &state, &node, request))).await
 }
 
-fn response(tracker: &Tracker, state: &State, node: &str, request: Request) -> Response {
+fn response(tracker: &Tracker, scheduler: &Scheduler, state: &State, node: &str, request: Request) -> Response {
     let is_in = |db: &Option<String>, name: &str| db.as_ref().is_none_or(|db| db == name);
     let mut response = Response::default();
     match request {
@@ -99,6 +103,10 @@ fn response(tracker: &Tracker, state: &State, node: &str, request: Request) -> R
             let primary = db.as_deref().zip(primary.as_deref()).and_then(|(db, col)| state.primary_index(db, col));
             response.index_usage = ids.chain(primary).map(|id| (id, tracker.indexes.get(id))).collect();
         }
+        Request::Jobs => {
+            let jobs = scheduler.jobs().into_iter().take(limits::LISTED_OPERATIONS);
+            response.jobs = jobs.map(|status| job_report(node, status)).collect();
+        }
         Request::Kill { number, user, is_admin } => match tracker.find(number) {
             Some(operation) if is_admin || operation.user == user => {
                 operation.switch.kill();
@@ -109,6 +117,19 @@ fn response(tracker: &Tracker, state: &State, node: &str, request: Request) -> R
         },
     }
     response
+}
+
+fn job_report(node: &str, status: JobStatus) -> BackgroundJob {
+    let mut job = BackgroundJob::default();
+    job.node = node.to_owned();
+    job.kind = status.kind.name().to_owned();
+    job.subject = status.subject;
+    job.done = status.done;
+    job.total = status.total.map(|total| total.max(status.done));
+    job.unit = status.kind.unit().to_owned();
+    job.elapsed_ms = status.started.elapsed().as_millis() as u64;
+    job.worked_ms = status.worked.as_millis() as u64;
+    job
 }
 
 /// The indexes of one database or of all, without those whose build has failed.
@@ -160,7 +181,11 @@ pub(super) async fn call_all(
 }
 
 async fn call(service: &Service, member: &MemberDoc, request: &Request, timeout: Duration) -> Result<Response> {
-    let level = if matches!(request, Request::Contention { .. }) { feature::LEASES } else { feature::ACTIVITY };
+    let level = match request {
+        Request::Contention { .. } => feature::LEASES,
+        Request::Jobs => feature::JOB_REPORTS,
+        _ => feature::ACTIVITY,
+    };
     if service.cluster.state()?.feature_level() < level {
         let node = &member.id;
         let message =

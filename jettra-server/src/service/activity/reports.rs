@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap};
 
-use jettra_client::wire::{ContentionList, IndexUsage, IndexUsageList, OperationList, SlowQueryList};
+use jettra_client::wire::{ContentionList, IndexUsage, IndexUsageList, JobList, OperationList, SlowQueryList};
 
 use super::node::{self, KillResult, Request};
 use super::{contention_log, slow_log};
@@ -95,6 +95,17 @@ pub async fn contention(service: &Service, context: &Context, db: Option<&Databa
     list.missing_nodes = missing;
     list.queries = shapes.into_values().filter(|totals| is_visible(context, &totals.query.database)).collect();
     list.queries.sort_by_key(|totals| Reverse((totals.waited_ms, totals.conflicts)));
+    Ok(list)
+}
+
+pub async fn jobs(service: &Service, context: &Context) -> Result<JobList> {
+    context.principal.require(ADMINISTER)?;
+    let (responses, missing) = node::call_all(service, context, Request::Jobs).await?;
+
+    let mut list = JobList::default();
+    list.missing_nodes = missing;
+    list.jobs = responses.into_iter().flat_map(|response| response.jobs).collect();
+    list.jobs.sort_by_key(|job| Reverse(job.elapsed_ms));
     Ok(list)
 }
 

@@ -12,12 +12,13 @@ use crate::storage::ChunkLimit;
 use crate::storage::keys::{self, CollectionId};
 
 /// The maximum number of documents that one command deletes.
-const MAX_DOCUMENTS: usize = 1_000;
+const MAX_DOCUMENTS: u64 = 1_000;
 /// A command stops after deleting this many bytes.
 const MAX_BYTES: usize = 16 << 20;
 
 /// `expire`: deletes documents that have expired by cluster time, in each index the earliest first.
-pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer, AnswerOrHalt> {
+pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Answer, AnswerOrHalt> {
+    let max_documents = max_documents.clamp(1, MAX_DOCUMENTS) as usize;
     let (mut deleted, mut bytes) = (0, 0);
     // A rejection would stop expiry for good, so the steps only decide how many documents this command takes.
     stage.budget = StepBudget::new(u64::MAX);
@@ -35,8 +36,8 @@ pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer, AnswerOrHalt> {
         let mut reached = stage.expiry_cursors.search_range(due, now_ms).start;
         let end = expiry_key(due, now_ms + 1);
         let mut from = Bound::Included(reached.clone());
-        while deleted < MAX_DOCUMENTS && bytes < MAX_BYTES {
-            let chunk = stage.chunk(from, &end, ChunkLimit { pairs: MAX_DOCUMENTS, bytes: 1 << 20 })?;
+        while deleted < max_documents && bytes < MAX_BYTES {
+            let chunk = stage.chunk(from, &end, ChunkLimit { pairs: max_documents, bytes: 1 << 20 })?;
             let Some((last, _)) = chunk.last() else { break };
             from = Bound::Excluded(last.clone());
             for (place, value) in &chunk {
@@ -61,7 +62,7 @@ pub(super) fn expire(stage: &mut Stage<'_>) -> Result<Answer, AnswerOrHalt> {
                 if stage.core.feature_level >= feature::APPLY_BUDGET && stage.budget.used() >= BACKGROUND_STEPS {
                     bytes = MAX_BYTES;
                 }
-                if deleted == MAX_DOCUMENTS || bytes >= MAX_BYTES {
+                if deleted == max_documents || bytes >= MAX_BYTES {
                     break;
                 }
             }

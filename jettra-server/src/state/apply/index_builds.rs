@@ -39,33 +39,44 @@ fn progress(index: &Index) -> Option<(&str, u64)> {
 }
 
 /// `build_index`: advances a build together with the collection's other builds at about the same position.
-pub(super) fn build(stage: &mut Stage<'_>, collection: CollectionId, id: CollectionId) -> Result<Answer> {
+pub(super) fn build(
+    stage: &mut Stage<'_>,
+    collection: CollectionId,
+    id: CollectionId,
+    max_documents: u64,
+) -> Result<Answer> {
+    let limit = ChunkLimit { pairs: max_documents.clamp(1, STEP.pairs as u64) as usize, ..STEP };
+
     // Special indexes are much slower to build, and would hold up the others.
     let position = |index: &Arc<Index>| Some(progress(index).filter(|_| index.definition.special.is_none())?.1);
     let own = stage.core.catalog.index(collection, id).and_then(position);
     let Some(own) = own.filter(|_| stage.core.feature_level >= feature::SHARED_BUILDS) else {
-        return build_alone(stage, collection, id);
+        return step_alone(stage, collection, id, limit);
     };
     let is_near = |index: &&Arc<Index>| position(index).is_some_and(|other| other.abs_diff(own) <= MAX_SHARED_LAG);
     let mut builds: Vec<_> = stage.core.catalog.indexes(collection).iter().filter(is_near).cloned().collect();
     builds.sort_by_key(|index| index.id);
-    step(stage, collection, &builds)
+    step(stage, collection, &builds, limit)
 }
 
 /// Advances one build, if it is still in progress.
 pub(super) fn build_alone(stage: &mut Stage<'_>, collection: CollectionId, id: CollectionId) -> Result<Answer> {
+    step_alone(stage, collection, id, STEP)
+}
+
+fn step_alone(stage: &mut Stage<'_>, collection: CollectionId, id: CollectionId, limit: ChunkLimit) -> Result<Answer> {
     let Some(index) = stage.core.catalog.index(collection, id).cloned() else { return Ok(UNCHANGED) };
     match index.backfill.as_ref().zip(index.due) {
-        Some((after, due)) => backfill(stage, &index, after, due),
-        None => step(stage, collection, &[index]),
+        Some((after, due)) => backfill(stage, &index, after, due, limit),
+        None => step(stage, collection, &[index], limit),
     }
 }
 
 /// Reads the next documents of the build that is furthest behind, and gives each build those that it has not passed. The
 /// builds divide the limits of one step among them.
-fn step(stage: &mut Stage<'_>, collection: CollectionId, builds: &[Arc<Index>]) -> Result<Answer> {
+fn step(stage: &mut Stage<'_>, collection: CollectionId, builds: &[Arc<Index>], limit: ChunkLimit) -> Result<Answer> {
     let Some((from, _)) = builds.iter().filter_map(|index| progress(index)).min() else { return Ok(UNCHANGED) };
-    let limit = ChunkLimit { pairs: STEP.pairs / builds.len(), bytes: STEP.bytes / builds.len() };
+    let limit = ChunkLimit { pairs: (limit.pairs / builds.len()).max(1), bytes: limit.bytes / builds.len() };
     let (documents, last) = next_documents(stage, collection, from, limit)?;
     for index in builds {
         add_documents(stage, index, &documents, last.clone(), builds.len())?;
@@ -158,8 +169,8 @@ fn fail_at(stage: &mut Stage<'_>, index: &Index, why: String, id: &str) -> Resul
 }
 
 /// Gives the documents after an id their expiry entries.
-fn backfill(stage: &mut Stage<'_>, index: &Index, after: &str, due: CollectionId) -> Result<Answer> {
-    let (mut documents, mut last) = next_documents(stage, index.collection, after, STEP)?;
+fn backfill(stage: &mut Stage<'_>, index: &Index, after: &str, due: CollectionId, limit: ChunkLimit) -> Result<Answer> {
+    let (mut documents, mut last) = next_documents(stage, index.collection, after, limit)?;
     let count = affordable(stage, index, &documents, BACKGROUND_STEPS).unwrap_or(1);
     if count < documents.len() {
         documents.truncate(count);

@@ -164,8 +164,12 @@ pub(super) fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::RenameCollection { db, from, to } => catalog::rename_collection(stage, db, from, to),
         Op::CreateIndex { db, col, definition } => indexes::create(stage, db, col, definition),
         Op::DeleteIndex { db, col, name, by } => indexes::delete_index(stage, db, col, name, *by),
-        Op::BuildIndex { collection, index } => index_builds::build(stage, *collection, *index),
-        Op::Expire => expiry::expire(stage),
+        Op::BuildIndex { collection, index } => index_builds::build(stage, *collection, *index, u64::MAX),
+        Op::BuildIndexUpTo { collection, index, documents } => {
+            index_builds::build(stage, *collection, *index, *documents)
+        }
+        Op::Expire => expiry::expire(stage, u64::MAX),
+        Op::ExpireUpTo { documents } => expiry::expire(stage, *documents),
         Op::History(op) => history::run(stage, op),
         Op::ClusterInit { cluster_id, token_key, settings, feature_level } => {
             cluster::initialize(stage, cluster_id, token_key, settings, *feature_level)

@@ -177,6 +177,12 @@ fn op(record: &Record<'_>) -> Result<Op> {
             index: CollectionId(record.number("index")?),
         },
         "expire" => Op::Expire,
+        "build_index_up_to" => Op::BuildIndexUpTo {
+            collection: CollectionId(record.number("collection")?),
+            index: CollectionId(record.number("index")?),
+            documents: record.number("documents")?,
+        },
+        "expire_up_to" => Op::ExpireUpTo { documents: record.number("documents")? },
         "history" => Op::History(record.value("action")?),
         "cluster_init" => Op::ClusterInit {
             cluster_id: record.text("cluster_id")?.into_owned(),

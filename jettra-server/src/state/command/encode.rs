@@ -109,6 +109,8 @@ fn op_name(op: &Op) -> &'static str {
         Op::DeleteIndex { .. } => "delete_index",
         Op::BuildIndex { .. } => "build_index",
         Op::Expire => "expire",
+        Op::BuildIndexUpTo { .. } => "build_index_up_to",
+        Op::ExpireUpTo { .. } => "expire_up_to",
         Op::History(_) => "history",
         Op::ClusterInit { .. } => "cluster_init",
         Op::ClusterRegister { .. } => "cluster_register",
@@ -314,6 +316,14 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
         Op::BuildIndex { collection, index } => {
             object.number("collection", collection.0);
             object.number("index", index.0);
+        }
+        Op::BuildIndexUpTo { collection, index, documents } => {
+            object.number("collection", collection.0);
+            object.number("index", index.0);
+            object.number("documents", *documents);
+        }
+        Op::ExpireUpTo { documents } => {
+            object.number("documents", *documents);
         }
         Op::DigestCheck | Op::Expire => {}
         Op::History(action) => object.value("action", action),

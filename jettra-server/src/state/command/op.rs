@@ -132,6 +132,16 @@ pub enum Op {
     },
     /// `expire`: deletes documents whose TTL has passed.
     Expire,
+    /// `build_index_up_to`: like `build_index`, for at most this many documents.
+    BuildIndexUpTo {
+        collection: CollectionId,
+        index: CollectionId,
+        documents: u64,
+    },
+    /// `expire_up_to`: like `expire`, for at most this many documents.
+    ExpireUpTo {
+        documents: u64,
+    },
     /// `history`: controls the retention of history.
     History(HistoryOp),
     /// `cluster_init`: gives the cluster its identity, once.

@@ -32,11 +32,13 @@ impl Op {
             | Op::Collection { .. }
             | Op::RenameCollection { .. }
             | Op::CreateIndex { .. }
-            | Op::BuildIndex { .. } => true,
+            | Op::BuildIndex { .. }
+            | Op::BuildIndexUpTo { .. } => true,
             Op::DeleteDatabase { .. }
             | Op::DeleteCollection { .. }
             | Op::DeleteIndex { .. }
             | Op::Expire
+            | Op::ExpireUpTo { .. }
             | Op::History(_)
             | Op::ClusterInit { .. }
             | Op::ClusterRegister { .. }
@@ -144,6 +146,7 @@ impl Op {
             {
                 return feature::CONTINUOUS_BACKUP;
             }
+            Op::BuildIndexUpTo { .. } | Op::ExpireUpTo { .. } => return feature::SIZED_STEPS,
             Op::History(_) => return feature::HISTORY,
             Op::SetSettings(changes) if changes.keys().any(|name| name.starts_with("recoveryWindow")) => {
                 return feature::HISTORY;

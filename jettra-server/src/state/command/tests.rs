@@ -181,6 +181,8 @@ fn commands() -> Vec<Command> {
             Op::DeleteIndex { db: db(), col: "users".parse().unwrap(), name: "n".into(), by: Some(IndexBy::Field) },
             Op::BuildIndex { collection: CollectionId(65_536), index: CollectionId(131_072) },
             Op::Expire,
+            Op::BuildIndexUpTo { collection: CollectionId(65_536), index: CollectionId(131_072), documents: 50 },
+            Op::ExpireUpTo { documents: 50 },
             Op::History(HistoryOp::Advance),
             Op::History(HistoryOp::Shorten),
             Op::History(HistoryOp::SetRetention {

@@ -71,6 +71,8 @@ pub struct Ledger {
     pub replay_cleanup_bytes: u64,
     /// No record expires before this cluster time. It is `None` after an account has changed.
     first_expiry_ms: Option<u64>,
+    /// How often the files of released collections were dropped. The sweep must not continue in such a collection.
+    pub file_drops: u64,
 }
 
 impl Ledger {

@@ -8,13 +8,19 @@ use crate::storage::keys::{self, CollectionId};
 
 /// The keys up to which the reclaimer has emptied each key space. New keys start with a later revision or time, so the
 /// next step can start here instead of scanning the engine's tombstones.
-#[derive(Debug, Default)]
+///
+/// A step holds their lock from its first read to its write. It is taken before the writer's lock.
+#[derive(Debug, Clone, Default)]
 pub struct ReclaimCursors {
     pub changes: Vec<u8>,
     pub garbage: Vec<u8>,
     pub expiry: Vec<u8>,
     /// The last deleted key of a collection or index that takes several steps.
     pub within: Vec<u8>,
+    /// The last note whose collection or index has lost its whole files.
+    pub files_dropped: Vec<u8>,
+    /// Whether files are being dropped. That may resurrect keys, so no collection or index counts as deleted meanwhile.
+    pub is_dropping_files: bool,
 }
 
 /// The scrub's position in a collection or an index, and the effects of concurrent writes.

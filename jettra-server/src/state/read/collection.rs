@@ -15,7 +15,7 @@ use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::state::machine::State;
-use crate::state::model::{Envelope, Halt, Index, Lives, StoredOptions};
+use crate::state::model::{Envelope, Halt, Index, IndexState, Lives, StoredOptions};
 use crate::state::pins::Pin;
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
@@ -83,6 +83,17 @@ impl State {
     /// The collection and index ids of the builds in progress, oldest first.
     pub fn builds(&self) -> Vec<(CollectionId, CollectionId)> {
         self.view().core.catalog.builds()
+    }
+
+    /// The documents that these builds have passed, and those that their collections have.
+    pub fn build_progress(&self, builds: &[(CollectionId, CollectionId)]) -> (u64, u64) {
+        let view = self.view();
+        let indexes = builds.iter().filter_map(|(collection, id)| view.core.catalog.index(*collection, *id));
+        let passed = indexes.map(|index| match index.state {
+            IndexState::Building { looked_at, .. } => looked_at,
+            _ => index.due.map_or(0, |due| view.stats.get(due).count),
+        });
+        (passed.sum(), builds.iter().map(|(collection, _)| view.stats.get(*collection).count).sum())
     }
 }
 

@@ -74,6 +74,13 @@ impl State {
         total.bytes + total.count * RECORD_OVERHEAD
     }
 
+    /// Like [`State::data_bytes`], without the dropped collections that are retained.
+    pub fn live_bytes(&self) -> u64 {
+        let view = self.view();
+        let live = view.stats.all().into_iter().filter(|(id, _)| view.core.policies.of(*id).dropped.is_none());
+        live.map(|(_, stats)| stats.bytes + stats.count * RECORD_OVERHEAD).sum()
+    }
+
     /// Count, bytes and digest of every collection that is not empty, the system's own included, by id.
     #[cfg(test)]
     pub fn digests(&self) -> Vec<CollectionStats> {

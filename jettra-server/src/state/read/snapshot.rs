@@ -148,7 +148,10 @@ impl Export {
             (Bytes::from(keys::meta(META_APPLIED)), meta.encode()),
         ];
         first.extend(stats.iter().map(|(id, stats)| (Bytes::from(keys::stats(*id)), stats.encode())));
-        let mut spaces = if db.is_some() { vec![whole(keys::CURRENT)] } else { all_spaces() };
+        let mut spaces = match db {
+            Some(_) => collections.iter().map(|id| (keys::current_prefix(*id), keys::current_end(*id))).collect(),
+            None => all_spaces(),
+        };
         let has_deltas = db.is_none() && view.core.feature_level >= feature::BACKUP_DELTAS;
         // Watchers start again after a restore.
         spaces.retain(|range| *range != whole(keys::CHANGES));
@@ -166,6 +169,11 @@ impl Export {
             spaces,
             is_backup: true,
         })
+    }
+
+    /// The number of documents and index entries to export. Previous versions come in addition.
+    pub fn expected_records(&self) -> u64 {
+        self.collections.iter().map(|id| self.pin.view().stats.get(*id).count).sum()
     }
 
     /// The record as of the pin; `None` if it is not exported.
@@ -302,8 +310,7 @@ impl Export {
                 }
             }
             let (from, to) = self.spaces.next()?;
-            let bounds = (Bound::Included(from), Bound::Excluded(to));
-            self.scan = Some(Scan::new(Arc::clone(&self.store), bounds.0, bounds.1, Order::Ascending));
+            self.scan = Some(Scan::uncached(Arc::clone(&self.store), Bound::Included(from), Bound::Excluded(to)));
         }
     }
 }

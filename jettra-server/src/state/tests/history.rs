@@ -55,7 +55,8 @@ impl Replica {
         while self.state.reclaim(1_000).unwrap() > 0 {}
         let mut sweep = HistorySweep::default();
         while sweep.step(&self.state).unwrap() {}
-        while sweep.erase_purged(&self.state).unwrap() {}
+        let mut erasure = Erasure::default();
+        while erasure.step(&self.state).unwrap() {}
     }
 
     /// The state that a restore of a full backup gives.

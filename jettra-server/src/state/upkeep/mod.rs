@@ -4,6 +4,7 @@
 //! [`Halt`](super::Halt).
 //!
 //! - `reclaim`: deletes garbage; `history`: applies the retention rule to previous versions
+//! - `drop_files`: deletes the whole files of dropped collections and indexes
 //! - `digests`: compares replicas; `scrub`: checks a running store against its digests
 //! - `verify`: checks an offline store; `begin`: prepares an offline store for a new cluster
 //! - `backlog`, `replay`: the redo records of the continuous backup, on a node and during a restore
@@ -12,6 +13,7 @@
 mod backlog;
 mod begin;
 mod digests;
+mod drop_files;
 mod history;
 mod reclaim;
 mod replay;
@@ -21,6 +23,6 @@ mod verify;
 
 pub use backlog::Backlog;
 pub use digests::{Difference, compare};
-pub use history::HistorySweep;
+pub use history::{Erasure, HistorySweep};
 pub use replay::Replay;
 pub use scrub::{SCRUB_STEP, Scrub, Scrubbed};

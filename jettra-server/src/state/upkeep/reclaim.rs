@@ -1,9 +1,14 @@
 //! The reclaimer: deletes the garbage that `apply` has noted, in small batches and never past the oldest pin.
 //!
 //! Garbage is already invisible to commands, so replicas may delete it at different times.
+//!
+//! A step reads without the writer's lock. Only tombstones and index entries can be written again meanwhile. The step
+//! compares those under the lock, and is repeated there, from the cache, if one has changed.
 
 use std::collections::HashMap;
 use std::ops::Bound;
+
+use bytes::Bytes;
 
 use crate::state::machine::{State, WriteVolume};
 use crate::state::model::{Content, Envelope, Halt, Lives, Note, ReclaimCursors, system};
@@ -11,37 +16,72 @@ use crate::state::view::View;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store, as_slice};
 
-/// The reclaimer runs after this volume of writes.
-const THRESHOLD: WriteVolume = WriteVolume { keys: 4096, bytes: 4 << 20 };
-/// The volume that a step may delete in addition to the volume written. Writes wait meanwhile.
-const EXTRA: WriteVolume = WriteVolume { keys: 4096, bytes: 8 << 20 };
+/// The volume of writes by which the background job may lag. Beyond it, the writer reclaims too.
+const MAX_LAG: WriteVolume = WriteVolume { keys: 32_768, bytes: 16 << 20 };
+/// The volume that one step deletes.
+const STEP: WriteVolume = WriteVolume { keys: 512, bytes: 1 << 20 };
 
 impl State {
     /// Deletes up to about `max_keys` keys of garbage and returns their number; 0 if nothing can be deleted now.
     pub fn reclaim(&self, max_keys: usize) -> Result<usize, Halt> {
-        self.reclaim_within(WriteVolume { keys: max_keys, ..EXTRA })
+        self.reclaim_within(WriteVolume { keys: max_keys, ..STEP })
     }
 
-    /// Whether enough was written to call [`State::reclaim_owed`].
+    /// [`State::reclaim`] for one step of the background job.
+    pub fn reclaim_step(&self) -> Result<usize, Halt> {
+        self.reclaim(STEP.keys)
+    }
+
+    /// How far the reclaimer is behind the writes, as a fraction of the limit.
+    pub fn reclaim_lag(&self) -> f64 {
+        let lag = *self.unreclaimed().lock();
+        (lag.keys as f64 / MAX_LAG.keys as f64).max(lag.bytes as f64 / MAX_LAG.bytes as f64)
+    }
+
+    /// Whether the writer must call [`State::reclaim_owed`].
     pub fn owes(&self) -> bool {
-        let unreclaimed = *self.unreclaimed().lock();
-        unreclaimed.keys >= THRESHOLD.keys || unreclaimed.bytes >= THRESHOLD.bytes
+        self.reclaim_lag() >= 1.0
     }
 
-    /// Like [`State::reclaim`], with a limit above the volume written since the last call, so that it keeps up with any
-    /// load.
+    /// Like [`State::reclaim`], for the volume that brings the lag below its limit, so that it keeps up with any load.
     pub fn reclaim_owed(&self) -> Result<usize, Halt> {
-        let unreclaimed = std::mem::take(&mut *self.unreclaimed().lock());
-        self.reclaim_within(WriteVolume { keys: unreclaimed.keys + EXTRA.keys, bytes: unreclaimed.bytes + EXTRA.bytes })
+        let lag = *self.unreclaimed().lock();
+        let excess = 1.0 - 1.0 / self.reclaim_lag().max(1.0);
+        let owed = |lag: usize| (lag as f64 * excess) as usize;
+        self.reclaim_within(WriteVolume { keys: owed(lag.keys) + STEP.keys, bytes: owed(lag.bytes) + STEP.bytes })
     }
 
-    fn reclaim_within(&self, most: WriteVolume) -> Result<usize, Halt> {
+    fn reclaim_within(&self, limit: WriteVolume) -> Result<usize, Halt> {
+        let mut cursors = self.reclaim_cursors().lock();
+        let (view, newest_rev) = {
+            let _between_applies = self.writer();
+            (self.oldest_view(), self.view().rev())
+        };
+        let mut sweep = Sweep::plan(self.store(), &view, limit, &cursors)?;
+
         let _one_writer = self.writer();
-        let (is_pinned, view) = (self.is_pinned(), self.oldest_view());
-        let deleted = reclaim(self, &view, most, &mut self.reclaim_cursors().lock())?;
-        if deleted == 0 && !is_pinned {
+        let rev = self.view().rev();
+        if rev != newest_rev && sweep.is_outdated()? {
+            sweep = Sweep::plan(self.store(), &view, limit, &cursors)?;
+        }
+
+        // Several notes may name one key, so this can exceed the size of the batch.
+        let deleted = limit.keys - sweep.left;
+        let has_caught_up = !sweep.is_exhausted();
+        for (collection, id, tombstone) in &sweep.moves {
+            move_tombstone(self, &mut sweep.batch, *collection, id, tombstone);
+        }
+        if deleted > 0 {
+            self.store().apply(sweep.batch)?;
+            self.store().note_deleted(sweep.deleted_bytes);
+        } else if view.rev() == rev && !self.is_pinned() && !cursors.is_dropping_files {
             self.clear_system_garbage();
         }
+        *cursors = sweep.cursors;
+
+        let mut lag = self.unreclaimed().lock();
+        lag.keys = if has_caught_up { 0 } else { lag.keys.saturating_sub(limit.keys) };
+        lag.bytes = if has_caught_up { 0 } else { lag.bytes.saturating_sub(limit.bytes) };
         Ok(deleted)
     }
 }
@@ -60,40 +100,15 @@ pub(super) fn move_tombstone(
     batch.delete(keys::current(collection, id));
 }
 
-/// Deletes up to about `most` of the garbage that the oldest `view` does not need, and returns the number of keys.
-fn reclaim(state: &State, view: &View, most: WriteVolume, swept: &mut ReclaimCursors) -> Result<usize, Halt> {
-    let store = state.store();
-    let (within, max_keys) = (std::mem::take(&mut swept.within), most.keys);
-    let mut sweep = Sweep {
-        store,
-        batch: Batch::default(),
-        left: max_keys,
-        bytes: most.bytes,
-        deleted_bytes: 0,
-        has_moved: false,
-        state,
-        view,
-        within,
-        reached: Vec::new(),
-        deleted: HashMap::new(),
-    };
-    sweep.changes(view.meta.changes_floor, &mut swept.changes)?;
-    sweep.notes(keys::GARBAGE, &mut swept.garbage, |key| Some(keys::number(key, 1)? <= view.rev()))?;
-    sweep.notes(keys::EXPIRY, &mut swept.expiry, |key| {
-        // With a recovery window, the tombstones of earlier feature levels move to the history right away.
-        let is_due = view.meta.window.is_some() || keys::number(key, 1)? <= view.meta.time_ms;
-        Some(is_due && keys::number(key, 9)? <= view.rev())
-    })?;
-    swept.within = std::mem::take(&mut sweep.within);
-    // Several notes may name one key, so this can exceed the size of the batch.
-    let deleted = max_keys - sweep.left;
-    if deleted > 0 {
-        store.apply(sweep.batch)?;
-        store.note_deleted(sweep.deleted_bytes);
-    }
-    Ok(deleted)
+/// How a range is read.
+#[derive(Clone, Copy)]
+enum Read {
+    Cached(Order),
+    /// In ascending order.
+    Uncached,
 }
 
+/// The writes of one step.
 struct Sweep<'a> {
     store: &'a Store,
     batch: Batch,
@@ -103,13 +118,14 @@ struct Sweep<'a> {
     bytes: usize,
     /// Bytes of the keys and values in the ranges that were deleted.
     deleted_bytes: usize,
-    /// Whether the batch moves a tombstone.
-    has_moved: bool,
-    state: &'a State,
+    /// The tombstones to move, with their collections and ids.
+    moves: Vec<(CollectionId, String, Envelope)>,
+    /// The records that the step changes and that `apply` may write too, as they were read.
+    expected: Vec<(Vec<u8>, Bytes)>,
     /// The oldest view that is needed.
     view: &'a View,
-    /// See [`ReclaimCursors::within`].
-    within: Vec<u8>,
+    /// The cursors after the step.
+    cursors: ReclaimCursors,
     /// The last key of a range that was deleted.
     reached: Vec<u8>,
     /// The revision up to which this batch deletes each document's versions. The store still has them until the step
@@ -117,7 +133,43 @@ struct Sweep<'a> {
     deleted: HashMap<(CollectionId, String), u64>,
 }
 
-impl Sweep<'_> {
+impl<'a> Sweep<'a> {
+    /// Finds up to about `limit` of the garbage that the oldest `view` does not need. It writes nothing.
+    fn plan(store: &'a Store, view: &'a View, limit: WriteVolume, from: &ReclaimCursors) -> Result<Self, Halt> {
+        let mut sweep = Sweep {
+            store,
+            batch: Batch::default(),
+            left: limit.keys,
+            bytes: limit.bytes,
+            deleted_bytes: 0,
+            moves: Vec::new(),
+            expected: Vec::new(),
+            view,
+            cursors: from.clone(),
+            reached: Vec::new(),
+            deleted: HashMap::new(),
+        };
+
+        sweep.cursors.changes = sweep.changes(view.meta.changes_floor, &from.changes)?;
+        sweep.cursors.garbage =
+            sweep.notes(keys::GARBAGE, &from.garbage, |key| Some(keys::number(key, 1)? <= view.rev()))?;
+        sweep.cursors.expiry = sweep.notes(keys::EXPIRY, &from.expiry, |key| {
+            // With a recovery window, the tombstones of earlier feature levels move to the history right away.
+            let is_due = view.meta.window.is_some() || keys::number(key, 1)? <= view.meta.time_ms;
+            Some(is_due && keys::number(key, 9)? <= view.rev())
+        })?;
+        Ok(sweep)
+    }
+
+    fn is_outdated(&self) -> Result<bool, Halt> {
+        for (key, value) in &self.expected {
+            if self.store.get(key)?.as_ref() != Some(value) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     fn is_exhausted(&self) -> bool {
         self.left == 0 || self.bytes == 0
     }
@@ -127,21 +179,21 @@ impl Sweep<'_> {
         self.left = self.left.saturating_sub(1);
     }
 
-    /// Deletes the changes below `floor`.
-    fn changes(&mut self, floor: u64, swept: &mut Vec<u8>) -> Result<(), Halt> {
-        let from = if swept.is_empty() { vec![keys::CHANGES] } else { swept.clone() };
+    /// Deletes the changes below `floor`, and returns the new cursor.
+    fn changes(&mut self, floor: u64, swept: &[u8]) -> Result<Vec<u8>, Halt> {
+        let from = if swept.is_empty() { vec![keys::CHANGES] } else { swept.to_vec() };
         let floor = keys::change(floor, 0);
-        let is_complete = self.range(Bound::Included(&from), Bound::Excluded(&floor))?;
+        let is_complete =
+            self.range(Bound::Included(&from), Bound::Excluded(&floor), Read::Cached(Order::Ascending))?;
         // The next step skips the deleted range.
-        *swept = from.max(if is_complete { floor } else { std::mem::take(&mut self.reached) });
-        Ok(())
+        Ok(from.max(if is_complete { floor } else { std::mem::take(&mut self.reached) }))
     }
 
-    /// Processes the notes of a key space in order, up to the first that is not due.
-    fn notes(&mut self, space: u8, swept: &mut Vec<u8>, is_due: impl Fn(&[u8]) -> Option<bool>) -> Result<(), Halt> {
-        let from = if swept.is_empty() { vec![space] } else { swept.clone() };
+    /// Processes the notes of a key space in order, up to the first that is not due. Returns the new cursor.
+    fn notes(&mut self, space: u8, swept: &[u8], is_due: impl Fn(&[u8]) -> Option<bool>) -> Result<Vec<u8>, Halt> {
+        let mut swept = if swept.is_empty() { vec![space] } else { swept.to_vec() };
         let store = self.store;
-        for pair in store.scan(Bound::Excluded(from), Bound::Excluded(vec![space + 1])) {
+        for pair in store.scan(Bound::Excluded(swept.clone()), Bound::Excluded(vec![space + 1])) {
             let (key, value) = pair?;
             let broken = || Halt::damage(format!("the garbage collection record at {key:?} is invalid"));
             if self.is_exhausted() || !is_due(&key).ok_or_else(broken)? {
@@ -151,9 +203,9 @@ impl Sweep<'_> {
                 break;
             }
             self.delete(key.to_vec());
-            *swept = key.to_vec();
+            swept = key.to_vec();
         }
-        Ok(())
+        Ok(swept)
     }
 
     /// Deletes the records that a note names. Returns whether it finished.
@@ -164,14 +216,16 @@ impl Sweep<'_> {
                 let key = keys::current(*collection, id);
                 // This batch may have deleted its collection.
                 let stored = if self.batch.get(&key).is_some() { None } else { self.store.get(&key)? };
-                let Some(newest) = stored else { return Ok(true) };
-                let newest = Envelope::decode(&newest)?;
+                let Some(stored) = stored else { return Ok(true) };
+                let newest = Envelope::decode(&stored)?;
                 if newest.rev != *rev || !matches!(newest.content, Content::Tombstone { .. }) {
                     return Ok(true);
                 }
+
+                self.expected.push((key.clone(), stored));
                 if !self.view.retention(*collection).has_expired(&newest) {
-                    move_tombstone(self.state, &mut self.batch, *collection, id, &newest);
-                    self.has_moved = true;
+                    self.moves.push((*collection, id.clone(), newest));
+                    self.left = self.left.saturating_sub(2);
                     return Ok(true);
                 }
                 if !self.versions(*collection, id, *rev)? {
@@ -184,11 +238,12 @@ impl Sweep<'_> {
                 self.delete(key);
                 Ok(true)
             }
+            Note::Collection { .. } | Note::Index { .. } if self.cursors.is_dropping_files => Ok(false),
             // Its moved tombstones must be in the store first, or they would stay behind.
-            Note::Collection { .. } if self.has_moved => Ok(false),
+            Note::Collection { .. } if !self.moves.is_empty() => Ok(false),
             Note::Collection { collection } => {
                 let (history, current) = (keys::history_prefix(*collection), keys::current_prefix(*collection));
-                let is_past_history = self.within.starts_with(&current);
+                let is_past_history = self.cursors.within.starts_with(&current);
                 Ok((is_past_history || self.delete_prefix(&history)?) && self.delete_prefix(&current)?)
             }
             Note::Entry { index, key } => self.entry(*index, key),
@@ -204,6 +259,8 @@ impl Sweep<'_> {
         let place = keys::entry(index, key, "");
         let Some(bytes) = self.store.get(&place)? else { return Ok(true) };
         let mut lives = Lives::decode(&bytes)?;
+        self.expected.push((place.clone(), bytes));
+
         lives.spans.retain(|(_, gone)| *gone == 0 || *gone > self.view.rev());
         if lives.spans.is_empty() {
             self.delete(place);
@@ -223,7 +280,7 @@ impl Sweep<'_> {
             None => Bound::Included(keys::history(collection, id, 0)),
         };
         // Oldest first, so that an unfinished step leaves no gap in the history.
-        let is_complete = self.ordered(Bound::Included(&newest), as_slice(&oldest), Order::Descending)?;
+        let is_complete = self.range(Bound::Included(&newest), as_slice(&oldest), Read::Cached(Order::Descending))?;
         if is_complete {
             let deleted = self.deleted.entry(document).or_default();
             *deleted = rev.max(*deleted);
@@ -239,25 +296,21 @@ impl Sweep<'_> {
 
     /// Deletes a range over several steps, each resuming after the last. The range must not be written any more.
     fn delete_long_range(&mut self, from: &[u8], to: Bound<&[u8]>) -> Result<bool, Halt> {
-        let is_inside = self.within[..] >= *from && !matches!(to, Bound::Excluded(to) if self.within[..] >= *to);
-        let before = if is_inside { std::mem::take(&mut self.within) } else { Vec::new() };
+        let is_inside =
+            self.cursors.within[..] >= *from && !matches!(to, Bound::Excluded(to) if self.cursors.within[..] >= *to);
+        let before = if is_inside { std::mem::take(&mut self.cursors.within) } else { Vec::new() };
         self.reached.clear();
         let begin = if before.is_empty() { Bound::Included(from) } else { Bound::Excluded(&before[..]) };
-        let is_complete = self.range(begin, to)?;
+        let is_complete = self.range(begin, to, Read::Uncached)?;
         if !is_complete {
             // Keep the cursor if this step deleted nothing.
-            self.within = if self.reached.is_empty() { before } else { std::mem::take(&mut self.reached) };
+            self.cursors.within = if self.reached.is_empty() { before } else { std::mem::take(&mut self.reached) };
         }
         Ok(is_complete)
     }
 
     /// Deletes the keys between the bounds. Returns whether it finished.
-    fn range(&mut self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> Result<bool, Halt> {
-        self.ordered(from, to, Order::Ascending)
-    }
-
-    fn ordered(&mut self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order) -> Result<bool, Halt> {
-        const CHUNK: usize = 256;
+    fn range(&mut self, from: Bound<&[u8]>, to: Bound<&[u8]>, read: Read) -> Result<bool, Halt> {
         let owned = |bound: Bound<&[u8]>| match bound {
             Bound::Included(key) => Bound::Included(key.to_vec()),
             Bound::Excluded(key) => Bound::Excluded(key.to_vec()),
@@ -268,13 +321,15 @@ impl Sweep<'_> {
             if self.is_exhausted() {
                 return Ok(false);
             }
-            let limit = ChunkLimit { pairs: self.left.min(CHUNK), bytes: 1 << 20 };
-            let bounds = (as_slice(&from), as_slice(&to));
-            let chunk = self.store.chunk(bounds.0, bounds.1, order, limit)?;
+            let limit = ChunkLimit { pairs: self.left.min(STEP.keys), bytes: STEP.bytes };
+            let chunk = match read {
+                Read::Cached(order) => self.store.chunk(as_slice(&from), as_slice(&to), order, limit)?,
+                Read::Uncached => self.store.chunk_uncached(as_slice(&from), as_slice(&to), limit)?,
+            };
             let Some((last, _)) = chunk.last() else { return Ok(true) };
-            match order {
-                Order::Ascending => from = Bound::Excluded(last.to_vec()),
-                Order::Descending => to = Bound::Excluded(last.to_vec()),
+            match read {
+                Read::Cached(Order::Ascending) | Read::Uncached => from = Bound::Excluded(last.to_vec()),
+                Read::Cached(Order::Descending) => to = Bound::Excluded(last.to_vec()),
             }
             self.reached = last.to_vec();
             let size: usize = chunk.iter().map(|(key, value)| key.len() + value.len()).sum();

@@ -25,7 +25,7 @@ impl State {
     /// state. Blocks.
     pub(super) fn free_replay_space(&self) -> Result<(), Halt> {
         while self.reclaim_owed()? > 0 {}
-        let mut sweep = HistorySweep::without_routine_work(self);
+        let mut sweep = HistorySweep::without_routine_work();
         while sweep.step(self)? {}
 
         let store = self.store();

@@ -78,11 +78,6 @@ impl Scrub {
         Scrub { state: state.clone(), parts }
     }
 
-    /// Whether this is a pass over `state`, rather than over one that a snapshot has replaced.
-    pub fn is_of(&self, state: &State) -> bool {
-        Arc::ptr_eq(self.state.store(), state.store())
-    }
-
     /// Checks the next records, up to `limit`. Blocks.
     ///
     /// # Errors
@@ -225,6 +220,8 @@ impl Scrub {
 
     /// Compares the sums with the recorded statistics, in memory and in the store.
     fn compare(&self, sums: &Sums) -> Result<(), Halt> {
+        // Loads the record into the cache before writers wait for it.
+        self.state.store().get(&keys::stats(sums.id))?;
         let (view, changes, stored) = self.with_tracker(|tracker| {
             let stored = self.state.store().get(&keys::stats(sums.id))?;
             Ok((self.state.view(), std::mem::take(&mut tracker.changes), stored))

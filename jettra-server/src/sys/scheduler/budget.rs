@@ -5,11 +5,14 @@
 use std::time::Duration;
 
 /// The budget on a saturated node, so that every job finishes.
-pub const MIN_CORES: f64 = 0.1;
+const MIN_CORES: f64 = 0.1;
 /// The longest rest. A step may have been slow because the machine stalled, and a receiver aborts an idle stream.
-pub const MAX_REST: Duration = Duration::from_millis(250);
+const MAX_REST: Duration = Duration::from_millis(250);
 /// Clients are left this multiple of their load, because requests arrive in bursts.
 const HEADROOM: f64 = 1.5;
+/// The least and the largest fraction of the time for which a job occupies the log while clients use it.
+const MIN_LOG_SHARE: f64 = 0.25;
+const MAX_LOG_SHARE: f64 = 0.5;
 
 /// The cores that all jobs may use together, given the load of the whole process and the jobs' part of it.
 pub fn spare_cores(cores: f64, process_load: f64, job_load: f64) -> f64 {
@@ -24,8 +27,8 @@ pub struct Claim {
     /// The number of other jobs that have worked recently, and their total load.
     pub other_jobs: usize,
     pub other_load: f64,
-    /// The largest fraction of the time that the job may work.
-    pub max_share: f64,
+    /// Whether the job's steps are commands in the log.
+    pub is_replicated: bool,
     /// From 0 to 1, at which the job does not rest.
     pub urgency: f64,
 }
@@ -34,7 +37,8 @@ impl Claim {
     /// The fraction of the time that the job may work: an equal part of the budget, or all that the others leave.
     fn share(self) -> f64 {
         let equal_part = self.budget / (self.other_jobs + 1) as f64;
-        equal_part.max(self.budget - self.other_load).min(self.max_share)
+        let share = equal_part.max(self.budget - self.other_load);
+        if self.is_replicated { share.clamp(MIN_LOG_SHARE, MAX_LOG_SHARE) } else { share.min(1.0) }
     }
 
     /// The rest after a step that took `worked`.
@@ -52,7 +56,7 @@ mod tests {
     const STEP: Duration = Duration::from_millis(2);
 
     fn alone(budget: f64) -> Claim {
-        Claim { budget, other_jobs: 0, other_load: 0.0, max_share: 1.0, urgency: 0.0 }
+        Claim { budget, other_jobs: 0, other_load: 0.0, is_replicated: false, urgency: 0.0 }
     }
 
     #[test]
@@ -75,6 +79,6 @@ mod tests {
     fn jobs_divide_one_budget_and_use_what_the_others_leave() {
         assert_eq!(Claim { other_jobs: 3, other_load: 3.0, ..alone(1.0) }.share(), 0.25);
         assert_eq!(Claim { other_jobs: 3, other_load: 0.25, ..alone(1.0) }.share(), 0.75);
-        assert_eq!(Claim { max_share: 0.5, ..alone(8.0) }.rest(STEP), STEP);
+        assert_eq!(Claim { is_replicated: true, ..alone(8.0) }.rest(STEP), STEP);
     }
 }

@@ -4,12 +4,15 @@
 //!
 //! - `budget`: the decision, as pure functions
 //! - `kind`: the kinds of job
+//! - `log_steps`: the size of the steps of a job that works through the log
 
-pub mod budget;
+mod budget;
 mod kind;
+mod log_steps;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use nix::sys::resource::{UsageWho, getrusage};
@@ -18,16 +21,17 @@ use parking_lot::Mutex;
 
 use self::budget::Claim;
 pub use self::kind::JobKind;
+pub use self::log_steps::LogJob;
 
 /// The shortest period over which loads are measured.
 const PERIOD: Duration = Duration::from_millis(200);
-/// The largest fraction of the time for which a job may occupy the log while clients use it.
-const MAX_LOG_SHARE: f64 = 0.5;
 
 /// The background jobs of one node.
 #[derive(Debug)]
 pub struct Scheduler {
     cores: f64,
+    /// The reads that this node has served or confirmed.
+    reads: AtomicU64,
     table: Mutex<Table>,
 }
 
@@ -75,7 +79,7 @@ impl Scheduler {
             cpu_at_start: process_cpu_time(),
             period_work: Duration::ZERO,
         };
-        Arc::new(Scheduler { cores, table: Mutex::new(table) })
+        Arc::new(Scheduler { cores, reads: AtomicU64::new(0), table: Mutex::new(table) })
     }
 
     /// Registers a job until the result is dropped. `subject` tells the operator what it works on.
@@ -90,13 +94,33 @@ impl Scheduler {
         Job { scheduler: Arc::clone(self), id, kind }
     }
 
+    /// Counts a read, which may have to wait for the step of a [`LogJob`].
+    pub fn note_read(&self) {
+        self.reads.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Sets the metrics of the budget and of each kind of job.
+    pub fn update_gauges(&self) {
+        metrics::gauge!("jettra_job_budget_cores").set(self.budget());
+
+        let jobs = self.jobs();
+        for kind in JobKind::ALL {
+            let jobs = jobs.iter().filter(|job| job.kind == kind);
+            let done: u64 = jobs.clone().map(|job| job.done).sum();
+            let expected: u64 = jobs.clone().filter_map(|job| job.total).sum();
+            metrics::gauge!("jettra_jobs", "kind" => kind.name()).set(jobs.count() as f64);
+            metrics::gauge!("jettra_job_done", "kind" => kind.name()).set(done as f64);
+            metrics::gauge!("jettra_job_expected", "kind" => kind.name()).set(expected as f64);
+        }
+    }
+
     /// The jobs in progress, oldest first.
     pub fn jobs(&self) -> Vec<JobStatus> {
         self.table.lock().jobs.values().map(|entry| entry.status.clone()).collect()
     }
 
     /// The cores that jobs may currently use together.
-    pub fn budget(&self) -> f64 {
+    fn budget(&self) -> f64 {
         let mut table = self.table.lock();
         table.measure(self.cores);
         table.budget
@@ -153,7 +177,7 @@ impl Job {
             budget: table.budget,
             other_jobs: others.clone().count(),
             other_load: others.map(|(_, entry)| entry.load).sum(),
-            max_share: if self.kind.is_replicated() { MAX_LOG_SHARE } else { 1.0 },
+            is_replicated: self.kind.is_replicated(),
             urgency,
         };
         claim.rest(worked)

@@ -4,5 +4,6 @@ pub mod kill;
 mod listing;
 pub mod show_contention;
 pub mod show_index_usage;
+pub mod show_jobs;
 pub mod show_operations;
 pub mod show_slow_queries;

@@ -1,21 +1,69 @@
 //! Removes purged data from the engine's files, where a deleted record otherwise stays until a compaction happens to reach it.
 
+use std::collections::VecDeque;
 use std::ops::Bound;
 
-use super::HistorySweep;
 use crate::state::machine::State;
 use crate::state::model::{Change, Changed, Halt, made_at, system};
 use crate::state::view::View;
-use crate::storage::{Batch, ChunkLimit, Order, keys};
+use crate::storage::keys::{self, CollectionId};
+use crate::storage::{Batch, ChunkLimit, Order};
 
 /// The `META` record with the revision of the last purge that this store has completed. It is in no snapshot.
 const META_ERASED: &str = "erased";
-const REDACTION_STEP: ChunkLimit = ChunkLimit { pairs: 4_096, bytes: 2 << 20 };
+const REDACTION_STEP: ChunkLimit = ChunkLimit { pairs: 512, bytes: 512 << 10 };
+/// A smaller collection or index is not skipped, because each further range may rewrite a file again.
+const MIN_SKIPPED_BYTES: u64 = 256 << 10;
 
-/// The phase of an erasure, with the key at which it continues.
-pub(super) enum Phase {
+/// The progress of erasing the data of a purge from one state.
+#[derive(Default)]
+pub struct Erasure {
+    /// The revision of the purge, and the remaining work.
+    current: Option<(u64, Phase)>,
+}
+
+enum Phase {
+    /// Continues after this key.
     RedactingChanges(Vec<u8>),
-    RewritingFiles(Vec<u8>),
+    RewritingFiles(VecDeque<KeyRange>),
+}
+
+/// The first and the last key.
+type KeyRange = (Vec<u8>, Vec<u8>);
+
+/// Whether a collection was purged after the purge at the revision `erased`.
+pub(super) fn awaits_erasure(view: &View, collection: CollectionId, erased: u64) -> bool {
+    let purged = view.core.policies.of(collection).purged.rev;
+    purged > erased && purged >= made_at(collection.0)
+}
+
+/// The key ranges that may hold data of the purges after `erased`. The ids of released collections and dropped indexes
+/// are unknown, so these are all keys except those of unaffected collections.
+fn affected_ranges(view: &View, erased: u64) -> VecDeque<KeyRange> {
+    let is_large = |id: &CollectionId| view.stats.get(*id).bytes >= MIN_SKIPPED_BYTES;
+    let mut skipped = Vec::new();
+    for id in view.core.stored_collections() {
+        if system::is_system(id) || awaits_erasure(view, id, erased) || !is_large(&id) {
+            continue;
+        }
+
+        skipped.extend([keys::current_prefix(id), keys::history_prefix(id)]);
+        let indexes = view.core.catalog.indexes(id).iter().flat_map(|index| [Some(index.id), index.due]);
+        skipped.extend(indexes.flatten().filter(is_large).map(|index| keys::entry(index, &[], "")));
+    }
+    skipped.sort_unstable();
+
+    let mut ranges = VecDeque::new();
+    let mut from = vec![0];
+    for prefix in skipped {
+        let Some(next) = keys::after_prefix(&prefix) else { continue };
+        if from < prefix {
+            ranges.push_back((from, prefix));
+        }
+        from = next;
+    }
+    ranges.push_back((from, vec![u8::MAX]));
+    ranges
 }
 
 impl State {
@@ -26,33 +74,33 @@ impl State {
         Ok((self.last_erased()? < purged).then_some(purged))
     }
 
-    fn last_erased(&self) -> Result<u64, Halt> {
+    pub(super) fn last_erased(&self) -> Result<u64, Halt> {
         Ok(self.store().get(&keys::meta(META_ERASED))?.and_then(|value| keys::number(&value, 0)).unwrap_or(0))
     }
 
     /// Removes ids and values from the next purged change records below `rev`. Their names and times remain, so that only the
     /// affected streams find a gap. Returns the last key that was read.
     fn redact_changes(&self, after: &[u8], rev: u64) -> Result<Option<Vec<u8>>, Halt> {
+        // Otherwise the reclaimer could delete a record that is then written again.
+        let _no_reclaimer = self.reclaim_cursors().lock();
         let (store, view, end) = (self.store(), self.oldest_view(), keys::change(rev, 0));
         let chunk = store.chunk(Bound::Excluded(after), Bound::Excluded(&end), Order::Ascending, REDACTION_STEP)?;
-        let (is_purged, mut redacted) = (view.purged_changes(), Vec::new());
+
+        let is_purged = view.purged_changes();
+        let mut batch = Batch::default();
         for (key, value) in chunk.iter().filter(|(_, value)| !Changed::is_nameless(value)) {
             let (collection, changes) = Changed::decode(key, value)?;
             let Some(changed) = changes.first().filter(|changed| is_purged(collection, changed)) else { continue };
             let time = changed.second().map(|second| format!(r#"{{"time":{}}}"#, second * 1000).into_bytes());
             let record =
                 Change::Deleted { id: String::new() }.encode(collection, &changed.db, &changed.col, time.as_deref());
-            redacted.extend((record != *value).then(|| (key.to_vec(), record)));
-        }
-        let _between_applies = self.writer();
-        let (reclaimed, mut batch) = (self.reclaim_cursors().lock().changes.clone(), Batch::default());
-        for (key, record) in redacted {
-            // The reclaimer may have deleted the record meanwhile, and would not return to it.
-            if key > reclaimed || store.get(&key)?.is_some() {
-                batch.put(key, record);
+            if record != *value {
+                batch.put(key.to_vec(), record);
             }
         }
+
         if !batch.is_empty() {
+            let _between_applies = self.writer();
             store.apply(batch)?;
         }
         Ok(chunk.last().map(|(key, _)| key.to_vec()))
@@ -60,7 +108,7 @@ impl State {
 
     /// Whether the sweep and the reclaimer have deleted everything that the purge at `rev` covers.
     fn has_deleted(&self, view: &View, rev: u64) -> Result<bool, Halt> {
-        let is_swept = |id: keys::CollectionId| {
+        let is_swept = |id: CollectionId| {
             let (census, purged) =
                 (self.ledger().lock().account(id).census, view.core.policies.of(id).purged.rev.min(rev));
             system::is_system(id) || purged < made_at(id.0) || census.is_some_and(|census| census.policy >= purged)
@@ -77,38 +125,42 @@ impl State {
     }
 }
 
-impl HistorySweep {
-    /// Does one step of erasing the data of a purge. Call it between rounds. Returns whether it made progress. Blocks.
+impl Erasure {
+    /// Does one step. Returns whether it made progress; it waits for the sweep and the reclaimer first. Blocks.
     ///
     /// # Errors
     /// The store failed.
-    pub fn erase_purged(&mut self, state: &State) -> Result<bool, Halt> {
-        let Some((rev, phase)) = &mut self.erasure else {
+    pub fn step(&mut self, state: &State) -> Result<bool, Halt> {
+        let Some((rev, phase)) = &mut self.current else {
             let view = state.oldest_view();
             let rev = view.meta.redacted_below();
             if rev > 0 && state.last_erased()? < rev && state.has_deleted(&view, rev)? {
-                self.erasure = Some((rev, Phase::RedactingChanges(vec![keys::CHANGES])));
+                self.current = Some((rev, Phase::RedactingChanges(vec![keys::CHANGES])));
             }
-            return Ok(self.erasure.is_some());
+            return Ok(self.current.is_some());
         };
+
         match phase {
             Phase::RedactingChanges(after) => match state.redact_changes(after, *rev)? {
                 Some(last) => *after = last,
                 None if state.can_write() => {
                     state.store().durable_point()?;
-                    *phase = Phase::RewritingFiles(vec![0]);
+                    *phase = Phase::RewritingFiles(affected_ranges(&state.view(), state.last_erased()?));
                 }
                 None => return Ok(false),
             },
-            Phase::RewritingFiles(from) => match state.store().erase_deleted(from, &[u8::MAX])? {
-                Some(next) if next == *from => return Ok(false),
-                Some(next) => *from = next,
+            Phase::RewritingFiles(ranges) => match ranges.front_mut() {
+                Some((from, to)) => match state.store().erase_deleted(from, to)? {
+                    Some(next) if next == *from => return Ok(false),
+                    Some(next) => *from = next,
+                    None => drop(ranges.pop_front()),
+                },
                 None => {
                     let mut batch = Batch::default();
                     batch.put(keys::meta(META_ERASED), rev.to_be_bytes().to_vec().into());
                     let _between_applies = state.writer();
                     state.store().apply(batch)?;
-                    self.erasure = None;
+                    self.current = None;
                 }
             },
         }

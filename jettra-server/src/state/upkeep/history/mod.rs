@@ -6,13 +6,14 @@
 mod erase;
 mod pass;
 
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 
+pub use self::erase::Erasure;
+use self::erase::awaits_erasure;
 use self::pass::{Pass, rule_revision};
 use crate::state::machine::State;
 use crate::state::model::{Account, Halt, When, Window, system};
 use crate::state::view::View;
-use crate::storage::Store;
 use crate::storage::keys::CollectionId;
 
 /// The records that each round may read on average for sweeps that promise little.
@@ -21,6 +22,8 @@ const ROUTINE_RECORDS: u64 = 1_000;
 const START_RECORDS: u64 = 20;
 /// Less growth than this is left to routine sweeps.
 const MIN_GROWTH_BYTES: u64 = 256 << 10;
+/// A round lags fully once this many bytes were written during it.
+const MAX_LAG_BYTES: u64 = 1 << 30;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Need {
@@ -31,19 +34,20 @@ enum Need {
     Prompt,
 }
 
-/// The progress of the sweep. One caller owns it.
+/// The progress of the sweep over one state. One caller owns it.
 #[derive(Default)]
 pub struct HistorySweep {
-    /// The state to which the progress belongs: a snapshot replaces it.
-    store: Weak<Store>,
     /// The collections that remain in this round.
     queue: Vec<(CollectionId, Need)>,
     pass: Option<(Pass, Need)>,
     /// The records that routine sweeps have read beyond their allowance.
     debt: u64,
     last_routine: Option<CollectionId>,
-    /// The revision of the purge whose data is being erased, and the progress.
-    erasure: Option<(u64, erase::Phase)>,
+    /// The ledger's count of file drops when the collections were last checked.
+    file_drops: u64,
+    records_read: u64,
+    /// The store's applied bytes at the start of the round.
+    round_start_bytes: u64,
 }
 
 fn need(view: &View, window: &Window, collection: CollectionId, account: &Account) -> Need {
@@ -64,36 +68,70 @@ fn need(view: &View, window: &Window, collection: CollectionId, account: &Accoun
 
 impl HistorySweep {
     /// A sweep that skips the collections in which little has expired.
-    pub(super) fn without_routine_work(state: &State) -> HistorySweep {
-        HistorySweep { store: Arc::downgrade(state.store()), debt: u64::MAX, ..HistorySweep::default() }
+    pub(super) fn without_routine_work() -> HistorySweep {
+        HistorySweep { debt: u64::MAX, ..HistorySweep::default() }
     }
 
-    /// Does one bounded step, during which writes wait. Returns false at the end of a round; the caller should then pause for
-    /// about a second. Blocks.
+    /// The records that were read since the last call.
+    pub fn take_records_read(&mut self) -> u64 {
+        std::mem::take(&mut self.records_read)
+    }
+
+    /// How far the current round is behind the writes. From 1 on it should run without rests.
+    pub fn lag(&self, state: &State) -> f64 {
+        state.store().applied_bytes().saturating_sub(self.round_start_bytes) as f64 / MAX_LAG_BYTES as f64
+    }
+
+    /// Does one bounded step. Returns false at the end of a round; the caller should then pause for about a second.
+    /// Blocks.
     ///
     /// # Errors
     /// The store failed or is corrupt.
     pub fn step(&mut self, state: &State) -> Result<bool, Halt> {
-        if !std::ptr::eq(self.store.as_ptr(), Arc::as_ptr(state.store())) {
-            *self = HistorySweep { store: Arc::downgrade(state.store()), ..HistorySweep::default() };
-        }
         if self.pass.is_none() && self.queue.is_empty() {
             self.plan_round(state);
         }
-        let _between_applies = state.writer();
-        let view = state.oldest_view();
         if self.pass.is_none() {
-            self.pass = self.queue.pop().map(|(collection, need)| (Pass::new(state, &view, collection), need));
+            let Some((collection, need)) = self.queue.pop() else { return Ok(false) };
+            let erased = state.last_erased()?;
+            let _between_applies = state.writer();
+            let view = state.oldest_view();
+            // A dropped collection goes as a whole, so it is only measured.
+            let is_dropped = view.core.policies.of(collection).dropped.is_some();
+            let only_counts = is_dropped && !awaits_erasure(&view, collection, erased);
+            self.pass = Some((Pass::new(state, &view, collection, only_counts), need));
         }
-        let Some((pass, need)) = &mut self.pass else { return Ok(false) };
-        if let Some(census) = pass.step(state, &view)? {
+        if let Some((pass, _)) = &mut self.pass {
+            self.records_read += pass.read_ahead(state)? as u64;
+        }
+
+        // The reclaimer must not have a planned step, which would miss the records that this one writes.
+        let _no_reclaimer = state.reclaim_cursors().lock();
+        let _between_applies = state.writer();
+        self.forget_released(state);
+        if let Some((pass, need)) = &mut self.pass
+            && let Some(census) = pass.step(state, &state.oldest_view())?
+        {
             self.debt += if *need == Need::Routine { census.records } else { 0 };
             self.pass = None;
         }
         Ok(self.pass.is_some() || !self.queue.is_empty())
     }
 
+    /// Abandons the collections that may have lost files, and with them the bases of deltas.
+    fn forget_released(&mut self, state: &State) {
+        let file_drops = state.ledger().lock().file_drops;
+        if std::mem::replace(&mut self.file_drops, file_drops) == file_drops {
+            return;
+        }
+
+        let stored = state.view().core.stored_collections();
+        self.queue.retain(|(collection, _)| stored.contains(collection));
+        self.pass.take_if(|(pass, _)| !stored.contains(&pass.collection));
+    }
+
     fn plan_round(&mut self, state: &State) {
+        self.round_start_bytes = state.store().applied_bytes();
         let view = state.oldest_view();
         let Some(window) = &view.meta.window else { return };
         let (newest, mut routine) = (state.view(), Vec::new());

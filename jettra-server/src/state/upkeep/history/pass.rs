@@ -14,13 +14,17 @@ use crate::state::view::View;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Pair, Store};
 
-/// What one step reads of the history.
-const STEP: ChunkLimit = ChunkLimit { pairs: 512, bytes: 1 << 20 };
+/// What one step reads of the history, while writers wait.
+const STEP: ChunkLimit = ChunkLimit { pairs: 128, bytes: 256 << 10 };
+/// What one step reads if it only counts.
+const COUNTING_STEP: ChunkLimit = ChunkLimit { pairs: 4_096, bytes: 1 << 20 };
 /// A step begins no further document after it has read this many bytes of current versions.
-const MAX_CURRENT_BYTES: usize = 2 << 20;
+const MAX_CURRENT_BYTES: usize = 512 << 10;
 
 pub(super) struct Pass {
-    collection: CollectionId,
+    pub collection: CollectionId,
+    /// Whether it only measures the history, without the cache.
+    only_counts: bool,
     /// The last key that was handled.
     after: Vec<u8>,
     /// A document whose versions take several steps.
@@ -65,6 +69,23 @@ fn is_same_document((a, _): &Pair, (b, _): &Pair) -> bool {
     a[..a.len().saturating_sub(8)] == b[..b.len().saturating_sub(8)]
 }
 
+/// Whether the records of a document evidently need no work, which saves reading its current version.
+fn is_settled(view: &View, collection: CollectionId, rule: &RetentionRule, records: &[Pair]) -> Result<bool, Halt> {
+    if view.core.policies.of(collection).own.max_age_ms.is_some() || collection == system::CATALOG {
+        return Ok(false);
+    }
+
+    let mut bytes = 0;
+    let mut oldest = RestorePoint::default();
+    for (_, value) in records {
+        let stored = StoredVersion::decode(value)?;
+        let Some(length) = stored.length.filter(|_| !stored.is_unconverted) else { return Ok(false) };
+        bytes += length;
+        oldest = stored.written();
+    }
+    Ok(rule.admits(records.len(), bytes, oldest))
+}
+
 /// The revision that last changed the retention of a collection.
 pub(super) fn rule_revision(view: &View, collection: CollectionId) -> u64 {
     let changed = view.core.policies.of(collection).changed;
@@ -75,17 +96,58 @@ pub(super) fn rule_revision(view: &View, collection: CollectionId) -> u64 {
 }
 
 impl Pass {
-    pub fn new(state: &State, view: &View, collection: CollectionId) -> Pass {
+    pub fn new(state: &State, view: &View, collection: CollectionId, only_counts: bool) -> Pass {
         let census = Census {
             policy: rule_revision(view, collection),
             window_floor: view.meta.window.as_ref().map_or(0, |window| window.floor.rev),
+            has_tombstones: only_counts,
             ..Census::default()
         };
         let account_before = *state.ledger().lock().account(collection);
-        Pass { collection, after: keys::history_prefix(collection), document: None, census, account_before }
+        Pass {
+            collection,
+            only_counts,
+            after: keys::history_prefix(collection),
+            document: None,
+            census,
+            account_before,
+        }
     }
 
-    /// Does one step under the writer's lock. Returns the census after the last one.
+    /// Loads the records of the next step into the cache, so that writers do not wait for the disk. Returns their
+    /// number.
+    pub fn read_ahead(&mut self, state: &State) -> Result<usize, Halt> {
+        let store = state.store();
+        if self.only_counts {
+            return self.count_records(store);
+        }
+        if let Some(document) = &self.document {
+            return Ok(self.read_versions(store, document)?.len());
+        }
+
+        let view = state.oldest_view();
+        let rule = view.retention(self.collection);
+        let chunk = self.read(store, &keys::history_end(self.collection))?;
+        let mut current_bytes = 0;
+        for records in chunk.chunk_by(is_same_document) {
+            if current_bytes <= MAX_CURRENT_BYTES && !is_settled(&view, self.collection, &rule, records)? {
+                let current = store.get(&keys::current(self.collection, parts(&records[0].0)?.1))?;
+                current_bytes += current.map_or(0, |value| value.len());
+            }
+        }
+        Ok(chunk.len())
+    }
+
+    fn count_records(&mut self, store: &Store) -> Result<usize, Halt> {
+        let end = keys::history_end(self.collection);
+        let chunk = store.chunk_uncached(Bound::Excluded(&self.after), Bound::Excluded(&end), COUNTING_STEP)?;
+        self.census.records += chunk.len() as u64;
+        self.census.bytes += chunk.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum::<u64>();
+        self.after = chunk.last().filter(|_| COUNTING_STEP.is_reached_by(&chunk)).map_or(end, |(key, _)| key.to_vec());
+        Ok(chunk.len())
+    }
+
+    /// Does one step under the writer's lock, after [`Pass::read_ahead`]. Returns the census after the last one.
     pub fn step(&mut self, state: &State, view: &View) -> Result<Option<Census>, Halt> {
         let (collection, mut census) = (self.collection, self.census);
         let (rule, batch) = (view.retention(collection), Batch::default());
@@ -93,6 +155,7 @@ impl Pass {
             Step { state, view, collection, rule, census: &mut census, batch, freed_bytes: 0, current_bytes: 0 };
         let has_more = match self.document.take() {
             Some(document) => self.continue_document(&mut step, document).map(|()| true)?,
+            None if self.only_counts => self.after < keys::history_end(collection),
             None => self.next_documents(&mut step)?,
         };
         if !step.batch.is_empty() {
@@ -117,6 +180,17 @@ impl Pass {
         Ok(store.chunk(Bound::Excluded(&self.after), Bound::Excluded(to), Order::Ascending, STEP)?)
     }
 
+    /// The next records of a document that takes several steps.
+    fn read_versions(&self, store: &Store, document: &Document) -> Result<Vec<Pair>, Halt> {
+        match &document.expired {
+            // Oldest first: a gap would make a reader take an older version for the missing one.
+            Some((first, last)) => {
+                Ok(store.chunk(Bound::Included(first), Bound::Included(last), Order::Descending, STEP)?)
+            }
+            None => self.read(store, &keys::history(self.collection, &document.id, 0)),
+        }
+    }
+
     /// Handles the documents whose versions fit into one step. Returns whether more may follow.
     fn next_documents(&mut self, step: &mut Step<'_>) -> Result<bool, Halt> {
         let chunk = self.read(step.state.store(), &keys::history_end(self.collection))?;
@@ -127,7 +201,9 @@ impl Pass {
         }
         for records in documents {
             let id = parts(&records[0].0)?.1;
-            if !step.count_if_settled(records)? {
+            if is_settled(step.view, self.collection, &step.rule, records)? {
+                records.iter().for_each(|(key, value)| step.count(key, value));
+            } else {
                 let mut document = step.open(id)?;
                 let expired = step.retain(&mut document, records)?;
                 expired.iter().for_each(|record| step.delete(record));
@@ -142,14 +218,8 @@ impl Pass {
     }
 
     fn continue_document(&mut self, step: &mut Step<'_>, mut document: Document) -> Result<(), Halt> {
-        let (store, end) = (step.state.store(), keys::history(self.collection, &document.id, 0));
-        let chunk = match &document.expired {
-            // Oldest first: a gap would make a reader take an older version for the missing one.
-            Some((first, last)) => {
-                store.chunk(Bound::Included(first), Bound::Included(last), Order::Descending, STEP)?
-            }
-            None => self.read(store, &end)?,
-        };
+        let end = keys::history(self.collection, &document.id, 0);
+        let chunk = self.read_versions(step.state.store(), &document)?;
         let Some((reached, _)) = chunk.last() else {
             self.after = end;
             return step.close(&document);
@@ -179,24 +249,6 @@ impl Step<'_> {
 
     fn max_age_ms(&self) -> Option<u64> {
         self.view.core.policies.of(self.collection).own.max_age_ms
-    }
-
-    /// Counts the records of a document that evidently needs no work, which saves reading its current version.
-    fn count_if_settled(&mut self, records: &[Pair]) -> Result<bool, Halt> {
-        if self.max_age_ms().is_some() || self.collection == system::CATALOG {
-            return Ok(false);
-        }
-        let (mut bytes, mut oldest) = (0, RestorePoint::default());
-        for (_, value) in records {
-            let stored = StoredVersion::decode(value)?;
-            let Some(length) = stored.length.filter(|_| !stored.is_unconverted) else { return Ok(false) };
-            (bytes, oldest) = (bytes + length, stored.written());
-        }
-        let is_settled = self.rule.admits(records.len(), bytes, oldest);
-        if is_settled {
-            records.iter().for_each(|(key, value)| self.count(key, value));
-        }
-        Ok(is_settled)
     }
 
     fn open(&mut self, id: &str) -> Result<Document, Halt> {

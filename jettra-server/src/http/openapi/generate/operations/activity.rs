@@ -1,6 +1,6 @@
 //! Running operations, slow queries and index usage.
 
-use jettra_client::wire::{ContentionList, IndexUsageList, OperationList, SlowQueryList, StatusAnswer};
+use jettra_client::wire::{ContentionList, IndexUsageList, JobList, OperationList, SlowQueryList, StatusAnswer};
 use serde_json::json;
 
 use crate::http::openapi::generate::operation::{Operation, operation};
@@ -53,6 +53,14 @@ pub fn operations() -> Vec<Operation> {
                 "indexes": [{
                     "database": "shop", "collection": "users", "name": "born", "uses": 0, "since": 1_767_225_600_000_u64,
                     "bytes": 31_000_000, "unique": false, "ttl": false,
+                }],
+                "missingNodes": [],
+            })),
+        operation("GET /api/jobs", "listJobs", "List the background jobs of all nodes")
+            .returns::<JobList>(json!({
+                "jobs": [{
+                    "node": "node1", "kind": "scrub", "subject": "", "done": 420_000, "total": 9_000_000,
+                    "unit": "keys", "elapsedMs": 2_016_000, "workedMs": 1_900,
                 }],
                 "missingNodes": [],
             })),

@@ -1,0 +1,112 @@
+//! Runs a recurring job on this node's store: in short slices on a blocking thread, within the scheduler's budget.
+
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use super::context::TaskContext;
+use super::runner::{self, Due, PeriodicTask};
+use crate::raft::Consensus;
+use crate::state::{Halt, State};
+use crate::storage::Store;
+use crate::sys::scheduler::{Job, JobKind};
+
+/// The usual pause of a job that has nothing to do.
+pub(super) const POLL: Duration = Duration::from_secs(1);
+/// A slice starts no further step after this time.
+const SLICE: Duration = Duration::from_millis(4);
+/// The pause while the write buffer is full, so that clients get the next free space.
+const BUSY_PAUSE: Duration = Duration::from_millis(20);
+
+/// Recurring work on one store. It starts again from its default if a snapshot replaces the store.
+pub(super) trait StoreJob: Default + Send + 'static {
+    const KIND: JobKind;
+    /// See [`PeriodicTask::NAME`].
+    const NAME: &'static str;
+
+    /// Does one bounded step, and reports its progress to `input.job`. Blocks.
+    fn step(&mut self, input: &Input) -> Result<Next, Halt>;
+}
+
+pub(super) struct Input {
+    pub state: State,
+    pub job: Job,
+    pub is_disk_low: bool,
+}
+
+/// When a job wants its next step. The budget may delay it further.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Next {
+    Continue,
+    /// The work is unfinished, but cannot or need not proceed for this time.
+    Wait(Duration),
+    /// There is no work. The operator does not see the job until it has some again.
+    Idle(Duration),
+}
+
+pub(super) fn spawn<J: StoreJob>(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
+    let task = Slices { work: J::default(), store: Weak::new(), job: None, pause: Duration::ZERO };
+    runner::spawn(cx, consensus, task);
+}
+
+struct Slices<J> {
+    work: J,
+    /// The store to which `work` belongs.
+    store: Weak<Store>,
+    job: Option<Job>,
+    pause: Duration,
+}
+
+/// Runs one slice. Returns the job if it is unfinished, and the pause before the next slice.
+fn run_slice(work: &mut impl StoreJob, input: Input) -> Result<(Option<Job>, Duration), Halt> {
+    let started = Instant::now();
+    let mut next = work.step(&input)?;
+    while next == Next::Continue && started.elapsed() < SLICE {
+        next = work.step(&input)?;
+    }
+
+    let rest = input.job.rest(started.elapsed());
+    Ok(match next {
+        Next::Continue => (Some(input.job), rest),
+        Next::Wait(pause) => (Some(input.job), pause.max(rest)),
+        Next::Idle(pause) => (None, pause.max(rest)),
+    })
+}
+
+impl<J: StoreJob> PeriodicTask for Slices<J> {
+    const NAME: &'static str = J::NAME;
+
+    fn due(&self) -> Due {
+        Due::After(self.pause)
+    }
+
+    async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        let state = consensus.state();
+        if !std::ptr::eq(self.store.as_ptr(), Arc::as_ptr(state.store())) {
+            self.store = Arc::downgrade(state.store());
+            self.job = None;
+            // This may close the replaced store, which blocks.
+            let outdated = std::mem::take(&mut self.work);
+            tokio::task::spawn_blocking(move || drop(outdated));
+        }
+
+        let is_disk_low = cx.disk.missing_bytes() > 0;
+        if state.is_busy() && !is_disk_low {
+            self.pause = BUSY_PAUSE;
+            return;
+        }
+
+        let job = self.job.take().unwrap_or_else(|| cx.local.scheduler.start(J::KIND, ""));
+        let input = Input { state, job, is_disk_low };
+        let mut work = std::mem::take(&mut self.work);
+        self.pause = POLL;
+        match tokio::task::spawn_blocking(move || run_slice(&mut work, input).map(|next| (work, next))).await {
+            Ok(Ok((work, (job, pause)))) => {
+                self.work = work;
+                self.job = job;
+                self.pause = pause;
+            }
+            Ok(Err(halt)) => consensus.store().fail(&halt),
+            Err(error) => cx.local.lifecycle.fail(error.to_string()),
+        }
+    }
+}
