@@ -198,20 +198,9 @@ impl Bucket {
         }
         let mut upload = self.send(0, self.store.put_multipart(&self.key(&name))).await?;
         let sent = async {
-            // Parts are numbered in the order of the calls to `put_part`.
-            let parts = futures_util::stream::try_unfold((file, &mut upload), |(mut file, upload)| async move {
-                let chunk = next(&mut file, part).await.map_err(unread)?;
-                if chunk.is_empty() {
-                    return Ok(None);
-                }
-                Ok::<_, String>(Some((upload.put_part(chunk.into()), (file, upload))))
-            });
             // The parts share the link, so each gets the time of all.
-            let in_flight_bytes = part * CONCURRENT_PARTS as u64;
-            parts
-                .try_for_each_concurrent(CONCURRENT_PARTS, |request| self.send(in_flight_bytes, request))
-                .boxed()
-                .await?;
+            let put = |chunk: Vec<u8>| self.send(part * CONCURRENT_PARTS as u64, upload.put_part(chunk.into()));
+            send_parts(file, path, part, put).boxed().await?;
             self.send(part, upload.complete()).await.map(drop)
         };
         let sent = sent.await;
@@ -244,6 +233,20 @@ async fn until_unresponsive<F: Future<Output = ()>>(interval: Duration, mut prob
     }
 }
 
+/// Calls `put` for the parts of a file in their order, and runs several of its requests concurrently.
+async fn send_parts<F: Future<Output = Result<(), String>>>(
+    file: File,
+    path: &Path,
+    part_bytes: u64,
+    put: impl FnMut(Vec<u8>) -> F,
+) -> Result<(), String> {
+    let parts = futures_util::stream::try_unfold(file, |mut file| async move {
+        let chunk = next(&mut file, part_bytes).await.map_err(|e| format!("{}: {e}", path.display()))?;
+        Ok::<_, String>((!chunk.is_empty()).then_some((chunk, file)))
+    });
+    parts.try_for_each_concurrent(CONCURRENT_PARTS, put).await
+}
+
 /// The next bytes of a file, so many or the last ones.
 async fn next(file: &mut File, bytes: u64) -> std::io::Result<Vec<u8>> {
     let mut piece = Vec::new();
@@ -269,6 +272,24 @@ mod tests {
         };
         until_unresponsive(Duration::from_millis(1), probe).await;
         assert_eq!(probes, 3);
+    }
+
+    #[tokio::test]
+    async fn parts_start_in_order_and_are_in_flight_together() {
+        let stored = tempfile::NamedTempFile::new().unwrap();
+        let bytes: Vec<u8> = (0..=u8::MAX).take(20 * CONCURRENT_PARTS - 1).collect();
+        std::fs::write(&stored, &bytes).unwrap();
+
+        let together = &tokio::sync::Barrier::new(CONCURRENT_PARTS);
+        let mut sent = Vec::new();
+        let put = |chunk: Vec<u8>| {
+            sent.extend(chunk);
+            together.wait().map(|_| Ok(()))
+        };
+        let upload = send_parts(File::open(&stored).await.unwrap(), stored.path(), 10, put);
+
+        timeout(Duration::from_secs(60), upload).await.unwrap().unwrap();
+        assert_eq!(sent, bytes);
     }
 
     #[test]

@@ -19,7 +19,7 @@
 //! - [`timeline`], [`chain`]: keep the histories of a cluster and its copies apart
 //! - [`outage`]: the retries of a restore
 //! - [`space`], [`status`]: the disk reserve; the last observations of the repository
-//! - [`file`]: writing and reading such a file
+//! - [`file`]: writing and reading such a file; `output`: syncing it as it grows
 //! - [`shelf`]: the backups that a node has, and the one that it is writing
 //! - [`users`]: sealed for whoever holds a key
 

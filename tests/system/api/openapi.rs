@@ -246,6 +246,7 @@ async fn queries(api: &mut Api, node: &Node) {
     });
     api.call(node, "createIndex", body(ttl)).await;
     api.examples(node, "listIndexes listIndexUsage listSlowQueries listContention listOperations killOperation").await;
+    api.examples(node, "listJobs").await;
     api.examples(node, "setRetention getHistory").await;
     api.call(node, "purgeHistory", with("db", "shop").and("col", "_rules")).await;
     api.call(node, "dropIndex", with("name", "city")).await;

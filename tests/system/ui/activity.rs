@@ -53,3 +53,15 @@ async fn conflicts_are_listed_by_collection_and_shape() {
     browser.pictures("contention", true).await;
     assert_eq!(browser.complaints().await, Vec::<String>::new());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn background_jobs_are_listed() {
+    let node = Node::standalone(json!({})).await;
+    fill(&node).await;
+    node.put("/api/cluster/settings", json!({"scrubIntervalMs": 1})).await.ok();
+
+    let browser = Browser::open(&format!("{}/#/activity", node.url())).await;
+    browser.shows("#jobs", "of about").await;
+    assert_eq!(browser.complaints().await, Vec::<String>::new());
+}

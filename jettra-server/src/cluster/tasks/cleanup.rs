@@ -1,4 +1,4 @@
-//! The jobs that turn deleted data into free disk space. They do not rest while the disk is low.
+//! The jobs that turn deleted data into free disk space. The budget does not limit them while the disk is low.
 
 use std::time::{Duration, Instant};
 
@@ -9,6 +9,8 @@ use crate::sys::scheduler::JobKind;
 
 /// The reclaimer's pause while clients write. Garbage that it deletes before a checkpoint never reaches the disk.
 const RECLAIM_PAUSE: Duration = Duration::from_millis(100);
+/// Planning a round of the sweep checks every collection. This keeps its average cost independent of their number.
+const ROUND_PAUSE_PER_COLLECTION: Duration = Duration::from_millis(1);
 /// The engine postpones a step during a compaction, so steps that release space must not follow each other directly.
 const RELEASE_PAUSE: Duration = Duration::from_millis(100);
 /// How long releasing space stays urgent after the disk was low, so that it does not stop just above the reserve.
@@ -35,10 +37,10 @@ impl StoreJob for Reclaimer {
         }
 
         state.drop_released_files()?;
-        let keys = state.reclaim_step()?;
-        job.advance(keys as u64);
+        let reclaimed = state.reclaim_step()?;
+        job.advance(reclaimed.keys as u64);
         job.set_urgency(if *is_disk_low { 1.0 } else { state.reclaim_lag() });
-        if keys > 0 {
+        if reclaimed.has_more {
             return Ok(Next::Continue);
         }
 
@@ -60,7 +62,9 @@ impl StoreJob for Sweeper {
         let has_more = self.0.step(state)?;
         job.advance(self.0.take_records_read());
         job.set_urgency(if *is_disk_low { 1.0 } else { self.0.lag(state) });
-        Ok(if has_more { Next::Continue } else { Next::Idle(POLL) })
+
+        let pause = POLL.max(ROUND_PAUSE_PER_COLLECTION * self.0.collections() as u32);
+        Ok(if has_more { Next::Continue } else { Next::Idle(pause) })
     }
 }
 

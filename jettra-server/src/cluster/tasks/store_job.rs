@@ -14,7 +14,7 @@ use crate::sys::scheduler::{Job, JobKind};
 pub(super) const POLL: Duration = Duration::from_secs(1);
 /// A slice starts no further step after this time.
 const SLICE: Duration = Duration::from_millis(4);
-/// The pause while the write buffer is full, so that clients get the next free space.
+/// The shortest pause while the store delays writes.
 const BUSY_PAUSE: Duration = Duration::from_millis(20);
 
 /// Recurring work on one store. It starts again from its default if a snapshot replaces the store.
@@ -64,7 +64,11 @@ fn run_slice(work: &mut impl StoreJob, input: Input) -> Result<(Option<Job>, Dur
         next = work.step(&input)?;
     }
 
-    let rest = input.job.rest(started.elapsed());
+    let mut rest = input.job.rest(started.elapsed());
+    if input.state.is_busy() && !input.is_disk_low {
+        rest = rest.max(BUSY_PAUSE);
+    }
+
     Ok(match next {
         Next::Continue => (Some(input.job), rest),
         Next::Wait(pause) => (Some(input.job), pause.max(rest)),
@@ -89,14 +93,8 @@ impl<J: StoreJob> PeriodicTask for Slices<J> {
             tokio::task::spawn_blocking(move || drop(outdated));
         }
 
-        let is_disk_low = cx.disk.missing_bytes() > 0;
-        if state.is_busy() && !is_disk_low {
-            self.pause = BUSY_PAUSE;
-            return;
-        }
-
         let job = self.job.take().unwrap_or_else(|| cx.local.scheduler.start(J::KIND, ""));
-        let input = Input { state, job, is_disk_low };
+        let input = Input { state, job, is_disk_low: cx.disk.missing_bytes() > 0 };
         let mut work = std::mem::take(&mut self.work);
         self.pause = POLL;
         match tokio::task::spawn_blocking(move || run_slice(&mut work, input).map(|next| (work, next))).await {

@@ -77,8 +77,9 @@ impl State {
     /// Like [`State::data_bytes`], without the dropped collections that are retained.
     pub fn live_bytes(&self) -> u64 {
         let view = self.view();
-        let live = view.stats.all().into_iter().filter(|(id, _)| view.core.policies.of(*id).dropped.is_none());
-        live.map(|(_, stats)| stats.bytes + stats.count * RECORD_OVERHEAD).sum()
+        let bytes = |stats: Stats| stats.bytes + stats.count * RECORD_OVERHEAD;
+        let dropped: u64 = view.core.policies.dropped().map(|(id, _)| bytes(view.stats.get(id))).sum();
+        bytes(view.stats.total()).saturating_sub(dropped)
     }
 
     /// Count, bytes and digest of every collection that is not empty, the system's own included, by id.

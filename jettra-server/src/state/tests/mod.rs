@@ -32,6 +32,7 @@ mod scrub;
 mod scrub_indexes;
 mod size_limits;
 mod unchanged_indexes;
+mod upkeep;
 mod validator_levels;
 mod value_models;
 mod window;

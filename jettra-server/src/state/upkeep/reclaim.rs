@@ -21,15 +21,24 @@ const MAX_LAG: WriteVolume = WriteVolume { keys: 32_768, bytes: 16 << 20 };
 /// The volume that one step deletes.
 const STEP: WriteVolume = WriteVolume { keys: 512, bytes: 1 << 20 };
 
+/// The result of a step.
+#[derive(Debug, Clone, Copy)]
+pub struct Reclaimed {
+    pub keys: usize,
+    /// Whether the step ended before the garbage that is due.
+    pub has_more: bool,
+}
+
 impl State {
     /// Deletes up to about `max_keys` keys of garbage and returns their number; 0 if nothing can be deleted now.
+    #[cfg(test)]
     pub fn reclaim(&self, max_keys: usize) -> Result<usize, Halt> {
-        self.reclaim_within(WriteVolume { keys: max_keys, ..STEP })
+        Ok(self.reclaim_within(WriteVolume { keys: max_keys, ..STEP })?.keys)
     }
 
-    /// [`State::reclaim`] for one step of the background job.
-    pub fn reclaim_step(&self) -> Result<usize, Halt> {
-        self.reclaim(STEP.keys)
+    /// Does one step of the background job.
+    pub fn reclaim_step(&self) -> Result<Reclaimed, Halt> {
+        self.reclaim_within(STEP)
     }
 
     /// How far the reclaimer is behind the writes, as a fraction of the limit.
@@ -43,15 +52,17 @@ impl State {
         self.reclaim_lag() >= 1.0
     }
 
-    /// Like [`State::reclaim`], for the volume that brings the lag below its limit, so that it keeps up with any load.
+    /// Deletes the volume that brings the lag below its limit, so that the reclaimer keeps up with any load. Returns the
+    /// number of keys; 0 if nothing can be deleted now.
     pub fn reclaim_owed(&self) -> Result<usize, Halt> {
         let lag = *self.unreclaimed().lock();
         let excess = 1.0 - 1.0 / self.reclaim_lag().max(1.0);
         let owed = |lag: usize| (lag as f64 * excess) as usize;
-        self.reclaim_within(WriteVolume { keys: owed(lag.keys) + STEP.keys, bytes: owed(lag.bytes) + STEP.bytes })
+        let limit = WriteVolume { keys: owed(lag.keys) + STEP.keys, bytes: owed(lag.bytes) + STEP.bytes };
+        Ok(self.reclaim_within(limit)?.keys)
     }
 
-    fn reclaim_within(&self, limit: WriteVolume) -> Result<usize, Halt> {
+    fn reclaim_within(&self, limit: WriteVolume) -> Result<Reclaimed, Halt> {
         let mut cursors = self.reclaim_cursors().lock();
         let (view, newest_rev) = {
             let _between_applies = self.writer();
@@ -82,7 +93,7 @@ impl State {
         let mut lag = self.unreclaimed().lock();
         lag.keys = if has_caught_up { 0 } else { lag.keys.saturating_sub(limit.keys) };
         lag.bytes = if has_caught_up { 0 } else { lag.bytes.saturating_sub(limit.bytes) };
-        Ok(deleted)
+        Ok(Reclaimed { keys: deleted, has_more: !has_caught_up })
     }
 }
 
@@ -240,7 +251,10 @@ impl<'a> Sweep<'a> {
             }
             Note::Collection { .. } | Note::Index { .. } if self.cursors.is_dropping_files => Ok(false),
             // Its moved tombstones must be in the store first, or they would stay behind.
-            Note::Collection { .. } if !self.moves.is_empty() => Ok(false),
+            Note::Collection { .. } if !self.moves.is_empty() => {
+                self.bytes = 0;
+                Ok(false)
+            }
             Note::Collection { collection } => {
                 let (history, current) = (keys::history_prefix(*collection), keys::current_prefix(*collection));
                 let is_past_history = self.cursors.within.starts_with(&current);

@@ -46,6 +46,7 @@ pub struct HistorySweep {
     /// The ledger's count of file drops when the collections were last checked.
     file_drops: u64,
     records_read: u64,
+    collections: usize,
     /// The store's applied bytes at the start of the round.
     round_start_bytes: u64,
 }
@@ -75,6 +76,11 @@ impl HistorySweep {
     /// The records that were read since the last call.
     pub fn take_records_read(&mut self) -> u64 {
         std::mem::take(&mut self.records_read)
+    }
+
+    /// The collections that the last round has considered.
+    pub fn collections(&self) -> usize {
+        self.collections
     }
 
     /// How far the current round is behind the writes. From 1 on it should run without rests.
@@ -137,6 +143,8 @@ impl HistorySweep {
         let (newest, mut routine) = (state.view(), Vec::new());
         let mut stored = newest.core.stored_collections();
         stored.retain(|id| system::is_versioned(*id));
+        self.collections = stored.len();
+
         let mut ledger = state.ledger().lock();
         ledger.accounts.retain(|id, _| stored.contains(id));
         Arc::make_mut(&mut ledger.without_tombstones).retain(|id| stored.contains(id));
