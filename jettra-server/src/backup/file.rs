@@ -128,7 +128,7 @@ pub fn write(
         packed.write_all(head.as_flattened()).and_then(|()| packed.write_all(chunk)).map_err(&failed)
     };
 
-    let pin = state.pin();
+    let pin = state.pin_without_changes();
     let export = state.backup(&pin, db).map_err(|e| e.to_string())?;
     let expected_records = export.expected_records();
     let mut go_on = |records, next_bytes| go_on(Progress { records, expected_records, next_bytes });

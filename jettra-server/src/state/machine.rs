@@ -13,7 +13,7 @@ use super::feed::{self, ChangeFeed};
 use super::model::{
     Applied, DigestCheck, Halt, Ledger, LogEntry, META_FORMAT, Outcome, ReclaimCursors, STATE_FORMAT, ScrubTracker,
 };
-use super::pins::{Pin, Pins, RunKind};
+use super::pins::{Pin, PinScope, Pins, RunKind};
 use super::positions::DirectoryCache;
 use super::stage::{ExpirySchedule, Gaps, ScanCache, Stage};
 use super::timeline::Timeline;
@@ -299,7 +299,17 @@ impl State {
 
     /// Pins the state as it is after the last apply.
     pub fn pin(&self) -> Pin {
-        self.0.pins.pin(&self.0.view)
+        self.0.pins.pin(&self.0.view, PinScope::All)
+    }
+
+    /// Like [`State::pin`], for a long reader that does not need the change log.
+    pub fn pin_without_changes(&self) -> Pin {
+        self.0.pins.pin(&self.0.view, PinScope::WithoutChanges)
+    }
+
+    /// The revision below which no reader needs the change log.
+    pub(super) fn needed_changes_floor(&self) -> u64 {
+        self.0.pins.changes_floor(&self.0.view)
     }
 
     /// The newest view, for estimates only: reads through it may miss records that later writes replace. Unlike a real

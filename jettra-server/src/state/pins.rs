@@ -40,16 +40,25 @@ pub(super) enum RunKind {
     Exclusive,
 }
 
+/// The records that a pin keeps readable.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum PinScope {
+    All,
+    WithoutChanges,
+}
+
 /// The pins at one revision.
 #[derive(Debug)]
 struct Pinned {
     count: usize,
+    /// How many of them keep the change log readable.
+    with_changes: usize,
     view: Arc<View>,
 }
 
 impl Pins {
     /// Pins the `newest` view.
-    pub fn pin(self: &Arc<Self>, newest: &RwLock<Arc<View>>) -> Pin {
+    pub fn pin(self: &Arc<Self>, newest: &RwLock<Arc<View>>, scope: PinScope) -> Pin {
         let mut registry = self.registry.lock();
         if registry.run.is_some() {
             registry.shared_runs_left = SHARED_RUNS;
@@ -62,8 +71,11 @@ impl Pins {
 
         // Read under the lock, so that no pin is older than a view that `oldest` has returned.
         let view = Arc::clone(&newest.read());
-        registry.pinned.entry(view.rev()).or_insert_with(|| Pinned { count: 0, view: Arc::clone(&view) }).count += 1;
-        Pin(Arc::new(Registration { pins: Arc::clone(self), view }))
+        let unused = || Pinned { count: 0, with_changes: 0, view: Arc::clone(&view) };
+        let pinned = registry.pinned.entry(view.rev()).or_insert_with(unused);
+        pinned.count += 1;
+        pinned.with_changes += usize::from(scope == PinScope::All);
+        Pin(Arc::new(Registration { pins: Arc::clone(self), view, scope }))
     }
 
     /// Starts a run after the revision `rev`. Returns the revisions that it must keep readable, oldest first.
@@ -92,6 +104,15 @@ impl Pins {
         }
     }
 
+    /// The revision below which neither a pin nor the `newest` view needs the change log.
+    pub fn changes_floor(&self, newest: &RwLock<Arc<View>>) -> u64 {
+        let registry = self.registry.lock();
+        match registry.pinned.values().find(|pinned| pinned.with_changes > 0) {
+            Some(pinned) => pinned.view.meta.changes_floor,
+            None => newest.read().meta.changes_floor,
+        }
+    }
+
     pub fn is_empty(&self) -> bool {
         self.registry.lock().pinned.is_empty()
     }
@@ -114,13 +135,14 @@ pub struct Pin(Arc<Registration>);
 #[derive(Debug)]
 struct Registration {
     pins: Arc<Pins>,
+    scope: PinScope,
     view: Arc<View>,
 }
 
 impl Pin {
     /// A handle on `view` that keeps nothing readable.
     pub(super) fn unregistered(view: Arc<View>) -> Self {
-        Pin(Arc::new(Registration { pins: Arc::default(), view }))
+        Pin(Arc::new(Registration { pins: Arc::default(), view, scope: PinScope::All }))
     }
 
     pub(super) fn view(&self) -> &View {
@@ -167,6 +189,7 @@ impl Drop for Registration {
         let rev = self.view.rev();
         if let Some(pinned) = pins.get_mut(&rev) {
             pinned.count -= 1;
+            pinned.with_changes -= usize::from(self.scope == PinScope::All);
             if pinned.count == 0 {
                 pins.remove(&rev);
             }

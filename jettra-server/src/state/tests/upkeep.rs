@@ -111,6 +111,27 @@ fn a_backup_of_one_database_reads_no_other_and_bypasses_the_cache() {
 }
 
 #[test]
+fn the_pin_of_a_backup_does_not_retain_the_change_log() {
+    let mut replica = Replica::at_level(feature::LEVEL);
+    replica.run(settings(json!({"recoveryWindowMs": 0, "maxChangeRevisions": 100}))).unwrap();
+    let rev = replica.save("db", "c", "a", "{}");
+    let backup = replica.state.pin_without_changes();
+    let reader = replica.state.pin();
+    for n in 0..300 {
+        replica.save("db", "c", "a", &padded(n));
+    }
+
+    let is_retained = || {
+        replica.sweep();
+        replica.state.store().get(&keys::change(rev, 0)).unwrap().is_some()
+    };
+    assert!(is_retained());
+    drop(reader);
+    assert!(!is_retained());
+    assert_eq!(replica.through_backup(&backup).body("db", "c", "a").unwrap(), r#"{"_id":"a"}"#);
+}
+
+#[test]
 fn a_dropped_collection_neither_grows_nor_fills_the_cache() {
     let (mut replica, trace) = traced();
     fill(&mut replica, "db", 300, padded);
@@ -179,7 +200,8 @@ fn a_document_that_is_written_while_the_reclaimer_reads_survives() {
 #[test]
 fn a_drop_frees_whole_files_and_is_completed_after_a_crash() {
     let dir = tempfile::tempdir().unwrap();
-    let open = || Replica::on(Arc::new(OPEN));
+    let options = Options { engine: EngineKind::Fjall, ..Options::default() };
+    let open = || Replica::on(Arc::new(Store::open(dir.path(), &options).unwrap()));
     let mut replica = open();
     replica.run(Op::RaiseFeatureLevel { level: feature::LEVEL }).unwrap();
     replica.run(settings(json!({"recoveryWindowMs": 0}))).unwrap();

@@ -68,12 +68,12 @@ impl State {
             let _between_applies = self.writer();
             (self.oldest_view(), self.view().rev())
         };
-        let mut sweep = Sweep::plan(self.store(), &view, limit, &cursors)?;
+        let mut sweep = Sweep::plan(self, &view, limit, &cursors)?;
 
         let _one_writer = self.writer();
         let rev = self.view().rev();
         if rev != newest_rev && sweep.is_outdated()? {
-            sweep = Sweep::plan(self.store(), &view, limit, &cursors)?;
+            sweep = Sweep::plan(self, &view, limit, &cursors)?;
         }
 
         // Several notes may name one key, so this can exceed the size of the batch.
@@ -146,9 +146,9 @@ struct Sweep<'a> {
 
 impl<'a> Sweep<'a> {
     /// Finds up to about `limit` of the garbage that the oldest `view` does not need. It writes nothing.
-    fn plan(store: &'a Store, view: &'a View, limit: WriteVolume, from: &ReclaimCursors) -> Result<Self, Halt> {
+    fn plan(state: &'a State, view: &'a View, limit: WriteVolume, from: &ReclaimCursors) -> Result<Self, Halt> {
         let mut sweep = Sweep {
-            store,
+            store: state.store(),
             batch: Batch::default(),
             left: limit.keys,
             bytes: limit.bytes,
@@ -161,7 +161,7 @@ impl<'a> Sweep<'a> {
             deleted: HashMap::new(),
         };
 
-        sweep.cursors.changes = sweep.changes(view.meta.changes_floor, &from.changes)?;
+        sweep.cursors.changes = sweep.changes(state.needed_changes_floor(), &from.changes)?;
         sweep.cursors.garbage =
             sweep.notes(keys::GARBAGE, &from.garbage, |key| Some(keys::number(key, 1)? <= view.rev()))?;
         sweep.cursors.expiry = sweep.notes(keys::EXPIRY, &from.expiry, |key| {

@@ -48,7 +48,8 @@ fn affected_ranges(view: &View, erased: u64) -> VecDeque<KeyRange> {
         }
 
         skipped.extend([keys::current_prefix(id), keys::history_prefix(id)]);
-        let indexes = view.core.catalog.indexes(id).iter().flat_map(|index| [Some(index.id), index.due]);
+        let indexes = view.core.catalog.indexes(id);
+        let indexes = indexes.iter().flat_map(|index| [Some(index.id), index.due]);
         skipped.extend(indexes.flatten().filter(is_large).map(|index| keys::entry(index, &[], "")));
     }
     skipped.sort_unstable();
