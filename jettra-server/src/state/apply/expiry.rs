@@ -29,7 +29,7 @@ pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Answer
 
     let mut visited = Vec::new();
     for ExpiryIndex { id: due, db, col, collection } in stage.expiry_cursors.due(&stage.core, now_ms, rotation) {
-        if deleted >= MAX_DOCUMENTS || bytes >= MAX_BYTES {
+        if deleted >= max_documents || bytes >= MAX_BYTES {
             break;
         }
 
@@ -67,7 +67,7 @@ pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Answer
                 }
             }
         }
-        let is_drained = deleted < MAX_DOCUMENTS && bytes < MAX_BYTES;
+        let is_drained = deleted < max_documents && bytes < MAX_BYTES;
         visited.push((due, if is_drained { next_entry(stage, due, end)? } else { reached }));
     }
 
