@@ -1,4 +1,4 @@
-"""A standalone node with an optional memory limit, for `query-engine`."""
+"""A standalone node with an optional memory limit, for `query-engine` and `scale`."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ import re
 import resource
 import socket
 import subprocess
+import uuid
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
@@ -34,7 +35,7 @@ def memory_limit(size: int, prefers_cgroup: bool) -> Iterator[Limit]:
         parent, memory, swap = f"/memory{own['memory']}", "memory.limit_in_bytes", "memory.swappiness"
     else:
         parent, memory, swap = own.get("", ""), "memory.max", "memory.swap.max"
-    group = Path(f"/sys/fs/cgroup{parent}", f"jettra-bench-{os.getpid()}")
+    group = Path(f"/sys/fs/cgroup{parent}", f"jettra-bench-{uuid.uuid4()}")
     limit = Limit("RLIMIT_DATA", lambda: resource.setrlimit(resource.RLIMIT_DATA, (size, size)))
     with contextlib.ExitStack() as cleanup:
         if prefers_cgroup and (group.parent / "cgroup.procs").exists():
@@ -90,8 +91,8 @@ class Node:
 @contextlib.contextmanager
 def standalone(program: str, folder: Path, settings: dict[str, Any], limit: Limit | None = None) -> Iterator[Node]:
     """Runs a node on the data in `folder`, which may be new."""
-    port = clusters.free_ports(2)
-    config = {**settings, "Host": "127.0.0.1", "Port": port, "MongoPort": port + 1, "distributed": False}
+    port = settings.get("Port") or clusters.free_ports(2)
+    config = {"distributed": False, **settings, "Host": "127.0.0.1", "Port": port, "MongoPort": port + 1}
     folder.mkdir(exist_ok=True)
     (folder / "config.json").write_text(json.dumps(config))
     log, enter = folder / "server.log", limit.enter if limit else None
@@ -100,7 +101,8 @@ def standalone(program: str, folder: Path, settings: dict[str, Any], limit: Limi
             [program], cwd=folder, stdout=output, stderr=output, env=clusters.ENVIRONMENT, preexec_fn=enter
         )
     try:
-        ready = f"http://127.0.0.1:{port}/readyz"
+        # A node that has to join a cluster is not ready by itself.
+        ready = f"http://127.0.0.1:{port}/{'readyz' if config.get('Bootstrap', True) else 'livez'}"
         clusters.wait_for("the node", lambda: process.poll() is not None or clusters.answers(ready))
         if process.poll() is None:
             yield Node(process.pid, port, port + 1)

@@ -5,13 +5,13 @@ from __future__ import annotations
 import contextlib
 import subprocess
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 import clusters
 import processes
-from limited import standalone
+from limited import Limit, standalone
 from peers import MongoDB
 from wire import Failed
 
@@ -63,7 +63,7 @@ def jettra(program: str, folder: Path, settings: Document) -> Iterator[Server]:
 
 
 @contextlib.contextmanager
-def mongodb(program: str, folder: Path) -> Iterator[Server]:
+def mongodb(program: str, folder: Path, limit: Limit | None = None, options: Sequence[str] = ()) -> Iterator[Server]:
     """A replica set of one member. Its stored configuration contains the port, so a directory keeps its port."""
     port_file, log = folder / "port", folder / "server.log"
     if is_new := not port_file.exists():
@@ -71,8 +71,9 @@ def mongodb(program: str, folder: Path) -> Iterator[Server]:
         port_file.write_text(str(clusters.free_ports(1)))
     port = port_file.read_text()
     command = [program, "--replSet", "bench", "--bind_ip", "127.0.0.1", "--port", port, "--oplogSize", "990"]
+    command += ["--dbpath", str(folder / "data"), *MongoDB.OPTIONS, *options]
     with log.open("wb") as output:
-        process = subprocess.Popen([*command, "--dbpath", folder / "data", *MongoDB.OPTIONS], stdout=output)
+        process = subprocess.Popen(command, stdout=output, preexec_fn=limit.enter if limit else None)
     try:
         ready = b"Waiting for connections"
         clusters.wait_for("mongod", lambda: process.poll() is not None or ready in log.read_bytes())

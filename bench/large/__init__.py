@@ -1,0 +1,1 @@
+"""The data and measurements of `scale`."""
