@@ -111,6 +111,8 @@ pub const METRICS: &[Metric] = &[
         help: "Bytes of tables written by checkpoints and compactions (fjall only)." },
     Metric { name: "jettra_write_throttle_seconds", kind: Kind::Histogram,
         help: "Delays of writes while compaction is behind (fjall only)." },
+    Metric { name: "jettra_write_buffer_wait_seconds", kind: Kind::Histogram,
+        help: "Waits of all writes for a checkpoint, because the write buffer was full." },
     Metric { name: "jettra_store_reopen_seconds", kind: Kind::Histogram,
         help: "Time to close and to open the store when it is reopened (sled only)." },
     Metric { name: "jettra_backup_interval_seconds", kind: Kind::Gauge,

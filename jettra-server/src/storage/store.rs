@@ -45,6 +45,8 @@ const WORTH_SEARCHING_DIVISOR: u64 = 256;
 /// it proposes them, where they hold up no other write, so this limit mainly binds followers and offline commands.
 const APPLY_RATE_FACTOR: u32 = 4;
 const MAX_APPLY_DELAY: Duration = Duration::from_millis(500);
+/// A wait for room in the buffer is logged from this length on.
+const LONG_BUFFER_WAIT: Duration = Duration::from_secs(2);
 
 /// Waits until what the state may hold already is safe elsewhere, too.
 type Before = Box<dyn Fn() -> std::io::Result<()> + Send + Sync>;
@@ -144,11 +146,23 @@ impl Store {
         // While no file can be opened the buffer takes more. It stays bounded: the log takes no more than its present file
         // holds then.
         if taken(&self.buffer.read().fresh) >= self.most && self.can_write() {
-            self.durable_point()?;
+            self.empty_full_buffer()?;
         }
         let mut buffer = self.buffer.write();
         buffer.applied_bytes += batch.size() as u64;
         buffer.fresh.append(batch);
+        Ok(())
+    }
+
+    fn empty_full_buffer(&self) -> Result<()> {
+        let began = Instant::now();
+        self.durable_point()?;
+
+        let waited = began.elapsed();
+        metrics::histogram!("jettra_write_buffer_wait_seconds").record(waited.as_secs_f64());
+        if waited >= LONG_BUFFER_WAIT {
+            tracing::warn!(?waited, "writes waited for a checkpoint because the disk is slower than the load");
+        }
         Ok(())
     }
 

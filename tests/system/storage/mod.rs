@@ -18,6 +18,7 @@ mod retention;
 mod schedule;
 mod schedule_changes;
 mod scrub;
+mod slowed_writes;
 mod unattended;
 mod undo;
 mod undo_obstacles;

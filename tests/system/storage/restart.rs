@@ -42,22 +42,27 @@ pub(super) async fn purge_log_beyond(node: &Node, index: u64) {
     .await;
 }
 
-/// Adds runs to a store until its manifest cannot count them, as earlier versions did on a nearly full disk.
-fn overflow_runs(store: &Path) {
-    let open = |seqno: &SequenceNumberCounter| {
-        lsm_tree::Config::new(store.join("tree"), seqno.clone(), SequenceNumberCounter::default()).open()
-    };
+fn open_tree(store: &Path, seqno: &SequenceNumberCounter) -> lsm_tree::Result<lsm_tree::AnyTree> {
+    lsm_tree::Config::new(store.join("tree"), seqno.clone(), SequenceNumberCounter::default()).open()
+}
+
+/// Adds runs to the store of a stopped node until it has `count`.
+pub(super) fn add_runs(store: &Path, count: usize) {
     let seqno = SequenceNumberCounter::default();
-    let tree = open(&seqno).unwrap();
+    let tree = open_tree(store, &seqno).unwrap();
     seqno.fetch_max(tree.get_highest_seqno().unwrap() + 1);
     let (key, value) = tree.first_key_value(SeqNo::MAX, None).unwrap().into_inner().unwrap();
-    while tree.l0_run_count() < 265 {
+    while tree.l0_run_count() < count {
         let mut ingestion = tree.ingestion().unwrap();
         ingestion.write(key.clone(), value.clone()).unwrap();
         ingestion.finish().unwrap();
     }
-    drop(tree);
-    assert!(!std::panic::catch_unwind(|| open(&SequenceNumberCounter::default()).is_ok()).unwrap_or(false));
+}
+
+/// Adds runs to a store until its manifest cannot count them, as earlier versions did on a nearly full disk.
+fn overflow_runs(store: &Path) {
+    add_runs(store, 265);
+    assert!(!std::panic::catch_unwind(|| open_tree(store, &SequenceNumberCounter::default()).is_ok()).unwrap_or(false));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -93,7 +93,8 @@ impl Maintenance {
             let missing = self.disk.missing_bytes();
             consensus.bound_log(disk_guard::log_limit(retain_bytes, disk, missing), self.disk.spare_bytes()).await;
             disk_then = disk_then.min(disk);
-            let grown = disk.saturating_sub(disk_then) >= POINT_BYTES.min(self.local.options().retain_bytes / 4)
+            let point_bytes = POINT_BYTES.max(self.local.options().storage.buffer_bytes as u64 / 2);
+            let grown = disk.saturating_sub(disk_then) >= point_bytes.min(self.local.options().retain_bytes / 4)
                 || picture.applied.saturating_sub(index_then) >= self.local.options().raft.retain_entries
                 || consensus.state().is_filling()
                 || std::mem::take(&mut replayed);
