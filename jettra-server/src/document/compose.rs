@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use super::json::{MAX_DEPTH, push_string};
+use super::json::{MAX_DEPTH, Structure, push_string};
 use super::value::Value;
 use crate::error::{Error, Result};
 use crate::limits::DOCUMENT_TEXT;
@@ -161,18 +161,8 @@ pub(crate) fn check_depth(value: &[u8]) -> Result<()> {
     if value.len() <= 2 * MAX_DEPTH || value.chunks(128).map(opened).sum::<usize>() <= MAX_DEPTH {
         return Ok(());
     }
-    let (mut depth, mut is_text, mut bytes) = (0usize, false, value.iter());
-    while let Some(byte) = bytes.next() {
-        match byte {
-            b'"' => is_text = !is_text,
-            b'\\' => drop(bytes.next()),
-            b'{' | b'[' if !is_text => depth += 1,
-            b'}' | b']' if !is_text => depth = depth.saturating_sub(1),
-            _ => {}
-        }
-        if depth > MAX_DEPTH {
-            return Err(Error::bad_request(format!("a value would be nested deeper than {MAX_DEPTH} levels")));
-        }
+    if Structure::of(value).max_depth > MAX_DEPTH as u64 {
+        return Err(Error::bad_request(format!("a value would be nested deeper than {MAX_DEPTH} levels")));
     }
     Ok(())
 }

@@ -3,7 +3,7 @@
 //! Neither size bounds the other closely: an array of zeros is six times as long in BSON, and binary data is a third longer
 //! as text. `apply` decides by these functions, so changing a result needs a new feature level.
 
-use super::extended::{Typed, is_wrapped};
+use super::extended::{StoredBinary, Typed, is_wrapped};
 use super::json::{skip_string, skip_value, unquote};
 use super::{ValueModel, too_large, zero_names};
 use crate::error::{Error, Result};
@@ -61,6 +61,12 @@ impl BsonSize {
                 b'{' | b'[' if model.is_json() || !is_wrapped(&json[start..]) => {
                     self.bytes += FRAME_BYTES;
                     open.push((*byte == b'[').then_some(0));
+                }
+                b'{' if let Some((binary, length)) = StoredBinary::read(&json[start..])
+                    && binary.subtype != Typed::OLD_BINARY =>
+                {
+                    self.bytes += FRAME_BYTES + binary.bytes();
+                    at = start + length;
                 }
                 b'"' => {
                     at = skip_string(json, start).unwrap_or(json.len());

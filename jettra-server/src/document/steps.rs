@@ -8,6 +8,7 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
+use super::json::Structure;
 use super::path::Path;
 use super::value::Value;
 use crate::error::{Error, Result};
@@ -110,26 +111,8 @@ pub struct Shape {
 impl Shape {
     /// Measures checked, compact JSON.
     pub fn of(json: &[u8]) -> Shape {
-        let mut shape = Shape { bytes: json.len() as u64, values: 1, depth: 0 };
-        let (mut depth, mut bytes) = (0_u64, json.iter());
-        while let Some(byte) = bytes.next() {
-            match byte {
-                b'"' => {
-                    while bytes.find(|byte| matches!(byte, b'"' | b'\\')) == Some(&b'\\') {
-                        bytes.next();
-                    }
-                }
-                b'{' | b'[' => {
-                    depth += 1;
-                    shape.depth = shape.depth.max(depth);
-                    shape.values += 1;
-                }
-                b'}' | b']' => depth = depth.saturating_sub(1),
-                b',' => shape.values += 1,
-                _ => {}
-            }
-        }
-        shape
+        let structure = Structure::of(json);
+        Shape { bytes: json.len() as u64, values: 1 + structure.separators, depth: structure.max_depth }
     }
 
     /// An upper bound of [`Shape::of`] that is far cheaper, because it does not tell strings from structure.

@@ -1,6 +1,6 @@
 //! Reads a value from start to end in one pass, for conversion to BSON.
 
-use super::extended::{Common, is_wrapped, read_double};
+use super::extended::{Common, StoredBinary, is_wrapped, read_double};
 use super::json::{skip_value, string_end, unquote};
 use super::model::ValueModel;
 use super::value::Value;
@@ -16,6 +16,7 @@ pub(crate) enum Token<'a> {
     /// While [`Tokens::has_next`], [`Tokens::value`] reads an element.
     Array,
     Common(Common),
+    Binary(StoredBinary<'a>),
     /// Any other number or BSON value.
     Other(Value<'a>),
 }
@@ -44,6 +45,7 @@ impl<'a> Tokens<'a> {
             Some(b'{') if self.model.is_json() => (Token::Object, 1),
             Some(b'{') if let Some((value, length)) = Common::of_wrapper(rest) => (Token::Common(value), length),
             Some(b'{') if !is_wrapped(rest) => (Token::Object, 1),
+            Some(b'{') if let Some((value, length)) = StoredBinary::read(rest) => (Token::Binary(value), length),
             Some(_)
                 if self.model.is_bson()
                     && let Some((value, length)) = read_double(rest) =>

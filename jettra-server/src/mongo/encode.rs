@@ -175,6 +175,7 @@ impl Writer {
                 ElementType::Array
             }
             Token::Common(value) => self.common(value),
+            Token::Binary(value) => self.binary(value.subtype, value.bytes(), |out| value.decode(out)),
             Token::Other(json) => self.other(json)?,
         };
         self.out[start] = element_type as u8;
@@ -196,6 +197,18 @@ impl Writer {
             Common::ObjectId(id) => self.fixed(ElementType::ObjectId, id.bytes()),
             Common::Date(ms) => self.fixed(ElementType::DateTime, ms.to_le_bytes()),
         }
+    }
+
+    #[inline(never)]
+    fn binary(&mut self, subtype: u8, bytes: usize, write_data: impl FnOnce(&mut Vec<u8>)) -> ElementType {
+        let length = (bytes as i32).to_le_bytes();
+        let repeated: &[u8] = if subtype == Typed::OLD_BINARY { &length } else { &[] };
+
+        self.out.extend_from_slice(&((bytes + repeated.len()) as i32).to_le_bytes());
+        self.out.push(subtype);
+        self.out.extend_from_slice(repeated);
+        write_data(&mut self.out);
+        ElementType::Binary
     }
 
     fn other(&mut self, json: Value<'_>) -> Result<ElementType> {
@@ -234,11 +247,7 @@ impl Writer {
             Typed::Decimal(value) => self.common(Common::Decimal(value)),
             Typed::ObjectId(value) => self.common(Common::ObjectId(value)),
             Typed::Date(value) => self.common(Common::Date(value)),
-            Typed::Binary { subtype: Typed::OLD_BINARY, bytes } => put(
-                ElementType::Binary,
-                &[&length(bytes.len() + 4), &[Typed::OLD_BINARY], &length(bytes.len()), &bytes],
-            ),
-            Typed::Binary { subtype, bytes } => put(ElementType::Binary, &[&length(bytes.len()), &[subtype], &bytes]),
+            Typed::Binary { subtype, bytes } => self.binary(subtype, bytes.len(), |out| out.extend_from_slice(&bytes)),
             Typed::Timestamp { seconds, increment } => {
                 put(ElementType::Timestamp, &[&increment.to_le_bytes(), &seconds.to_le_bytes()])
             }

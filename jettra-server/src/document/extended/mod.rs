@@ -3,11 +3,12 @@
 //! A bare integer is an int32, or an int64 if it does not fit. A number with a point or an exponent is a double. Every
 //! other type that JSON lacks is an object with a reserved key, such as `{"$oid":"…"}`. Each value has one stored form.
 //!
-//! - `typed`: the wrapped values, parsed and written; `common`, `double`: shortcuts for the frequent ones
+//! - `typed`: the wrapped values, parsed and written; `common`, `double`, `binary`: shortcuts for the frequent ones
 //! - `normalize`: from any Extended JSON to the stored form
 //! - `types`: the names and numbers of the BSON types
 //! - [`id`]: the storage key of an `_id`
 
+mod binary;
 mod common;
 mod double;
 pub mod id;
@@ -18,6 +19,7 @@ mod tests;
 mod typed;
 mod types;
 
+pub(crate) use binary::StoredBinary;
 pub(crate) use common::{Common, Digits};
 pub(crate) use double::read_double;
 pub(crate) use normalize::{check_name, normalize};

@@ -2,6 +2,7 @@
 
 use std::borrow::Cow;
 
+use super::binary::StoredBinary;
 use super::common::Common;
 use super::typed::{Typed, dollar_key, kind_of_key};
 use crate::document::ValueModel;
@@ -28,6 +29,10 @@ pub(crate) fn normalize(json: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
                 continue;
             }
             b'{' if let Some((_, length)) = Common::of_wrapper(rest) => {
+                at += length;
+                continue;
+            }
+            b'{' if let Some((_, length)) = StoredBinary::read(rest) => {
                 at += length;
                 continue;
             }

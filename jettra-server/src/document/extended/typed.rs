@@ -8,6 +8,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bson::Decimal128;
 use bson::oid::ObjectId;
 
+use super::binary::StoredBinary;
 use super::common::Common;
 use crate::document::date::Moment;
 use crate::document::json::{Fields, push_string, unquote};
@@ -180,6 +181,13 @@ impl<'a> Typed<'a> {
 
     /// Parses a number or a wrapped value, in canonical or relaxed Extended JSON. `None` if it is neither, or malformed.
     pub fn parse(value: &'a [u8]) -> Option<Typed<'a>> {
+        if let Some((binary, length)) = StoredBinary::read(value)
+            && length == value.len()
+        {
+            let mut bytes = Vec::new();
+            binary.decode(&mut bytes);
+            return Some(Typed::Binary { subtype: binary.subtype, bytes: bytes.into() });
+        }
         Common::of(value).map(Typed::from).or_else(|| Typed::parse_general(value))
     }
 
@@ -255,6 +263,7 @@ impl<'a> Typed<'a> {
             Typed::Decimal(value) => Common::Decimal(value).write(out),
             Typed::ObjectId(value) => Common::ObjectId(value).write(out),
             Typed::Date(value) => Common::Date(value).write(out),
+            Typed::Binary { subtype, ref bytes } => return StoredBinary::write(subtype, bytes, out),
             _ => None,
         };
         if written.is_none() {

@@ -2,17 +2,19 @@
 //!
 //! - `scan`: checks a document and removes the white space around its tokens
 //! - `fields`: walks over the fields of an object that was checked before
-//! - `skip`: finds the end of a value
+//! - `skip`: finds the end of a value; `structure`: counts its values and levels
 //! - `text`: escapes and unescapes strings
 
 mod fields;
 mod scan;
 mod skip;
+mod structure;
 mod text;
 
 pub(crate) use fields::{Fields, RawField, check_for_tree, is_same_key, names, parse_u64};
 pub(crate) use scan::{MAX_DEPTH, compact, compact_plain};
 pub(crate) use skip::{skip_string, skip_value, string_end};
+pub(crate) use structure::Structure;
 pub(crate) use text::{compare_plain, is_plain, push_string, unquote};
 
 /// Why bytes are not JSON that is taken, and where.
