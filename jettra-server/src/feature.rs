@@ -110,6 +110,8 @@ pub const VALIDATOR_LEVELS: u64 = 10;
 pub const TEXT_CONVERSIONS: u64 = 10;
 /// From this level on, a number in the path of a replicated expression in a `bson` database is a field name.
 pub const NUMERIC_FIELD_NAMES: u64 = 10;
+/// From this level on, a loop in a replicated expression evaluates its invariants once, and is charged accordingly.
+pub const LOOP_INVARIANTS: u64 = 10;
 /// From this level on, a replicated update in a `bson` database appends fields with numeric names in numeric order.
 pub const NUMERIC_FIELD_ORDER: u64 = 10;
 /// From this level on, replicated patterns in a `bson` database may use the syntax of `json` that is invalid in PCRE.

@@ -79,6 +79,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Size of a filter", Bytes(size(ParseLimits::QUERY.filter_bytes))),
         ("Conditions in a filter", Count(size(ParseLimits::QUERY.conditions))),
         ("Values of `$in` and other lists", Count(size(ParseLimits::QUERY.list_values))),
+        ("Data that the loops of a query may read and compute for one document; a value that is the same for all elements is computed once", Bytes(Private("document/expression/arguments.rs", "MOST_WORK"))),
         ("Values and operators in an expression", Count(size(ParseLimits::QUERY.expression_parts))),
         ("Values in a whole query; a stage, field, condition or operator counts as 8", Count(size(ParseLimits::QUERY.total_parts))),
         ("Size of a regular expression", Bytes(size(ParseLimits::QUERY.pattern_bytes))),

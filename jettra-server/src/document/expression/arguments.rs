@@ -5,6 +5,7 @@ use std::cell::Cell;
 
 use bytes::Bytes;
 
+use super::invariant::{Invariant, Slot};
 use super::{Call, Coercion, Evaluated, Node, is_true};
 use crate::document::compose::{self, ArrayWriter};
 use crate::document::json::push_string;
@@ -99,11 +100,17 @@ pub(super) const fn named(
 pub(super) struct Variable<'a> {
     value: Option<&'a [u8]>,
     outer: Option<&'a Variable<'a>>,
+    /// The invariants of the loop whose first variable this is.
+    slots: &'a [Slot],
 }
 
 impl<'a> Variable<'a> {
     pub fn outermost(value: &'a [u8]) -> Self {
-        Variable { value: Some(value), outer: None }
+        Variable { value: Some(value), outer: None, slots: &[] }
+    }
+
+    pub fn with_slots(self, slots: &'a [Slot]) -> Self {
+        Variable { slots, ..self }
     }
 }
 
@@ -139,8 +146,15 @@ impl<'a, 'w> Scope<'a, 'w> {
 
     /// The variable that so many others came after.
     pub fn variable(&self, later: usize) -> Option<&'a [u8]> {
-        let variable = (0..later).try_fold(self.variables?, |variable, _| variable.outer)?;
-        variable.value
+        self.binding(later)?.value
+    }
+
+    pub fn slot(&self, invariant: &Invariant) -> Option<&'a Slot> {
+        self.binding(invariant.variable)?.slots.get(invariant.slot)
+    }
+
+    fn binding(&self, later: usize) -> Option<&'a Variable<'a>> {
+        (0..later).try_fold(self.variables?, |variable, _| variable.outer)
     }
 
     /// Notes that so many bytes were gone through.
@@ -281,7 +295,7 @@ impl<'a, 'w> Arguments<'a, 'w> {
     where
         'a: 'b,
     {
-        Variable { value, outer: self.scope.variables }
+        Variable { value, outer: self.scope.variables, slots: &[] }
     }
 
     /// The same arguments, which see a further variable.

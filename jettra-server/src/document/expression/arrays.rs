@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 
 use super::arguments::{Arguments, MANY, Operator, Takes, array, count, list, named, null, operator, position, truth};
+use super::invariant::IndexedArray;
 use super::{Evaluated, Prepared};
 use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter};
@@ -100,10 +101,18 @@ fn search(
 }
 
 fn contains<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    if let Some(array) = args.often_searched(1) {
+        return truth(array.position(args, args.value(0)?)?.is_some());
+    }
     truth(search(args, args.model().value(&args.required_array(1)?), args.value(0)?, 0..usize::MAX).is_some())
 }
 
 fn index_of<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    if args.count() == 2
+        && let Some(array) = args.often_searched(0)
+    {
+        return position(array.position(args, args.value(1)?)?);
+    }
     let Some(input) = args.array(0)? else { return null() };
     position(search(args, args.model().value(&input), args.value(1)?, args.index(2, 0)?..args.index(3, usize::MAX)?))
 }
@@ -178,35 +187,50 @@ fn taken<'a>(
 }
 
 /// Where a place is that counts from the end where it is negative; `None` before the start.
-fn from_start(place: i64, array: Value<'_>) -> Option<usize> {
+fn from_start(place: i64, count: impl FnOnce() -> usize) -> Option<usize> {
     if place >= 0 {
         return usize::try_from(place).ok();
     }
-    array.elements().count().checked_sub(usize::try_from(place.unsigned_abs()).ok()?)
+    count().checked_sub(usize::try_from(place.unsigned_abs()).ok()?)
 }
 
 fn element_at<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    if let Some(array) = args.indexed(0) {
+        let Some(place) = args.whole(1)? else { return null() };
+        return Ok(from_start(place, || array.count()).and_then(|index| array.get(index)).map(Cow::Borrowed));
+    }
     let (Some(array), Some(place)) = (args.array(0)?, args.whole(1)?) else { return null() };
-    Ok(taken(array, |array| array.elements().nth(from_start(place, array)?), args.model()))
+    Ok(taken(array, |array| array.elements().nth(from_start(place, || array.elements().count())?), args.model()))
 }
 
 /// The first of an array, or the last where the number is negative; or so many from a place on.
 fn slice<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
-    let (Some(array), Some(first)) = (args.array(0)?, args.whole(1)?) else { return null() };
+    let indexed = args.indexed(0);
+    let array = match &indexed {
+        Some(indexed) => Some(Cow::Borrowed(indexed.json)),
+        None => args.array(0)?,
+    };
+    let (Some(array), Some(first)) = (array, args.whole(1)?) else { return null() };
+    let array = args.model().value(&array);
+    let count = || indexed.as_ref().map_or_else(|| array.elements().count(), IndexedArray::count);
+
     let (start, length) = if args.is_written(2) {
         let Some(length) = args.whole(2)? else { return null() };
         if length < 1 {
             return Err(args.error("takes a positive count as its third value"));
         }
-        (from_start(first, args.model().value(&array)).unwrap_or(0), usize::try_from(length).unwrap_or(usize::MAX))
+        (from_start(first, count).unwrap_or(0), usize::try_from(length).unwrap_or(usize::MAX))
     } else if first < 0 {
-        (from_start(first, args.model().value(&array)).unwrap_or(0), usize::MAX)
+        (from_start(first, count).unwrap_or(0), usize::MAX)
     } else {
         (0, usize::try_from(first).unwrap_or(usize::MAX))
     };
     let mut out = Vec::new();
     let mut part = ArrayWriter::new(&mut out);
-    args.model().value(&array).elements().skip(start).take(length).for_each(|element| part.push(&element));
+    match indexed {
+        Some(array) => (start..array.count()).take(length).filter_map(|n| array.get(n)).for_each(|one| part.push(one)),
+        None => array.elements().skip(start).take(length).for_each(|element| part.push(&element)),
+    }
     part.end();
     Ok(Some(Cow::Owned(out)))
 }
@@ -231,8 +255,9 @@ fn filtered<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     };
     let (mut out, mut found) = (Vec::new(), 0);
     let mut part = ArrayWriter::new(&mut out);
+    let slots = args.slots();
     for element in args.model().value(&array).elements() {
-        if args.seeing(&args.variable(Some(&element))).is_true(1)? {
+        if args.seeing(&args.variable(Some(&element)).with_slots(&slots)).is_true(1)? {
             part.push(&element);
             found += 1;
             if found == most {
@@ -248,8 +273,9 @@ fn mapped<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(array) = args.array(0)? else { return null() };
     let mut out = Vec::new();
     let mut results = ArrayWriter::new(&mut out);
+    let slots = args.slots();
     for element in args.model().value(&array).elements() {
-        let variable = args.variable(Some(&element));
+        let variable = args.variable(Some(&element)).with_slots(&slots);
         let out = results.element();
         out.extend_from_slice(args.seeing(&variable).value(1)?.as_deref().unwrap_or(b"null"));
         compose::check_length(out.len())?;
@@ -262,8 +288,9 @@ fn mapped<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
 fn reduced<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(array) = args.array(0)? else { return null() };
     let mut result = args.value(1)?.map(Cow::into_owned);
+    let slots = args.slots();
     for element in args.model().value(&array).elements() {
-        let so_far = args.variable(result.as_deref());
+        let so_far = args.variable(result.as_deref()).with_slots(&slots);
         let inside = args.seeing(&so_far);
         let next = inside.seeing(&inside.variable(Some(&element))).value(2)?.map(Cow::into_owned);
         result = next;

@@ -20,6 +20,7 @@ impl Node {
                 (Start::Document, None) => *fields = FieldSet::ALL,
                 (Start::Variable(_), _) => {}
             },
+            Node::Invariant(invariant) => invariant.node.add_inputs(fields),
             Node::Meta(_) => fields.add(metadata::FIELD),
             Node::Field(0, path) => fields.add_path(path),
             Node::Column(0) => *fields = FieldSet::ALL,

@@ -7,6 +7,7 @@
 //! - `path`: `"$a.b"`; `field_set`: the fields that an expression reads
 //! - `predicate`: the parts that the planner understands; `patterns`: constant and computed regular expressions
 //! - `arguments`: what an operator sees of its place, and how it answers
+//! - `hoist`, `invariant`: the parts of a loop that are evaluated once
 //! - `sql`: the operators of SQL, which have no name in JSON
 //! - `replicated`: the operators that `apply` knows at each feature level; `numeric_text`: numbers in strings
 //! - `operators`: the list of operator families. Each other module is one family, with its table
@@ -21,6 +22,11 @@ mod conditions;
 mod date_text;
 mod dates;
 mod field_set;
+mod hoist;
+mod invariant;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod loop_tests;
 mod mathematics;
 mod numeric_text;
 mod objects;
@@ -65,6 +71,7 @@ use super::steps::StepBudget;
 use super::value::Kind;
 use crate::document::{Collate, Collation, Value, ValueModel};
 use crate::error::{Error, Result};
+use crate::feature;
 
 /// A value as checked, compact JSON; `None` is missing.
 pub type Evaluated<'a> = Option<Cow<'a, [u8]>>;
@@ -92,6 +99,7 @@ enum Node {
     Object(Box<[(Box<str>, Node)]>),
     Array(Box<[Node]>),
     Call(Box<Call>),
+    Invariant(Box<invariant::Invariant>),
     /// A column of the row. An empty column or `null` yields no value.
     Column(usize),
     /// The value at a path in a column, without searching arrays. `null` yields no value.
@@ -121,6 +129,8 @@ enum Prepared {
     ComputedPattern(patterns::LastPattern),
     Order(ElementOrder),
     Random(Arc<Together>),
+    /// The number of invariants of a loop.
+    Slots(usize),
     Sql(sql::Parameter),
 }
 
@@ -172,7 +182,11 @@ impl Expression {
 
     fn parse_with(json: Value<'_>, variables: &[&str], at: &Place) -> Result<Expression> {
         let loops = at.together.loops.load(Ordering::Relaxed);
-        let node = parse::node(json, variables, at)?;
+        let mut node = parse::node(json, variables, at)?;
+        if at.semantics.has(feature::LOOP_INVARIANTS) {
+            hoist::rewrite(&mut node, variables.len());
+        }
+
         // Those inside each other are one.
         at.together.loops.fetch_min(loops + 1, Ordering::Relaxed);
         Ok(Expression {
@@ -187,6 +201,11 @@ impl Expression {
     /// Whether it is `{"$meta":…}`.
     pub fn is_metadata(&self) -> bool {
         matches!(self.node, Node::Meta(_))
+    }
+
+    /// Whether it can compute a large value from a small document.
+    pub fn can_expand(&self) -> bool {
+        self.node.can_expand()
     }
 
     /// The path to a field, as the text after the `$` of `"$a.b"`. Not for `apply`.
@@ -298,6 +317,19 @@ fn is_true(value: Value<'_>) -> bool {
 }
 
 impl Node {
+    fn can_expand(&self) -> bool {
+        match self {
+            Node::Array(nodes) => nodes.iter().any(Node::can_expand),
+            Node::Object(members) => members.iter().any(|(_, node)| node.can_expand()),
+            Node::Invariant(invariant) => invariant.node.can_expand(),
+            Node::Call(call) => {
+                matches!(call.operator.name, "$range" | "$map" | "$reduce" | "$replaceAll" | "$zip" | "$regexFindAll")
+                    || call.arguments.iter().flatten().any(Node::can_expand)
+            }
+            _ => false,
+        }
+    }
+
     /// Whether the value is known to be a date, or to contain one.
     fn has_date(&self) -> bool {
         match self {
@@ -310,6 +342,7 @@ impl Node {
                 Yields::Other => false,
             },
             Node::Path(path) => path.is_date,
+            Node::Invariant(invariant) => invariant.node.has_date(),
             Node::Literal(_) | Node::Missing | Node::Meta(_) | Node::Column(_) | Node::Field(..) | Node::Sql(_) => {
                 false
             }
@@ -322,6 +355,7 @@ impl Node {
             Node::Literal(json) | Node::Date(json) => Some(Cow::Borrowed(&**json)),
             Node::Missing => None,
             Node::Path(path) => return path.value(scope),
+            Node::Invariant(invariant) => return invariant.evaluate(scope),
             Node::Meta(meta) => meta.of(scope.document)?.map(Into::into),
             Node::Column(column) => return Ok(sql::non_null(scope.column(*column))),
             Node::Field(column, path) => {
