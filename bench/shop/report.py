@@ -6,6 +6,7 @@ import statistics
 from dataclasses import asdict, dataclass, field
 
 from .data import Document
+from .large_values import is_large_value
 
 TARGET_RATIO = 3
 HEADER = """CPU time per call. Keys and documents examined are JettraDB's / MongoDB's.
@@ -65,19 +66,22 @@ def ratios(results: list[Result]) -> list[tuple[float, str]]:
 def summary(results: list[Result]) -> str:
     failed = [result.name for result in results if result.failure]
     lines = [f"- Failed: {', '.join(failed) or 'none'}."]
-    if ranked := ratios(results):
+    ordinary = [result for result in results if not is_large_value(result.name)]
+    if ranked := ratios(ordinary):
         values = [ratio for ratio, _ in ranked]
         above = [f"{name} ({ratio:.1f})" for ratio, name in ranked if ratio > TARGET_RATIO]
         lines += [
-            f"- Geometric mean of {len(ranked)} of {len(results)} shapes: {statistics.geometric_mean(values):.2f}.",
+            f"- Geometric mean of {len(ranked)} of {len(ordinary)} shapes: {statistics.geometric_mean(values):.2f}.",
             f"- Median: {statistics.median(values):.2f}. Worst: {values[0]:.2f}, {ranked[0][1]}.",
             f"- Above {TARGET_RATIO}: {', '.join(above) or 'none'}.",
         ]
+    if large := [f"{name} ({ratio:.1f})" for ratio, name in ratios(results) if is_large_value(name)]:
+        lines.append(f"- Large values, which are not part of the mean: {', '.join(large)}.")
     return "\n".join(lines)
 
 
 def as_json(results: list[Result]) -> Document:
-    values = [ratio for ratio, _ in ratios(results)]
+    values = [ratio for ratio, name in ratios(results) if not is_large_value(name)]
     return {
         "geometric_mean": statistics.geometric_mean(values) if values else None,
         "worst_ratio": max(values, default=None),

@@ -26,6 +26,7 @@ from .commands import (
     update,
 )
 from .data import Document, Parameters, money
+from .large_values import LARGE_VALUES
 from .search import GEO, TEXT
 
 Shape = Callable[[Parameters], Command | list[Command]]
@@ -264,10 +265,10 @@ WRITES: dict[str, Shape] = {
 GROUPS = {
     "mongoose": MONGOOSE, "prisma": PRISMA, "django": DJANGO, "choice": INDEX_CHOICE, "order": INDEX_ORDER,
     "bounds": BOUNDS, "rewrite": REWRITES, "covered": INDEX_ONLY, "sample": SAMPLES, "join": JOINS,
-    "dashboard": DASHBOARDS, "scan": SCANS, "text": TEXT, "geo": GEO, "write": WRITES,
+    "dashboard": DASHBOARDS, "scan": SCANS, "text": TEXT, "geo": GEO, "write": WRITES, "large": LARGE_VALUES,
 }
 SHAPES = {f"{prefix}/{name}": shape for prefix, shapes in GROUPS.items() for name, shape in shapes.items()}
 
 
 def is_write(name: str) -> bool:
-    return name.startswith("write/")
+    return name.startswith(("write/", "large/write-"))
