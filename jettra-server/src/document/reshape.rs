@@ -234,6 +234,15 @@ impl Shape {
         self.sets
     }
 
+    /// See [`Expression::can_expand`].
+    pub fn can_expand(&self) -> bool {
+        self.parts.iter().any(|(_, part)| match part {
+            Part::Gets(value) => value.can_expand(),
+            Part::Inside(shape) => shape.can_expand(),
+            _ => false,
+        })
+    }
+
     /// The document in this shape; `at` says where the stage stands.
     pub fn apply(&self, document: &[u8], given: Option<&[u8]>, at: &str) -> Result<Bytes> {
         self.write_document(Source { document, given, at, budget: None })

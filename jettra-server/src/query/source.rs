@@ -15,7 +15,7 @@ use crate::document::path::Path;
 use crate::document::{Collation, ValueModel};
 use crate::error::Result;
 use crate::state::InsertionOrder;
-use crate::storage::Order;
+use crate::storage::{Order, Screen, Screened};
 
 /// An index as a query finds it.
 #[derive(Debug, Clone)]
@@ -127,6 +127,22 @@ pub trait Source: Send + Sync {
 
     /// The documents whose ids lie between the bounds.
     fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<Found>;
+
+    /// Like [`Source::documents`], but the source may apply `screen` to the bodies, on any thread.
+    fn screened(
+        &self,
+        from: Bound<&str>,
+        to: Bound<&str>,
+        order: Order,
+        _screen: Option<Screen>,
+    ) -> Items<Screened<Found>> {
+        Box::new(self.documents(from, to, order).map(|found| found.map(Screened::Undecided)))
+    }
+
+    /// The mean size of the stored documents, or 0 if it is unknown.
+    fn mean_bytes(&self) -> usize {
+        self.unrecorded().map_or(0, |stored| stored.mean_bytes())
+    }
 
     /// The entries of an index from the key `from` on and before `to`, by key and then by id: those that there
     /// were at the revision.

@@ -18,8 +18,8 @@ use crate::document::options::CollectionOptions;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{CollectionView, Halt, InsertionOrder, Pin, State};
-use crate::storage::Order;
 use crate::storage::keys::CollectionId;
+use crate::storage::{Order, Screen, Screened};
 
 /// A collection at a pinned revision.
 pub struct Pinned {
@@ -97,6 +97,21 @@ impl Source for Pinned {
     fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> Items<Found> {
         let found = self.view.documents(from, to, order);
         Box::new(found.map(|doc| doc.map(|doc| Found { id: doc.id.into(), body: doc.body }).map_err(failed)))
+    }
+
+    fn screened(
+        &self,
+        from: Bound<&str>,
+        to: Bound<&str>,
+        order: Order,
+        screen: Option<Screen>,
+    ) -> Items<Screened<Found>> {
+        let items = self.view.documents(from, to, order).screened(screen);
+        Box::new(items.map(|item| Ok(item.map_err(failed)?.map(|doc| Found { id: doc.id.into(), body: doc.body }))))
+    }
+
+    fn mean_bytes(&self) -> usize {
+        self.view.mean_bytes()
     }
 
     fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {

@@ -7,7 +7,7 @@
 //! - [`Engine`]: the narrow face of a store on disk, so that it can be replaced
 //! - `fjall`, `sled`: the engines; nothing of their crates is named outside these folders; `memory`: one for tests
 //! - [`Store`]: a write buffer before an engine: what the state works on; [`Scan`]: iterators over it, in bounded chunks;
-//!   [`ReadAhead`]: long ones, on two threads
+//!   [`ParallelScan`]: long ones, on idle cores
 //! - [`records`]: keys and values in the chunks of a snapshot or backup
 //! - [`Remains`]: the readable records of a corrupt store
 //! - [`Throttle`]: slows writes while compaction is behind
@@ -25,7 +25,6 @@
 //! - Any error is a [`StorageError`]: the node stops, it never becomes an answer. From the first one on the store
 //!   refuses everything.
 
-mod ahead;
 mod batch;
 mod cold;
 mod direct;
@@ -36,6 +35,7 @@ pub mod keys;
 #[cfg(test)]
 pub mod memory;
 mod open;
+mod parallel;
 pub mod records;
 mod salvage;
 mod scan;
@@ -56,10 +56,10 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 
 use crate::sys::fatal::Kind;
-pub use ahead::ReadAhead;
 pub use batch::Batch;
 pub use format::{detect_engine, record_engine};
 pub use open::{EngineKind, Options};
+pub use parallel::{CorePermit, ParallelScan, Screen, Screened};
 pub use salvage::Remains;
 pub use scan::{Scan, as_slice, read_ahead_bytes};
 pub use store::Store;
@@ -180,6 +180,18 @@ pub trait Engine: Send + Sync + 'static {
     /// An ascending [`Engine::chunk`] that neither uses nor fills the engine's cache.
     fn chunk_uncached(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, limit: ChunkLimit) -> Result<Vec<Pair>> {
         self.chunk(from, to, Order::Ascending, limit)
+    }
+
+    /// Keys between the bounds, in `order`, that cut the start of the range into parts of about `part_bytes`. Without
+    /// them, only one thread at a time can read a range.
+    fn split_keys(
+        &self,
+        _from: Bound<&[u8]>,
+        _to: Bound<&[u8]>,
+        _order: Order,
+        _part_bytes: usize,
+    ) -> Result<Vec<Vec<u8>>> {
+        Ok(Vec::new())
     }
 
     /// Reads about `max_bytes` of the files from the disk, and verifies their checksums. The first position is empty.

@@ -1,7 +1,7 @@
 //! Iterators over a store, in bounded chunks: no lock and no iterator of an engine lives between two steps.
 
 use std::collections::VecDeque;
-use std::ops::{Bound, Deref};
+use std::ops::{Bound, Deref, RangeBounds};
 
 use super::{ChunkLimit, Order, Pair, Result, Store};
 
@@ -17,7 +17,7 @@ const CHUNK_BYTES: usize = 1 << 20;
 /// It ends after the first error.
 #[derive(Clone)]
 pub struct Scan<S> {
-    store: S,
+    pub(super) store: S,
     from: Bound<Vec<u8>>,
     to: Bound<Vec<u8>>,
     order: Order,
@@ -55,19 +55,49 @@ impl<S: Deref<Target = Store>> Scan<S> {
     fn fetch(&mut self) -> Result<Vec<Pair>> {
         let limit = ChunkLimit { pairs: self.chunk_pairs, bytes: CHUNK_BYTES };
         self.chunk_pairs = (self.chunk_pairs * GROWTH).min(LAST_CHUNK);
-        let chunk = if self.is_cached {
-            self.store.chunk(as_slice(&self.from), as_slice(&self.to), self.order, limit)?
-        } else {
-            self.store.chunk_uncached(as_slice(&self.from), as_slice(&self.to), limit)?
-        };
+        let chunk = self.read(limit)?;
         match chunk.last().filter(|_| limit.is_reached_by(&chunk)) {
             None => self.ended = true,
-            Some((key, _)) => match self.order {
-                Order::Ascending => self.from = Bound::Excluded(key.to_vec()),
-                Order::Descending => self.to = Bound::Excluded(key.to_vec()),
-            },
+            Some((key, _)) => self.start_after(key),
         }
         Ok(chunk)
+    }
+
+    /// The first pairs of the remaining range, without advancing.
+    pub(super) fn read(&self, limit: ChunkLimit) -> Result<Vec<Pair>> {
+        if !self.is_cached {
+            return self.store.chunk_uncached(as_slice(&self.from), as_slice(&self.to), limit);
+        }
+        self.store.chunk(as_slice(&self.from), as_slice(&self.to), self.order, limit)
+    }
+
+    fn start_after(&mut self, key: &[u8]) {
+        match self.order {
+            Order::Ascending => self.from = Bound::Excluded(key.to_vec()),
+            Order::Descending => self.to = Bound::Excluded(key.to_vec()),
+        }
+    }
+
+    /// See [`Engine::split_keys`](super::Engine::split_keys).
+    pub(super) fn split_keys(&self, part_bytes: usize) -> Result<Vec<Vec<u8>>> {
+        self.store.split_keys(as_slice(&self.from), as_slice(&self.to), self.order, part_bytes)
+    }
+
+    /// Makes `key`, which is in the remaining range, the last key of this scan. Returns a scan of the keys after it.
+    pub(super) fn split_after(&mut self, key: &[u8]) -> Self
+    where
+        S: Clone,
+    {
+        debug_assert!(self.fetched.is_empty());
+        debug_assert!(RangeBounds::<[u8]>::contains(&(as_slice(&self.from), as_slice(&self.to)), key));
+
+        let mut rest = self.clone();
+        rest.start_after(key);
+        match self.order {
+            Order::Ascending => self.to = Bound::Included(key.to_vec()),
+            Order::Descending => self.from = Bound::Included(key.to_vec()),
+        }
+        rest
     }
 }
 

@@ -20,6 +20,7 @@ use parking_lot::{Mutex, RwLock};
 
 use super::batch::{Batch, Write};
 use super::cold::{ColdReads, MAX_OBSERVED_PAIRS};
+use super::parallel::Cores;
 use super::scan::{Scan, as_slice};
 use super::{
     Backlog, ChunkLimit, Engine, FileCheck, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Throttle, Urgency,
@@ -56,6 +57,8 @@ type ReadChunk<'a> = &'a dyn Fn(Bound<&[u8]>, Bound<&[u8]>, ChunkLimit) -> Resul
 
 /// An ordered store of bytes: one writer, any number of readers.
 pub struct Store {
+    /// The cores that queries and parallel scans share.
+    pub cores: Cores,
     engine: Box<dyn Engine>,
     cold_reads: ColdReads,
     buffer: RwLock<Buffer>,
@@ -96,6 +99,7 @@ impl Store {
     pub fn new(engine: Box<dyn Engine>, buffer_bytes: usize) -> Self {
         let churn = WORTH_RELEASING_IF_QUIET + engine.backlog().stored_bytes;
         Store {
+            cores: Cores::default(),
             engine,
             cold_reads: ColdReads::default(),
             buffer: RwLock::default(),
@@ -348,6 +352,18 @@ impl Store {
     pub fn chunk_uncached(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, limit: ChunkLimit) -> Result<Vec<Pair>> {
         let read: ReadChunk<'_> = &|from, to, limit| self.engine.chunk_uncached(from, to, limit);
         self.chunk_with(read, from, to, Order::Ascending, limit)
+    }
+
+    /// See [`Engine::split_keys`]. Blocks.
+    pub(super) fn split_keys(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        order: Order,
+        part_bytes: usize,
+    ) -> Result<Vec<Vec<u8>>> {
+        self.works()?;
+        self.keep(self.engine.split_keys(from, to, order, part_bytes))
     }
 
     /// See [`Engine::check_files`]. Blocks.

@@ -13,6 +13,7 @@ mod implies;
 mod logged;
 mod memory;
 mod metered;
+mod needles;
 mod operand;
 mod parse;
 mod position;
@@ -27,6 +28,7 @@ pub(crate) use dates::{DateCondition, DateOperands, sorted};
 pub(crate) use implies::{implies, needs_one_of};
 pub use logged::LoggedFilter;
 pub use metered::MeteredFilter;
+pub(crate) use needles::Needles;
 pub(crate) use operand::{Comparison, Operand, TypeName, has_null, is_nan};
 #[cfg(test)]
 pub(crate) use parse::reference;

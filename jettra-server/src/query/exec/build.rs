@@ -6,13 +6,15 @@ use bytes::Bytes;
 
 use super::context::{Executor, Sources};
 use super::row::{self, Row, Rows};
-use super::{auto_buckets, distinct, documents, facet, graph, group, join, lookup, redact, sort, unwind};
+use super::{
+    auto_buckets, distinct, documents, facet, graph, group, join, lookup, lookup_unwind, redact, sort, unwind,
+};
 use crate::document::compose::ObjectWriter;
 use crate::document::metadata;
 use crate::document::{Collate, ValueModel};
 use crate::error::Result;
 use crate::query::logical::{Input, Operator, Pipeline, Plan, Stage};
-use crate::query::memory::Budget;
+use crate::query::memory::{Budget, RowMemory};
 use crate::query::optimize::optimize;
 use crate::query::source::{Held, Items, Source};
 
@@ -91,9 +93,21 @@ fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
             Box::new((0..documents.len()).map(move |n| Ok(Row::Document(documents[n].clone()))))
         }
     };
-    for (n, stage) in stages.into_iter().enumerate() {
-        rows = operator(stage, rows, &plan, model, executor)?;
-        if (n + 1).is_multiple_of(STAGES_PER_STACK_CHECK) {
+
+    let mut stages = stages.into_iter().peekable();
+    for n in 1_usize.. {
+        let Some(stage) = stages.next() else { break };
+        rows = if let Operator::Lookup(spec) = &stage.operator
+            && let Some(Stage { operator: Operator::Unwind(unwind), label, .. }) = stages
+                .next_if(|next| matches!(&next.operator, Operator::Unwind(unwind) if unwind.path == spec.operands.path))
+        {
+            let memory = executor.budget.reservation(stage.label.clone());
+            let foreign = lookup::Foreign::new(spec.clone(), executor.clone(), start_nested, memory);
+            lookup_unwind::run(foreign, unwind, rows, executor.budget.reservation(label))
+        } else {
+            operator(stage, rows, &plan, model, executor)?
+        };
+        if n.is_multiple_of(STAGES_PER_STACK_CHECK) {
             rows = Box::new(StackCheck(Some(rows)));
         }
     }
@@ -110,13 +124,17 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
         Operator::Match(filter) => row::filter(input, move |row| filter.matches(row.document())),
         Operator::Where(condition) => row::filter(input, move |row| condition.holds_for_row(row.columns())),
         Operator::Shape(_) | Operator::Replace(_) | Operator::Project(..) => {
-            Box::new(input.map(move |row| stage.transform(row?.into_document()).map(Row::Document)))
+            transform(stage, input, executor.budget.clone())
         }
-        Operator::Output(output, order) => Box::new(input.map(move |row| {
-            let row = row?;
-            let (key, document) = (sort::sql_key(&order, &row, model)?, output.write(row.columns())?);
-            Ok(if order.is_empty() { Row::Document(document) } else { Row::Columns(vec![document, key.into()]) })
-        })),
+        Operator::Output(output, order) => {
+            let held = RowMemory::new(&executor.budget);
+            Box::new(input.map(move |row| {
+                let row = row?;
+                let key = sort::sql_key(&order, &row, model)?;
+                let document = held.produce(|| output.write(row.columns()), Bytes::len)?;
+                Ok(if order.is_empty() { Row::Document(document) } else { Row::Columns(vec![document, key.into()]) })
+            }))
+        }
         Operator::Values(path) => unwind::values(path, input, model, memory),
         Operator::Group(spec) => group::run(spec, input, memory)?,
         Operator::AutoBuckets(spec, buckets) => auto_buckets::run(spec, buckets, input, memory)?,
@@ -130,7 +148,9 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
         Operator::Limit(count) => Box::new(input.take(count)),
         Operator::Unwind(spec) => unwind::run(spec, input, memory),
         Operator::Join(spec) => join::run(spec, input, executor.clone(), memory)?,
-        Operator::Lookup(spec) => lookup::run(spec, input, executor.clone(), start_nested, memory),
+        Operator::Lookup(spec) => {
+            lookup::run(lookup::Foreign::new(spec, executor.clone(), start_nested, memory), input)
+        }
         Operator::GraphLookup(spec) => graph::run(spec, input, executor.clone(), memory),
         Operator::Redact(expression) => redact::run(expression, input, memory),
         Operator::Count(name) => {
@@ -150,6 +170,23 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
             Box::new(input.chain(later.flatten()))
         }
     })
+}
+
+/// A stage that computes one document from another.
+fn transform(stage: Stage, input: Rows, budget: Budget) -> Rows {
+    let held = RowMemory::new(&budget);
+    let can_expand = match &stage.operator {
+        Operator::Shape(shape) => shape.can_expand(),
+        Operator::Replace(root) => root.can_expand(),
+        Operator::Project(projection, _) => projection.is_computed(),
+        _ => false,
+    };
+
+    Box::new(input.map(move |row| {
+        let document = row?.into_document();
+        let compute = || stage.transform(document.clone());
+        held.produce(|| if can_expand { budget.expand(compute) } else { compute() }, Bytes::len).map(Row::Document)
+    }))
 }
 
 pub(in crate::query) fn with_stack<T>(work: impl FnOnce() -> T) -> T {

@@ -47,7 +47,11 @@ pub(super) fn run(
 }
 
 /// Writes rows as a JSON array, for which it reserves memory.
-pub(super) fn write_array(rows: Rows, out: &mut Vec<u8>, memory: &mut Reservation) -> Result<()> {
+pub(super) fn write_array(
+    rows: impl Iterator<Item = Result<Row>>,
+    out: &mut Vec<u8>,
+    memory: &mut Reservation,
+) -> Result<()> {
     let mut array = ArrayWriter::new(out);
     for row in rows {
         let row = row?;

@@ -14,15 +14,16 @@ use crate::document::value::Kind;
 use crate::document::{Filter, Value, numeric_id};
 use crate::error::Result;
 use crate::query::logical::{GraphLookup, Scan};
-use crate::query::memory::Reservation;
+use crate::query::memory::{Reservation, RowMemory};
 
 /// The memory of a value in a set, in a filter and in the plan of its scan, beyond its bytes.
 const VALUE_BYTES: usize = 192;
 
 pub(super) fn run(graph: Arc<GraphLookup>, input: Rows, executor: Executor, memory: Reservation) -> Rows {
+    let held = RowMemory::new(memory.budget());
     Box::new(input.map(move |row| {
         let search = Search { graph: &graph, frontier: Vec::new(), followed: HashSet::new(), memory: memory.sibling() };
-        search.run(row?.document(), &executor).map(Row::Document)
+        search.run(row?.document(), &executor, &held).map(Row::Document)
     }))
 }
 
@@ -37,7 +38,7 @@ struct Search<'a> {
 }
 
 impl Search<'_> {
-    fn run(mut self, document: &[u8], executor: &Executor) -> Result<Bytes> {
+    fn run(mut self, document: &[u8], executor: &Executor, held: &RowMemory) -> Result<Bytes> {
         let (graph, model) = (self.graph, self.graph.start.model());
         if let Some(start) = graph.start.evaluate(document)? {
             self.follow(model.value(&start), graph.start.as_path().is_some_and(|path| path.is_id()))?;
@@ -66,6 +67,7 @@ impl Search<'_> {
             }
         }
         results.end();
+        held.hold(document.len() + out.len())?;
         graph.into.apply(document, Some(&out), self.memory.consumer().name())
     }
 

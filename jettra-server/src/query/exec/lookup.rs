@@ -1,6 +1,7 @@
 //! `$lookup`: adds an array of matching foreign documents to each document.
 
 use std::collections::HashMap;
+use std::iter::Peekable;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -17,24 +18,15 @@ use crate::document::{Filter, Sort, order_key};
 use crate::error::Result;
 use crate::query::logical::bind::{self, Variable};
 use crate::query::logical::{Dependencies, Input, Lookup, Plan, Scan, bound_pipeline};
-use crate::query::memory::Reservation;
+use crate::query::memory::{Reservation, RowMemory};
 
 /// The memory for results whose keys may recur.
 const MAX_CACHED_BYTES: usize = 8 << 20;
 /// The memory of a candidate in a filter and in the plan of its scan, beyond its id.
 const CANDIDATE_BYTES: usize = 192;
 
-pub(super) fn run(
-    lookup: Arc<Lookup>,
-    input: Rows,
-    executor: Executor,
-    start: StartPlan,
-    cache_memory: Reservation,
-) -> Rows {
-    let is_random = is_random(&lookup, &executor);
-    let mut foreign =
-        Foreign { executor, start, is_random, cache: HashMap::new(), cache_memory, searches: 0, table: None };
-    Box::new(input.map(move |row| foreign.join(&lookup, row?.document()).map(Row::Document)))
+pub(super) fn run(mut foreign: Foreign, input: Rows) -> Rows {
+    Box::new(input.map(move |row| Ok(Row::Document(foreign.join(row?.document(), usize::MAX)?.document))))
 }
 
 fn is_random(Lookup { operands, pipeline }: &Lookup, executor: &Executor) -> bool {
@@ -43,8 +35,26 @@ fn is_random(Lookup { operands, pipeline }: &Lookup, executor: &Executor) -> boo
     dependencies.is_random || dependencies.collections.iter().any(|name| executor.collections.is_random(name))
 }
 
+/// A document with an array of some or all of its matches.
+pub(super) struct Joined {
+    pub document: Bytes,
+    /// `None` if the array ends with the last match.
+    pub remainder: Option<Remainder>,
+}
+
+/// The matches of a document that have not been read.
+pub(super) struct Remainder {
+    rows: Peekable<Rows>,
+    /// The key in the cache, until the first match is read.
+    cache_key: Option<Vec<u8>>,
+    /// The memory of the plan.
+    memory: Reservation,
+}
+
 /// The foreign side of a `$lookup`.
-struct Foreign {
+pub(super) struct Foreign {
+    lookup: Arc<Lookup>,
+    row: RowMemory,
     executor: Executor,
     start: StartPlan,
     /// Whether each document needs its own draw, so that no result may be cached.
@@ -57,7 +67,25 @@ struct Foreign {
 }
 
 impl Foreign {
-    fn join(&mut self, lookup: &Lookup, document: &[u8]) -> Result<Bytes> {
+    pub fn new(lookup: Arc<Lookup>, executor: Executor, start: StartPlan, cache_memory: Reservation) -> Foreign {
+        let is_random = is_random(&lookup, &executor);
+        let row = RowMemory::new(&executor.budget);
+        Foreign {
+            lookup,
+            row,
+            executor,
+            start,
+            is_random,
+            cache: HashMap::new(),
+            cache_memory,
+            searches: 0,
+            table: None,
+        }
+    }
+
+    /// Joins a document with its first matches, up to the one that reaches `max_bytes`.
+    pub fn join(&mut self, document: &[u8], max_bytes: usize) -> Result<Joined> {
+        let lookup = &*self.lookup.clone();
         let (operands, model, mut memory) = (&lookup.operands, lookup.pipeline.model, self.cache_memory.sibling());
         let local = operands.on.as_ref().map(|on| on.local_values(model.value(document))).unwrap_or_default();
         let mut key = Vec::new();
@@ -73,7 +101,7 @@ impl Foreign {
             values.push((&**name, value));
         }
         if let Some(matches) = self.cache.get(&key) {
-            return operands.into.apply(document, Some(matches), memory.consumer().name());
+            return Ok(Joined { document: self.attach(document, matches)?, remainder: None });
         }
         // A single search costs no more than building the table.
         self.searches += 1;
@@ -95,17 +123,38 @@ impl Foreign {
             }
             _ => lookup.pipeline.clone(),
         };
+        let rows = (self.start)(Plan { input, pipeline }, &self.executor)?.peekable();
+        self.join_more(document, Remainder { rows, cache_key: (!self.is_random).then_some(key), memory }, max_bytes)
+    }
+
+    /// Like [`Foreign::join`], for the next matches.
+    pub fn join_more(&mut self, document: &[u8], mut remainder: Remainder, max_bytes: usize) -> Result<Joined> {
+        let mut memory = remainder.memory.sibling();
         let mut matches = Vec::new();
-        write_array((self.start)(Plan { input, pipeline }, &self.executor)?, &mut matches, &mut memory)?;
-        let joined = operands.into.apply(document, Some(&matches), memory.consumer().name())?;
-        let bytes = matches.capacity() + key.capacity() + 64;
-        if !self.is_random
-            && self.cache_memory.bytes() + bytes <= MAX_CACHED_BYTES
-            && self.cache_memory.try_grow(bytes)?
-        {
-            self.cache.insert(key, matches);
+        let mut bytes = 0;
+        let batch = std::iter::from_fn(|| {
+            let row = remainder.rows.next_if(|_| bytes < max_bytes)?;
+            Some(row.inspect(|row| bytes += row.document().len()))
+        });
+        write_array(batch, &mut matches, &mut memory)?;
+        let document = self.attach(document, &matches)?;
+
+        let cache_key = remainder.cache_key.take();
+        if remainder.rows.peek().is_some() {
+            return Ok(Joined { document, remainder: Some(remainder) });
         }
-        Ok(joined)
+        if let Some(key) = cache_key {
+            let bytes = matches.capacity() + key.capacity() + 64;
+            if self.cache_memory.bytes() + bytes <= MAX_CACHED_BYTES && self.cache_memory.try_grow(bytes)? {
+                self.cache.insert(key, matches);
+            }
+        }
+        Ok(Joined { document, remainder: None })
+    }
+
+    fn attach(&self, document: &[u8], matches: &[u8]) -> Result<Bytes> {
+        self.row.hold(document.len() + matches.len())?;
+        self.lookup.operands.into.apply(document, Some(matches), self.cache_memory.consumer().name())
     }
 
     /// A table on the join key, unless an index serves the join or there is no such key.

@@ -6,7 +6,7 @@
 //! - `context`: the collections that a query reads; `row`: the data between operators
 //! - `build`: from a plan to operators
 //! - `scan`, `documents`, `sort`, `group`, `auto_buckets`, `distinct`, `unwind`, `facet`: the operators of those names
-//! - `join`, `lookup`: the two forms of a join, which share `join_table`
+//! - `join`, `lookup`: the two forms of a join, which share `join_table`; `lookup_unwind`: `$lookup` with `$unwind`
 //! - `graph`: `$graphLookup`; `redact`: `$redact`
 //! - `suspended`: a query between two batches of a cursor
 
@@ -20,7 +20,11 @@ mod graph;
 mod group;
 mod join;
 mod join_table;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod large_row_tests;
 mod lookup;
+mod lookup_unwind;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod model;

@@ -16,6 +16,8 @@ const CURSOR_BYTES: usize = 4 << 10;
 pub struct Resumable {
     remaining: Remaining,
     budget: Budget,
+    /// Whether the query has given up its working memory.
+    is_suspended: bool,
 }
 
 enum Remaining {
@@ -34,7 +36,7 @@ impl Resumable {
     /// As [`run`].
     pub fn start(plan: Plan, executor: &Executor) -> Result<Resumable> {
         let remaining = Remaining::Running { plan_bytes: plan.memory(), rows: run(plan, executor)?.peekable() };
-        Ok(Resumable { remaining, budget: executor.budget.clone() })
+        Ok(Resumable { remaining, budget: executor.budget.clone(), is_suspended: false })
     }
 
     pub fn budget(&self) -> &Budget {
@@ -60,6 +62,7 @@ impl Resumable {
             let row_bytes: usize = buffered.iter().chain(next).map(Bytes::len).sum();
             let bytes = CURSOR_BYTES + *plan_bytes + row_bytes + self.budget.read_ahead_bytes();
             if self.budget.try_suspend(bytes, has_priority) {
+                self.is_suspended = true;
                 return Ok(());
             }
             let mut run = self.budget.reservation(Consumer::Named("the cursor")).spill()?;
@@ -82,6 +85,11 @@ impl Iterator for Resumable {
     type Item = Result<Bytes>;
 
     fn next(&mut self) -> Option<Self::Item> {
+        if std::mem::take(&mut self.is_suspended)
+            && let Err(error) = self.budget.cover_rows()
+        {
+            return Some(Err(error));
+        }
         match &mut self.remaining {
             Remaining::Running { rows, .. } => rows.next(),
             Remaining::Spilled(records) => Some(records.next()?.map(Record::into_payload)),

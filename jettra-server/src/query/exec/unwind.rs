@@ -16,14 +16,14 @@ use crate::query::memory::Reservation;
 
 /// `$unwind`.
 pub(super) fn run(unwind: Arc<Unwind>, input: Rows, memory: Reservation) -> Rows {
-    Box::new(input.flat_map(move |row| {
-        row::or_error(
-            row.and_then(|row| unwound(unwind.clone(), row.narrowed(&unwind.needed).into_document(), memory.sibling())),
-        )
-    }))
+    Box::new(
+        input.flat_map(move |row| row::or_error(row.and_then(|row| unwound(unwind.clone(), row, 0, memory.sibling())))),
+    )
 }
 
-fn unwound(unwind: Arc<Unwind>, document: Bytes, mut memory: Reservation) -> Result<Rows> {
+/// The rows for one document, whose first element counts as number `first_index`.
+pub(super) fn unwound(unwind: Arc<Unwind>, row: Row, first_index: i64, mut memory: Reservation) -> Result<Rows> {
+    let document = row.narrowed(&unwind.needed).into_document();
     let value = unwind.path.value(unwind.model.value(&document));
     let is_empty = value.is_some_and(|value| value == b"[]");
     let Some(array) = value.filter(|value| value.kind() == Kind::Array && !is_empty) else {
@@ -36,7 +36,7 @@ fn unwound(unwind: Arc<Unwind>, document: Bytes, mut memory: Reservation) -> Res
         return Ok(Box::new(std::iter::once(with_index(&unwind, document, None, at))));
     };
     let (elements, array) = (ranges(&document, array.elements(), &mut memory)?, range(&document, array));
-    Ok(Box::new(elements.into_iter().zip(0..).map(move |(element, index)| {
+    Ok(Box::new(elements.into_iter().zip(first_index..).map(move |(element, index)| {
         memory.budget().step()?;
         let unwound = [&document[..array.start], &document[element], &document[array.end..]].concat();
         with_index(&unwind, unwound.into(), Some(index), memory.consumer().name())

@@ -22,6 +22,8 @@ pub struct LookupOperands {
     pub template: Option<Template>,
     /// Puts what was found into the document.
     pub into: Shape,
+    /// The value of `as`.
+    pub path: Path,
 }
 
 /// `localField` and `foreignField`.
@@ -93,13 +95,15 @@ impl LookupOperands {
         let first_stage = template.as_ref().and_then(|inner| at.model.value(&inner.json).elements().next());
         let equality =
             first_stage.and_then(|stage| Equality::find(stage.member("$match")?.member("$expr")?, &variables));
+        let path = path("as", &into)?;
         Ok(LookupOperands {
             from: from.into(),
             on,
             equality,
             variables,
             template,
-            into: Shape::putting(path("as", &into)?, at.model),
+            into: Shape::putting(path.clone(), at.model),
+            path,
         })
     }
 }

@@ -134,9 +134,9 @@ impl Budget {
         self.0.keys.load(Relaxed) as u64
     }
 
-    /// Records that a stored document was read.
-    pub fn examined(&self, bytes: usize) {
-        add(&self.0.documents, 1);
+    /// Records that stored documents with `bytes` in total were read.
+    pub fn examined(&self, documents: usize, bytes: usize) {
+        add(&self.0.documents, documents);
         add(&self.0.document_bytes, bytes);
     }
 
@@ -192,10 +192,48 @@ impl Budget {
         if account.required.saturating_add(bytes) > self.max_required_bytes() {
             return Err(consumer.too_large(self.max_required_bytes()));
         }
-        while !self.0.pool.try_required(&mut account, bytes) {
-            self.check()?;
+        while !self.0.pool.try_required(&mut account, bytes, 0) {
+            self.wait_for_memory()?;
         }
         Ok(())
+    }
+
+    /// Changes the memory of a row from `old` to `new` bytes, unless the query would have to wait.
+    pub(super) fn try_resize_rows(&self, old: usize, new: usize) -> bool {
+        let mut account = self.0.account.lock();
+        if new > old {
+            return self.0.pool.try_required(&mut account, 0, new - old);
+        }
+        account.rows -= old - new;
+        self.0.pool.trim(&mut account);
+        true
+    }
+
+    /// Takes back the memory for rows, which a suspended query gives up. Blocks while other queries have it.
+    ///
+    /// # Errors
+    /// The error of the cancellation check.
+    pub fn cover_rows(&self) -> Result<()> {
+        self.take(0, "the cursor")
+    }
+
+    /// Runs `compute`, which must not reserve memory, and whose result may be far larger than its input. Few such
+    /// computations run concurrently, because their memory is known only afterwards.
+    ///
+    /// # Errors
+    /// Those of `compute` and of the cancellation check.
+    pub fn expand<T>(&self, compute: impl FnOnce() -> Result<T>) -> Result<T> {
+        loop {
+            if let Some(_slot) = self.0.pool.expansion_slot() {
+                return compute();
+            }
+            self.check()?;
+        }
+    }
+
+    pub(super) fn wait_for_memory(&self) -> Result<()> {
+        self.0.pool.wait_for_release();
+        self.check()
     }
 }
 

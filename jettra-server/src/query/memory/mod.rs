@@ -1,13 +1,14 @@
 //! The memory of queries, and the disk space that they use instead when it is short.
 //!
 //! - `pool`: the memory that all queries of a node share
-//! - `budget`: one query's part of it, and its cancellation
+//! - `budget`: one query's part of it, and its cancellation; `row`: the large rows between its operators
 //! - `spill`: the node's temporary file
 //! - `record`, `sorter`, `table`: an external sort and a lookup table, on which all operators that spill are built
 
 mod budget;
 mod pool;
 mod record;
+mod row;
 mod sorter;
 mod spill;
 mod table;
@@ -18,6 +19,7 @@ pub(crate) mod tests;
 pub use budget::{Budget, Consumer, Reservation};
 pub use pool::{MAX_REQUIRED_BYTES, Pool};
 pub(crate) use record::{Record, pack, unpack};
+pub(super) use row::{LARGE_ROW_BYTES, RowMemory};
 pub(crate) use sorter::Sorter;
 pub(super) use spill::RunRecords;
 pub use spill::SpillFile;

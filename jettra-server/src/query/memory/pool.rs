@@ -4,14 +4,16 @@
 //! - *Working memory* is for running operators. Memory that an operator can do without, by spilling or by not caching,
 //!   is *optional* and is denied early. For *required* memory it waits.
 //! - The *reserve* holds the largest amount that one query may require, and belongs to one query at a time. That query
-//!   never waits, so queries that wait for each other's memory cannot deadlock.
+//!   never waits, so queries that wait for each other's memory cannot deadlock. It also stands for that query's
+//!   large rows, so only one query at a time can exceed the pool, and by a few rows.
 //! - Suspended cursors have their own part, so that idle clients cannot starve running queries.
 //! - Parsed requests have the rest. The service admits them before a query has a thread.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use parking_lot::{Condvar, Mutex};
+use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::spill::SpillFile;
 
@@ -21,6 +23,8 @@ pub const MAX_REQUIRED_BYTES: usize = 64 << 20;
 const MAX_OPERATOR_BYTES: usize = 128 << 20;
 /// Working memory is granted in multiples of this size, so that queries rarely lock the pool.
 const GRANT_BYTES: usize = 16 << 10;
+/// The pool has one expansion slot for this many of its bytes.
+const BYTES_PER_EXPANSION: usize = 64 << 20;
 /// A waiting query checks its deadline and its client this often.
 const WAIT_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -32,6 +36,9 @@ pub struct Pool {
     request_bytes: usize,
     usage: Mutex<Usage>,
     released: Condvar,
+    /// See [`Budget::expand`](super::Budget::expand).
+    expansion_slots: Vec<Mutex<()>>,
+    expansion_waits: AtomicUsize,
     spill: Option<Arc<SpillFile>>,
 }
 
@@ -47,6 +54,8 @@ struct Usage {
 pub(super) struct Account {
     pub required: usize,
     pub optional: usize,
+    /// Large rows between operators. They are required too, but have no limit per query.
+    pub rows: usize,
     working: usize,
     has_reserve: bool,
     /// Bytes taken from the cursors' part.
@@ -58,7 +67,7 @@ pub(super) struct Account {
 impl Account {
     /// The working memory that the query needs after it has grown by `bytes`.
     fn working_after(&self, bytes: usize) -> usize {
-        let required = if self.has_reserve { 0 } else { self.required };
+        let required = if self.has_reserve { 0 } else { self.required + self.rows };
         (required + self.optional + bytes).saturating_sub(self.prepaid).next_multiple_of(GRANT_BYTES)
     }
 }
@@ -75,6 +84,10 @@ impl Pool {
             request_bytes: eighth,
             usage: Mutex::default(),
             released: Condvar::new(),
+            expansion_slots: (0..(bytes / BYTES_PER_EXPANSION).clamp(2, crate::limits::SCANS))
+                .map(|_| Mutex::new(()))
+                .collect(),
+            expansion_waits: AtomicUsize::new(0),
             spill,
         })
     }
@@ -110,18 +123,37 @@ impl Pool {
         is_granted
     }
 
-    /// Grants required memory. If there is none, waits briefly for a release and returns false.
-    pub(super) fn try_required(&self, account: &mut Account, bytes: usize) -> bool {
-        if !account.has_reserve && !self.try_cover(account, bytes, self.working_bytes) {
-            let mut usage = self.usage.lock();
-            if std::mem::replace(&mut usage.is_reserve_taken, true) {
-                self.released.wait_for(&mut usage, WAIT_INTERVAL);
+    /// Grants required memory and memory for rows, from the reserve if necessary.
+    pub(super) fn try_required(&self, account: &mut Account, bytes: usize, rows: usize) -> bool {
+        if !account.has_reserve && !self.try_cover(account, bytes + rows, self.working_limit(account.rows + rows)) {
+            if std::mem::replace(&mut self.usage.lock().is_reserve_taken, true) {
                 return false;
             }
             account.has_reserve = true;
         }
         account.required += bytes;
+        account.rows += rows;
         true
+    }
+
+    /// Queries with large rows leave a quarter of the working memory to the others.
+    fn working_limit(&self, rows: usize) -> usize {
+        if rows > 0 { self.working_bytes / 4 * 3 } else { self.working_bytes }
+    }
+
+    /// Waits briefly, after [`Pool::try_required`] has failed.
+    pub(super) fn wait_for_release(&self) {
+        let mut usage = self.usage.lock();
+        if usage.is_reserve_taken {
+            self.released.wait_for(&mut usage, WAIT_INTERVAL);
+        }
+    }
+
+    /// Takes an expansion slot, and waits briefly if none is free.
+    pub(super) fn expansion_slot(&self) -> Option<MutexGuard<'_, ()>> {
+        let slots = &self.expansion_slots;
+        let wait = || slots[self.expansion_waits.fetch_add(1, Relaxed) % slots.len()].try_lock_for(WAIT_INTERVAL);
+        slots.iter().find_map(Mutex::try_lock).or_else(wait)
     }
 
     fn try_cover(&self, account: &mut Account, bytes: usize, limit: usize) -> bool {
@@ -139,7 +171,9 @@ impl Pool {
 
     /// Takes back the memory that a query no longer needs, apart from one grant.
     pub(super) fn trim(&self, account: &mut Account) {
-        if account.has_reserve && self.try_cover(account, account.required, self.working_bytes) {
+        if account.has_reserve
+            && self.try_cover(account, account.required + account.rows, self.working_limit(account.rows))
+        {
             account.has_reserve = false;
             self.usage.lock().is_reserve_taken = false;
             self.released.notify_one();
@@ -153,7 +187,7 @@ impl Pool {
     }
 
     /// Moves a query, with `extra` bytes, to the cursors' part. Large cursors must leave room for small ones and
-    /// for those with priority.
+    /// for those with priority. Rows that the cursor retains must be part of `extra`.
     pub(super) fn try_suspend(&self, account: &mut Account, extra: usize, has_priority: bool) -> bool {
         let prepaid = account.required + account.optional;
         let bytes = prepaid + extra;

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::budget::Reservation;
 use super::record::Record;
+use super::row::RowMemory;
 use super::spill::{Run, RunRecords};
 use crate::error::Result;
 
@@ -104,7 +105,9 @@ impl Sorter {
         let merge = |runs: Vec<Arc<Run>>| {
             let mut memory = self.memory.sibling();
             memory.grow((runs.len() * run_bytes).min(max_bytes / 4))?;
-            Merge::new(runs, self.limit, memory)
+            let row = RowMemory::new(memory.budget());
+            row.hold(self.largest_record)?;
+            Merge::new(runs, self.limit, memory, row)
         };
         while runs.len() > fan_in {
             let mut pending = std::mem::take(&mut runs).into_iter();
@@ -144,6 +147,7 @@ pub struct Merge {
     heads: BinaryHeap<Reverse<Head>>,
     left: usize,
     pub(super) memory: Reservation,
+    _row: RowMemory,
 }
 
 /// The next record of a run. Earlier runs win ties.
@@ -173,13 +177,13 @@ impl PartialEq for Head {
 impl Eq for Head {}
 
 impl Merge {
-    fn new(runs: Vec<Arc<Run>>, limit: usize, memory: Reservation) -> Result<Merge> {
+    fn new(runs: Vec<Arc<Run>>, limit: usize, memory: Reservation, row: RowMemory) -> Result<Merge> {
         let mut runs: Vec<_> = runs.into_iter().map(|run| run.records(0, READ_BUFFER_BYTES)).collect();
         let mut heads = BinaryHeap::new();
         for (run, records) in runs.iter_mut().enumerate() {
             heads.extend(records.next().transpose()?.map(|record| Reverse(Head { record, run })));
         }
-        Ok(Merge { runs, heads, left: limit, memory })
+        Ok(Merge { runs, heads, left: limit, memory, _row: row })
     }
 
     fn pop(&mut self) -> Result<Option<Record>> {

@@ -202,6 +202,7 @@ async fn admit_and_run(
             grant.check(&state)?;
             Ok(View { executor: database.executor(budget), database, pin, operation: operation.clone() })
         });
+        let _core = state.occupy_core();
         let run = |view: View| operation.run(&view.executor.budget, || produce(sink, &view));
         let result = view.map_err(QueryError::Failed).and_then(run);
         conclude(sink, &operation, result)

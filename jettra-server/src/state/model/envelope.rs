@@ -151,6 +151,17 @@ impl Envelope {
         };
         Ok(Envelope { rev, time_ms, created, ordinal, kept, content })
     }
+
+    /// The body in an encoded envelope, if it is valid, live and not newer than `rev`.
+    pub fn body_at(bytes: &[u8], rev: u64) -> Option<&[u8]> {
+        let [FORMAT, flags, written @ ..] = *bytes.first_chunk::<10>()? else { return None };
+        match flags {
+            _ if u64::from_be_bytes(written) > rev => None,
+            0 => bytes.get(HEAD..),
+            WITH_ORDINAL => bytes.get(HEAD + size_of::<u32>()..),
+            _ => None,
+        }
+    }
 }
 
 #[cfg(test)]

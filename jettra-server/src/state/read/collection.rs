@@ -7,7 +7,7 @@ use bytes::{Buf as _, Bytes};
 use jettra_client::wire::Retention;
 use parking_lot::Mutex;
 
-use super::documents::{Doc, DocScan};
+use super::documents::DocScan;
 use super::near::Near;
 use super::positions::PositionReader;
 use crate::document::Collation;
@@ -144,6 +144,12 @@ impl CollectionView {
         self.collection.map_or(0, |collection| self.pin.view().stats.get(collection).count)
     }
 
+    /// The mean size of the documents.
+    pub fn mean_bytes(&self) -> usize {
+        let stats = self.collection.map(|collection| self.pin.view().stats.get(collection)).unwrap_or_default();
+        (stats.bytes / stats.count.max(1)) as usize
+    }
+
     /// A fingerprint of the collection's documents and their revisions.
     pub fn mark(&self) -> String {
         self.collection.map(|collection| self.pin.view().stats.get(collection)).unwrap_or_default().mark()
@@ -183,12 +189,7 @@ impl CollectionView {
     }
 
     /// The documents whose ids lie between the bounds.
-    pub fn documents(
-        &self,
-        from: Bound<&str>,
-        to: Bound<&str>,
-        order: Order,
-    ) -> impl Iterator<Item = Result<Doc, Halt>> + use<> {
+    pub fn documents(&self, from: Bound<&str>, to: Bound<&str>, order: Order) -> DocScan {
         DocScan::new(Arc::clone(self.state.store()), self.collection, (from, to), order, self.pin.clone())
     }
 

@@ -12,7 +12,7 @@ use crate::state::model::{Envelope, Halt, RestorePoint, RetentionRule, Stats, Ve
 use crate::state::pins::Pin;
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
-use crate::storage::{Order, ReadAhead, Scan, Store};
+use crate::storage::{CorePermit, Order, Pair, ParallelScan, Scan, Screen, Screened, Store};
 
 /// The recovery window may hold more versions of a document; a list has the newest ones.
 const MAX_LISTED_VERSIONS: usize = 100_000;
@@ -54,6 +54,11 @@ impl State {
         };
         let Some(bytes) = self.store().get(&keys::current(collection, id.as_str()))? else { return Ok(None) };
         Ok(doc(id.clone(), Envelope::decode(&bytes)?))
+    }
+
+    /// Counts a running query, so that parallel scans leave it a core.
+    pub fn occupy_core(&self) -> CorePermit {
+        self.store().cores.occupy()
     }
 
     /// The number of documents; 0 for a missing collection.
@@ -173,7 +178,7 @@ fn retained(
 pub struct DocScan {
     store: Arc<Store>,
     /// `None` if the collection does not exist.
-    scan: Option<(CollectionId, ReadAhead)>,
+    scan: Option<(CollectionId, ParallelScan)>,
     /// Keeps the versions of this revision readable.
     pin: Pin,
 }
@@ -194,30 +199,53 @@ impl DocScan {
             };
             let from = bound(from, Bound::Included(keys::current_prefix(collection)));
             let to = bound(to, Bound::Excluded(keys::current_end(collection)));
-            (collection, ReadAhead::new(Scan::new(Arc::clone(&store), from, to, order)))
+            (collection, ParallelScan::new(Scan::new(Arc::clone(&store), from, to, order), None))
         });
         DocScan { store, scan, pin }
     }
 
-    fn step(&mut self) -> Option<Result<Option<Doc>, Halt>> {
-        let (collection, scan) = self.scan.as_mut()?;
-        let (collection, pair) = (*collection, scan.next()?);
-        let read = || -> Result<Option<Doc>, Halt> {
-            let (key, value) = pair?;
-            let id = keys::current_id(&key).ok_or_else(|| Halt::damage("a document key is invalid"))?;
-            let newest = Envelope::decode_owned(value)?;
-            let state = if newest.rev <= self.pin.rev() {
-                newest
-            } else {
-                match Versions::of(&self.store, collection, id).previous_at(self.pin.rev())? {
-                    Some(previous) => previous,
-                    None => return Ok(None),
-                }
+    /// Applies `screen` to the bodies, on several threads if the scan is long. Documents that were written after the
+    /// pinned revision remain undecided.
+    pub fn screened(mut self, screen: Option<Screen>) -> impl Iterator<Item = Result<Screened<Doc>, Halt>> {
+        let rev = self.pin.rev();
+        if let Some((_, scan)) = &mut self.scan
+            && let Some(screen) = screen
+        {
+            scan.screen = Some(Arc::new(move |record| screen(Envelope::body_at(record, rev)?)));
+        }
+        std::iter::from_fn(move || self.step().transpose())
+    }
+
+    fn step(&mut self) -> Result<Option<Screened<Doc>>, Halt> {
+        while let Some((collection, scan)) = &mut self.scan
+            && let Some(item) = scan.next()
+        {
+            let collection = *collection;
+            let found = match item? {
+                Screened::Undecided(pair) => self.decode(collection, pair)?.map(Screened::Undecided),
+                Screened::Accepted(pair) => self.decode(collection, pair)?.map(Screened::Accepted),
+                Screened::Rejected { count, bytes } => Some(Screened::Rejected { count, bytes }),
             };
-            let id = DocumentId::parse(id).map_err(|_| Halt::damage("a document id is invalid"))?;
-            Ok(doc(id, state))
+            if found.is_some() {
+                return Ok(found);
+            }
+        }
+        Ok(None)
+    }
+
+    /// The document of a record at the pinned revision, if it existed then.
+    fn decode(&self, collection: CollectionId, record: Pair) -> Result<Option<Doc>, Halt> {
+        let (key, value) = record;
+        let id = keys::current_id(&key).ok_or_else(|| Halt::damage("a document key is invalid"))?;
+        let newest = Envelope::decode_owned(value)?;
+        let state = if newest.rev <= self.pin.rev() {
+            Some(newest)
+        } else {
+            Versions::of(&self.store, collection, id).previous_at(self.pin.rev())?
         };
-        Some(read())
+
+        let id = DocumentId::parse(id).map_err(|_| Halt::damage("a document id is invalid"))?;
+        Ok(state.and_then(|state| doc(id, state)))
     }
 }
 
@@ -226,9 +254,9 @@ impl Iterator for DocScan {
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
-            match self.step()? {
-                Ok(Some(doc)) => return Some(Ok(doc)),
-                Ok(None) => {}
+            match self.step().transpose()? {
+                Ok(Screened::Undecided(doc) | Screened::Accepted(doc)) => return Some(Ok(doc)),
+                Ok(Screened::Rejected { .. }) => {}
                 Err(halt) => return Some(Err(halt)),
             }
         }

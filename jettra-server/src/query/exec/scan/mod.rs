@@ -1,6 +1,6 @@
 //! The scan: chooses an access path, and returns the matching documents of a collection in order.
 //!
-//! - `reader`: documents, and the count of the work; `entries`: a cursor over an index
+//! - `reader`: documents, and the count of the work; `ranges`, `entries`: cursors over ids and over an index
 //! - `ordered`, `unordered`: paths that give the order, and paths that need a sort
 //! - `natural`: the order of a capped collection
 //! - `race`: the choice between paths
@@ -14,6 +14,7 @@ mod natural;
 mod observed;
 mod ordered;
 mod race;
+mod ranges;
 mod reader;
 mod search;
 mod unordered;
@@ -178,6 +179,9 @@ fn hits(reader: Arc<Reader>, path: &Access) -> Result<Items<Hit>> {
         Access::Index(access) if is_any_order && !access.index.is_multikey => {
             let mut entries = Entries::all(&reader, access);
             Ok(reader.verified(items(move || entries.next_hit()), path))
+        }
+        Access::Documents { ids, .. } if path.is_ordered() => {
+            Ok(reader.verified(reader.screened_documents(ids.clone()), path))
         }
         _ if path.is_ordered() => Ok(ordered::hits(&reader, path)),
         _ => Collector::new(reader, path).finish(),

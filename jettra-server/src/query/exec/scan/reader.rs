@@ -1,6 +1,5 @@
 //! Reads documents for one access path, and counts the work.
 
-use std::ops::Bound;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
@@ -10,9 +9,9 @@ use crate::document::Filter;
 use crate::document::sort::SortPart;
 use crate::error::{Error, Result};
 use crate::query::logical::Scan;
-use crate::query::memory::{Budget, Consumer, Reservation, Sorter, pack, unpack};
-use crate::query::optimize::access::{Access, IdRange, direction, id_order, single_id};
-use crate::query::source::{Found, Items, Source};
+use crate::query::memory::{Budget, Consumer, Reservation, RowMemory, Sorter, pack, unpack};
+use crate::query::optimize::access::{Access, direction, id_order};
+use crate::query::source::{Items, Source};
 use crate::storage::Order;
 
 /// Costs, in units of reading one index entry: a document by id, the next document of a scan, and a seek.
@@ -93,6 +92,8 @@ pub struct Reader {
     pub after: Option<(Vec<u8>, String)>,
     pub budget: Budget,
     pub work: Arc<Work>,
+    /// Covers the document that was read last, in all paths of the scan.
+    pub row: Arc<RowMemory>,
 }
 
 impl Reader {
@@ -107,19 +108,20 @@ impl Reader {
             after,
             budget: budget.clone(),
             work: Arc::default(),
+            row: Arc::new(RowMemory::new(budget).expecting(source.mean_bytes())),
         }))
     }
 
     /// A reader for another path of the same scan.
     pub fn fork(&self, source: &Arc<dyn Source>) -> Arc<Reader> {
         let (scan, after, budget) = (self.scan.clone(), self.after.clone(), self.budget.clone());
-        Arc::new(Reader { source: source.clone(), scan, after, budget, work: Arc::default() })
+        Arc::new(Reader { source: source.clone(), scan, after, budget, work: Arc::default(), row: self.row.clone() })
     }
 
     /// A reader for the same scan that adds to the work of another one.
     pub fn continuing(&self, work: Arc<Work>) -> Arc<Reader> {
         let (scan, after, budget) = (self.scan.clone(), self.after.clone(), self.budget.clone());
-        Arc::new(Reader { source: self.source.clone(), scan, after, budget, work })
+        Arc::new(Reader { source: self.source.clone(), scan, after, budget, work, row: self.row.clone() })
     }
 
     pub fn memory(&self) -> Reservation {
@@ -153,16 +155,20 @@ impl Reader {
         self.charge(1)
     }
 
-    fn count_document(&self, body: &[u8]) {
-        add(&self.work.documents, 1);
-        self.budget.examined(body.len());
+    pub fn count_documents(&self, count: usize, bytes: usize) {
+        add(&self.work.documents, count as u64);
+        self.budget.examined(count, bytes);
+    }
+
+    fn document(&self, id: &str) -> Result<Option<Bytes>> {
+        self.row.produce(|| self.source.document(id), |body| body.as_ref().map_or(0, Bytes::len))
     }
 
     /// The document of a hit, which keeps it. `None` if there is no such document.
     pub fn fetch<'h>(&self, hit: &'h mut Hit) -> Result<Option<&'h Bytes>> {
         if hit.body.is_none() {
             self.charge(FETCH_COST)?;
-            hit.body = self.source.document(&hit.id)?.inspect(|body| self.count_document(body));
+            hit.body = self.document(&hit.id)?.inspect(|body| self.count_documents(1, body.len()));
         }
         Ok(hit.body.as_ref())
     }
@@ -204,34 +210,6 @@ impl Reader {
         }))
     }
 
-    /// The documents in ranges of ids. They come in the order of the scan if that is by `_id`.
-    pub fn documents(self: &Arc<Self>, ids: Arc<[IdRange]>) -> Items<Hit> {
-        let (reader, order) = (self.clone(), self.id_order().unwrap_or(Order::Ascending));
-        Box::new((0..ids.len()).flat_map(move |n| {
-            reader.range(&ids[if order == Order::Ascending { n } else { ids.len() - 1 - n }], order)
-        }))
-    }
-
-    fn range(self: &Arc<Self>, range: &IdRange, order: Order) -> Items<Hit> {
-        let hit = |id, body| Hit { id, key: Bytes::new(), body, pending: Pending::Filter };
-        if let Some(id) = single_id(range) {
-            return Box::new(std::iter::once(Ok(hit(id.clone(), None))));
-        }
-        let (mut from, mut to) = (range.0.as_ref().map(String::as_str), range.1.as_ref().map(String::as_str));
-        if let Some((_, last)) = self.after.as_ref().filter(|_| self.id_order().is_some()) {
-            let start = if order == Order::Ascending { &mut from } else { &mut to };
-            if !matches!(*start, Bound::Included(id) | Bound::Excluded(id) if !self.is_passed(id)) {
-                *start = Bound::Excluded(last);
-            }
-        }
-        let reader = self.clone();
-        Box::new(self.source.documents(from, to, order).map(move |found| {
-            let Found { id, body } = found?;
-            reader.count_document(&body);
-            reader.charge(SCAN_COST).map(|()| hit(id, Some(body)))
-        }))
-    }
-
     /// Appends bytes that sort as the documents do. Returns false if the document does not exist.
     pub fn push_sort_key(&self, key: &mut Vec<u8>, hit: &mut Hit) -> Result<bool> {
         if self.id_order().is_none() {
@@ -263,12 +241,12 @@ impl Reader {
                 sorter.push(&key, &payload)?;
             }
         }
-        let source = self.source.clone();
+        let reader = self.clone();
         Ok(Box::new(sorter.finish()?.map(move |record| {
             let payload = record?.into_payload();
             let mut fields = unpack(&payload);
             let id = String::from_utf8_lossy(fields.next().unwrap_or_default()).into_owned();
-            let body = fields.next().map_or_else(|| source.document(&id), |body| Ok(Some(payload.slice_ref(body))))?;
+            let body = fields.next().map_or_else(|| reader.document(&id), |body| Ok(Some(payload.slice_ref(body))))?;
             Ok(Hit { id, body, ..Hit::default() })
         })))
     }

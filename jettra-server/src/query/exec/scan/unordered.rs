@@ -120,14 +120,14 @@ impl Collector {
     pub fn finish(mut self) -> Result<Items<Hit>> {
         let (reader, path) = (self.reader.clone(), self.path.clone());
         let hits = match &path {
-            Access::Documents { ids, .. } => reader.documents(ids.clone()),
+            Access::Documents { ids, .. } => reader.screened_documents(ids.clone()),
             _ if self.advance(u64::MAX)? => {
                 let (mut hits, mut memory) = (self.hits.unwrap_or_default(), self.memory);
                 sort(&mut hits, &reader);
                 reader.source.announce(hits.len().min(self.needed.unwrap_or(usize::MAX)));
                 Box::new(hits.into_iter().inspect(move |hit| memory.shrink(hit.id.len())).map(Ok))
             }
-            _ => reader.documents([ALL_IDS].into()),
+            _ => reader.screened_documents([ALL_IDS].into()),
         };
         let hits = reader.verified(hits, &path);
         if reader.id_order().is_some() { Ok(hits) } else { reader.sorted(hits) }

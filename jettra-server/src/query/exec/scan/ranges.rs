@@ -1,0 +1,110 @@
+//! Reads the documents in ranges of ids.
+
+use std::ops::Bound;
+use std::sync::Arc;
+
+use super::reader::{Hit, Pending, Reader, SCAN_COST, items};
+use crate::document::filter::Needles;
+use crate::error::Result;
+use crate::query::memory::LARGE_ROW_BYTES;
+use crate::query::optimize::access::{IdRange, single_id};
+use crate::query::source::{Found, Items};
+use crate::storage::{Order, Screen, Screened};
+
+impl Reader {
+    /// The documents in ranges of ids. They come in the order of the scan if that is by `_id`.
+    pub fn documents(self: &Arc<Self>, ids: Arc<[IdRange]>) -> Items<Hit> {
+        self.ranges(ids, None)
+    }
+
+    /// Like [`Reader::documents`], but documents that do not match may be counted and dropped, also by other threads.
+    /// One step can then be long, so a race cannot use it.
+    pub fn screened_documents(self: &Arc<Self>, ids: Arc<[IdRange]>) -> Items<Hit> {
+        if self.scan.filter.is_all() || ids.iter().all(|range| single_id(range).is_some()) {
+            return self.documents(ids);
+        }
+
+        let filter = self.scan.filter.clone();
+        let needles = Needles::of(&filter);
+        let screen = move |body: &[u8]| match &needles {
+            // The query must reserve memory for a large document.
+            _ if body.len() >= LARGE_ROW_BYTES => None,
+            Some(needles) if needles.rule_out(body) => Some(false),
+            _ => filter.matches(body).ok(),
+        };
+        self.ranges(ids, Some(Arc::new(screen)))
+    }
+
+    fn ranges(self: &Arc<Self>, ids: Arc<[IdRange]>, screen: Option<Screen>) -> Items<Hit> {
+        let reader = self.clone();
+        let order = self.id_order().unwrap_or(Order::Ascending);
+
+        Box::new((0..ids.len()).flat_map(move |n| -> Items<Hit> {
+            let range = &ids[if order == Order::Ascending { n } else { ids.len() - 1 - n }];
+            if let Some(id) = single_id(range) {
+                return Box::new(std::iter::once(Ok(Hit {
+                    id: id.clone(),
+                    pending: Pending::Filter,
+                    ..Hit::default()
+                })));
+            }
+
+            let mut cursor =
+                RangeCursor { reader: reader.clone(), range: range.clone(), order, screen: screen.clone(), open: None };
+            if let Some((_, last)) = reader.after.as_ref().filter(|_| reader.id_order().is_some())
+                && !matches!(&*cursor.start(), Bound::Included(id) | Bound::Excluded(id) if !reader.is_passed(id))
+            {
+                *cursor.start() = Bound::Excluded(last.clone());
+            }
+            items(move || cursor.next_hit())
+        }))
+    }
+}
+
+struct RangeCursor {
+    reader: Arc<Reader>,
+    range: IdRange,
+    order: Order,
+    screen: Option<Screen>,
+    open: Option<Items<Screened<Found>>>,
+}
+
+impl RangeCursor {
+    fn start(&mut self) -> &mut Bound<String> {
+        if self.order == Order::Ascending { &mut self.range.0 } else { &mut self.range.1 }
+    }
+
+    fn next_hit(&mut self) -> Result<Option<Hit>> {
+        self.reader.row.prepare()?;
+        loop {
+            let open = self.open.get_or_insert_with(|| {
+                let [from, to] = [&self.range.0, &self.range.1].map(|bound| bound.as_ref().map(String::as_str));
+                self.reader.source.screened(from, to, self.order, self.screen.clone())
+            });
+            let (Found { id, body }, pending) = match open.next().transpose()? {
+                None => return Ok(None),
+                Some(Screened::Undecided(found)) => (found, Pending::Filter),
+                Some(Screened::Accepted(found)) => (found, Pending::Nothing),
+                Some(Screened::Rejected { count, bytes }) => {
+                    self.reader.row.hold(0)?;
+                    self.reader.count_documents(count, bytes);
+                    self.reader.charge(SCAN_COST * count as u64)?;
+                    continue;
+                }
+            };
+
+            let bytes = body.len();
+            if self.reader.row.try_hold(bytes) {
+                self.reader.count_documents(1, bytes);
+                self.reader.charge(SCAN_COST)?;
+                return Ok(Some(Hit { id, body: Some(body), pending, ..Hit::default() }));
+            }
+
+            // The query waits without the document and the data that was read ahead.
+            drop(body);
+            self.open = None;
+            *self.start() = Bound::Included(id);
+            self.reader.row.hold(bytes)?;
+        }
+    }
+}

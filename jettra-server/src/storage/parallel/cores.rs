@@ -1,0 +1,56 @@
+//! Counts the cores that queries use, so that scans take only idle ones.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+/// The cores of a node.
+pub struct Cores {
+    total: usize,
+    queries: Arc<AtomicUsize>,
+    /// The worker threads of all scans. Their number also limits the data that is read ahead.
+    workers: Arc<AtomicUsize>,
+    /// The workers that are not waiting.
+    active_workers: Arc<AtomicUsize>,
+}
+
+/// One unit of a count of [`Cores`], returned on drop.
+pub struct CorePermit(Arc<AtomicUsize>);
+
+impl Drop for CorePermit {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Relaxed);
+    }
+}
+
+impl Default for Cores {
+    fn default() -> Cores {
+        Cores::new(std::thread::available_parallelism().map_or(1, usize::from))
+    }
+}
+
+impl Cores {
+    pub(super) fn new(total: usize) -> Cores {
+        Cores { total, queries: Arc::default(), workers: Arc::default(), active_workers: Arc::default() }
+    }
+
+    /// Counts a running query. It never waits: a worker pauses after its current chunk instead.
+    pub fn occupy(&self) -> CorePermit {
+        self.queries.fetch_add(1, Relaxed);
+        CorePermit(self.queries.clone())
+    }
+
+    pub(super) fn try_add_worker(&self) -> Option<CorePermit> {
+        self.try_take(&self.workers)
+    }
+
+    pub(super) fn try_activate(&self) -> Option<CorePermit> {
+        self.try_take(&self.active_workers)
+    }
+
+    fn try_take(&self, count: &Arc<AtomicUsize>) -> Option<CorePermit> {
+        // The consumer of a scan needs a core even if it is not a query.
+        let idle = self.total.saturating_sub(self.queries.load(Relaxed).max(1));
+        count.fetch_update(Relaxed, Relaxed, |taken| (taken < idle).then_some(taken + 1)).ok()?;
+        Some(CorePermit(count.clone()))
+    }
+}

@@ -1,0 +1,88 @@
+use std::ops::Bound::{Excluded, Included};
+use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+use super::*;
+use crate::storage::{Batch, Options, Order};
+
+const KEYS: u32 = 24_000;
+
+/// Two overlapping runs and buffered writes, each with deletes. A value begins with its key.
+fn filled(mut store: Store) -> Arc<Store> {
+    store.cores = Cores::new(4);
+    for step in [1, 7, 101] {
+        store.durable_point().unwrap();
+        let mut batch = Batch::default();
+        for n in (0..KEYS).step_by(step) {
+            if n as usize % 13 == step % 13 {
+                batch.delete(n.to_be_bytes().to_vec());
+            } else {
+                batch.put(n.to_be_bytes(), [&n.to_be_bytes()[..], &[step as u8; 300]].concat().into());
+            }
+        }
+        store.apply(batch).unwrap();
+    }
+    Arc::new(store)
+}
+
+fn scan(store: &Arc<Store>, order: Order) -> Scan<Arc<Store>> {
+    Scan::new(store.clone(), Excluded(5_u32.to_be_bytes().into()), Included((KEYS - 5).to_be_bytes().into()), order)
+}
+
+/// Accepts, rejects and defers values, and counts the calls of workers.
+fn screen(by_workers: &Arc<AtomicUsize>) -> Screen {
+    let by_workers = by_workers.clone();
+    Arc::new(move |value| {
+        by_workers.fetch_add(usize::from(std::thread::current().name() == Some("scan")), Relaxed);
+        [None, Some(true), Some(false), Some(false)][usize::from(value[3] % 4)]
+    })
+}
+
+/// One entry for each pair: `None` if it was rejected.
+fn expanded(items: impl IntoIterator<Item = Result<Screened<Pair>>>) -> Vec<Option<Screened<Pair>>> {
+    let mut all = Vec::new();
+    for item in items {
+        match item.unwrap() {
+            Screened::Rejected { count, .. } => all.extend((0..count).map(|_| None)),
+            item => all.push(Some(item)),
+        }
+    }
+    all
+}
+
+fn until_parallel(scan: &mut ParallelScan) -> Vec<Result<Screened<Pair>>> {
+    std::iter::from_fn(|| scan.parts.is_none().then(|| scan.next().unwrap())).collect()
+}
+
+#[test]
+fn a_parallel_scan_equals_a_sequential_one_also_after_a_pause() {
+    let folder = tempfile::tempdir().unwrap();
+    let on_disk = filled(Store::open(folder.path(), &Options::default()).unwrap());
+    for store in [on_disk, filled(Store::in_memory())] {
+        for order in [Order::Ascending, Order::Descending] {
+            let by_workers = Arc::default();
+            let screen = screen(&by_workers);
+            let expected = expanded(scan(&store, order).map(|pair| Ok(screened(pair?, Some(&screen)))));
+            assert!(expanded(ParallelScan::new(scan(&store, order), Some(screen.clone()))) == expected);
+
+            let mut paused = ParallelScan::new(scan(&store, order), Some(screen));
+            let first = until_parallel(&mut paused);
+            paused.workers.drain(..).for_each(|worker| worker.join().unwrap());
+            assert!(by_workers.load(Relaxed) > 0);
+            assert!(expanded(first.into_iter().chain(paused)) == expected);
+
+            until_parallel(&mut ParallelScan::new(scan(&store, order), None));
+            assert_eq!(Arc::strong_count(&store), 1, "an abandoned scan leaves no worker behind");
+        }
+    }
+}
+
+#[test]
+fn a_scan_leaves_the_cores_to_other_queries() {
+    let store = filled(Store::in_memory());
+    let by_workers = Arc::default();
+    let _queries = [(); 4].map(|()| store.cores.occupy());
+
+    let all = expanded(ParallelScan::new(scan(&store, Order::Ascending), Some(screen(&by_workers))));
+    assert_eq!(all.len(), scan(&store, Order::Ascending).count());
+    assert_eq!(by_workers.load(Relaxed), 0);
+}
