@@ -177,9 +177,20 @@ pub trait Engine: Send + Sync + 'static {
     /// The first pairs between the bounds, in `order`, as many as `limit` allows: fewer mean that there are no more.
     fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>>;
 
-    /// An ascending [`Engine::chunk`] that neither uses nor fills the engine's cache.
-    fn chunk_uncached(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, limit: ChunkLimit) -> Result<Vec<Pair>> {
-        self.chunk(from, to, Order::Ascending, limit)
+    /// An [`Engine::chunk`] that bypasses the engine's cache. sled can do that only in ascending order.
+    fn chunk_uncached(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        order: Order,
+        limit: ChunkLimit,
+    ) -> Result<Vec<Pair>> {
+        self.chunk(from, to, order, limit)
+    }
+
+    /// The limit of the cache, if scans of far more data should bypass it.
+    fn max_cache_bytes(&self) -> Option<u64> {
+        None
     }
 
     /// Keys between the bounds, in `order`, that cut the start of the range into parts of about `part_bytes`. Without

@@ -2,6 +2,8 @@
 
 use std::collections::VecDeque;
 use std::ops::{Bound, Deref, RangeBounds};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use super::{ChunkLimit, Order, Pair, Result, Store};
 
@@ -11,6 +13,9 @@ const FIRST_CHUNK: usize = 24;
 const GROWTH: usize = 4;
 const LAST_CHUNK: usize = 1_024;
 const CHUNK_BYTES: usize = 1 << 20;
+/// In data of more than this many times the cache, one scan may fill only the following fraction of the cache.
+const OVERSIZE_FACTOR: u64 = 2;
+const CACHE_SHARE_DIVISOR: u64 = 8;
 
 /// The pairs between two keys. `S` is a reference to a store or an `Arc` of one.
 ///
@@ -23,7 +28,8 @@ pub struct Scan<S> {
     order: Order,
     fetched: VecDeque<Pair>,
     chunk_pairs: usize,
-    is_cached: bool,
+    /// The bytes that the scan and its clones may still read through the cache; `None` is unlimited.
+    cache_allowance: Option<Arc<AtomicU64>>,
     pub(super) ended: bool,
 }
 
@@ -37,14 +43,26 @@ impl<S: Deref<Target = Store>> Scan<S> {
             order,
             fetched: VecDeque::new(),
             chunk_pairs: FIRST_CHUNK,
-            is_cached: true,
+            cache_allowance: None,
             ended: false,
         }
     }
 
     /// An ascending scan of a whole range that neither uses nor fills the engine's cache.
     pub fn uncached(store: S, from: Bound<Vec<u8>>, to: Bound<Vec<u8>>) -> Self {
-        Scan { chunk_pairs: LAST_CHUNK, is_cached: false, ..Scan::new(store, from, to, Order::Ascending) }
+        Scan {
+            chunk_pairs: LAST_CHUNK,
+            cache_allowance: Some(Arc::default()),
+            ..Scan::new(store, from, to, Order::Ascending)
+        }
+    }
+
+    /// States the size of the data that the range is a part of. If that is far larger than the cache, a long scan stops
+    /// using the cache, so that the hot set stays in it.
+    #[must_use]
+    pub fn within(self, data_bytes: u64) -> Self {
+        let outgrown = self.store.max_cache_bytes().filter(|cache| data_bytes / OVERSIZE_FACTOR > *cache);
+        Scan { cache_allowance: outgrown.map(|cache| Arc::new(AtomicU64::new(cache / CACHE_SHARE_DIVISOR))), ..self }
     }
 
     /// The pairs behind those that were fetched; only the last chunk may be empty.
@@ -65,10 +83,17 @@ impl<S: Deref<Target = Store>> Scan<S> {
 
     /// The first pairs of the remaining range, without advancing.
     pub(super) fn read(&self, limit: ChunkLimit) -> Result<Vec<Pair>> {
-        if !self.is_cached {
-            return self.store.chunk_uncached(as_slice(&self.from), as_slice(&self.to), limit);
+        let from = as_slice(&self.from);
+        let to = as_slice(&self.to);
+        let Some(allowance) = &self.cache_allowance else { return self.store.chunk(from, to, self.order, limit) };
+        if allowance.load(Relaxed) == 0 {
+            return self.store.chunk_uncached_in(from, to, self.order, limit);
         }
-        self.store.chunk(as_slice(&self.from), as_slice(&self.to), self.order, limit)
+
+        let chunk = self.store.chunk(from, to, self.order, limit)?;
+        let bytes: usize = chunk.iter().map(|(key, value)| key.len() + value.len()).sum();
+        allowance.fetch_update(Relaxed, Relaxed, |left| Some(left.saturating_sub(bytes as u64))).ok();
+        Ok(chunk)
     }
 
     fn start_after(&mut self, key: &[u8]) {

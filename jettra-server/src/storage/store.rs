@@ -350,8 +350,23 @@ impl Store {
 
     /// An ascending [`Store::chunk`] that neither uses nor fills the engine's cache.
     pub fn chunk_uncached(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, limit: ChunkLimit) -> Result<Vec<Pair>> {
-        let read: ReadChunk<'_> = &|from, to, limit| self.engine.chunk_uncached(from, to, limit);
-        self.chunk_with(read, from, to, Order::Ascending, limit)
+        self.chunk_uncached_in(from, to, Order::Ascending, limit)
+    }
+
+    pub(super) fn chunk_uncached_in(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        order: Order,
+        limit: ChunkLimit,
+    ) -> Result<Vec<Pair>> {
+        let read: ReadChunk<'_> = &|from, to, limit| self.engine.chunk_uncached(from, to, order, limit);
+        self.chunk_with(read, from, to, order, limit)
+    }
+
+    /// See [`Engine::max_cache_bytes`].
+    pub(super) fn max_cache_bytes(&self) -> Option<u64> {
+        self.engine.max_cache_bytes()
     }
 
     /// See [`Engine::split_keys`]. Blocks.

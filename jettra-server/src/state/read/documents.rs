@@ -199,7 +199,8 @@ impl DocScan {
             };
             let from = bound(from, Bound::Included(keys::current_prefix(collection)));
             let to = bound(to, Bound::Excluded(keys::current_end(collection)));
-            (collection, ParallelScan::new(Scan::new(Arc::clone(&store), from, to, order), None))
+            let scan = Scan::new(Arc::clone(&store), from, to, order).within(pin.view().stats.get(collection).bytes);
+            (collection, ParallelScan::new(scan, None))
         });
         DocScan { store, scan, pin }
     }

@@ -29,7 +29,7 @@ pub(super) struct Near {
     wait: u32,
     patience: u32,
     /// The key of the last read-ahead, or else of the first lookup. The next direction is the one away from it.
-    anchor: Vec<u8>,
+    anchor: keys::ShortKey,
     /// The direction of the last read-ahead, and the lookups against it since.
     order: Order,
     backward: u32,
@@ -45,7 +45,7 @@ impl Default for Near {
             pairs: FIRST,
             wait: PATIENCE,
             patience: PATIENCE,
-            anchor: Vec::new(),
+            anchor: keys::ShortKey::new(),
             order: Order::Ascending,
             backward: 0,
             announced: 0,
@@ -75,7 +75,7 @@ impl Near {
             self.used += 1;
             return Ok(Some(value.clone()));
         }
-        let key = keys::current(collection, id);
+        let key = keys::short_current(collection, id);
         match self.read.binary_search_by(|(at, _)| at[..].cmp(&key)) {
             Ok(place) => {
                 self.used += 1;
@@ -109,7 +109,7 @@ impl Near {
             Order::Ascending => store.chunk(Bound::Included(&key), Bound::Excluded(&end), order, limit)?,
             Order::Descending => store.chunk(Bound::Included(&start), Bound::Included(&key), order, limit)?,
         };
-        let found = self.read.first().filter(|(at, _)| at[..] == key).map(|(_, value)| value.clone());
+        let found = self.read.first().filter(|(at, _)| at[..] == key[..]).map(|(_, value)| value.clone());
         if order == Order::Descending {
             self.read.reverse();
         }

@@ -46,8 +46,14 @@ impl Engine for TracedEngine {
         Ok(chunk)
     }
 
-    fn chunk_uncached(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, limit: ChunkLimit) -> storage::Result<Vec<Pair>> {
-        let chunk = self.0.chunk(from, to, Order::Ascending, limit)?;
+    fn chunk_uncached(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        order: Order,
+        limit: ChunkLimit,
+    ) -> storage::Result<Vec<Pair>> {
+        let chunk = self.0.chunk(from, to, order, limit)?;
         self.1.lock().uncached.extend(chunk.iter().map(|(key, _)| key.clone()));
         Ok(chunk)
     }

@@ -4,8 +4,9 @@
 //! tables and decides on compactions, because the library accepts no strategy from outside, and can replace chosen
 //! tables only by opening all of them again. Older releases open the result with the library alone.
 //!
+//! - `block`, `cursor`: the read path of gets and scans; `split`: cuts a range into parts for a parallel scan
 //! - `table`, `tables`: one table, and reads over a list of them; `extents`: the runs that a read can skip
-//! - `newest`: merges the runs of a scan; `verify`: checks the files
+//! - `newest`: merges the runs of a compaction; `verify`: checks the files
 //! - `tree`, [`manifest`]: the current list of tables, in memory and on disk
 //! - `writer`: writes tables; `checkpoint`: writes a batch
 //! - `policy`: which level is due; `merge`: one step on a level; `compaction`: runs the steps
@@ -21,8 +22,13 @@
 //! - Of two versions of a key, the newer one is in an earlier run and has the higher sequence number.
 //! - A key has at most 65,535 bytes, and a value 4 GiB. Stored keys stay below 2 KiB.
 
+mod block;
 mod checkpoint;
 mod compaction;
+mod cursor;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod cursor_tests;
 mod extents;
 mod failure;
 mod garbage;
@@ -36,6 +42,7 @@ pub(super) mod salvage;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod scale_tests;
+mod split;
 mod table;
 mod tables;
 #[cfg(test)]
@@ -56,6 +63,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 
 use self::compaction::{Compactor, MergeThread};
+use self::cursor::{KEY_BYTES, MergedCursor};
 use self::policy::TableSizes;
 use self::table::{Caching, Table};
 use self::tombstones::DeletedRanges;
@@ -112,27 +120,39 @@ impl FjallEngine {
         }
 
         self.tree.read("scan", |tables| {
-            let mut range = tables::scan(&mut tables.runs_for(from, to), from, to, order, caching);
+            let mut cursor = MergedCursor::seek(tables.runs_for(from, to), from, to, order, caching)?;
             let mut chunk = Vec::with_capacity(limit.pairs.min(ROOM));
+            // The keys share one allocation, which is divided at the end.
+            let mut all_keys = Vec::with_capacity(chunk.capacity() * KEY_BYTES);
+            let mut key_lengths = Vec::with_capacity(chunk.capacity());
             let mut bytes = 0;
             let mut skipped = 0;
-            let mut first = None;
-            let mut last = None;
+            let mut skipped_ends = [Vec::new(), Vec::new()];
 
             while chunk.len() < limit.pairs && (bytes < limit.bytes || chunk.is_empty()) {
-                let Some(item) = range.next().transpose()? else { break };
-                if !item.is_tombstone() {
-                    bytes += item.key.user_key.len() + item.value.len();
-                    chunk.push((item.key.user_key.into(), item.value.into()));
-                } else if keys::is_queried(&item.key.user_key) {
-                    *(if skipped == 0 { &mut first } else { &mut last }) = Some(item.key.user_key);
+                let start = all_keys.len();
+                let Some(version) = cursor.next_into(&mut all_keys)? else { break };
+                let key = &all_keys[start..];
+                if let Some(value) = version.value {
+                    bytes += key.len() + value.len();
+                    key_lengths.push(key.len());
+                    chunk.push((Bytes::new(), value));
+                    continue;
+                }
+
+                if keys::is_queried(key) {
+                    key.clone_into(&mut skipped_ends[usize::from(skipped > 0)]);
                     skipped += 1;
                 }
+                all_keys.truncate(start);
             }
 
-            if let Some((a, b)) = first.zip(last).filter(|_| skipped >= MANY_TOMBSTONES.max(chunk.len())) {
-                self.deleted.lock().add((Ord::min(&a, &b).to_vec(), Ord::max(&a, &b).to_vec()), true);
+            if skipped >= MANY_TOMBSTONES.max(chunk.len()) {
+                skipped_ends.sort_unstable();
+                self.deleted.lock().add(skipped_ends.into(), true);
             }
+            let mut all_keys = Bytes::from(all_keys);
+            chunk.iter_mut().zip(key_lengths).for_each(|((key, _), length)| *key = all_keys.split_to(length));
             Ok(chunk)
         })
     }
@@ -155,18 +175,35 @@ impl Engine for FjallEngine {
         if key.len() > LONGEST_KEY {
             return Ok(None);
         }
-        let newest = self
-            .tree
-            .read("get", |tables| tables::find(tables.runs_for(Bound::Included(key), Bound::Included(key)), key))?;
-        Ok(newest.filter(|item| !item.is_tombstone()).map(|item| item.value.into()))
+        self.tree.read("get", |tables| tables::value(tables.runs_for(Bound::Included(key), Bound::Included(key)), key))
     }
 
     fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>> {
         self.read_chunk(from, to, order, limit, Caching::Cached)
     }
 
-    fn chunk_uncached(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, limit: ChunkLimit) -> Result<Vec<Pair>> {
-        self.read_chunk(from, to, Order::Ascending, limit, Caching::Uncached)
+    fn chunk_uncached(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        order: Order,
+        limit: ChunkLimit,
+    ) -> Result<Vec<Pair>> {
+        self.read_chunk(from, to, order, limit, Caching::Uncached)
+    }
+
+    fn max_cache_bytes(&self) -> Option<u64> {
+        Some(self.tree.max_cache_bytes)
+    }
+
+    fn split_keys(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        order: Order,
+        part_bytes: usize,
+    ) -> Result<Vec<Vec<u8>>> {
+        self.tree.read("scan", |tables| split::keys(tables, from, to, order, part_bytes))
     }
 
     fn check_files(&self, position: &[u8], max_bytes: usize) -> Result<FileCheck> {

@@ -1,14 +1,18 @@
 //! An open table, and the lifetime of its file.
 
+use std::borrow::Cow;
 use std::fs::File;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use lsm_tree::table::BlockHandle;
+use lsm_tree::table::block::BlockType;
 use lsm_tree::{Cache, Checksum, CompressionType, DescriptorTable};
 use parking_lot::Mutex;
 
+use super::block::Block;
 use super::manifest::{self, TableEntry};
 use crate::sys::fd_limit;
 
@@ -110,6 +114,8 @@ pub(super) struct Table(Arc<Handles>);
 struct Handles {
     cached: lsm_tree::Table,
     uncached: OnceLock<lsm_tree::Table>,
+    /// The top level of a partitioned index, which is small.
+    root: OnceLock<Block>,
     file: Arc<TableFile>,
 }
 
@@ -117,7 +123,7 @@ impl Table {
     pub fn open(file: Arc<TableFile>, entry: TableEntry) -> lsm_tree::Result<Table> {
         let cache = file.folder.cache.lock().clone();
         let cached = file.open(entry, cache)?;
-        Ok(Table(Arc::new(Handles { cached, uncached: OnceLock::new(), file })))
+        Ok(Table(Arc::new(Handles { cached, uncached: OnceLock::new(), root: OnceLock::new(), file })))
     }
 
     pub fn handle(&self, caching: Caching) -> lsm_tree::Result<&lsm_tree::Table> {
@@ -129,6 +135,70 @@ impl Table {
                 Ok(self.0.uncached.get_or_init(|| handle))
             }
         }
+    }
+
+    /// The number of index blocks above a data block.
+    pub fn index_levels(&self) -> usize {
+        1 + usize::from(self.regions.index.is_some())
+    }
+
+    /// The index block at depth 0.
+    pub fn root(&self, caching: Caching) -> lsm_tree::Result<Cow<'_, Block>> {
+        match self.0.root.get() {
+            Some(root) => Ok(Cow::Borrowed(root)),
+            None if self.index_levels() == 1 => self.block(self.regions.tli, 0, caching).map(Cow::Owned),
+            None => {
+                let root = self.block(self.regions.tli, 0, Caching::Uncached)?;
+                Ok(Cow::Borrowed(self.0.root.get_or_init(|| root)))
+            }
+        }
+    }
+
+    pub fn cached_block(&self, handle: BlockHandle) -> Option<Block> {
+        self.cache.get_block((TREE_ID, self.id()).into(), handle.offset()).map(Block::from)
+    }
+
+    /// Reads and verifies a block at this depth. An uncached read still takes an index block from the cache.
+    pub fn block(&self, handle: BlockHandle, depth: usize, caching: Caching) -> lsm_tree::Result<Block> {
+        let is_cached = matches!(caching, Caching::Cached);
+        let is_index = depth < self.index_levels();
+        if (is_cached || is_index)
+            && let Some(block) = self.cached_block(handle)
+        {
+            return Ok(block);
+        }
+
+        let id = (TREE_ID, self.id()).into();
+        let descriptors = &self.file().folder.descriptors;
+        let file = match descriptors.access_for_table(&id) {
+            Some(file) => file,
+            None => {
+                let file = Arc::new(File::open(&*self.path)?);
+                descriptors.insert_for_table(id, file.clone());
+                file
+            }
+        };
+
+        let compression =
+            if is_index { self.metadata.index_block_compression } else { self.metadata.data_block_compression };
+        let block = lsm_tree::table::Block::from_file(&file, handle, compression)?;
+        if block.header.block_type != if is_index { BlockType::Index } else { BlockType::Data } {
+            return Err(lsm_tree::Error::InvalidTag(("BlockType", block.header.block_type.into())));
+        }
+        if is_cached {
+            self.cache.insert_block(id, handle.offset(), block.clone());
+        }
+        Ok(block.into())
+    }
+
+    /// The data block in which `key` would be, if the cache has it.
+    pub fn cached_block_of(&self, key: &[u8]) -> lsm_tree::Result<Option<Block>> {
+        let child = |index: &Block| self.cached_block(index.child(index.search(|last| last < key)));
+        let index = match self.index_levels() {
+            1 => self.cached_block(self.regions.tli),
+            _ => child(&*self.root(Caching::Cached)?),
+        };
+        Ok(index.as_ref().and_then(child))
     }
 
     pub fn file(&self) -> &Arc<TableFile> {

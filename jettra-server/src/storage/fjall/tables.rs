@@ -2,6 +2,7 @@
 
 use std::ops::Bound;
 
+use bytes::Bytes;
 use lsm_tree::table::filter::standard_bloom::Builder as Bloom;
 use lsm_tree::{InternalValue, SeqNo, Slice};
 
@@ -99,6 +100,23 @@ pub(super) fn find<'a>(runs: impl IntoIterator<Item = &'a Run>, key: &[u8]) -> l
     for table in runs.into_iter().filter_map(|run| covering(run, key)) {
         if let Some(item) = table.get(key, SeqNo::MAX, hash)? {
             return Ok(Some(item));
+        }
+    }
+    Ok(None)
+}
+
+/// The value of `key` in `runs`. The oldest table probably has it, so its filter is read only before the disk would be.
+pub(super) fn value<'a>(runs: impl IntoIterator<Item = &'a Run>, key: &[u8]) -> lsm_tree::Result<Option<Bytes>> {
+    let hash = Bloom::get_hash(key);
+    let mut tables = runs.into_iter().filter_map(|run| covering(run, key)).peekable();
+    while let Some(table) = tables.next() {
+        if tables.peek().is_none()
+            && let Some(block) = table.cached_block_of(key)?
+        {
+            return Ok(block.into_value(key));
+        }
+        if let Some(item) = table.get(key, SeqNo::MAX, hash)? {
+            return Ok((!item.is_tombstone()).then(|| item.value.into()));
         }
     }
     Ok(None)

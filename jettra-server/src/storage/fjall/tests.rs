@@ -296,7 +296,7 @@ fn uncached_reads_do_not_touch_the_cache() {
     let engine = with_runs(dir.path(), 1);
     let cached_bytes = || engine.tree.folder.cache.lock().size();
 
-    assert_eq!(engine.chunk_uncached(Unbounded, Unbounded, ALL).unwrap().len(), 100);
+    assert_eq!(engine.chunk_uncached(Unbounded, Unbounded, Order::Ascending, ALL).unwrap().len(), 100);
     assert!(engine.check_files(&[], usize::MAX).unwrap().bytes > 100_000);
     assert_eq!(cached_bytes(), 0);
 

@@ -77,6 +77,22 @@ fn a_parallel_scan_equals_a_sequential_one_also_after_a_pause() {
 }
 
 #[test]
+fn the_default_engine_splits_a_range_into_parts_of_the_requested_size() {
+    let folder = tempfile::tempdir().unwrap();
+    let store = filled(Store::open(folder.path(), &Options::default()).unwrap());
+    for order in [Order::Ascending, Order::Descending] {
+        let mut range = scan(&store, order);
+        let mut sizes = Vec::new();
+        while let [key, ..] = &range.split_keys(512 << 10).unwrap()[..] {
+            let rest = range.split_after(key);
+            sizes.push(std::mem::replace(&mut range, rest).count());
+        }
+        sizes.push(range.count());
+        assert!(sizes.len() < 60 && sizes.iter().all(|pairs| *pairs < 3_000), "{sizes:?}");
+    }
+}
+
+#[test]
 fn a_scan_leaves_the_cores_to_other_queries() {
     let store = filled(Store::in_memory());
     let by_workers = Arc::default();

@@ -361,8 +361,14 @@ impl Engine for SledEngine {
         Ok(due > 0)
     }
 
-    fn chunk_uncached(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, limit: ChunkLimit) -> Result<Vec<Pair>> {
-        self.scan_leaves(from, to, limit)
+    fn chunk_uncached(
+        &self,
+        from: Bound<&[u8]>,
+        to: Bound<&[u8]>,
+        order: Order,
+        limit: ChunkLimit,
+    ) -> Result<Vec<Pair>> {
+        if order == Order::Ascending { self.scan_leaves(from, to, limit) } else { self.chunk(from, to, order, limit) }
     }
 
     fn check_files(&self, position: &[u8], max_bytes: usize) -> Result<FileCheck> {

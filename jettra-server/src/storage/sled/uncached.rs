@@ -122,7 +122,13 @@ mod tests {
 
         let before = accesses();
         let limit = ChunkLimit { pairs: 1_000, bytes: usize::MAX };
-        assert_eq!(engine.chunk_uncached(Bound::Unbounded, Bound::Unbounded, limit).unwrap().len(), 199);
+        assert_eq!(
+            engine
+                .chunk_uncached(Bound::Unbounded, Bound::Unbounded, crate::storage::Order::Ascending, limit)
+                .unwrap()
+                .len(),
+            199
+        );
         assert!(engine.check_files(&[], usize::MAX).unwrap().bytes > 0);
         assert_eq!(accesses(), before);
 

@@ -1,0 +1,216 @@
+//! The read path of scans: a cursor over each run, and their merge. Unlike the iterators that compactions use, it lends
+//! its keys instead of allocating them.
+
+use std::ops::Bound;
+
+use bytes::Bytes;
+use lsm_tree::Result;
+
+use super::block::{Block, Entry};
+use super::table::{Caching, Table};
+use super::tables::{Run, overlapping};
+use crate::storage::Order;
+
+/// The usual number of entries from one restart point to the next, and room for a usual key.
+const GROUP_ENTRIES: usize = 16;
+pub(super) const KEY_BYTES: usize = 64;
+
+/// Whether `key` has not passed `end`, in the given direction.
+#[inline(always)]
+fn is_within(key: &[u8], end: Bound<&[u8]>, is_ascending: bool) -> bool {
+    match end {
+        Bound::Included(end) => !precedes(end, key, is_ascending),
+        Bound::Excluded(end) => precedes(key, end, is_ascending),
+        Bound::Unbounded => true,
+    }
+}
+
+#[inline(always)]
+fn precedes(key: &[u8], other: &[u8], is_ascending: bool) -> bool {
+    if is_ascending { key < other } else { key > other }
+}
+
+/// A position in a run.
+struct Cursor<'a> {
+    /// The current table and those that remain.
+    tables: &'a [Table],
+    is_ascending: bool,
+    caching: Caching,
+    /// The blocks from the root of the table down to a data block, each with the current child or group.
+    path: Vec<(Block, usize)>,
+    /// The remaining entries of the group. The current one is last.
+    entries: Vec<Entry>,
+    key: Vec<u8>,
+}
+
+impl<'a> Cursor<'a> {
+    /// A cursor on the first entry from `start` on, if there is one.
+    fn seek(tables: &'a [Table], start: Bound<&[u8]>, is_ascending: bool, caching: Caching) -> Result<Option<Self>> {
+        let entries = Vec::with_capacity(GROUP_ENTRIES);
+        let key = Vec::with_capacity(KEY_BYTES);
+        let mut cursor = Cursor { tables, is_ascending, caching, path: Vec::new(), entries, key };
+
+        let is_wanted = |key: &[u8]| is_within(key, start, !is_ascending);
+        cursor.descend(|block| block.search(|key| is_wanted(key) != is_ascending))?;
+        cursor.load_key();
+        while !is_wanted(&cursor.key) {
+            if !cursor.advance()? {
+                return Ok(None);
+            }
+        }
+        Ok(Some(cursor))
+    }
+
+    fn table(&self) -> &'a Table {
+        &self.tables[if self.is_ascending { 0 } else { self.tables.len() - 1 }]
+    }
+
+    /// Completes the path with the positions that `choose` returns, and decodes the group at its end.
+    fn descend(&mut self, choose: impl Fn(&Block) -> usize) -> Result<()> {
+        debug_assert!(self.entries.is_empty());
+        loop {
+            let block = match self.path.last() {
+                None => self.table().root(self.caching)?.into_owned(),
+                Some((index, n)) if index.is_index => {
+                    self.table().block(index.child(*n), self.path.len(), self.caching)?
+                }
+                Some((data, n)) => {
+                    self.entries.extend(data.group(*n));
+                    if self.is_ascending {
+                        self.entries.reverse();
+                    }
+                    return Ok(());
+                }
+            };
+            let position = choose(&block);
+            self.path.push((block, position));
+        }
+    }
+
+    /// Moves to the next entry. Returns false at the end of the run.
+    #[inline]
+    fn advance(&mut self) -> Result<bool> {
+        self.entries.pop();
+        if self.entries.is_empty() && !self.next_group()? {
+            return Ok(false);
+        }
+        self.load_key();
+        Ok(true)
+    }
+
+    fn next_group(&mut self) -> Result<bool> {
+        let is_ascending = self.is_ascending;
+        while let Some((block, n)) = self.path.last_mut() {
+            *n = if is_ascending { *n + 1 } else { n.wrapping_sub(1) };
+            if *n < block.restarts {
+                break;
+            }
+            self.path.pop();
+        }
+        if self.path.is_empty() {
+            self.tables = if is_ascending { &self.tables[1..] } else { &self.tables[..self.tables.len() - 1] };
+            if self.tables.is_empty() {
+                return Ok(false);
+            }
+        }
+
+        self.descend(|block| {
+            block.prefetch();
+            if is_ascending { 0 } else { block.restarts - 1 }
+        })?;
+        Ok(true)
+    }
+
+    #[inline]
+    fn load_key(&mut self) {
+        let data = &self.path[self.path.len() - 1].0.data;
+        let entry = &self.entries[self.entries.len() - 1];
+        self.key.clear();
+        self.key.extend_from_slice(&data[entry.prefix.clone()]);
+        self.key.extend_from_slice(&data[entry.suffix.clone()]);
+    }
+
+    #[inline]
+    fn version(&self) -> Version {
+        let data = &self.path[self.path.len() - 1].0.data;
+        let entry = &self.entries[self.entries.len() - 1];
+        Version {
+            seqno: entry.seqno + self.table().global_seqno(),
+            value: entry.value.clone().map(|value| data.slice(value)),
+        }
+    }
+}
+
+/// One version of a key.
+pub(super) struct Version {
+    seqno: u64,
+    /// `None` for a tombstone.
+    pub value: Option<Bytes>,
+}
+
+/// The newest version of each key in a range. It must not be used after an error.
+pub(super) struct MergedCursor<'a> {
+    /// Sorted by their keys. The next key is last.
+    cursors: Vec<Cursor<'a>>,
+    end: Bound<&'a [u8]>,
+    is_ascending: bool,
+}
+
+impl<'a> MergedCursor<'a> {
+    pub fn seek<'r: 'a>(
+        runs: impl Iterator<Item = &'r Run>,
+        from: Bound<&'a [u8]>,
+        to: Bound<&'a [u8]>,
+        order: Order,
+        caching: Caching,
+    ) -> Result<Self> {
+        let is_ascending = order == Order::Ascending;
+        let start = if is_ascending { from } else { to };
+        let mut merged = MergedCursor { cursors: Vec::new(), end: if is_ascending { to } else { from }, is_ascending };
+
+        for tables in runs.map(|run| overlapping(run, from, to)).filter(|tables| !tables.is_empty()) {
+            merged.cursors.extend(Cursor::seek(tables, start, is_ascending, caching)?);
+            merged.sort_last();
+        }
+        Ok(merged)
+    }
+
+    /// Appends the next key to `keys`, and returns its newest version.
+    #[inline]
+    pub fn next_into(&mut self, keys: &mut Vec<u8>) -> Result<Option<Version>> {
+        let Some(first) = self.cursors.last().filter(|cursor| is_within(&cursor.key, self.end, self.is_ascending))
+        else {
+            return Ok(None);
+        };
+        let start = keys.len();
+        keys.extend_from_slice(&first.key);
+
+        let mut newest = first.version();
+        self.advance()?;
+        while let Some(other) = self.cursors.last().filter(|cursor| cursor.key[..] == keys[start..]) {
+            newest = std::cmp::max_by_key(other.version(), newest, |version| version.seqno);
+            self.advance()?;
+        }
+        Ok(Some(newest))
+    }
+
+    #[inline]
+    fn advance(&mut self) -> Result<()> {
+        if self.cursors.last_mut().map_or(Ok(false), Cursor::advance)? {
+            self.sort_last();
+        } else {
+            self.cursors.pop();
+        }
+        Ok(())
+    }
+
+    /// Moves the last cursor to its position. A run that continues costs one comparison.
+    #[inline]
+    fn sort_last(&mut self) {
+        let mut n = self.cursors.len();
+        while n > 1 && !precedes(&self.cursors[n - 1].key, &self.cursors[n - 2].key, self.is_ascending) {
+            self.cursors.swap(n - 1, n - 2);
+            n -= 1;
+        }
+    }
+}
