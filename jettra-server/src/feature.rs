@@ -167,6 +167,12 @@ pub const EXPLAIN_RELAY: u64 = 9;
 pub const FAILED_INDEX_IDS: u64 = 9;
 /// From this level on, an update is not charged for the keys of an index whose inputs it leaves unchanged.
 pub const UNCHANGED_INDEXES: u64 = 10;
+/// From this level on, a new compound index over fields of one array has a key for each element.
+pub const ELEMENT_KEYS: u64 = 10;
+/// From this level on, an index records the paths at which it has met arrays.
+pub const MULTIKEY_PATHS: u64 = 10;
+/// From this level on, a duplicate key error reports the duplicate element of an array.
+pub const DUPLICATE_ELEMENTS: u64 = 10;
 /// From this level on, the stored errors of transaction conflicts have their current wording.
 pub const CONFLICT_MESSAGES: u64 = 9;
 /// From this level on, a commit validates the values and queries that were observed, and carries update operators.

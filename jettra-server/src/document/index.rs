@@ -7,7 +7,7 @@ use super::compose::ObjectWriter;
 use super::expiry::date_ms;
 use super::filter::Filter;
 use super::index_collation::{self, VERSION_MEMBER};
-use super::index_key::{self, Missing};
+use super::index_key::{self, KeyVersion, Missing};
 use super::index_pattern::KeyPattern;
 use super::json::push_string;
 use super::model::ValueModel;
@@ -22,10 +22,13 @@ use crate::error::{Error, Result};
 
 /// The name of the index that every collection has, by `_id`.
 pub const PRIMARY: &str = "_id";
+/// The member of a stored definition that has its [`KeyVersion`], unless that is 1.
+const KEY_VERSION: &str = "keyVersion";
 /// What a definition may say, and where its index goes.
 const MEMBERS: &[&str] = &[
     "analyzer",
     VERSION_MEMBER,
+    KEY_VERSION,
     "background",
     "listsSparse",
     "model",
@@ -88,6 +91,8 @@ pub struct IndexDefinition {
     pub sequential: bool,
     /// The value model of its database, which decides how its keys are encoded.
     pub model: ValueModel,
+    /// Not part of its identity: a request for an index that exists with another version changes nothing.
+    pub key_version: KeyVersion,
 }
 
 impl IndexDefinition {
@@ -120,6 +125,9 @@ impl IndexDefinition {
     /// The same, also for what is like `_id` and has another name, order or condition.
     pub fn asked(json: Value<'_>) -> Result<Option<IndexDefinition>> {
         let index = IndexDefinition::read(json)?;
+        if json.member(KEY_VERSION).is_some() {
+            return Err(Error::bad_request("keyVersion cannot be set: a new index gets the newest version"));
+        }
         if index.is_built_in() {
             return Err(Error::conflict("the index _id has the collation of its collection"));
         }
@@ -231,6 +239,11 @@ impl IndexDefinition {
         if let (Some(filter), Some(collation)) = (&mut filter, &declared_collation) {
             filter.collate(collation);
         }
+        let key_version = match given(KEY_VERSION).map(Value::bytes) {
+            None => KeyVersion::PerPath,
+            Some(b"2") => KeyVersion::PerElement,
+            Some(_) => return Err(Error::bad_request("the keyVersion of the index is not supported")),
+        };
         Ok(IndexDefinition {
             name,
             keys,
@@ -245,6 +258,7 @@ impl IndexDefinition {
             expire_after,
             sequential,
             model,
+            key_version,
         })
     }
 
@@ -321,29 +335,39 @@ impl IndexDefinition {
 
     /// [`IndexDefinition::keys_of`] with the limits of a feature level, for `apply`.
     pub(crate) fn keys_at(&self, document: &[u8], level: u64) -> Result<Vec<Vec<u8>>> {
-        let document = self.model.value(document);
+        self.compute_keys(self.model.value(document), level)
+            .map_err(|error| self.advise_rebuild(error, document, level))
+    }
+
+    fn compute_keys(&self, document: Value<'_>, level: u64) -> Result<Vec<Vec<u8>>> {
         if let Some(filter) = &self.filter
             && !filter.matches(&document)?
         {
             return Ok(Vec::new());
         }
         if let Some(special) = &self.special
-            && let Some(keys) = special.keys_of(document)?
+            && let Some(keys) = special.keys_of(document, self.key_version)?
         {
             return Ok(keys);
         }
         if self.sparse && !self.keys.iter().any(|part| part.path.any(document, &mut |_| true)) {
             return Ok(Vec::new());
         }
-        let missing = if self.unique { Missing::IsNull } else { Missing::Apart };
+
+        let paths = self.keys.iter().map(|part| &part.path);
+        if self.key_version == KeyVersion::PerElement && index_key::shares_array(paths, document) {
+            return self.element_keys(document, self.max_keys(level));
+        }
+        index_key::of(&self.keys, document, self.missing(), self.collation(), self.max_keys(level), self.key_version)
+    }
+
+    pub(super) fn missing(&self) -> Missing {
+        if self.unique { Missing::IsNull } else { Missing::Apart }
+    }
+
+    pub(super) fn max_keys(&self, level: u64) -> usize {
         let is_large = self.model.is_bson() && level >= crate::feature::INDEX_TYPES;
-        index_key::of(
-            &self.keys,
-            document,
-            missing,
-            self.collation(),
-            if is_large { index_key::MAX_KEYS } else { index_key::MAX_JSON_KEYS },
-        )
+        if is_large { index_key::MAX_KEYS } else { index_key::MAX_JSON_KEYS }
     }
 
     /// When a document's time is over, in milliseconds since 1970; `None` where nothing at the path says so, or the index does not
@@ -403,6 +427,9 @@ impl IndexDefinition {
         if !self.collation().is_simple() {
             out.extend_from_slice(format!(",\"{VERSION_MEMBER}\":\"{}\"", collation::VERSION).as_bytes());
         }
+        if self.key_version == KeyVersion::PerElement {
+            out.extend_from_slice(format!(",\"{KEY_VERSION}\":2").as_bytes());
+        }
         if !self.model.is_json() {
             out.extend_from_slice(format!(",\"model\":\"{}\"", self.model.as_str()).as_bytes());
         }
@@ -413,8 +440,8 @@ impl IndexDefinition {
 
 impl PartialEq for IndexDefinition {
     fn eq(&self, other: &Self) -> bool {
-        IndexDefinition { background: other.background, lists_sparse: other.lists_sparse, ..self.clone() }.to_json()
-            == other.to_json()
+        let IndexDefinition { background, lists_sparse, key_version, .. } = *other;
+        IndexDefinition { background, lists_sparse, key_version, ..self.clone() }.to_json() == other.to_json()
     }
 }
 
@@ -431,50 +458,6 @@ fn check_name(name: &str) -> Result<()> {
             "{} is no name of an index: it has 1 to {LONGEST_NAME} characters",
             shown(name)
         )))
-    }
-}
-
-/// The error for the document `id`, whose key in a unique index belongs to `other`. `apply` stores its text.
-pub(crate) fn unique_violation(index: &IndexDefinition, id: &str, other: &str, document: Option<&[u8]>) -> Error {
-    let (name, model) = (&index.name, index.model);
-    let message = format!(
-        "document {} has the same {} as {}, and the index {} is unique: change one of them",
-        super::names::shown_in(id, model),
-        index.field(),
-        super::names::shown_in(other, model),
-        super::names::shown(name)
-    );
-    let error = Error::conflict(message)
-        .because(crate::error::Cause::IndexConflict, name.clone())
-        .with("id", super::extended::id::for_client(other, None, model));
-    match document.filter(|_| model.is_bson()) {
-        Some(document) => duplicate_key(error, &index.keys, model.value(document)),
-        None => error,
-    }
-}
-
-/// Adds to an error the key that a unique index on `parts` already has: the details `keyPattern` and `keyValue`, as JSON
-/// text. Long values are omitted, since the error is stored for retries.
-pub(crate) fn duplicate_key(error: Error, parts: &[SortPart], document: Value<'_>) -> Error {
-    const MAX_VALUE_BYTES: usize = 1_024;
-    let mut key = Vec::new();
-    let mut object = ObjectWriter::new(&mut key);
-    for part in parts {
-        let value = part.path.values(document).first().map_or(b"null".as_slice(), |value| value.bytes());
-        if value.len() <= MAX_VALUE_BYTES {
-            object.key(part.path.text()).extend_from_slice(value);
-        }
-    }
-    object.end();
-    let text = |json: &[u8]| String::from_utf8_lossy(json).into_owned();
-    error.with("keyPattern", text(&Sort::new(parts.to_vec(), document.model()).to_json())).with("keyValue", text(&key))
-}
-
-/// The same for a document whose `_id` exists already, in a `bson` database.
-pub(crate) fn duplicate_id(error: Error, document: Value<'_>) -> Error {
-    match Sort::parse(PRIMARY, document.model()) {
-        Ok(Sort { parts, .. }) if document.model().is_bson() => duplicate_key(error, &parts, document),
-        _ => error,
     }
 }
 

@@ -2,6 +2,7 @@
 
 use super::collation::COLLATION_SCANS;
 use super::index::IndexDefinition;
+use super::index_key::KeyVersion;
 use super::steps::{Shape, StepBudget, VALUE_STEPS, charge_path};
 use crate::error::Result;
 
@@ -42,6 +43,12 @@ impl IndexDefinition {
             self.keys.iter().try_for_each(|part| {
                 charge_path(budget, &part.path, (self.model.value(document), shape), VALUE_STEPS)
             })?;
+        }
+
+        if self.key_version == KeyVersion::PerElement {
+            for (array, _) in self.keys.iter().filter_map(|part| part.path.enter(self.model.value(document)).array()) {
+                budget.charge(Shape::of(&array).traversal())?;
+            }
         }
         self.special.as_ref().map_or(Ok(()), |special| special.charge(budget, self.model.value(document), shape))
     }

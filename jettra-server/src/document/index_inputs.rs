@@ -1,12 +1,15 @@
-//! Recognizes an update that leaves the keys of an index unchanged, without computing them.
+//! Recognizes an update that leaves the keys of an index unchanged or only adds some, without computing them.
 //!
 //! From [`crate::feature::UNCHANGED_INDEXES`] on, the result decides what an update is charged, so this is replicated logic.
 
 use super::index::IndexDefinition;
-use super::index_key;
+use super::index_contents::Contents;
+use super::index_key::{self, KeyVersion};
+use super::multikey::Multikey;
 use super::sort::SortPart;
 use super::special_index::Layout;
 use super::steps::{Shape, StepBudget};
+use super::value::Value;
 use crate::error::Result;
 
 impl IndexDefinition {
@@ -19,7 +22,7 @@ impl IndexDefinition {
         }
 
         // The limit on the size of the keys depends on the size of the document.
-        if new.len() < old.len() && !index_key::fits_any_document(self.ordinary_parts(), new) {
+        if new.len() < old.len() && !self.fits_any_document(new) {
             return false;
         }
 
@@ -36,6 +39,73 @@ impl IndexDefinition {
         }
     }
 
+    fn fits_any_document(&self, document: Value<'_>) -> bool {
+        let parts = self.ordinary_parts();
+        // Such keys can outnumber the elements.
+        let is_combined = self.key_version == KeyVersion::PerElement
+            && index_key::shares_array(parts.iter().map(|part| &part.path), document);
+        !is_combined && index_key::fits_any_document(parts, document)
+    }
+
+    /// The sorted keys of the elements that an update appends to an indexed array, which the document may already have.
+    ///
+    /// The index must contain `old`. The result is `None` unless it is certain that no other key changes, no limit is
+    /// exceeded, and `contents` and `multikey` remain valid.
+    pub(crate) fn appended_keys(
+        &self,
+        old: &[u8],
+        new: &[u8],
+        contents: Contents,
+        multikey: &Multikey,
+        level: u64,
+    ) -> Option<Vec<Vec<u8>>> {
+        /// No byte of JSON takes more bytes in a key, except in [`Contents::VARIANTS`].
+        const MAX_EXPANSION: usize = 4;
+
+        let has_variants = contents.under(self.collation()).has(Contents::VARIANTS);
+        if !multikey.is_set() || has_variants || self.special.is_some() || self.filter.is_some() {
+            return None;
+        }
+
+        let old = self.model.value(old);
+        let new = self.model.value(new);
+        let mut arrays = self.keys.iter().enumerate().filter_map(|(n, part)| Some((n, part.path.enter(new).array()?)));
+        let (Some((position, (array, 0))), None) = (arrays.next(), arrays.next()) else { return None };
+        let part = &self.keys[position];
+        let (old_array, 0) = part.path.enter(old).array()? else { return None };
+        let appended = [b"[", array.strip_prefix(old_array.strip_suffix(b"]")?)?.strip_prefix(b",")?].concat();
+
+        // The caller looks each key up, which takes longer than computing it.
+        if appended.len() > old_array.len() / 8 {
+            return None;
+        }
+
+        let unchanged = |parts: &[SortPart]| {
+            let mut key = Vec::new();
+            for part in parts {
+                let rest = part.path.is_same_in(old, new).then(|| part.path.enter(new))?;
+                key.extend(index_key::values(part, rest, self.missing(), self.collation(), self.model).concat());
+            }
+            Some(key)
+        };
+        let prefix = unchanged(&self.keys[..position])?;
+        let suffix = unchanged(&self.keys[position + 1..])?;
+
+        let max_count = Shape::bound(&array).values as usize;
+        index_key::check_bytes(MAX_EXPANSION * array.len() + max_count * (prefix.len() + suffix.len()), new).ok()?;
+        if max_count > self.max_keys(level) || !multikey.contains(part.path.text()) {
+            return None;
+        }
+
+        let keys = self.model.value(&appended).elements().map(|element| {
+            let mut key = prefix.clone();
+            self.collation().push_key(&mut key, Some(&element), part.is_descending, self.model);
+            key.extend_from_slice(&suffix);
+            (Contents::of_value(element) == Contents::NONE).then_some(key)
+        });
+        keys.collect::<Option<_>>().map(index_key::finished)
+    }
+
     /// Charges for one of the documents of [`Self::has_same_inputs`]. This is never more than [`Self::charge`].
     pub(crate) fn charge_comparison(&self, budget: &StepBudget, document: &[u8], shape: Shape) -> Result<()> {
         self.input_parts().try_for_each(|part| budget.charge(shape.walk(&part.path)))?;
@@ -46,7 +116,7 @@ impl IndexDefinition {
     }
 
     /// The paths that are encoded as in an ordinary index.
-    fn ordinary_parts(&self) -> &[SortPart] {
+    pub(super) fn ordinary_parts(&self) -> &[SortPart] {
         match self.layout() {
             Some(Layout::Text(index)) => &index.ordinary.0,
             Some(Layout::Wildcard(index)) => &index.partition.0,

@@ -35,16 +35,27 @@ pub(crate) enum Missing {
     IsNull,
 }
 
-/// The keys of a document, in order, each once. What is missing has a key, too.
+/// How a compound index combines the fields of one array. An index keeps its version until it is dropped.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum KeyVersion {
+    /// Version 1 collects the values of each path separately, and only one path may have several.
+    PerPath,
+    /// Version 2 is described in `index_elements`. Only an index in which two paths begin alike has it.
+    PerElement,
+}
+
+/// The keys of a document, in order, each once: all combinations of the values at the paths. A missing field has a key too.
 ///
 /// # Errors
-/// `bad_request` where arrays stand at two of the paths, one has too many elements, or the keys are too long together.
+/// `bad_request` if there are too many keys, or they are too long together, or two paths have several values. With
+/// [`KeyVersion::PerElement`], two paths into the same array may.
 pub(crate) fn of(
     parts: &[SortPart],
     document: Value<'_>,
     missing: Missing,
     collation: &Collation,
     max_keys: usize,
+    version: KeyVersion,
 ) -> Result<Vec<Vec<u8>>> {
     let mut keys = vec![Vec::with_capacity(32)];
     let mut over: Option<&Path> = None;
@@ -61,41 +72,78 @@ pub(crate) fn of(
         let values = values(part, rest, missing, collation, document.model());
         let longest = keys.iter().map(Vec::len).sum::<usize>() * values.len()
             + values.iter().map(Vec::len).sum::<usize>() * keys.len();
-        if longest > SMALL.max(TIMES * document.len()) {
-            return Err(Error::bad_request(format!(
-                "the keys of this document would take {longest} bytes, since each element of an array has one with all paths in it: store fewer elements or shorter values, or drop the index"
-            )));
-        }
+        check_bytes(longest, document)?;
         if let [value] = &values[..] {
             keys.iter_mut().for_each(|key| key.extend_from_slice(value));
             continue;
         }
-        if let Some(other) = over.replace(&part.path) {
-            let message = format!(
-                "{other} and {} are both arrays in this document, and an index takes one: store one of them otherwise, or drop the index",
-                part.path
-            );
-            return Err(super::model::caused_by(
-                Error::bad_request(message),
-                ValueFault::ParallelArrays,
-                document.model(),
-            ));
+        if let Some(other) = over.replace(&part.path)
+            && (version == KeyVersion::PerPath || !shares_array([other, &part.path], document))
+        {
+            return Err(parallel_arrays(other, &part.path, document.model()));
         }
-        if values.len() > max_keys {
-            return Err(Error::bad_request(format!(
-                "{} has {} different elements and an index takes {max_keys} of a document: store fewer, or drop the index",
-                part.path,
-                values.len()
-            )));
-        }
-        let before = keys.pop().unwrap_or_default();
-        keys =
-            if before.is_empty() { values } else { values.iter().map(|value| [&before[..], value].concat()).collect() };
+        check_count(&part.path, keys.len() * values.len(), max_keys)?;
+
+        keys = match &keys[..] {
+            [only] if only.is_empty() => values,
+            _ => keys.iter().flat_map(|key| values.iter().map(|value| [&key[..], value].concat())).collect(),
+        };
     }
+    Ok(finished(keys))
+}
+
+/// Truncates and sorts keys, and removes duplicates.
+pub(super) fn finished(mut keys: Vec<Vec<u8>>) -> Vec<Vec<u8>> {
     keys.iter_mut().for_each(cut);
     keys.sort_unstable();
     keys.dedup();
-    Ok(keys)
+    keys
+}
+
+/// Whether two of the paths lead into the same array.
+pub(super) fn shares_array<'p>(paths: impl IntoIterator<Item = &'p Path>, document: Value<'_>) -> bool {
+    let mut seen = std::collections::BTreeSet::new();
+    paths.into_iter().filter_map(|path| path.enter(document).array()).any(|(array, _)| !seen.insert(array.as_ptr()))
+}
+
+/// Limits the total length of a document's keys before they are truncated.
+pub(super) fn check_bytes(bytes: usize, document: Value<'_>) -> Result<()> {
+    if bytes <= SMALL.max(TIMES * document.len()) {
+        return Ok(());
+    }
+    Err(Error::bad_request(format!(
+        "the keys of this document would take {bytes} bytes, since each element of an array has one with all paths in \
+         it: store fewer elements or shorter values, or drop the index"
+    )))
+}
+
+pub(super) fn check_count(path: &Path, count: usize, max_keys: usize) -> Result<()> {
+    if count <= max_keys {
+        return Ok(());
+    }
+    Err(Error::bad_request(format!(
+        "{path} has {count} different elements and an index takes {max_keys} of a document: store fewer, or drop the \
+         index"
+    )))
+}
+
+pub(super) fn parallel_arrays(one: &Path, other: &Path, model: ValueModel) -> Error {
+    let message = format!(
+        "{one} and {other} are both arrays in this document, and an index takes one: store one of them otherwise, or \
+         drop the index"
+    );
+    super::model::caused_by(Error::bad_request(message), ValueFault::ParallelArrays, model)
+}
+
+/// The keys of a sorted list that another sorted list lacks.
+pub(crate) fn difference<'k>(keys: &'k [Vec<u8>], others: &[Vec<u8>]) -> Vec<&'k Vec<u8>> {
+    debug_assert!(keys.is_sorted() && others.is_sorted());
+    let mut others = others.iter().peekable();
+    let is_absent = |key: &&Vec<u8>| {
+        while others.next_if(|other| other < key).is_some() {}
+        others.next_if(|other| other == key).is_none()
+    };
+    keys.iter().filter(is_absent).collect()
 }
 
 /// Whether the keys are certainly within the size limit of even the smallest document.
@@ -126,7 +174,7 @@ pub(crate) fn cut(key: &mut Vec<u8>) {
 }
 
 /// What stands at a path, elements of arrays one by one, in order, each once.
-fn values(
+pub(super) fn values(
     part: &SortPart,
     rest: PathRest<'_, '_>,
     missing: Missing,
@@ -169,6 +217,7 @@ mod tests {
             Missing::Apart,
             Collation::SIMPLE,
             MAX_JSON_KEYS,
+            KeyVersion::PerPath,
         )
     }
 

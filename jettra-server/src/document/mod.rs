@@ -19,6 +19,7 @@
 //! - `semantics`: the language at each feature level; `unicode`: pinned character data; `golden`: the tests of both
 //! - [`steps`]: the work budget of a replicated command; `regex_cost`, `index_cost`: what patterns and indexes take of it
 //! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
+//! - `index_elements`, [`multikey`]: indexes over arrays; `duplicate_key`: the errors of unique indexes
 //! - [`index_pattern`], [`special_index`], `index_fault`: the other index types; [`text`]: terms; [`geo`]: geometry
 //! - [`metadata`]: the score or distance of a search result
 //! - `patch`, [`update`]: a change of some of its fields, as in RFC 7396 and as in MongoDB
@@ -37,6 +38,7 @@ pub mod date_literal;
 mod date_string;
 pub mod decimal;
 pub mod difference;
+pub(crate) mod duplicate_key;
 pub mod environment;
 mod expiry;
 pub mod expression;
@@ -51,6 +53,7 @@ pub mod index;
 mod index_collation;
 pub(crate) mod index_contents;
 mod index_cost;
+mod index_elements;
 pub(crate) mod index_fault;
 mod index_inputs;
 pub mod index_key;
@@ -61,6 +64,7 @@ pub(crate) mod key_parts;
 pub mod metadata;
 mod metered_pattern;
 pub mod model;
+pub mod multikey;
 pub mod names;
 pub mod number;
 pub mod numeric;

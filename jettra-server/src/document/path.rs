@@ -81,6 +81,27 @@ impl Path {
         self.names.last().is_some_and(|name| name.place.is_some())
     }
 
+    /// Whether any of its names can be a position in an array.
+    pub(crate) fn has_position(&self) -> bool {
+        self.names.iter().any(|name| name.place.is_some())
+    }
+
+    /// The number of leading names that two paths have in common.
+    pub(crate) fn common_depth(&self, other: &Path) -> usize {
+        self.names().zip(other.names()).take_while(|(own, other)| own == other).count()
+    }
+
+    /// The text of its first `depth` names.
+    pub(crate) fn prefix(&self, depth: usize) -> &str {
+        let length: usize = self.names().take(depth).map(|name| name.len() + 1).sum();
+        &self.text[..length.saturating_sub(1)]
+    }
+
+    /// The names in a range of depths, applied to the value to which the earlier names lead.
+    pub(super) fn section<'a>(&self, depths: std::ops::Range<usize>, value: Option<Value<'a>>) -> PathRest<'_, 'a> {
+        PathRest { names: &self.names[depths], value, is_nested: self.names.len() > 1 }
+    }
+
     /// Its names, in order.
     pub fn names(&self) -> impl ExactSizeIterator<Item = &str> {
         self.names.iter().map(|name| &*name.text)
@@ -168,6 +189,11 @@ impl<'a> PathRest<'_, 'a> {
     /// The JSON that contains all values at the path; empty if a member is missing.
     pub fn text(self) -> &'a [u8] {
         self.value.map_or(&[], Value::bytes)
+    }
+
+    /// The first array on the path, and the number of names after it.
+    pub fn array(self) -> Option<(Value<'a>, usize)> {
+        self.value.filter(|value| value.starts_with(b"[")).map(|array| (array, self.names.len()))
     }
 
     /// The only value at the path, if no array is involved.

@@ -10,6 +10,8 @@ use super::memory::Budget;
 use super::observer::Observable;
 use crate::document::index::IndexDefinition;
 use crate::document::index_contents::Contents;
+use crate::document::index_key::KeyVersion;
+use crate::document::multikey::Multikey;
 use crate::document::options::CollectionOptions;
 use crate::document::path::Path;
 use crate::document::{Collation, ValueModel};
@@ -26,10 +28,26 @@ pub struct Index {
     pub definition: Arc<IndexDefinition>,
     /// Whether it has all documents.
     pub is_ready: bool,
-    /// Whether a document may have several keys in it.
-    pub is_multikey: bool,
+    /// The paths at which a document may have several keys.
+    pub multikey: Multikey,
     /// The values that may occur at its paths.
     pub contents: Contents,
+}
+
+impl Index {
+    /// Whether the keys of one document may differ at a position.
+    pub fn is_multikey_at(&self, position: usize) -> bool {
+        self.multikey.is_set() && self.multikey.covers(&self.definition.keys[position].path)
+    }
+
+    /// The depth of the innermost array from which each key takes the same element at both positions. `None` if every
+    /// value at one position occurs with every value at the other.
+    pub fn shared_array(&self, one: usize, other: usize) -> Option<usize> {
+        if one != other && self.definition.key_version == KeyVersion::PerPath {
+            return None;
+        }
+        self.multikey.shared_depth(&self.definition.keys[one].path, &self.definition.keys[other].path)
+    }
 }
 
 /// A document: checked, compact JSON.
@@ -119,7 +137,7 @@ pub trait Source: Send + Sync {
         Ok(None)
     }
 
-    /// A plan relies on no document having several keys in `index`. Without that assumption it would read `otherwise`.
+    /// A plan relies on no further path of `index` being multikey. Without that assumption it would read `otherwise`.
     fn assume_single_key(&self, _index: u64, _otherwise: &[(Vec<u8>, Option<Vec<u8>>)]) {}
 
     /// A document.

@@ -47,7 +47,7 @@ impl From<&crate::state::Index> for Index {
             id: index.id.0,
             definition: index.definition.clone(),
             is_ready: index.is_ready(),
-            is_multikey: index.is_multikey,
+            multikey: index.multikey.clone(),
             contents: index.contents.unwrap_or(Contents::UNKNOWN).under(index.definition.collation()),
         }
     }

@@ -107,6 +107,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Estimated memory of all index definitions, including filters", Bytes(Private("state/apply/size_limits.rs", "MAX_DEFINITION_BYTES"))),
         ("Entries of one document in one index", Count(size(crate::document::index_key::MAX_KEYS))),
         ("Entries of one document in an ordinary index of a `json` database", Count(size(crate::document::index_key::MAX_JSON_KEYS))),
+        ("Array paths that an index records; beyond them, every path counts as an array", Count(size(crate::document::multikey::MAX_ARRAY_PATHS))),
         ("Stored length of a key; longer keys are truncated, and results stay exact", Bytes(size(crate::document::index_key::CUT))),
         ("Length of `$search`", Bytes(size(crate::document::text::query::MAX_SEARCH_BYTES))),
         ("Phrases in `$search`", Count(size(crate::document::text::matcher::MAX_PHRASES))),

@@ -156,6 +156,8 @@ pub(super) async fn build(
     wait: Duration,
 ) -> Result<(CreationStatus, u64)> {
     let name = definition.name.clone();
+    let key_version = definition.newest_key_version(service.cluster.state()?.feature_level());
+    let definition = IndexDefinition { key_version, ..definition };
     let op = Op::CreateIndex { db: db.clone(), col: col.clone(), definition: Box::new(definition.settled()?) };
     let done = service.cluster.write(call, &Command { request: key, op }).await?;
     let is_repeated = done.outcome.replayed;

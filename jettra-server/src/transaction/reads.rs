@@ -38,7 +38,7 @@ pub(super) enum Read {
     Ids(Range<String>),
     /// A range of an index, by its number. The keys are hexadecimal.
     Keys(u64, Range<String>),
-    /// The assumption that no document has several keys in an index.
+    /// The assumption that no further path of an index becomes multikey.
     SingleKey(u64),
     /// The number of documents in the snapshot.
     Count(u64),

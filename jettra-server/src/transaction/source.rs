@@ -44,7 +44,7 @@ impl Session {
             let (view, place) = (state.collection_at(&db, col.as_str(), &pin), (db.clone(), col));
             let (mark, stored) = (view.mark(), Arc::new(Pinned::new(view, model)));
             let index = |index: &Index| Index {
-                is_multikey: index.is_multikey || work.lock().writes.is_multikey(&place, index),
+                multikey: work.lock().writes.multikey(&place, index),
                 // A commit cannot validate an assumption about them.
                 contents: Contents::UNKNOWN,
                 ..index.clone()

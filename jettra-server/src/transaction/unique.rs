@@ -2,7 +2,7 @@
 
 use super::session::Session;
 use super::writes::Place;
-use crate::document::index::unique_violation;
+use crate::document::duplicate_key::unique_violation;
 use crate::error::Result;
 use crate::query::Pinned;
 use crate::query::source::{Index, Source};
@@ -27,7 +27,7 @@ impl Session {
         let Some(body) = self.work.lock().writes.document(collection.0, id).flatten() else { return Ok(()) };
         for key in index.definition.keys_of(&body)? {
             if let Some(other) = self.other_holder(collection, index, &key, id)? {
-                return Err(unique_violation(&index.definition, id, &other, Some(&body)));
+                return Err(unique_violation(&index.definition, id, &other, Some(&body), Some(&key)));
             }
         }
         Ok(())

@@ -10,6 +10,7 @@ use bytes::Bytes;
 
 use super::entries::Entries;
 use super::memory::Charge;
+use crate::document::multikey::Multikey;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::Result;
 use crate::feature;
@@ -32,8 +33,7 @@ pub(super) struct Writes {
     log: Vec<Logged>,
     /// The size of all ids and bodies in the log.
     bytes: usize,
-    /// Per index: the log position up to which writes were examined, and whether one had several keys.
-    multikey: HashMap<u64, (usize, bool)>,
+    multikey: HashMap<u64, IndexArrays>,
     entries: HashMap<u64, IndexEntries>,
     /// Earlier versions of `documents` that cursors still read.
     copies: Vec<(Weak<Documents>, Charge)>,
@@ -65,6 +65,14 @@ pub(super) struct WriteKind {
 struct IndexEntries {
     position: usize,
     entries: Arc<Entries>,
+}
+
+#[derive(Debug, Default)]
+struct IndexArrays {
+    /// The log position up to which writes were examined.
+    position: usize,
+    stored: Multikey,
+    with_writes: Multikey,
 }
 
 impl Logged {
@@ -141,13 +149,19 @@ impl Writes {
         self.documents.clone()
     }
 
-    /// Whether any written document has had several keys in `index`.
-    pub fn is_multikey(&mut self, place: &Place, index: &Index) -> bool {
-        let (position, is_multikey) = self.multikey.entry(index.id).or_default();
-        if !*is_multikey {
-            *is_multikey = since(&self.log, place, position).any(|write| keys(index, write.body.as_ref()).len() > 1);
+    /// The arrays in `index`, including those of the written documents.
+    pub fn multikey(&mut self, place: &Place, index: &Index) -> Multikey {
+        let arrays = self.multikey.entry(index.id).or_default();
+        if arrays.stored != index.multikey {
+            *arrays = IndexArrays { position: 0, stored: index.multikey.clone(), with_writes: index.multikey.clone() };
         }
-        *is_multikey
+
+        for body in since(&self.log, place, &mut arrays.position).filter_map(|write| write.body.as_ref()) {
+            // Assuming several keys is safe, and saves computing them.
+            let count = if arrays.with_writes.is_set() { 2 } else { keys(index, Some(body)).len() };
+            arrays.with_writes.record(&index.definition, body, count, feature::LEVEL, 0);
+        }
+        arrays.with_writes.clone()
     }
 
     /// The entries of the written documents in `index`.

@@ -3,7 +3,7 @@
 
 use std::cmp::Ordering;
 
-use super::{Comparison, Condition, Filter, Operand, Test};
+use super::{Comparison, Condition, ElementTest, Filter, Operand, Test};
 use crate::document::ValueModel;
 use crate::document::path::Path;
 use crate::document::sort::SortPart;
@@ -21,12 +21,22 @@ pub(crate) fn implies(conjuncts: &[&Test], filter: &Filter) -> bool {
     filter.conjuncts().into_iter().all(|wanted| implied(conjuncts, wanted, filter.model))
 }
 
-/// Whether every document that satisfies all `conjuncts` has a value at one of the paths of `keys`.
-pub(crate) fn needs_one_of(conjuncts: &[&Test], keys: &[SortPart], model: ValueModel) -> bool {
-    conjuncts.iter().any(|test| match test {
-        Test::At(path, condition) => keys.iter().any(|key| key.path == *path) && condition.excludes_missing(model),
-        _ => false,
-    })
+/// Whether every document that satisfies all `conjuncts` has a value at one of the paths of `keys`. `is_scalar` says
+/// that no document has an array on them.
+pub(crate) fn needs_one_of(conjuncts: &[&Test], keys: &[SortPart], model: ValueModel, is_scalar: bool) -> bool {
+    conjuncts.iter().any(|test| keys.iter().any(|key| test.needs(key.path.text(), model, is_scalar)))
+}
+
+impl Test {
+    /// Whether every match has a value at `path`.
+    fn needs(&self, path: &str, model: ValueModel, is_scalar: bool) -> bool {
+        let Test::At(at, condition) = self else { return false };
+        match path.strip_prefix(at.text()) {
+            Some("") => condition.excludes_missing(model, is_scalar || at.names().len() == 1),
+            Some(rest) => rest.strip_prefix('.').is_some_and(|rest| condition.needs_in_element(rest, model)),
+            None => false,
+        }
+    }
 }
 
 fn implied(own: &[&Test], wanted: &Test, model: ValueModel) -> bool {
@@ -51,18 +61,31 @@ fn is_there(own: &[&Test], wanted: &Test) -> bool {
 fn is_narrower(own: &[&Test], path: &Path, wanted: &Condition, model: ValueModel) -> bool {
     own.iter().any(|test| match test {
         Test::At(at, Condition::All(conditions)) if at == path => {
-            conditions.iter().any(|own| own.implies(wanted, model))
+            conditions.iter().any(|own| own.implies(wanted, path, model))
         }
-        Test::At(at, condition) => at == path && condition.implies(wanted, model),
+        Test::At(at, condition) => at == path && condition.implies(wanted, path, model),
         _ => false,
     })
 }
 
 impl Condition {
-    fn implies(&self, wanted: &Condition, model: ValueModel) -> bool {
-        let json = |condition: &Condition| Test::At(any_path(model), condition.clone()).to_json();
+    /// Whether every matching array has an element with a value at `path`.
+    fn needs_in_element(&self, path: &str, model: ValueModel) -> bool {
+        match self {
+            // A number may select from a nested array, which an index does not enter.
+            _ if path.starts_with(|first: char| first.is_ascii_digit()) => false,
+            Condition::All(parts) => parts.iter().any(|part| part.needs_in_element(path, model)),
+            Condition::Element(test) if let ElementTest::Object(test) = &**test => {
+                test.conjuncts().iter().any(|test| test.needs(path, model, false))
+            }
+            _ => false,
+        }
+    }
+
+    fn implies(&self, wanted: &Condition, path: &Path, model: ValueModel) -> bool {
+        let json = |condition: &Condition| Test::At(path.clone(), condition.clone()).to_json();
         match (self, wanted) {
-            (_, Condition::Exists(true)) => self.excludes_missing(model),
+            (_, Condition::Exists(true)) => self.excludes_missing(model, path.names().len() == 1),
             (Condition::Equal(value), Condition::Equal(wanted)) => value.equals(wanted.value()),
             (Condition::Equal(value), Condition::In(wanted)) => contains(wanted, value),
             (Condition::In(values), Condition::In(wanted)) => values.iter().all(|value| contains(wanted, value)),
@@ -86,20 +109,24 @@ impl Condition {
         }
     }
 
-    /// Whether what is missing does not pass.
-    pub(crate) fn excludes_missing(&self, model: ValueModel) -> bool {
+    /// Whether a missing field fails it. `is_direct` says that the path passes through no array.
+    fn excludes_missing(&self, model: ValueModel, is_direct: bool) -> bool {
         match self {
             Condition::Equal(value) => !value.is_null(),
             Condition::In(values) => !values.iter().any(Operand::is_null),
             Condition::Compare(comparison, value) => !comparison.holds(model.value(b"null"), value),
             Condition::Date(date) => !date.accepts_null(),
             Condition::Exists(wanted) => *wanted,
-            Condition::All(conditions) => conditions.iter().any(|condition| condition.excludes_missing(model)),
-            Condition::Any(conditions) => conditions.iter().all(|condition| condition.excludes_missing(model)),
+            Condition::All(conditions) => {
+                conditions.iter().any(|condition| condition.excludes_missing(model, is_direct))
+            }
+            Condition::Any(conditions) => {
+                conditions.iter().all(|condition| condition.excludes_missing(model, is_direct))
+            }
             Condition::Not(condition) => match &**condition {
                 Condition::Exists(wanted) => !wanted,
                 // A path through an empty array has no value and is not null either.
-                _ if model.is_bson() => false,
+                _ if model.is_bson() && !is_direct => false,
                 Condition::Equal(value) => value.is_null(),
                 Condition::In(values) => values.iter().any(Operand::is_null),
                 _ => false,
@@ -113,11 +140,6 @@ impl Condition {
             | Condition::Element(_) => true,
         }
     }
-}
-
-fn any_path(model: ValueModel) -> Path {
-    #[allow(clippy::expect_used)]
-    Path::parse("x", model).expect("a path")
 }
 
 fn contains(values: &[Operand], value: &Operand) -> bool {

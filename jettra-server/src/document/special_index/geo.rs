@@ -9,6 +9,7 @@ use crate::document::filter::Test;
 use crate::document::geo::grid::Grid;
 use crate::document::geo::{self, Point, float, float_json};
 use crate::document::index_fault::IndexFault;
+use crate::document::index_key::KeyVersion;
 use crate::document::index_pattern::{KeyPattern, KeyType};
 use crate::document::path::Path;
 use crate::document::place::quoted;
@@ -73,8 +74,8 @@ impl GeoIndex {
         (code, Point { x: f64::from_bits(x), y: f64::from_bits(y) })
     }
 
-    pub(super) fn keys_of(&self, document: Value<'_>) -> Result<Vec<Vec<u8>>> {
-        let (mut partitions, mut keys) = (self.partition.of_document(document)?, Keys::default());
+    pub(super) fn keys_of(&self, document: Value<'_>, version: KeyVersion) -> Result<Vec<Vec<u8>>> {
+        let (mut partitions, mut keys) = (self.partition.of_document(document, version)?, Keys::default());
         partitions.extend((!self.partition.0.is_empty()).then(Vec::new));
         for (field, SortPart { path, .. }) in self.fields.iter().enumerate() {
             for value in self.locations(path, document) {

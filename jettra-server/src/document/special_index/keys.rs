@@ -3,7 +3,7 @@
 use crate::document::Collation;
 use crate::document::filter::{Condition, Test};
 use crate::document::index_fault::IndexFault;
-use crate::document::index_key::{self, MAX_KEYS, Missing};
+use crate::document::index_key::{self, KeyVersion, MAX_KEYS, Missing};
 use crate::document::order_key;
 use crate::document::sort::SortPart;
 use crate::document::value::{Kind, Value};
@@ -57,9 +57,10 @@ pub fn too_many() -> Error {
 pub struct Partition(pub Vec<SortPart>);
 
 impl Partition {
-    /// The key prefixes of a document. Without fields there is one, which is empty.
-    pub(super) fn of_document(&self, document: Value<'_>) -> Result<Vec<Vec<u8>>> {
-        Ok(index_key::of(&self.0, document, Missing::IsNull, Collation::SIMPLE, MAX_KEYS)?
+    /// The key prefixes of a document. Without fields there is one, which is empty. Fields of one array give all
+    /// combinations of their values, because the equalities of a query may hold for different elements.
+    pub(super) fn of_document(&self, document: Value<'_>, version: KeyVersion) -> Result<Vec<Vec<u8>>> {
+        Ok(index_key::of(&self.0, document, Missing::IsNull, Collation::SIMPLE, MAX_KEYS, version)?
             .iter()
             .map(|key| digest(key))
             .collect())

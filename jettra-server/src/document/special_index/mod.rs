@@ -17,6 +17,7 @@ use self::geo::GeoIndex;
 use self::text::TextIndex;
 use self::wildcard::WildcardIndex;
 use super::index_fault::IndexFault;
+use super::index_key::KeyVersion;
 use super::index_pattern::{Key, KeyPattern, KeyType};
 use super::sort::SortPart;
 use super::steps::{Shape, StepBudget, VALUE_STEPS, charge_path};
@@ -123,12 +124,12 @@ impl SpecialIndex {
     }
 
     /// The sorted keys of a document; `None` if they are those of an ordinary index.
-    pub(super) fn keys_of(&self, document: Value<'_>) -> Result<Option<Vec<Vec<u8>>>> {
+    pub(super) fn keys_of(&self, document: Value<'_>, version: KeyVersion) -> Result<Option<Vec<Vec<u8>>>> {
         match &self.layout {
             Layout::Hashed(parts) => keys::reject_arrays(parts, document, self.key_fault()).map(|()| None),
-            Layout::Wildcard(index) => index.keys_of(document).map(Some),
+            Layout::Wildcard(index) => index.keys_of(document, version).map(Some),
             Layout::Text(index) => index.keys_of(document).map(Some),
-            Layout::Geo(index) => index.keys_of(document).map(Some),
+            Layout::Geo(index) => index.keys_of(document, version).map(Some),
         }
     }
 

@@ -11,7 +11,7 @@ use super::{invalid, option, parts};
 use crate::document::compose::ObjectWriter;
 use crate::document::geo::float;
 use crate::document::index_fault::IndexFault;
-use crate::document::index_key::MAX_KEYS;
+use crate::document::index_key::{KeyVersion, MAX_KEYS};
 use crate::document::index_pattern::{Key, KeyPattern, KeyType, WILDCARD};
 use crate::document::json::push_string;
 use crate::document::names::{DocumentId, shown};
@@ -220,8 +220,13 @@ impl TextIndex {
         keys::reject_arrays(&self.ordinary.0, document, IndexFault::ArrayInTextIndex)?;
         let id = document.member("_id").ok_or_else(|| Error::bad_request("the document has no _id"))?;
         let id = if id.model().is_bson() { id_key(DocumentId::of_value(&id)?.as_str()) } else { id_key(&id.text()) };
-        let (partition, mut keys) = (self.partition.of_document(document)?.concat(), Keys::default());
-        let unique = self.is_unique.then(|| self.ordinary.of_document(document)).transpose()?.map(|all| all.concat());
+        let (partition, mut keys) =
+            (self.partition.of_document(document, KeyVersion::PerPath)?.concat(), Keys::default());
+        let unique = self
+            .is_unique
+            .then(|| self.ordinary.of_document(document, KeyVersion::PerPath))
+            .transpose()?
+            .map(|all| all.concat());
         for (term, score) in self.scores(document)? {
             let (term, score) = (term_key(&term), score.to_be_bytes());
             keys.add_whole(&[&partition, &term, &id, &score])?;

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::keys::{Keys, Partition};
 use super::{invalid, option, parts};
+use crate::document::index_key::KeyVersion;
 use crate::document::index_pattern::KeyPattern;
 use crate::document::number::Number;
 use crate::document::order_key;
@@ -66,28 +67,47 @@ impl WildcardIndex {
         is_indexed.then(|| encoded(text))
     }
 
-    pub(super) fn keys_of(&self, document: Value<'_>) -> Result<Vec<Vec<u8>>> {
-        let (partitions, mut keys) = (self.partition.of_document(document)?, Keys::default());
+    pub(super) fn keys_of(&self, document: Value<'_>, version: KeyVersion) -> Result<Vec<Vec<u8>>> {
+        let (partitions, mut keys) = (self.partition.of_document(document, version)?, Keys::default());
         self.visit(document, "", false, &mut |path, value| {
+            if value.kind() == Kind::Array {
+                return Ok(());
+            }
             let (path, value) = (encoded(path), value.order_key());
             partitions.iter().try_for_each(|partition| keys.add(&[partition, &path, &value]))
         })?;
         Ok(keys.sorted())
     }
 
+    /// Visits the path of each array that can contain indexed values.
+    pub(crate) fn visit_arrays(&self, document: Value<'_>, found: &mut dyn FnMut(&str)) {
+        let visited = self.visit(document, "", false, &mut |path, value| {
+            if value.kind() == Kind::Array {
+                found(path);
+            }
+            Ok(())
+        });
+        debug_assert!(visited.is_ok());
+    }
+
+    fn has_subtree_in(&self, path: &str) -> bool {
+        let below = format!("{path}.");
+        self.subtrees.range::<String, _>(&below..).next().is_some_and(|subtree| subtree.starts_with(&below))
+    }
+
     /// Whether two objects agree in all members that can have entries. `prefix` is their path with a final dot, or empty.
     pub fn has_same_subtrees(&self, old: Value<'_>, new: Value<'_>, prefix: &str) -> bool {
-        let has_subtree_in = |path: &str| {
-            let below = format!("{path}.");
-            self.subtrees.range::<String, _>(&below..).next().is_some_and(|subtree| subtree.starts_with(&below))
-        };
         let may_have_entries = |name: &str| {
             let path = format!("{prefix}{name}");
-            if self.subtrees.contains(&path) { !self.is_exclusion } else { self.is_exclusion || has_subtree_in(&path) }
+            if self.subtrees.contains(&path) {
+                !self.is_exclusion
+            } else {
+                self.is_exclusion || self.has_subtree_in(&path)
+            }
         };
         let differs_only_outside = |name: &str, old: Value<'_>, new: Value<'_>| {
             let path = format!("{prefix}{name}");
-            let is_partly_indexed = !self.subtrees.contains(&path) && has_subtree_in(&path);
+            let is_partly_indexed = !self.subtrees.contains(&path) && self.has_subtree_in(&path);
             is_partly_indexed && old.is_object() && new.is_object() && self.has_same_subtrees(old, new, &(path + "."))
         };
 
@@ -101,7 +121,7 @@ impl WildcardIndex {
         new_members.next().is_none()
     }
 
-    /// `is_listed` is true inside one of the subtrees.
+    /// Visits the indexed values and the arrays on the way to them. `is_listed` is true inside one of the subtrees.
     fn visit(
         &self,
         value: Value<'_>,
@@ -120,6 +140,9 @@ impl WildcardIndex {
                 })
             }
             Kind::Array => {
+                if is_listed != self.is_exclusion || self.has_subtree_in(path) {
+                    found(path, value)?;
+                }
                 let mut elements = value.elements().filter(|element| element.kind() != Kind::Array);
                 elements.try_for_each(|element| self.visit(element, path, is_listed, found))
             }

@@ -10,8 +10,8 @@ use crate::dialect::Index;
 use crate::document::Collation;
 use crate::document::DocumentId;
 use crate::document::compose::ObjectWriter;
+use crate::document::duplicate_key::{duplicate_entry, duplicate_key};
 use crate::document::index::EXTENDED_OPTIONS;
-use crate::document::index::duplicate_key;
 use crate::document::index_pattern::KeyPattern;
 use crate::document::json::push_string;
 use crate::document::special_index::TYPED_OPTIONS;
@@ -297,19 +297,27 @@ async fn explain_failure(
         return error;
     }
     let (model, ids) = (definition.model, error.detail("ids").and_then(Value::as_array).cloned().unwrap_or_default());
-    let id = ids.first().and_then(Value::as_str).unwrap_or_default();
-    let found =
-        async { documents::get(request.service, context, namespace.clone(), DocumentId::of_text(id, model)?).await };
-    let document = found.await.ok().and_then(|found| found.document).filter(|_| model.is_bson());
+    let level = request.service.cluster.state().map_or(feature::LEVEL, |state| state.feature_level());
+    let definition = IndexDefinition { key_version: definition.newest_key_version(level), ..definition.clone() };
+    let read = |n: usize| {
+        let id = ids.get(n).and_then(Value::as_str).and_then(|id| DocumentId::of_text(id, model).ok());
+        async move { documents::get(request.service, context, namespace.clone(), id?).await.ok()?.document }
+    };
+
+    let document = read(0).await.filter(|_| model.is_bson());
     if ids.len() < 2 {
         let fault = document.and_then(|document| definition.keys_of(&document.body).err());
         let is_parallel = fault.is_some_and(|fault| Cause::of(&fault) == Cause::PARALLEL_ARRAYS);
         return fail(if is_parallel { Cause::PARALLEL_ARRAYS } else { Cause::CANNOT_CREATE_INDEX }, error.message());
     }
     let error = error.with("index", definition.name.as_str());
-    match document {
-        Some(document) => duplicate_key(error, &definition.keys, model.value(&document.body)),
-        None => error,
+    let Some(document) = document else { return error };
+
+    let other_keys = read(1).await.and_then(|other| definition.keys_of(&other.body).ok()).unwrap_or_default();
+    let keys = definition.keys_of(&document.body).unwrap_or_default();
+    match keys.iter().find(|key| other_keys.binary_search(key).is_ok()) {
+        Some(key) => duplicate_entry(error, &definition, model.value(&document.body), key),
+        None => duplicate_key(error, &definition.keys, model.value(&document.body)),
     }
 }
 

@@ -120,7 +120,7 @@ impl Stages<'_> {
         out.json("keyPattern", &definition.pattern().to_json(), model)?;
         let bounds = definition.keys.iter().enumerate().map(|(n, key)| (key.path.text(), intervals(step, n)));
         let properties = serde_json::json!({
-            "isMultiKey": index.is_multikey,
+            "isMultiKey": index.multikey.is_set(),
             "isUnique": definition.unique,
             "isSparse": definition.sparse,
             "isPartial": definition.filter.is_some(),

@@ -7,6 +7,7 @@ use super::range::Range;
 use crate::document::filter::{Filter, Pattern};
 use crate::document::geo::region::Region;
 use crate::document::index::PRIMARY;
+use crate::document::key_parts::{self, KeyPart};
 use crate::document::sort::{Sort, SortPart};
 use crate::document::special_index::Layout;
 use crate::query::source::Index;
@@ -47,6 +48,8 @@ pub struct IndexAccess {
     /// The conditions that need the document. For a truncated key, the whole filter is evaluated instead.
     pub residual: Filter,
     pub order: Option<IndexOrder>,
+    /// The bytes before the first value of each key: the partition and the path in a wildcard index.
+    pub key_offset: usize,
 }
 
 /// A condition on the value at `position` of a key.
@@ -170,6 +173,14 @@ impl Access {
 impl IndexAccess {
     pub fn keys(&self) -> &[SortPart] {
         &self.index.definition.keys
+    }
+
+    /// The value for the last of the first `paths` paths of a key; `None` if the key ends too early.
+    pub fn key_part<'k>(&self, key: &'k [u8], paths: usize) -> Option<KeyPart<'k>> {
+        let mut part =
+            key_parts::last_of(key.get(self.key_offset..)?, &self.keys()[..paths], self.index.definition.model)?;
+        part.prefix = &key[..self.key_offset + part.prefix.len()];
+        Some(part)
     }
 
     /// Whether it comes from `special_path`.

@@ -23,8 +23,19 @@ pub struct Bounds {
     pub are_points: bool,
 }
 
+/// The `$elemMatch` operators around a condition, each with the number of names that lead to its array.
+#[derive(Clone, Default)]
+pub struct Scope(Vec<(usize, *const ElementTest)>);
+
+impl Scope {
+    /// Whether the same element of the array at `depth` must satisfy both conditions.
+    pub fn shares_element(&self, other: &Scope, depth: usize) -> bool {
+        self.0.iter().any(|operator| operator.0 >= depth && other.0.contains(operator))
+    }
+}
+
 /// Receives bounds that all apply.
-type Collector<'a> = &'a mut dyn FnMut(Bounds);
+type Collector<'a> = &'a mut dyn FnMut(Bounds, Scope);
 
 /// One path of an index.
 pub struct KeyPath<'a> {
@@ -59,7 +70,9 @@ impl KeyPath<'_> {
             Test::Not(test) => self.emit(self.negated(joined(test)), found),
             Test::At(at, condition) if at == self.path => self.of_condition(condition, found),
             Test::At(at, condition) => {
-                below(self.path.text(), at).into_iter().for_each(|rest| self.of_nested(condition, rest, found));
+                below(self.path.text(), at)
+                    .into_iter()
+                    .for_each(|rest| self.of_nested(condition, rest, &Scope::default(), found));
                 false
             }
             Test::Expression(_) | Test::Schema(_) | Test::Search(_) => false,
@@ -111,25 +124,30 @@ impl KeyPath<'_> {
     }
 
     /// The bounds inside `$elemMatch`, for a condition on a value from which `rest` leads to the indexed one.
-    fn of_nested(&self, condition: &Condition, rest: &str, found: Collector<'_>) {
+    fn of_nested(&self, condition: &Condition, rest: &str, scope: &Scope, found: Collector<'_>) {
         // A name that is a number may select from a nested array, for which the index has no key.
         if self.model.is_bson() && self.path.names().any(|name| name.parse::<usize>().is_ok()) {
             return;
         }
         match condition {
-            Condition::All(parts) => parts.iter().for_each(|part| self.of_nested(part, rest, found)),
+            Condition::All(parts) => parts.iter().for_each(|part| self.of_nested(part, rest, scope, found)),
             _ if rest.is_empty() => {
                 // If one element lacks the field and another has it, only that one has a key.
                 let bounds = self.of_simple(condition).filter(|bounds| !bounds.take_missing(self.model));
-                bounds.into_iter().for_each(|bounds| found(Bounds { are_exact: false, ..bounds }));
+                bounds.into_iter().for_each(|bounds| found(Bounds { are_exact: false, ..bounds }, scope.clone()));
             }
             Condition::Element(test) => {
+                let mut scope = scope.clone();
+                if !self.path.has_position() {
+                    scope.0.push((self.path.names().len() - rest.split('.').count(), &raw const **test));
+                }
+
                 let ElementTest::Object(test) = &**test else { return };
                 for test in test.conjuncts() {
                     if let Test::At(at, condition) = test
                         && let Some(rest) = below(rest, at)
                     {
-                        self.of_nested(condition, rest, found);
+                        self.of_nested(condition, rest, &scope, found);
                     }
                 }
             }
@@ -141,14 +159,14 @@ impl KeyPath<'_> {
         // An index has keys for the elements of an array at a position, but a filter does not look at them.
         let has_extra_keys = self.model.is_bson() && self.path.ends_in_position();
         let is_exact = !has_extra_keys && bounds.as_ref().is_some_and(|bounds| bounds.are_exact);
-        bounds.into_iter().for_each(found);
+        bounds.into_iter().for_each(|bounds| found(bounds, Scope::default()));
         is_exact
     }
 
     /// One set of bounds for all that `collect` finds.
     fn joined(&self, collect: impl FnOnce(Collector<'_>) -> bool) -> Option<Bounds> {
         let mut found = Vec::new();
-        let are_exact = collect(&mut |bounds| found.push(bounds))
+        let are_exact = collect(&mut |bounds, _| found.push(bounds))
             && found.len() <= if self.is_multikey { 1 } else { MAX_CONDITIONS };
         let bounds = match self.is_multikey {
             true => found.into_iter().min_by_key(Bounds::breadth),
@@ -333,6 +351,13 @@ impl Bounds {
             }
         }
         Some(Bounds { ranges: in_order(ranges), are_exact, are_points: false })
+    }
+
+    /// Whether a document may lie within them only because an element lacks the field.
+    pub fn depend_on_missing(&self, model: ValueModel) -> bool {
+        let are_unlimited =
+            matches!(&self.ranges[..], [Range { from, to: None, .. }] if from[..] <= [Kind::MinKey as u8][..]);
+        self.take_missing(model) && !are_unlimited
     }
 
     /// Whether what is missing lies there.

@@ -10,6 +10,7 @@ use super::index_path::Request;
 use super::special_path;
 use crate::document::filter::Test;
 use crate::document::index::PRIMARY;
+use crate::document::multikey::Multikey;
 use crate::document::names::shown;
 use crate::document::path::Path;
 use crate::error::{Error, Result};
@@ -35,6 +36,7 @@ pub struct Planner<'a> {
     source: &'a dyn Source,
     scan: &'a Scan,
     implied: Vec<Test>,
+    is_for_later: bool,
 }
 
 impl<'a> Planner<'a> {
@@ -44,21 +46,33 @@ impl<'a> Planner<'a> {
 
     /// A planner whose paths for `$expr` stay valid if a document gains an array before they are read.
     pub fn for_later_state(source: &'a dyn Source, scan: &'a Scan) -> Self {
-        Planner::assuming(source, scan, &Path::is_id)
+        Planner { is_for_later: true, ..Planner::assuming(source, scan, &Path::is_id) }
     }
 
     fn assuming(source: &'a dyn Source, scan: &'a Scan, is_scalar: &dyn Fn(&Path) -> bool) -> Self {
         debug_assert_eq!((scan.filter.model(), scan.sort.model()), (source.model(), source.model()));
         let implied = Implied { model: source.model(), is_scalar };
         let expressions = scan.filter.conjuncts().into_iter().filter(|test| test.has_expression());
-        Planner { source, scan, implied: expressions.filter_map(|test| implied.by(test)).collect() }
+        Planner {
+            source,
+            scan,
+            implied: expressions.filter_map(|test| implied.by(test)).collect(),
+            is_for_later: false,
+        }
     }
 
     fn with_request<T>(&self, plan: impl FnOnce(Request<'_>) -> T) -> T {
         let mut conjuncts = self.scan.filter.conjuncts();
         let (required, is_limited) = (conjuncts.len(), self.scan.row_goal().is_some());
         conjuncts.extend(self.implied.iter().flat_map(Test::conjuncts));
-        plan(Request { conjuncts: &conjuncts, required, sort: &self.scan.sort, is_limited, max_values: MAX_VALUES })
+        plan(Request {
+            conjuncts: &conjuncts,
+            required,
+            sort: &self.scan.sort,
+            is_limited,
+            max_values: MAX_VALUES,
+            is_for_later: self.is_for_later,
+        })
     }
 
     /// The path through the ids.
@@ -158,7 +172,7 @@ impl<'a> Planner<'a> {
                 {
                     "other_collation"
                 }
-                Some(0) if index.is_multikey => "array_bounds",
+                Some(0) if index.is_multikey_at(0) => "array_bounds",
                 Some(0) | None => "no_condition",
                 Some(_) => "not_first_path",
             })
@@ -250,15 +264,20 @@ impl<'a> Planner<'a> {
         Some([smallest].into_iter().chain(merged).collect())
     }
 
-    /// Tells the source if `path` finds every match only because no document has several keys in its index.
+    /// Tells the source if `path` finds every match only because some paths of its index have no arrays.
     ///
     /// With an array, each condition on a path may be met by a different element, and the element that decides the order
     /// may lie outside the bounds. Such a document matches without having a key among those that the path reads.
     pub fn declare_assumptions(&self, path: &Access) {
-        for access in path.branches().iter().filter_map(Access::as_index).filter(|access| !access.index.is_multikey) {
-            let index = Index { is_multikey: true, ..access.index.clone() };
+        for access in path.branches().iter().filter_map(Access::as_index) {
+            if access.index.multikey == Multikey::Anywhere {
+                continue;
+            }
+
+            let index = Index { multikey: Multikey::Anywhere, ..access.index.clone() };
             let other = self.with_request(|request| request.path(&index, 0));
-            if other.ranges != access.ranges || other.order != access.order || !access.key_filters.is_empty() {
+            let is_same = other.ranges == access.ranges && other.order == access.order;
+            if !is_same || access.is_special() || !access.key_filters.is_empty() {
                 self.source.assume_single_key(index.id, &other.ranges);
             }
         }
@@ -280,7 +299,7 @@ fn index_paths(request: Request<'_>, index: &Index) -> Vec<Access> {
     };
     let is_relevant = request.sorts_by(first) || request.constrains(index, 0);
     if is_relevant && request.obstacle(index).is_none() {
-        for variant in 0..if index.is_multikey { MAX_VARIANTS } else { 1 } {
+        for variant in 0..if index.multikey.is_set() { MAX_VARIANTS } else { 1 } {
             let path = request.path(index, variant);
             if (path.bounds.is_empty() && path.order.is_none())
                 || paths.last().is_some_and(|last| last.ranges == path.ranges)
@@ -311,7 +330,7 @@ fn is_optimal(path: &Access, needs_order: bool) -> bool {
 fn undominated(paths: Vec<Access>, needs_order: bool) -> Vec<Access> {
     let dominates = |a: &Access, b: &Access| {
         let is_narrower = match (a.as_index(), b.as_index()) {
-            (Some(a), Some(b)) if !a.index.is_multikey && !b.index.is_multikey => {
+            (Some(a), Some(b)) if [a, b].iter().all(|path| !path.index.multikey.is_set() && !path.is_special()) => {
                 let is_bounded = |n: usize| a.keys()[..a.bounds.len()].iter().any(|key| key.path == b.keys()[n].path);
                 let is_complete = b.index.definition.filter.is_none() && !b.index.definition.sparse;
                 is_complete

@@ -1,7 +1,7 @@
 //! What one index can do for a query: its key ranges, the conditions that remain, and the order that it gives.
 
 use super::access::{IndexAccess, IndexOrder, KeyFilter, KeyRange, KeyTest, MAX_MERGED, Sortedness, Ties, direction};
-use super::bounds::{Bounds, KeyPath, MAX_CONDITIONS};
+use super::bounds::{Bounds, KeyPath, MAX_CONDITIONS, Scope};
 use super::range::Range;
 use crate::document::filter::{Condition, Filter, Test, implies, needs_one_of};
 use crate::document::index_contents::Contents;
@@ -29,6 +29,16 @@ pub(super) struct Request<'a> {
     pub is_limited: bool,
     /// The longest list of values that becomes key ranges.
     pub max_values: usize,
+    /// Whether the path is read in a later state, in which the [`Contents`] of an index may have changed.
+    pub is_for_later: bool,
+}
+
+/// The bounds that are used at one path of an index.
+struct Constraint {
+    bounds: Bounds,
+    scope: Scope,
+    /// The conjuncts that say nothing else.
+    covered: Vec<usize>,
 }
 
 /// The ranges of the first paths, before they are combined.
@@ -43,6 +53,7 @@ impl Request<'_> {
     /// The reason that an index lacks documents that may match, if it does.
     pub fn obstacle(&self, index: &Index) -> Option<&'static str> {
         let definition = &index.definition;
+        let is_scalar = !self.is_for_later && !index.contents.has(Contents::ARRAYS);
         if !index.is_ready || definition.model != self.sort.model() {
             Some("not_ready")
         } else if definition.hidden {
@@ -55,7 +66,7 @@ impl Request<'_> {
             Some("filter_not_implied")
         } else if definition.sparse
             && !definition.keys.is_empty()
-            && !needs_one_of(self.conjuncts, &definition.keys, definition.model)
+            && !needs_one_of(self.conjuncts, &definition.keys, definition.model, is_scalar)
         {
             Some("sparse_would_miss")
         } else {
@@ -74,7 +85,7 @@ impl Request<'_> {
             path: &index.definition.keys[position].path,
             model: self.sort.model(),
             collation: index.definition.collation(),
-            is_multikey: index.is_multikey,
+            is_multikey: index.is_multikey_at(position),
             is_scalar: !index.contents.has(Contents::ARRAYS),
             max_values: if position == 0 { self.max_values } else { self.max_values.min(MAX_LATER_VALUES) },
         }
@@ -86,34 +97,48 @@ impl Request<'_> {
         self.conjuncts.iter().any(|test| path.occurs_in(test))
     }
 
-    /// The wanted values at a path, and the conjuncts that say nothing else. With several keys for each document,
-    /// each condition may be met by another key, so only one of them counts: number `variant`.
-    fn bounds(&self, index: &Index, position: usize, variant: usize) -> Option<(Bounds, Vec<usize>)> {
-        let (path, mut found, mut covered) = (self.key_path(index, position), Vec::new(), Vec::new());
+    /// The wanted values at a path, given the scopes of the bounds at the `earlier` paths.
+    ///
+    /// Outside one `$elemMatch`, each condition on an array may be met by another key. Only one of them counts then:
+    /// that of the earlier path, and among those of one path, number `variant`.
+    fn bounds(&self, index: &Index, position: usize, variant: usize, earlier: &[Scope]) -> Option<Constraint> {
+        let path = self.key_path(index, position);
+        let mut found = Vec::new();
+        let mut covered = Vec::new();
         for (n, test) in self.conjuncts.iter().enumerate() {
             let before = found.len();
-            let is_exact = path.collect(test, &mut |bounds| found.push((bounds, n)));
+            let is_exact = path.collect(test, &mut |bounds, scope| found.push((bounds, scope, n)));
             if found.len() > MAX_CONDITIONS {
                 found.truncate(MAX_CONDITIONS);
                 break;
             }
-            if is_exact && (found.len() == before + 1 || !index.is_multikey) {
+            if is_exact && (found.len() == before + 1 || !path.is_multikey) {
                 covered.push(n);
             }
         }
-        let mut bounds = if index.is_multikey {
-            found.sort_by_key(|(bounds, _)| bounds.breadth());
-            let (bounds, n) = found.into_iter().take(variant + 1).next_back()?;
-            covered.retain(|covered| *covered == n);
-            bounds
-        } else {
-            found.into_iter().map(|(bounds, _)| bounds).reduce(|all, next| all.intersection(&next))?
+
+        let is_in_same_key = |scope: &Scope, other_position: usize, other: &Scope| {
+            index.shared_array(position, other_position).is_none_or(|depth| scope.shares_element(other, depth))
         };
+        if path.is_multikey {
+            found.retain(|(bounds, scope, _)| {
+                earlier.iter().enumerate().all(|(n, other)| is_in_same_key(scope, n, other))
+                    && !(index.definition.omits_elements() && bounds.depend_on_missing(path.model))
+            });
+            found.sort_by_key(|(bounds, ..)| bounds.breadth());
+        }
+
+        let (mut bounds, scope, conjunct) = found.remove(variant.min(found.len().checked_sub(1)?));
+        covered.retain(|n| !path.is_multikey || *n == conjunct);
+        for (other, ..) in found.iter().filter(|(_, other, _)| is_in_same_key(&scope, position, other)) {
+            bounds = bounds.intersection(other);
+        }
+
         if index.definition.unique && path.model.is_json() {
             bounds = bounds.with_missing_as_null();
             covered.retain(|_| bounds.are_exact);
         }
-        Some((bounds, covered))
+        Some(Constraint { bounds, scope, covered })
     }
 
     /// The access path of an index that has no [obstacle](Self::obstacle). It may have neither bounds nor an order.
@@ -123,13 +148,19 @@ impl Request<'_> {
         let (mut is_covered, mut has_order) = (vec![false; self.conjuncts.len()], true);
         // The null key of a unique `json` index also stands for a missing field, which a sort puts first.
         let merges_nulls = index.definition.unique && self.sort.model().is_json();
+        let mut scopes = Vec::new();
         for (position, part) in index.definition.keys.iter().enumerate() {
-            let Some((found, covered)) = self.bounds(index, position, variant) else { continue };
+            let Some(Constraint { bounds: found, scope, covered }) = self.bounds(index, position, variant, &scopes)
+            else {
+                continue;
+            };
             if seek.points.len() == position && seek.extend(&found, part) {
                 has_order &= !merges_nulls || found.are_exact || !found.are_points || !self.sorts_by(part);
                 bounds.push(found.ranges);
-            } else if index.is_multikey {
-                break;
+                scopes.push(scope);
+            } else if index.is_multikey_at(position) {
+                // An ordered scan returns a document at its first key in the ranges, which a filter might reject.
+                continue;
             } else {
                 key_filters.push(KeyFilter { position, test: KeyTest::Within(encoded(&found.ranges, part)) });
             }
@@ -150,6 +181,7 @@ impl Request<'_> {
             equalities,
             ranges,
             key_filters,
+            key_offset: 0,
         }
     }
 
@@ -159,24 +191,23 @@ impl Request<'_> {
 
     /// The regular expressions that can reject an entry without its document.
     fn patterns(&self, index: &Index) -> impl Iterator<Item = KeyFilter> {
-        self.conjuncts.iter().filter(|_| !index.is_multikey && index.definition.collation().is_simple()).filter_map(
-            |test| {
-                let Test::At(path, Condition::Regex(pattern)) = test else { return None };
-                let position = index.definition.keys.iter().position(|part| part.path == *path)?;
-                Some(KeyFilter { position, test: KeyTest::Matches(pattern.clone()) })
-            },
-        )
+        self.conjuncts.iter().filter(|_| index.definition.collation().is_simple()).filter_map(|test| {
+            let Test::At(path, Condition::Regex(pattern)) = test else { return None };
+            let position = index.definition.keys.iter().position(|part| part.path == *path)?;
+            (!index.is_multikey_at(position)).then(|| KeyFilter { position, test: KeyTest::Matches(pattern.clone()) })
+        })
     }
 
     /// The better of two ways to get the order: to read the ranges one after the other, or to merge one stream for
     /// each combination of values.
     fn order(&self, index: &Index, seek: &Seek, ranges: &[KeyRange]) -> Option<IndexOrder> {
-        let (equalities, has_range) = (seek.points.len(), seek.ranges.is_some());
+        let equalities = seek.points.len();
+        let bounded = equalities + usize::from(seek.ranges.is_some());
         let constant = seek.points.iter().take_while(|points| points.len() == 1).count();
-        let single = self.order_after(index, constant, has_range || constant < equalities);
+        let single = self.order_after(index, constant, bounded);
         let sortedness = single.as_ref().map_or(Sortedness::Unsorted, |order| order.ties.sortedness());
         if seek.combinations() <= if self.is_limited { MAX_MERGED } else { MAX_STREAMS }
-            && let Some(merged) = self.order_after(index, equalities, has_range)
+            && let Some(merged) = self.order_after(index, equalities, bounded)
             && merged.ties.sortedness() > sortedness
         {
             let stream = |prefix: Vec<u8>| (prefix.clone(), seek.key_ranges(&[prefix]).0);
@@ -185,14 +216,11 @@ impl Request<'_> {
         single.map(|order| IndexOrder { streams: vec![(seek.prefixes(constant).concat(), ranges.to_vec())], ..order })
     }
 
-    /// The order of entries whose first `constant` values are equal. `is_bounded` is true if only some are read.
-    fn order_after(&self, index: &Index, constant: usize, is_bounded: bool) -> Option<IndexOrder> {
-        // The element by which an array sorts may lie outside the bounds.
-        if index.is_multikey && is_bounded {
-            return None;
-        }
+    /// The order of entries whose first `constant` values are equal. The first `bounded` paths have bounds.
+    fn order_after(&self, index: &Index, constant: usize, bounded: usize) -> Option<IndexOrder> {
         let (fixed, keys) = index.definition.keys.split_at(constant);
-        let is_fixed = |part: &&SortPart| !index.is_multikey && fixed.iter().any(|key| key.path == part.path);
+        let is_fixed =
+            |part: &&SortPart| !index.multikey.covers(&part.path) && fixed.iter().any(|key| key.path == part.path);
         // No path after `_id` matters.
         let wanted = self.sort.parts.iter().take_while(|part| !self.sort.is_id(part)).filter(|part| !is_fixed(part));
         let ids_descend = self.sort.parts.iter().any(|part| self.sort.is_id(part) && part.is_descending);
@@ -203,6 +231,7 @@ impl Request<'_> {
         let pairs = keys.iter().zip(wanted.clone()).filter(|_| *collation == self.sort.collation);
         let sorted =
             pairs.take_while(|(key, part)| key.path == part.path && descends(key) == part.is_descending).count();
+        let sorted = (constant..constant + sorted).take_while(|n| starts_at_sort_value(index, *n, bounded)).count();
         // Under its own collation, a sort that names `_id` has checked that the ids keep their order.
         let has_id_order = collation.is_simple()
             || (*collation == self.sort.collation
@@ -220,6 +249,15 @@ impl Request<'_> {
         let sorted = constant..constant + sorted;
         is_useful.then_some(IndexOrder { direction: direction(is_backward), sorted, ties, streams: Vec::new() })
     }
+}
+
+/// Whether the first key of each document in a scan has, at `position`, the value by which the document sorts. For an
+/// array that is its least or greatest element, which bounds or the other fields of the elements can hide.
+fn starts_at_sort_value(index: &Index, position: usize, bounded: usize) -> bool {
+    !index.is_multikey_at(position)
+        || (position >= bounded
+            && !index.definition.has_unique_elements()
+            && (0..position).all(|earlier| index.shared_array(earlier, position).is_none()))
 }
 
 impl Seek {

@@ -174,7 +174,8 @@ impl<'a> Search<'a> {
             index: access.index.id,
             ranges: ranges.iter().map(|(from, to)| (to_hex(from), to.as_deref().map(to_hex))).collect(),
             is_descending: direction == Order::Descending,
-            is_multikey: access.index.is_multikey,
+            is_multikey: access.index.multikey.is_set(),
+            arrays_at: access.index.multikey.changed_at(),
         };
 
         match &access.order {

@@ -1,6 +1,6 @@
 //! Access paths through wildcard, geospatial and text indexes.
 //!
-//! Each presents its index as a multikey index on the one path that it serves. It then takes part in races, unions and
+//! Each presents its index as an ordinary index on the one path that it serves. It then takes part in races, unions and
 //! reports like any other path.
 
 use std::sync::Arc;
@@ -12,6 +12,7 @@ use crate::document::filter::{Condition, Filter, SearchForm, Test};
 use crate::document::geo::region::Region;
 use crate::document::index_contents::Contents;
 use crate::document::index_key::KEPT;
+use crate::document::multikey::Multikey;
 use crate::document::path::Path;
 use crate::document::sort::SortPart;
 use crate::document::special_index::Layout;
@@ -48,10 +49,10 @@ fn residual(request: Request<'_>, served: Option<usize>) -> Filter {
     Filter::new(Test::All(others.collect()), request.sort.model())
 }
 
-fn as_index_on(index: &Index, path: &Path) -> Index {
+fn as_index_on(index: &Index, path: &Path, multikey: Multikey) -> Index {
     let keys = vec![SortPart { path: path.clone(), is_descending: false }];
     let definition = IndexDefinition { keys, unique: false, ..IndexDefinition::clone(&index.definition) };
-    Index { definition: Arc::new(definition), is_multikey: true, contents: Contents::UNKNOWN, ..index.clone() }
+    Index { definition: Arc::new(definition), multikey, contents: Contents::UNKNOWN, ..index.clone() }
 }
 
 /// A path without an order. `shown` describes its ranges in a report.
@@ -63,13 +64,19 @@ pub fn unordered(
     residual: Filter,
 ) -> IndexAccess {
     let range = |(from, to)| Range { from: Vec::new(), to: None, shown: [format!("[{from}"), format!("{to}]")] };
-    let (index, bounds) = (as_index_on(index, path), vec![shown.into_iter().map(range).collect()]);
-    IndexAccess { index, bounds, equalities: 0, ranges, key_filters: Vec::new(), residual, order: None }
+    let (index, bounds) = (as_index_on(index, path, Multikey::Anywhere), vec![shown.into_iter().map(range).collect()]);
+    IndexAccess { index, bounds, equalities: 0, ranges, key_filters: Vec::new(), residual, order: None, key_offset: 0 }
 }
 
 fn wildcard(request: Request<'_>, index: &Index, layout: &WildcardIndex, path: &Path) -> Option<IndexAccess> {
     let prefix = [layout.partition.of_query(request.conjuncts, true)?, layout.path_key(path)?].concat();
-    let mut access = request.path(&as_index_on(index, path), 0);
+    let multikey = match &index.multikey {
+        Multikey::At(_) if index.multikey.covers(path) => index.multikey.clone(),
+        Multikey::At(_) => Multikey::No,
+        Multikey::No | Multikey::Anywhere => Multikey::Anywhere,
+    };
+    let mut access = request.path(&as_index_on(index, path, multikey), 0);
+
     let start = |kind| vec![order_key::first_byte(kind, index.definition.model)];
     let (numbers, objects, after_arrays) =
         (start(Kind::Number), start(Kind::Object), after_prefix(&start(Kind::Array))?);
@@ -81,7 +88,13 @@ fn wildcard(request: Request<'_>, index: &Index, layout: &WildcardIndex, path: &
             return None;
         }
     }
-    Some(IndexAccess { order: None, ..access })
+
+    let mut order = access.order.take().filter(|_| !access.index.multikey.is_set());
+    for (constant, ranges) in order.iter_mut().flat_map(|order| &mut order.streams) {
+        let ends = ranges.iter_mut().flat_map(|(from, to)| std::iter::once(from).chain(to));
+        ends.chain([constant]).for_each(|key| *key = [&prefix[..], key].concat());
+    }
+    Some(IndexAccess { order, key_offset: prefix.len(), ..access })
 }
 
 fn region(condition: &Condition) -> Option<&Arc<Region>> {

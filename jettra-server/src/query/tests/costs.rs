@@ -43,7 +43,7 @@ const CASES: &str = r#"
     1 1000 0 {"$match":{"tenant":1,"status":"done"}},{"$group":{"_id":1,"n":{"$sum":1}}}
     1 4000 0 {"$match":{"tags":"common"}},{"$count":"n"}
     1 0 0 {"$count":"n"}
-    3 40 0 {"$group":{"_id":"$status"}}
+    3 20 0 {"$group":{"_id":"$status"}}
     3 1000 0 {"$match":{"tenant":0}},{"$sortByCount":"$status"}
     3 50 3 {"$match":{"tenant":0}},{"$sort":{"status":-1,"at":-1}},{"$group":{"_id":"$status","last":{"$first":"$number"}}}
 "#;
@@ -59,10 +59,15 @@ fn order(n: usize) -> String {
 
 #[test]
 fn a_query_examines_little_more_than_it_needs() {
-    let (orders, mut failures) = (Vec::from_iter((0..4_000).map(order)), Vec::new());
+    check(&Vec::from_iter((0..4_000).map(order)), &ORDER_INDEXES, CASES);
+}
+
+/// Runs cases in the format of [`CASES`] in both value models.
+pub(super) fn check(documents: &[String], indexes: &[&str], cases: &str) {
+    let mut failures = Vec::new();
     for model in [ValueModel::Json, ValueModel::Bson] {
-        let database = Arc::new(Memory::in_model(model, &orders, &ORDER_INDEXES)).database();
-        for case in CASES.trim().lines().map(str::trim) {
+        let database = Arc::new(Memory::in_model(model, documents, indexes)).database();
+        for case in cases.trim().lines().map(str::trim) {
             let words: Vec<_> = case.splitn(4, ' ').collect();
             let [rows, keys, documents] = [0, 1, 2].map(|n| words[n].parse::<u64>().unwrap());
             let plan = Plan::aggregate("c", Pipeline::parse(format!("[{}]", words[3]).as_bytes(), model).unwrap());

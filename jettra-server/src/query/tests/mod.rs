@@ -1,5 +1,6 @@
 //! Queries over documents in memory, beside a model that looks at every document.
 
+mod arrays;
 mod costs;
 mod plans;
 mod search;
@@ -19,8 +20,10 @@ use crate::document::ValueModel;
 use crate::document::filter::Filter;
 use crate::document::index::IndexDefinition;
 use crate::document::index_contents::Contents;
+use crate::document::multikey::Multikey;
 use crate::document::sort::Sort;
 use crate::error::Result;
+use crate::feature::LEVEL;
 use crate::storage::Order;
 
 /// A collection at one revision.
@@ -42,6 +45,7 @@ impl Memory {
         let definitions: Vec<_> = indexes
             .iter()
             .map(|index| IndexDefinition::asked(model.value(index.as_bytes())).unwrap().unwrap())
+            .map(|index| IndexDefinition { key_version: index.newest_key_version(LEVEL), ..index })
             .collect();
         // A document that an index rejects is not written.
         let is_taken =
@@ -55,15 +59,16 @@ impl Memory {
             memory.documents.insert(id.unwrap().into(), body.into());
         }
         for (id, definition) in (0..).zip(definitions) {
-            let (mut is_multikey, mut contents, entries) =
-                (false, Contents::NONE, memory.entries.entry(id).or_default());
+            let mut multikey = Multikey::initial(&definition, LEVEL);
+            let mut contents = Contents::NONE;
+            let entries = memory.entries.entry(id).or_default();
             for (name, body) in &memory.documents {
                 let keys = definition.keys_of(body).unwrap();
-                is_multikey |= keys.len() > 1;
+                multikey.record(&definition, body, keys.len(), LEVEL, 0);
                 contents = contents.with(&definition.keys, model.value(body));
                 entries.extend(keys.into_iter().map(|key| (key, name.clone())));
             }
-            memory.indexes.push(Index { id, definition: definition.into(), is_ready: true, is_multikey, contents });
+            memory.indexes.push(Index { id, definition: definition.into(), is_ready: true, multikey, contents });
         }
         memory
     }

@@ -112,7 +112,7 @@ impl Collections for Plain {
     }
 }
 
-fn check(memory: &Arc<Memory>, plan: &Plan) -> std::result::Result<(), TestCaseError> {
+pub(super) fn check(memory: &Arc<Memory>, plan: &Plan) -> std::result::Result<(), TestCaseError> {
     let run = |plan: &Plan, collections: Arc<dyn Collections>| {
         run_as_written(plan.clone(), &Executor::new(collections, Budget::standalone(|| Ok(())))).unwrap()
     };

@@ -7,8 +7,8 @@ use bytes::Bytes;
 
 use super::writer::{MAX_STEP, Writer};
 use crate::document::compose::MergedObject;
+use crate::document::duplicate_key::duplicate_key;
 use crate::document::filter::{self, Operand, Test};
-use crate::document::index::duplicate_key;
 use crate::document::path::Path;
 use crate::document::place::quoted;
 use crate::document::sort::SortPart;

@@ -110,7 +110,10 @@ fn add_documents(
         }
     }
     let mut clashes: Vec<String> = Vec::new();
-    let (mut most, mut indexed, mut entry_bytes, mut contents) = (0, 0, 0, index.contents);
+    let mut indexed = 0;
+    let mut entry_bytes = 0;
+    let mut contents = index.contents;
+    let mut multikey = index.multikey.clone();
     for (id, envelope) in documents {
         indexed += 1;
         let Some(body) = envelope.body() else { continue };
@@ -121,7 +124,7 @@ fn add_documents(
                 return fail_at(stage, index, why, id);
             }
         };
-        most = most.max(keys.len());
+        multikey.record(&index.definition, body, keys.len(), stage.core.feature_level, stage.rev);
         contents = contents.map(|contents| contents.with(&index.definition.keys, model.value(body)));
         // A document that was written since the index was created may have its entries already.
         let is_new = envelope.rev < index.made_at();
@@ -156,8 +159,7 @@ fn add_documents(
         Some(after) => IndexState::Building { after, looked_at: looked_at + indexed },
         None => IndexState::Ready,
     };
-    let is_multikey = index.is_multikey || most > 1;
-    set(stage, Index { state, is_multikey, contents, ..index.clone() })
+    set(stage, Index { state, multikey, contents, ..index.clone() })
 }
 
 /// Ends a build at a document that the index cannot hold.

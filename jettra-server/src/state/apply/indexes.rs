@@ -4,10 +4,12 @@ use std::sync::Arc;
 
 use super::namespaces::{collection_for_writing, next_id, save_doc};
 use super::{rules, size_limits};
+use crate::document::duplicate_key::unique_violation;
 use crate::document::extended::id::for_client;
-use crate::document::index::unique_violation;
 use crate::document::index_contents::Contents;
 use crate::document::index_fault::IndexFault;
+use crate::document::index_key::difference;
+use crate::document::multikey::Multikey;
 use crate::document::names::{shown, shown_in};
 use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
@@ -98,7 +100,7 @@ pub(super) fn create(
         contents,
         definition: Arc::new(definition.clone()),
         state,
-        is_multikey: false,
+        multikey: Multikey::initial(definition, stage.core.feature_level),
         due,
         backfill: None,
     };
@@ -275,22 +277,15 @@ fn update_keys(
     write: usize,
     claims: &mut UniqueClaims,
 ) -> Result<()> {
-    let [old, new] = versions;
-    let keys = |document: Option<&[u8]>| {
-        document.map_or(Ok(Vec::new()), |document| index.definition.keys_at(document, stage.core.feature_level))
-    };
-    // A document that cannot be indexed has no entries.
-    let before = keys(old).unwrap_or_default();
-    let after = keys(new)?;
-    new.map_or(Ok(()), |document| record_document(stage, index, document, after.len()))?;
+    let [before, after] = keys_to_compare(stage, index, id, versions)?;
 
-    for key in before.iter().filter(|key| after.binary_search(key).is_err()) {
+    for key in difference(&before, &after) {
         claims.entry_bytes += ENTRY_OVERHEAD + key.len() + id.len();
         stage.budget.charge(ENTRY_STEPS)?;
         stage.leave(index.id, key, id)?;
     }
 
-    for key in after.iter().filter(|key| before.binary_search(key).is_err()) {
+    for key in difference(&after, &before) {
         claims.entry_bytes += ENTRY_OVERHEAD + key.len() + id.len();
         claims.check_bytes(stage)?;
         stage.budget.charge(ENTRY_STEPS)?;
@@ -300,6 +295,36 @@ fn update_keys(
         }
     }
     Ok(())
+}
+
+/// The sorted keys of both versions of a document, possibly without some that both have. Records the new version.
+fn keys_to_compare(
+    stage: &mut Stage<'_>,
+    index: &Index,
+    id: &str,
+    versions: [Option<&[u8]>; 2],
+) -> Result<[Vec<Vec<u8>>; 2]> {
+    let level = stage.core.feature_level;
+    if let [Some(old), Some(new)] = versions
+        && let Some(contents) = index.contents.filter(|_| index.is_ready())
+        && let Some(appended) = index.definition.appended_keys(old, new, contents, &index.multikey, level)
+    {
+        let mut existing = Vec::new();
+        for key in &appended {
+            if has_live_entry(stage, index, key, id)? {
+                existing.push(key.clone());
+            }
+        }
+        return Ok([existing, appended]);
+    }
+
+    let [old, new] = versions;
+    let keys = |document: Option<&[u8]>| document.map_or(Ok(Vec::new()), |body| index.definition.keys_at(body, level));
+    // A document that cannot be indexed has no entries.
+    let before = keys(old).unwrap_or_default();
+    let after = keys(new)?;
+    new.map_or(Ok(()), |document| record_document(stage, index, document, after.len()))?;
+    Ok([before, after])
 }
 
 /// Moves the expiry entry of a document. The old entry may have been written before [`feature::DATES`], so it is looked
@@ -352,13 +377,15 @@ pub(super) fn correct_legacy_expiry(
 /// Records what the planner must know about a document that has `keys` keys in an index.
 fn record_document(stage: &mut Stage<'_>, index: &Index, document: &[u8], keys: usize) -> Result<()> {
     let Some(known) = stage.core.catalog.index(index.collection, index.id) else { return Ok(()) };
+    let mut multikey = known.multikey.clone();
+    multikey.record(&known.definition, document, keys, stage.core.feature_level, stage.rev);
+
     let document = known.definition.model.value(document);
     let contents = known.contents.map(|contents| contents.with(&known.definition.keys, document));
-    let is_multikey = known.is_multikey || keys > 1;
-    if (is_multikey, contents) == (known.is_multikey, known.contents) {
+    if multikey == known.multikey && contents == known.contents {
         return Ok(());
     }
-    let changed = Index { is_multikey, contents, ..Index::clone(known) };
+    let changed = Index { multikey, contents, ..Index::clone(known) };
     set(stage, changed)
 }
 
@@ -391,7 +418,8 @@ impl UniqueClaims {
                 continue;
             }
             let body = stage.live(index.collection, &id)?.and_then(Envelope::into_body);
-            let error = unique_violation(&index.definition, &id, &other, body.as_deref());
+            let key = (stage.core.feature_level >= feature::DUPLICATE_ELEMENTS).then_some(&key[..]);
+            let error = unique_violation(&index.definition, &id, &other, body.as_deref(), key);
             return Err(if is_batch { error.with_operation(write as u64) } else { error }.into());
         }
         Ok(())

@@ -99,6 +99,9 @@ pub enum Access {
         is_descending: bool,
         /// Whether the ranges were planned for documents with several keys.
         is_multikey: bool,
+        /// The revision of the index's array paths, if the plan relies on them.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        arrays_at: Option<u64>,
     },
     /// All documents in the order of their ids. The command is declined if the collection is large or capped.
     Scan,

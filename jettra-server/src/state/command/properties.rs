@@ -7,6 +7,7 @@ use super::collection::CollectionAction;
 use super::op::Op;
 use super::write::{Action, Write};
 use crate::document::ValueModel;
+use crate::document::index_key::KeyVersion;
 use crate::document::names::MAX_DOCUMENT_ID;
 use crate::document::{CollectionName, DatabaseName, DocumentId, Filter};
 use crate::feature;
@@ -120,6 +121,9 @@ impl Op {
             Op::Amend { search: Some(search), .. } if search.environment.is_some() => return feature::EXTENDED_MODIFY,
             Op::Commit { reads, .. } if reads.iter().any(|read| read.seen.has_observations()) => {
                 return feature::OBSERVED_READS;
+            }
+            Op::CreateIndex { definition, .. } if definition.key_version == KeyVersion::PerElement => {
+                return feature::ELEMENT_KEYS;
             }
             Op::UnorderedBatch(_) => return feature::UNORDERED_BATCHES,
             _ if self.has_long_id() => return feature::LONG_IDS,

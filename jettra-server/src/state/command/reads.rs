@@ -30,7 +30,7 @@ pub struct Seen {
     /// Index ids with ranges of hexadecimal keys.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub keys: Vec<(u64, Range<String>)>,
-    /// Indexes, by number, whose ranges cover a query only while no document has several keys in them.
+    /// Indexes, by number, whose ranges cover a query only while no further path of theirs becomes multikey.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub single_key: Vec<u64>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]

@@ -270,6 +270,7 @@ fn commands() -> Vec<Command> {
                     ranges: vec![("10".into(), None)],
                     is_descending: true,
                     is_multikey: false,
+                    arrays_at: None,
                 },
                 update: None,
                 upsert_id: None,

@@ -17,6 +17,7 @@ use super::{staging_name, system};
 use crate::document::Collation;
 use crate::document::ValueModel;
 use crate::document::index_contents::Contents;
+use crate::document::multikey::{ArrayPaths, Multikey};
 use crate::document::names::SYSTEM_DATABASE;
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName};
@@ -106,6 +107,8 @@ pub enum CatalogDoc {
         progress: IndexState,
         multikey: bool,
         #[serde(default, skip_serializing_if = "Option::is_none")]
+        arrays: Option<ArrayPaths>,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
         contents: Option<Contents>,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         due: Option<String>,
@@ -156,7 +159,8 @@ impl Catalog {
                     let (collection, stored) = options_of_doc(id, &collection, model, &options, validator_level)?;
                     catalog.set_options(collection, stored);
                 }
-                CatalogDoc::Index { collection, definition, progress, multikey, contents, due, backfill } => {
+                CatalogDoc::Index { collection, definition, progress, multikey, arrays, contents, due, backfill } => {
+                    let multikey = Multikey::of_stored(multikey, arrays);
                     let id = CollectionId(id);
                     let index =
                         Index::of_doc(id, &collection, &definition, progress, multikey, contents, due.as_deref())?;

@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::{CatalogDoc, Halt, id_text, made_at, parse_id};
 use crate::document::IndexDefinition;
 use crate::document::index_contents::Contents;
+use crate::document::multikey::Multikey;
 use crate::storage::keys::CollectionId;
 
 #[derive(Debug, Clone)]
@@ -21,8 +22,7 @@ pub struct Index {
     pub collection: CollectionId,
     pub definition: Arc<IndexDefinition>,
     pub state: IndexState,
-    /// Whether a document has had several keys in it.
-    pub is_multikey: bool,
+    pub multikey: Multikey,
     /// The values that any document has had at its paths; `None` if it predates [`crate::feature::INDEX_CONTENTS`].
     pub contents: Option<Contents>,
     /// For a TTL index, the id of its expiry index, which orders documents by their deadline.
@@ -74,7 +74,8 @@ impl Index {
             // Stored as text to preserve the exact spelling of numbers.
             definition: String::from_utf8_lossy(&self.definition.to_json()).into_owned(),
             progress: self.state.clone(),
-            multikey: self.is_multikey,
+            multikey: self.multikey.is_set(),
+            arrays: self.multikey.arrays().cloned(),
             contents: self.contents,
             due: self.due.map(|due| id_text(due.0)),
             backfill: self.backfill.clone(),
@@ -87,7 +88,7 @@ impl Index {
         collection: &str,
         definition: &str,
         state: IndexState,
-        is_multikey: bool,
+        multikey: Multikey,
         contents: Option<Contents>,
         due: Option<&str>,
     ) -> Result<Index, Halt> {
@@ -100,7 +101,7 @@ impl Index {
             collection: number(collection)?,
             definition: Arc::new(definition),
             state,
-            is_multikey,
+            multikey,
             contents,
             due,
             backfill: None,

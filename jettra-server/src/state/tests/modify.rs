@@ -39,7 +39,13 @@ fn queue(priorities: &[u64], is_descending: bool) -> (Replica, Modify) {
         replica.save("db", "c", &n.to_string(), &format!(r#"{{"p":{priority}}}"#));
     }
     let index = replica.state.indexes(&database("db"), &collection("c"))[0].0.id.0;
-    let access = Access::Index { index, ranges: vec![(String::new(), None)], is_descending, is_multikey: false };
+    let access = Access::Index {
+        index,
+        ranges: vec![(String::new(), None)],
+        is_descending,
+        is_multikey: false,
+        arrays_at: None,
+    };
     (replica, modify(r#"{"p":{"$gte":0}}"#, access, r#"{"$unset":{"p":1}}"#))
 }
 

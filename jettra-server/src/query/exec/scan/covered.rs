@@ -11,7 +11,6 @@ use crate::document::compose::ObjectWriter;
 use crate::document::extended::id;
 use crate::document::index_contents::Contents;
 use crate::document::index_key::KEPT;
-use crate::document::key_parts;
 use crate::document::path::Path;
 use crate::document::value::Kind;
 use crate::error::Result;
@@ -49,7 +48,7 @@ fn write_field(object: &mut ObjectWriter<'_>, access: &IndexAccess, key: &[u8], 
     if key.len() >= KEPT || path.names().len() > 1 || access.index.contents.has(Contents::VARIANTS) {
         return None;
     }
-    let json = key_parts::last_of(key, &access.keys()[..=position], access.index.definition.model)?.to_json()?;
+    let json = access.key_part(key, position + 1)?.to_json()?;
     object.key(path.text()).extend(json);
     Some(())
 }
@@ -97,7 +96,7 @@ impl Runs {
                 !index.contents.has(Contents::ARRAYS) && (is_by_id || (is_ordered && !is_counted))
             }
             // The other elements of a matching array lie outside the bounds.
-            _ => is_by_id && (!index.is_multikey || access.bounds.is_empty()),
+            _ => is_by_id && (!index.is_multikey_at(last) || access.bounds.is_empty()),
         };
         let has_no_gap = (access.equalities..last).all(|position| positions.contains(&position));
         (is_allowed && has_no_gap).then(|| Runs { access: access.into(), positions })

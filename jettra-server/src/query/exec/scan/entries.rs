@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::reader::{Hit, Pending, Reader, SEEK_COST};
 use crate::document::index_key::KEPT;
-use crate::document::key_parts::{self, KeyPart};
+use crate::document::key_parts::KeyPart;
 use crate::document::special_index::geo::GeoIndex;
 use crate::document::value::Kind;
 use crate::error::Result;
@@ -134,11 +134,7 @@ impl Entries {
 
     /// The value at a position of a key; `None` if it may be truncated.
     pub fn part<'k>(&self, key: &'k [u8], position: usize) -> Option<KeyPart<'k>> {
-        key_parts::last_of(
-            &key[..key.len().min(KEPT - 1)],
-            &self.access.keys()[..=position],
-            self.reader.scan.sort.model(),
-        )
+        self.access.key_part(&key[..key.len().min(KEPT - 1)], position + 1)
     }
 
     fn accepts(&mut self, key: &[u8]) -> Result<bool> {

@@ -176,7 +176,7 @@ pub(in crate::query) fn force(
 fn hits(reader: Arc<Reader>, path: &Access) -> Result<Items<Hit>> {
     let is_any_order = reader.scan.demand == Demand::Count && (path.is_covered() || reader.scan.limit.is_some());
     match path {
-        Access::Index(access) if is_any_order && !access.index.is_multikey => {
+        Access::Index(access) if is_any_order && !access.index.multikey.is_set() => {
             let mut entries = Entries::all(&reader, access);
             Ok(reader.verified(items(move || entries.next_hit()), path))
         }

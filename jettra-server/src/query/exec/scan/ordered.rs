@@ -87,8 +87,8 @@ fn sort_key_of_entry(reader: &Reader, access: &IndexAccess, hit: &Hit) -> Option
     {
         return None;
     }
-    let end_of = |parts: usize| key_parts::last_of(&hit.key, &access.keys()[..parts], model).map(|part| part.end());
-    let mut key = hit.key[end_of(order.sorted.start).unwrap_or(0)..end_of(order.sorted.end)?].to_vec();
+    let end_of = |parts: usize| access.key_part(&hit.key, parts).map(|part| part.end());
+    let mut key = hit.key[end_of(order.sorted.start).unwrap_or(access.key_offset)..end_of(order.sorted.end)?].to_vec();
     if order.direction == Order::Descending {
         order_key::complement(&mut key);
     }
@@ -120,8 +120,8 @@ impl Stream {
             let key = [prefix.as_slice(), &values].concat();
             entries.seek_to(&key[..key.len().min(KEPT)]);
         }
-        let has_repeats =
-            access.index.is_multikey && (order.sorted.start < access.keys().len() || prefix.len() >= KEPT);
+        let constant = if prefix.len() < KEPT { order.sorted.start } else { 0 };
+        let has_repeats = (constant..access.keys().len()).any(|position| access.index.is_multikey_at(position));
         let repeats = has_repeats.then(|| Repeats {
             ranges: ranges.clone(),
             first_keys: HashMap::new(),
@@ -257,7 +257,10 @@ impl Repeats {
         }
         let Some(body) = reader.fetch(hit)? else { return Ok(false) };
         let mut keys = access.index.definition.keys_of(body)?;
-        keys.retain(|key| self.ranges.iter().any(|(from, to)| key >= from && to.as_ref().is_none_or(|to| key < to)));
+        keys.retain(|key| {
+            let begun = &self.ranges[..self.ranges.partition_point(|(from, _)| from <= key)];
+            begun.last().is_some_and(|(_, to)| to.as_ref().is_none_or(|to| key < to))
+        });
         let first = if access.direction() == Order::Ascending { keys.first() } else { keys.last() };
         let Some(first) = first else { return Ok(false) };
         let bytes = hit.id.len() + first.len() + REMEMBERED_BYTES;

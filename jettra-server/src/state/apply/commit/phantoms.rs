@@ -16,7 +16,7 @@ use crate::storage::keys::CollectionId;
 
 pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), AnswerOrHalt> {
     for read in reads {
-        still_single_key(stage, read)?;
+        no_new_arrays(stage, since, read)?;
         same_count(stage, read)?;
     }
     check_scans(stage, since, reads)
@@ -31,15 +31,17 @@ fn same_count(stage: &Stage<'_>, read: &Reads) -> Result<(), AnswerOrHalt> {
     }
 }
 
-/// No index that a query plan assumed to be single-key has become multikey: a document with an array can match the query
+/// No path that a query plan assumed to be single-key has become multikey: a document with an array can match the query
 /// without having a key in the ranges that were read.
-fn still_single_key(stage: &Stage<'_>, read: &Reads) -> Result<(), AnswerOrHalt> {
+fn no_new_arrays(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), AnswerOrHalt> {
     let Some(collection) = collection(stage, read) else { return Ok(()) };
     if stage.core.feature_level < feature::MULTIKEY_CONFLICTS || stage.stats(collection).mark() == read.seen.mark {
         return Ok(());
     }
     let is_single_key = |number: &u64| {
-        stage.core.catalog.index(collection, CollectionId(*number)).is_some_and(|index| !index.is_multikey)
+        stage.core.catalog.index(collection, CollectionId(*number)).is_some_and(|index| {
+            !index.multikey.is_set() || index.multikey.changed_at().is_some_and(|rev| rev <= since)
+        })
     };
     if read.seen.single_key.iter().all(is_single_key) { Ok(()) } else { Err(range_conflict(stage, read, stage.rev)) }
 }

@@ -9,7 +9,7 @@ mod search;
 use bytes::Bytes;
 
 use super::documents;
-use crate::document::index::duplicate_id;
+use crate::document::duplicate_key::duplicate_id;
 use crate::document::names::shown_in;
 use crate::document::size::{self, BsonSize, bson_bytes_over};
 use crate::document::steps::StepBudget;

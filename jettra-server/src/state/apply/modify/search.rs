@@ -99,19 +99,20 @@ impl Search<'_> {
 
     /// Passes the matches of a stream to the visitor, and returns whether the visitor ended it.
     fn visit(&self, stage: &mut Stage<'_>, stream: &Access, visitor: Visitor<'_>) -> Result<bool> {
-        let (index, ranges, is_descending, is_multikey) = match stream {
+        let (index, ranges, is_descending) = match stream {
             Access::Id(id) => return self.by_id(stage, id)?.map_or(Ok(false), visitor),
             Access::Scan => return self.scan(stage, visitor),
-            Access::Index { index, ranges, is_descending, is_multikey } => {
-                (CollectionId(*index), ranges, *is_descending, *is_multikey)
+            Access::Index { index, ranges, is_descending, is_multikey, arrays_at } => {
+                let index = CollectionId(*index);
+                let stored = self.collection.and_then(|collection| stage.core.catalog.index(collection, index));
+                let multikey = &stored.filter(|index| index.is_ready()).ok_or_else(declined)?.multikey;
+                if multikey.is_set() != *is_multikey || multikey.changed_at() != *arrays_at {
+                    return Err(declined().into());
+                }
+                (index, ranges, *is_descending)
             }
             _ => return Err(declined().into()),
         };
-
-        let stored = self.collection.and_then(|collection| stage.core.catalog.index(collection, index));
-        if !stored.is_some_and(|index| index.is_ready() && index.is_multikey == is_multikey) {
-            return Err(declined().into());
-        }
 
         for n in 0..ranges.len() {
             let range = &ranges[if is_descending { ranges.len() - 1 - n } else { n }];

@@ -52,7 +52,7 @@ pub(super) fn candidates(reader: &Arc<Reader>, near: &Near) -> Result<Candidates
         prefix,
         near: near.clone(),
         queue: BinaryHeap::new(),
-        returned: (index.is_multikey || reader.source.unrecorded().is_some()).then(HashSet::new),
+        returned: (index.multikey.is_set() || reader.source.unrecorded().is_some()).then(HashSet::new),
         dense_levels: (reader.source.about() / CELL_ENTRIES as u64).max(1).ilog(4),
         memory: reader.budget.reservation(Consumer::Named("the search for the nearest points")),
     };
