@@ -2,6 +2,7 @@
 
 pub mod grid;
 pub mod near;
+mod outline;
 pub mod region;
 mod sphere;
 

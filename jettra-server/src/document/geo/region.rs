@@ -5,6 +5,7 @@ use std::f64::consts::{PI, TAU};
 use geo::{BoundingRect, Intersects, Polygon, Rect};
 
 use super::grid::Grid;
+use super::outline::Outline;
 use super::sphere::{self, Vector};
 use super::{Point, earth_point, flat_distance, float, pair, stored_point};
 use crate::document::place::quoted;
@@ -41,9 +42,9 @@ enum Form {
 #[derive(Debug, Default)]
 struct Geometry {
     /// The outer ring of each polygon, and then its holes.
-    polygons: Vec<Vec<Vec<Vector>>>,
+    polygons: Vec<Vec<Outline>>,
     /// A point is a line from itself to itself.
-    lines: Vec<Vec<Vector>>,
+    lines: Vec<Outline>,
     is_oriented: bool,
     vertices: usize,
 }
@@ -166,7 +167,7 @@ impl Geometry {
             }
             _ => return Err(Error::bad_request(format!("unknown GeoJSON type {}", quoted(kind)))),
         };
-        self.lines.push(line);
+        self.lines.push(Outline::new(line));
         Ok(())
     }
 
@@ -178,7 +179,7 @@ impl Geometry {
         positions.iter().map(|position| earth_point(*position).map(Vector::of)).collect()
     }
 
-    fn ring(&mut self, json: Value<'_>) -> Result<Vec<Vector>> {
+    fn ring(&mut self, json: Value<'_>) -> Result<Outline> {
         let mut ring = self.line(&list(json)?)?;
         ring.dedup();
         let problem = if ring.first() != ring.last() {
@@ -188,30 +189,31 @@ impl Geometry {
         } else if sphere::crosses_itself(&ring) {
             "crosses itself"
         } else {
-            return Ok(ring);
+            return Ok(Outline::new(ring));
         };
         Err(Error::bad_request(format!("the ring {} {problem}", quoted(json))))
     }
 
-    fn outlines(&self) -> impl Iterator<Item = &Vec<Vector>> {
+    fn outlines(&self) -> impl Iterator<Item = &Outline> {
         self.polygons.iter().flatten().chain(&self.lines)
     }
 
     fn contains(&self, point: Vector) -> bool {
-        let in_smaller_side = |ring: &Vec<Vector>| point.opposite_area(ring).abs() > TAU;
-        let is_inside = |(outer, holes): (&Vec<Vector>, &[Vec<Vector>])| {
-            let in_outer = if self.is_oriented { point.opposite_area(outer) < 0.0 } else { in_smaller_side(outer) };
+        let in_smaller_side = |ring: &Outline| ring.opposite_area(point).abs() > TAU;
+        let is_inside = |(outer, holes): (&Outline, &[Outline])| {
+            let in_outer = if self.is_oriented { outer.opposite_area(point) < 0.0 } else { in_smaller_side(outer) };
             in_outer && !holes.iter().any(in_smaller_side)
         };
         self.polygons.iter().filter_map(|rings| rings.split_first()).any(is_inside)
-            || self.outlines().any(|line| point.is_on(line))
+            || self.outlines().any(|line| line.touches(point))
     }
 
     /// A cap that is smaller than a hemisphere contains the edges between its points.
     fn bounds(&self) -> Vec<Rect> {
-        let center = Vector::mean(self.outlines().flatten());
+        let vertices = || self.outlines().flat_map(|line| &line.vertices);
+        let center = Vector::mean(vertices());
         let axis = Vector::of(center);
-        let angle = self.outlines().flatten().map(|vertex| axis.angle(*vertex)).fold(0.0, f64::max);
+        let angle = vertices().map(|vertex| axis.angle(*vertex)).fold(0.0, f64::max);
         let is_enclosed = angle < 1.5 && !self.contains(Vector::of(sphere::antipode(center)));
         sphere::cap_bounds(center, if is_enclosed { angle } else { PI })
     }

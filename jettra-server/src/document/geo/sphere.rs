@@ -43,6 +43,11 @@ impl Vector {
         self.dot(self).sqrt()
     }
 
+    /// The square of the straight distance.
+    pub fn squared_chord(self, other: Vector) -> f64 {
+        self.minus(other).dot(self.minus(other))
+    }
+
     pub fn angle(self, other: Vector) -> f64 {
         libm::atan2(self.cross(other).length(), self.dot(other))
     }
