@@ -116,6 +116,8 @@ pub const LOOP_INVARIANTS: u64 = 10;
 pub const NUMERIC_FIELD_ORDER: u64 = 10;
 /// From this level on, replicated patterns in a `bson` database may use the syntax of `json` that is invalid in PCRE.
 pub const PATTERN_EXTENSIONS: u64 = 10;
+/// From this level on, the patterns of a validator may repeat large classes, as `\p{L}{1,100}` does.
+pub const LARGE_PATTERNS: u64 = 10;
 /// From this level on, there is a recovery window, previous versions are deltas, and tombstones move to the history.
 pub const HISTORY: u64 = 9;
 /// From this level on, the history of the catalog outlasts the recovery window, and the steps of a bulk write count as

@@ -17,6 +17,8 @@ pub(crate) struct ParseLimits {
     pub pattern_bytes: usize,
     /// The sizes with which compiling a pattern is tried, since the library does not report the size that it needs.
     pub compiled_pattern_bytes: &'static [usize],
+    /// The sizes that are tried over a reduced alphabet, from [`crate::feature::LARGE_PATTERNS`] on.
+    pub reduced_pattern_bytes: &'static [usize],
     pub total_compiled_bytes: usize,
     /// Whether a match may be limited by time instead of by a count, and a pattern may be computed.
     pub has_local_patterns: bool,
@@ -40,6 +42,7 @@ impl ParseLimits {
         total_parts: 2_200_000,
         pattern_bytes: 32 << 10,
         compiled_pattern_bytes: &[4 << 10, 32 << 10, 256 << 10, 1 << 20, 4 << 20, 16 << 20],
+        reduced_pattern_bytes: Self::REPLICATED.reduced_pattern_bytes,
         total_compiled_bytes: 32 << 20,
         has_local_patterns: true,
         position_bytes: 512,
@@ -56,6 +59,7 @@ impl ParseLimits {
         total_parts: usize::MAX,
         pattern_bytes: 4 << 10,
         compiled_pattern_bytes: &[4 << 10, 32 << 10, 256 << 10, 1 << 20],
+        reduced_pattern_bytes: &[64 << 10, 256 << 10, 1 << 20, 2 << 20, 4 << 20, 8 << 20],
         total_compiled_bytes: 16 << 20,
         has_local_patterns: false,
         position_bytes: usize::MAX,
@@ -71,6 +75,7 @@ impl ParseLimits {
         expression_bytes: 256 << 10,
         total_parts: 100_000,
         compiled_pattern_bytes: &[4 << 10, 32 << 10],
+        reduced_pattern_bytes: &[],
         total_compiled_bytes: 128 << 10,
         position_bytes: 512,
         ..Self::REPLICATED

@@ -50,6 +50,11 @@ impl RegexCost {
         RegexCost { backtracking: 1, ..RegexCost::default() }
     }
 
+    /// The cost of converting a text to a reduced alphabet.
+    pub fn conversion() -> RegexCost {
+        RegexCost { unbounded: 4, ..RegexCost::default() }
+    }
+
     /// The cost of matching both.
     pub fn and(self, other: RegexCost) -> RegexCost {
         self.combine(other, u64::saturating_add)

@@ -5,31 +5,36 @@
 //! In a `json` database a pattern has the meaning of the `regex` crate, and in a `bson` database that of PCRE2:
 //! - `syntax`, `classes`: from PCRE's syntax to a tree; `translate`: from the tree to the syntax of a matcher
 //! - `linear`: the matcher for most patterns; `backtracking`: the one for the rest
+//! - `compile`: the choice of a matcher; `alphabet`: smaller matchers for large classes
 
+mod alphabet;
 mod backtracking;
 mod classes;
+mod compile;
 mod linear;
 mod syntax;
 #[cfg(test)]
 mod tests;
 mod translate;
 
+use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
 
-use regex::{Regex, RegexBuilder};
+use regex::Regex;
 
+use self::alphabet::Alphabet;
 use self::backtracking::Backtracking;
+use self::compile::Compiled;
 use self::linear::Linear;
-use self::translate::Translation;
 use super::model::caused_by;
 use super::names::{shown, shown_in};
 use super::place::Place;
 use super::regex_cost::RegexCost;
+use super::steps::MAX_STEPS;
 use super::unicode;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
-use crate::feature;
 
 /// The byte ranges of a match and of its capturing groups.
 pub(crate) type Groups = Vec<Option<Range<usize>>>;
@@ -44,12 +49,21 @@ enum Matcher {
     Backtracking(Arc<Backtracking>),
 }
 
+/// The alphabet of a matcher that reads a converted text.
+#[derive(Debug)]
+struct Reduction {
+    alphabet: Alphabet,
+    /// The cost of the conversion and the match.
+    cost: RegexCost,
+}
+
 /// A regular expression, as it was written and ready for use.
 #[derive(Debug, Clone)]
 pub(crate) struct Pattern {
     pub text: Box<str>,
     pub options: Box<str>,
     matcher: Matcher,
+    reduction: Option<Arc<Reduction>>,
     prefix: Box<str>,
     /// How much it takes once it is compiled, in bytes, about.
     pub bytes: usize,
@@ -70,8 +84,9 @@ impl Pattern {
     /// # Errors
     /// `too_large` where that could take minutes: there is no stopping in the middle.
     pub fn finds(&self, text: &str) -> Result<bool> {
-        let is_metered = matches!(self.matcher, Matcher::Backtracking(_));
-        if !is_metered && self.bytes > Self::SMALL && self.bytes.saturating_mul(text.len()) > Self::WORK {
+        let is_bounded = matches!(self.matcher, Matcher::Backtracking(_))
+            || self.reduction.as_ref().is_some_and(|reduction| reduction.cost.steps(text.len()) <= MAX_STEPS);
+        if !is_bounded && self.bytes > Self::SMALL && self.bytes.saturating_mul(text.len()) > Self::WORK {
             return Err(Error::too_large(format!(
                 "a text of {} bytes is too long for a regular expression as large as {}: use a simpler one",
                 text.len(),
@@ -79,8 +94,8 @@ impl Pattern {
             )));
         }
         match &self.matcher {
-            Matcher::Native(regex) => Ok(regex.is_match(text)),
-            Matcher::Linear(linear) => linear.is_match(text).map_err(|_| self.too_much_work(text)),
+            Matcher::Native(regex) => Ok(regex.is_match(&self.subject(text))),
+            Matcher::Linear(linear) => linear.is_match(&self.subject(text)).map_err(|_| self.too_much_work(text)),
             Matcher::Backtracking(_) => Ok(self.groups(text, 0)?.is_some()),
         }
     }
@@ -90,6 +105,7 @@ impl Pattern {
     /// # Errors
     /// `too_large` if the search exceeds its work limit.
     pub fn groups(&self, text: &str, from: usize) -> Result<Option<Groups>> {
+        let text = &*self.subject(text);
         let found = match &self.matcher {
             Matcher::Native(regex) => {
                 Ok(regex.captures_at(text, from).map(|found| found.iter().map(|group| Some(group?.range())).collect()))
@@ -98,6 +114,10 @@ impl Pattern {
             Matcher::Backtracking(backtracking) => backtracking.groups(text, from),
         };
         found.map_err(|_| self.too_much_work(text))
+    }
+
+    fn subject<'t>(&self, text: &'t str) -> Cow<'t, str> {
+        self.reduction.as_ref().map_or(text.into(), |reduction| reduction.alphabet.reduce_text(text))
     }
 
     fn too_much_work(&self, text: &str) -> Error {
@@ -112,6 +132,7 @@ impl Pattern {
     /// The worst-case cost of a match in `apply`.
     pub(super) fn cost(&self) -> RegexCost {
         match &self.matcher {
+            _ if let Some(reduction) = &self.reduction => reduction.cost,
             Matcher::Native(_) => RegexCost::of(&self.text, &self.options),
             Matcher::Linear(linear) => RegexCost::of(linear.source(), ""),
             Matcher::Backtracking(_) => RegexCost::backtracking(),
@@ -156,8 +177,9 @@ pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
         let error = at.error(format!("the option {} is none of i, m, s, x", unicode::quote_char(other)));
         return Err(caused_by(error, ValueFault::PatternOption, at.model));
     }
-    let compiled = if at.model.is_bson() { compile_pcre(text, options, at) } else { compile_native(text, options, at) };
-    let ((matcher, bytes), prefix) = compiled.map_err(|reason| {
+    let compiled =
+        if at.model.is_bson() { compile::pcre(text, options, at) } else { compile::native(text, options, at) };
+    let (Compiled { matcher, bytes, alphabet }, prefix) = compiled.map_err(|reason| {
         let verdict = if at.model.is_bson() {
             "is not a valid regular expression"
         } else {
@@ -170,68 +192,11 @@ pub(crate) fn regex(text: &str, options: &str, at: &Place) -> Result<Pattern> {
         )
     })?;
     at.count_pattern(bytes)?;
-    Ok(Pattern { text: text.into(), options: options.into(), matcher, prefix: prefix.into(), bytes })
-}
 
-/// A matcher and its size in bytes.
-type Compiled = (Matcher, usize);
-
-/// Returns the prefix too.
-fn compile_native(text: &str, options: &str, at: &Place) -> Result<(Compiled, String), String> {
-    let has = |option| options.contains(option);
-    let mut builder = RegexBuilder::new(text);
-    builder.case_insensitive(has('i')).multi_line(has('m')).dot_matches_new_line(has('s')).ignore_whitespace(has('x'));
-    builder.nest_limit(64);
-    let build = |bytes| builder.size_limit(bytes).dfa_size_limit(cache_bytes(bytes)).build().map(Matcher::Native);
-    Ok((smallest(at, build)?, native_prefix(text, options)))
-}
-
-fn native_prefix(text: &str, options: &str) -> String {
-    let plain = |c: &char| unicode::is_alphanumeric(*c) || matches!(c, ' ' | '_' | '-' | '@' | ':' | '/' | ',');
-    let Some(rest) = text.strip_prefix('^').filter(|rest| options.is_empty() && !rest.contains('|')) else {
-        return String::new();
-    };
-    let mut prefix: String = rest.chars().take_while(plain).collect();
-    // The last one may be there never.
-    if rest[prefix.len()..].trim_start_matches('+').starts_with(['*', '?', '{']) {
-        prefix.pop();
-    }
-    prefix
-}
-
-/// Returns the prefix too.
-fn compile_pcre(text: &str, options: &str, at: &Place) -> Result<(Compiled, String), String> {
-    let has_extensions = at.semantics.has(feature::PATTERN_EXTENSIONS);
-    let tree = match syntax::parse(text, options, has_extensions) {
-        Ok(tree) => tree,
-        // Version 0.2 gave every pattern the meaning of `json`. One that has no meaning in PCRE keeps it.
-        Err(rejection) if has_extensions && !rejection.is_unsupported => {
-            return compile_native(text, options, at).map_err(|_| rejection.reason);
-        }
-        Err(rejection) => return Err(rejection.reason),
-    };
-
-    let Translation { source, backtracks, needs, size, .. } = Translation::of(&tree)?;
-    if !backtracks {
-        return Ok((smallest(at, |bytes| Linear::new(&source, needs, bytes).map(Matcher::Linear))?, tree.prefix()));
-    }
-    // The crate limits each part of a pattern, but not their sum.
-    let bytes = size.saturating_mul(256).saturating_add(64 << 10);
-    let limit = at.limits.compiled_pattern_bytes.last().filter(|limit| bytes <= **limit).ok_or("it is too large")?;
-    let matcher = Matcher::Backtracking(Arc::new(Backtracking::new(&source, *limit, !at.limits.has_local_patterns)?));
-    Ok(((matcher, bytes), tree.prefix()))
-}
-
-/// Builds a matcher with the smallest size limit that suffices.
-fn smallest(at: &Place, mut build: impl FnMut(usize) -> Result<Matcher, regex::Error>) -> Result<Compiled, String> {
-    let mut reason = String::new();
-    for bytes in at.limits.compiled_pattern_bytes {
-        match build(*bytes) {
-            Ok(matcher) => return Ok((matcher, *bytes)),
-            Err(error) => reason = error.to_string(),
-        }
-    }
-    Err(reason.lines().last().unwrap_or_default().trim_start_matches("error: ").to_owned())
+    let pattern =
+        Pattern { text: text.into(), options: options.into(), matcher, reduction: None, prefix: prefix.into(), bytes };
+    let reduction = alphabet.map(|alphabet| Reduction { alphabet, cost: pattern.cost().and(RegexCost::conversion()) });
+    Ok(Pattern { reduction: reduction.map(Arc::new), ..pattern })
 }
 
 /// The size of the DFA cache for a matcher of this size.

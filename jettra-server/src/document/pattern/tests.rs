@@ -1,5 +1,6 @@
 use super::*;
 use crate::document::ValueModel;
+use crate::feature;
 
 fn pcre(text: &str) -> Result<Pattern> {
     regex(text, "", &Place::query(ValueModel::Bson))
@@ -110,5 +111,43 @@ fn the_forms_of_version_0_2_that_pcre_lacks_are_accepted_from_their_level() {
 
     for text in [r"\u12", r"\ud800", r"\u{110000}", r"\u{", "a(?R)b", "[[:<:]]a"] {
         assert!(pcre(text).is_err(), "{text}");
+    }
+}
+
+#[test]
+fn repeated_large_classes_are_accepted_from_their_level() {
+    let both = [ValueModel::Json, ValueModel::Bson];
+    for (models, text, matching, other) in [
+        (&both[..], r"^\p{L}{2,30}$", "Zoë李𐐀", "Zoë€"),
+        (&both, r"^[\p{L} .'-]{1,100}$", "Seán O'Néill", "Seán×"),
+        (&both, r"(?i)é\p{L}{40}|ß", "ẞ", "ü"),
+        (&both, "^.{1,2000}$", &"é".repeat(2_000), &"é".repeat(2_001)),
+        (&both, "^.{1,10000}$", &"李".repeat(10_000), "a\nb"),
+        (&both[..1], r"^.{1,2000}\b.$", "é×", "éü"),
+        (&both[1..], r"^(?!\s)(?=.*\p{Lu})[\p{L} ]{1,100}$", "à É", "à é"),
+    ] {
+        for model in models {
+            let at_level = |level| regex(text, "", &Place::at_level(*model, level));
+            assert!(at_level(feature::LARGE_PATTERNS - 1).is_err(), "{text}");
+
+            let pattern = at_level(feature::LARGE_PATTERNS).unwrap();
+            assert_eq!([matching, other].map(|subject| pattern.finds(subject).unwrap()), [true, false], "{text}");
+        }
+    }
+}
+
+#[test]
+fn a_reduced_pattern_is_small_and_captures_the_same_ranges() {
+    for model in [ValueModel::Json, ValueModel::Bson] {
+        let [plain, reduced] = ["+", "{1,50}"].map(|count| {
+            regex(&format!(r"^(\p{{L}}{count}?)(ü|\p{{Nd}})?(?:\p{{Greek}}+)?(€.)?$"), "", &Place::query(model))
+                .unwrap()
+        });
+        assert!(plain.reduction.is_none() && reduced.reduction.is_some() && reduced.bytes <= 256 << 10);
+
+        for subject in ["aü", "aö", "李𐐀٣αβ€😀", "éα€\u{e000}", "é€\u{d7ff}", "é₭x", "é\n", "×", ""]
+        {
+            assert_eq!(reduced.groups(subject, 0).unwrap(), plain.groups(subject, 0).unwrap(), "{subject}");
+        }
     }
 }
