@@ -165,6 +165,11 @@ pub trait Source: Send + Sync {
     /// The entries of an index from the key `from` on and before `to`, by key and then by id: those that there
     /// were at the revision.
     fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry>;
+
+    /// [`Self::entries`] for a caller that expects to read only one or two.
+    fn first_entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
+        self.entries(index, from, to, order)
+    }
 }
 
 /// A few documents that are in memory.

@@ -114,6 +114,11 @@ impl Source for Pinned {
         self.view.mean_bytes()
     }
 
+    fn first_entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
+        let entries = self.view.entries_in_chunks(CollectionId(index), from, to, order, Some(2));
+        Box::new(entries.map(|entry| entry.map(|(key, id)| Entry { key, id }).map_err(failed)))
+    }
+
     fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
         let entries = self.view.entries(CollectionId(index), from, to, order);
         Box::new(entries.map(|entry| entry.map(|(key, id)| Entry { key, id }).map_err(failed)))

@@ -70,6 +70,13 @@ impl<S: Deref<Target = Store>> Scan<S> {
         (!self.ended).then(|| self.fetch().inspect_err(|_| self.ended = true))
     }
 
+    /// Overrides the number of pairs in the first chunk.
+    #[must_use]
+    pub fn with_first_chunk(mut self, pairs: Option<usize>) -> Self {
+        self.chunk_pairs = pairs.unwrap_or(self.chunk_pairs);
+        self
+    }
+
     fn fetch(&mut self) -> Result<Vec<Pair>> {
         let limit = ChunkLimit { pairs: self.chunk_pairs, bytes: CHUNK_BYTES };
         self.chunk_pairs = (self.chunk_pairs * GROWTH).min(LAST_CHUNK);

@@ -201,13 +201,26 @@ impl CollectionView {
         to: Option<&[u8]>,
         order: Order,
     ) -> impl Iterator<Item = Result<(Bytes, String), Halt>> + use<> {
+        self.entries_in_chunks(index, from, to, order, None)
+    }
+
+    /// [`Self::entries`], optionally with the number of entries that the first read of the store fetches.
+    pub fn entries_in_chunks(
+        &self,
+        index: CollectionId,
+        from: &[u8],
+        to: Option<&[u8]>,
+        order: Order,
+        first_chunk: Option<usize>,
+    ) -> impl Iterator<Item = Result<(Bytes, String), Halt>> + use<> {
         let end = match to {
             Some(to) => keys::entry(index, to, ""),
             None => keys::entry(CollectionId(index.0 + 1), &[], ""),
         };
         let bounds = (Bound::Included(keys::entry(index, from, "")), Bound::Excluded(end));
         let rev = self.pin.rev();
-        Scan::new(Arc::clone(self.state.store()), bounds.0, bounds.1, order).filter_map(move |pair| {
+        let scan = Scan::new(Arc::clone(self.state.store()), bounds.0, bounds.1, order);
+        scan.with_first_chunk(first_chunk).filter_map(move |pair| {
             let read = || -> Result<Option<(Bytes, String)>, Halt> {
                 let (mut key, value) = pair?;
                 let Some(id_length) = Lives::id_length_at(&value, rev)? else { return Ok(None) };

@@ -11,12 +11,14 @@ use crate::document::value::Kind;
 use crate::error::Result;
 use crate::query::optimize::access::{IndexAccess, KeyFilter, KeyRange, KeyTest};
 use crate::query::optimize::range::Range;
-use crate::query::source::{Entry, Items};
+use crate::query::source::{Entry, Items, Source};
 use crate::storage::Order;
 use crate::storage::keys::after_prefix;
 
 /// After this many unwanted entries a seek is cheaper than reading on.
 const MAX_SKIPPED: usize = 12;
+/// After a long run, this many more are assumed to be long before one is measured again.
+const ASSUMED_LONG_RUNS: usize = 15;
 
 /// The result of reading one entry.
 pub enum Step {
@@ -35,6 +37,8 @@ pub struct Entries {
     open: Option<Items<Entry>>,
     peeked: Option<Hit>,
     skipped: usize,
+    /// The number of further runs that [`Self::skip_run`] seeks past without reading them.
+    long_runs: usize,
 }
 
 impl Entries {
@@ -44,7 +48,7 @@ impl Entries {
             ranges.reverse();
         }
         let (reader, access) = (reader.clone(), access.clone());
-        Entries { reader, access, direction, ranges: ranges.into(), open: None, peeked: None, skipped: 0 }
+        Entries { reader, access, direction, ranges: ranges.into(), open: None, peeked: None, skipped: 0, long_runs: 0 }
     }
 
     /// All entries of a path, in ascending order.
@@ -56,7 +60,8 @@ impl Entries {
         let Some((from, to)) = self.ranges.front() else { return Ok(Step::End) };
         if self.open.is_none() {
             self.reader.charge(SEEK_COST)?;
-            self.open = Some(self.reader.source.entries(self.access.index.id, from, to.as_deref(), self.direction));
+            let open = if self.long_runs > 0 { Source::first_entries } else { Source::entries };
+            self.open = Some(open(&*self.reader.source, self.access.index.id, from, to.as_deref(), self.direction));
         }
         let Some(Entry { key, id }) = self.open.as_mut().and_then(Iterator::next).transpose()? else {
             self.open = None;
@@ -97,11 +102,18 @@ impl Entries {
 
     /// Drops the next hits as long as their keys begin with `prefix`.
     pub fn skip_run(&mut self, prefix: &[u8]) -> Result<()> {
-        for _ in 0..MAX_SKIPPED {
-            if self.next_under(prefix)?.is_none() {
-                return Ok(());
+        if self.long_runs > 0 && self.peeked.as_ref().is_none_or(|hit| hit.key.starts_with(prefix)) {
+            self.long_runs -= 1;
+        } else {
+            self.long_runs = 0;
+            for _ in 0..MAX_SKIPPED {
+                if self.next_under(prefix)?.is_none() {
+                    return Ok(());
+                }
             }
+            self.long_runs = ASSUMED_LONG_RUNS;
         }
+
         self.seek_past(prefix);
         Ok(())
     }

@@ -3,11 +3,12 @@
 //! - `reader`: documents, and the count of the work; `ranges`, `entries`: cursors over ids and over an index
 //! - `ordered`, `unordered`: paths that give the order, and paths that need a sort
 //! - `natural`: the order of a capped collection
-//! - `race`: the choice between paths
+//! - `race`: the choice between paths; `alternatives`: filters with a large `$or`
 //! - `covered`: scans that read no documents
 //! - `observed`: scans whose results a transaction records
 //! - `search`: scans with `$text` or `$near`
 
+mod alternatives;
 mod covered;
 mod entries;
 mod natural;

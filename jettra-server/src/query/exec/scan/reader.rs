@@ -1,10 +1,11 @@
 //! Reads documents for one access path, and counts the work.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 
+use super::alternatives::{self, Alternatives};
 use crate::document::Filter;
 use crate::document::sort::SortPart;
 use crate::error::{Error, Result};
@@ -40,6 +41,8 @@ pub enum Pending {
     #[default]
     Nothing,
     Residual,
+    /// The residual of the branch at this position of a union.
+    Branch(u32),
     Filter,
 }
 
@@ -94,6 +97,7 @@ pub struct Reader {
     pub work: Arc<Work>,
     /// Covers the document that was read last, in all paths of the scan.
     pub row: Arc<RowMemory>,
+    alternatives: Arc<OnceLock<Option<Alternatives>>>,
 }
 
 impl Reader {
@@ -109,19 +113,36 @@ impl Reader {
             budget: budget.clone(),
             work: Arc::default(),
             row: Arc::new(RowMemory::new(budget).expecting(source.mean_bytes())),
+            alternatives: Arc::default(),
         }))
     }
 
     /// A reader for another path of the same scan.
     pub fn fork(&self, source: &Arc<dyn Source>) -> Arc<Reader> {
         let (scan, after, budget) = (self.scan.clone(), self.after.clone(), self.budget.clone());
-        Arc::new(Reader { source: source.clone(), scan, after, budget, work: Arc::default(), row: self.row.clone() })
+        Arc::new(Reader {
+            source: source.clone(),
+            scan,
+            after,
+            budget,
+            work: Arc::default(),
+            row: self.row.clone(),
+            alternatives: self.alternatives.clone(),
+        })
     }
 
     /// A reader for the same scan that adds to the work of another one.
     pub fn continuing(&self, work: Arc<Work>) -> Arc<Reader> {
         let (scan, after, budget) = (self.scan.clone(), self.after.clone(), self.budget.clone());
-        Arc::new(Reader { source: self.source.clone(), scan, after, budget, work, row: self.row.clone() })
+        Arc::new(Reader {
+            source: self.source.clone(),
+            scan,
+            after,
+            budget,
+            work,
+            row: self.row.clone(),
+            alternatives: self.alternatives.clone(),
+        })
     }
 
     pub fn memory(&self) -> Reservation {
@@ -182,16 +203,30 @@ impl Reader {
         })
     }
 
+    fn alternatives(&self) -> Option<&Alternatives> {
+        self.alternatives.get_or_init(|| Alternatives::of(&self.scan.filter, &self.scan.sort.collation)).as_ref()
+    }
+
+    /// Evaluates `filter`, which is that of the scan or the part of it that remains for this document.
+    fn matches(&self, filter: &Filter, body: &[u8]) -> Result<bool> {
+        if alternatives::has_many(&filter.test)
+            && let Some(alternatives) = self.alternatives()
+        {
+            return alternatives.matches(&self.scan.filter, body);
+        }
+        filter.matches(body)
+    }
+
     /// The hit, if its document matches and follows the previous page. The document is read only if that is needed.
     pub fn verify(&self, mut hit: Hit, residual: Option<&Filter>) -> Result<Option<Hit>> {
         let filter = match std::mem::take(&mut hit.pending) {
             _ if self.is_passed(&hit.id) => return Ok(None),
             Pending::Nothing => None,
-            Pending::Residual if residual.is_some() => residual,
-            Pending::Residual | Pending::Filter => Some(&*self.scan.filter),
+            Pending::Residual | Pending::Branch(_) if residual.is_some() => residual,
+            Pending::Residual | Pending::Branch(_) | Pending::Filter => Some(&*self.scan.filter),
         };
         if let Some(filter) = filter
-            && !self.fetch(&mut hit)?.map_or(Ok(false), |body| filter.matches(body))?
+            && !self.fetch(&mut hit)?.map_or(Ok(false), |body| self.matches(filter, body))?
         {
             return Ok(None);
         }
@@ -204,10 +239,13 @@ impl Reader {
 
     /// The hits of `path` that [`Reader::verify`] accepts.
     pub fn verified(self: &Arc<Self>, hits: Items<Hit>, path: &Access) -> Items<Hit> {
-        let (reader, index) = (self.clone(), path.as_index().cloned());
-        Box::new(hits.filter_map(move |hit| {
-            hit.and_then(|hit| reader.verify(hit, index.as_ref().map(|access| &access.residual))).transpose()
-        }))
+        let reader = self.clone();
+        let path = path.clone();
+        let verify = move |hit: Hit| {
+            let branch = if let Pending::Branch(n) = hit.pending { &path.branches()[n as usize] } else { &path };
+            reader.verify(hit, branch.as_index().map(|access| &access.residual))
+        };
+        Box::new(hits.filter_map(move |hit| hit.and_then(&verify).transpose()))
     }
 
     /// Appends bytes that sort as the documents do. Returns false if the document does not exist.

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::alternatives::MIN_BRANCHES;
 use super::entries::{Entries, Step};
 use super::reader::{FETCH_COST, Hit, Pending, Reader, SCAN_COST};
 use crate::error::Result;
@@ -48,7 +49,9 @@ fn size(hit: &Hit) -> usize {
 impl Collector {
     pub fn new(reader: Arc<Reader>, path: &Access) -> Collector {
         let needed = reader.scan.end().filter(|_| reader.id_order().is_some());
-        let (memory, max_hits) = (reader.memory(), max_ids(&reader));
+        let memory = reader.memory();
+        // A scan may have to evaluate every branch for each document.
+        let max_hits = max_ids(&reader).saturating_mul(1 + (path.branches().len() / MIN_BRANCHES) as u64);
         Collector {
             reader,
             path: path.clone(),
@@ -95,7 +98,11 @@ impl Collector {
         Ok(false)
     }
 
-    fn add(&mut self, hit: Hit) -> Result<()> {
+    fn add(&mut self, mut hit: Hit) -> Result<()> {
+        if hit.pending == Pending::Residual {
+            hit.pending = Pending::Branch(self.started as u32 - 1);
+        }
+
         // A key would keep its whole block in memory.
         let is_key_read = matches!(self.reader.scan.demand, Demand::Fields { field: Some(_), .. });
         let hit =
@@ -137,7 +144,14 @@ impl Collector {
 /// Sorts by id, and removes duplicates.
 fn sort(hits: &mut Vec<Hit>, reader: &Reader) {
     hits.sort_unstable_by(|a, b| a.id.cmp(&b.id));
-    hits.dedup_by(|a, b| a.id == b.id);
+    hits.dedup_by(|removed, kept| {
+        let is_duplicate = removed.id == kept.id;
+        if is_duplicate && removed.pending != kept.pending {
+            let is_match = removed.pending.min(kept.pending) == Pending::Nothing;
+            kept.pending = if is_match { Pending::Nothing } else { Pending::Filter };
+        }
+        is_duplicate
+    });
     if reader.id_order() == Some(Order::Descending) {
         hits.reverse();
     }
