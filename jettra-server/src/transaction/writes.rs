@@ -33,7 +33,8 @@ pub(super) struct Writes {
     log: Vec<Logged>,
     /// The size of all ids and bodies in the log.
     bytes: usize,
-    multikey: HashMap<u64, IndexArrays>,
+    /// Per index: the log position up to which writes were examined, and the arrays so far.
+    multikey: HashMap<u64, (usize, Multikey)>,
     entries: HashMap<u64, IndexEntries>,
     /// Earlier versions of `documents` that cursors still read.
     copies: Vec<(Weak<Documents>, Charge)>,
@@ -65,14 +66,6 @@ pub(super) struct WriteKind {
 struct IndexEntries {
     position: usize,
     entries: Arc<Entries>,
-}
-
-#[derive(Debug, Default)]
-struct IndexArrays {
-    /// The log position up to which writes were examined.
-    position: usize,
-    stored: Multikey,
-    with_writes: Multikey,
 }
 
 impl Logged {
@@ -151,17 +144,13 @@ impl Writes {
 
     /// The arrays in `index`, including those of the written documents.
     pub fn multikey(&mut self, place: &Place, index: &Index) -> Multikey {
-        let arrays = self.multikey.entry(index.id).or_default();
-        if arrays.stored != index.multikey {
-            *arrays = IndexArrays { position: 0, stored: index.multikey.clone(), with_writes: index.multikey.clone() };
-        }
-
-        for body in since(&self.log, place, &mut arrays.position).filter_map(|write| write.body.as_ref()) {
+        let (position, multikey) = self.multikey.entry(index.id).or_insert_with(|| (0, index.multikey.clone()));
+        for body in since(&self.log, place, position).filter_map(|write| write.body.as_ref()) {
             // Assuming several keys is safe, and saves computing them.
-            let count = if arrays.with_writes.is_set() { 2 } else { keys(index, Some(body)).len() };
-            arrays.with_writes.record(&index.definition, body, count, feature::LEVEL, 0);
+            let count = if multikey.is_set() { 2 } else { keys(index, Some(body)).len() };
+            multikey.record(&index.definition, body, count, feature::LEVEL, 0);
         }
-        arrays.with_writes.clone()
+        multikey.clone()
     }
 
     /// The entries of the written documents in `index`.

@@ -18,6 +18,7 @@ INDEXES = [
     *({"key": {path: 1}} for path in ("a", "n", "s", "t", "l", "o", "o.x", "r.x")),
     *({"key": key} for key in ({"m": -1}, {"s": 1, "n": -1}, {"t": -1, "n": 1})),
     {"key": {"b": 1}, "sparse": True},
+    {"key": {"$**": 1}},
     {"key": {"m": 1}, "partialFilterExpression": {"m": {"$gt": 0}}},
 ]
 # These need a collation or can reject a write. The reference for `json` has no indexes.
@@ -25,6 +26,11 @@ BSON_INDEXES = [
     *({"key": key, "collation": CASELESS} for key in ({"s": -1}, {"a": 1}, {"l": 1}, {"n": 1, "s": 1})),
     {"key": {"s": 1}, "unique": True, "partialFilterExpression": {"s": {"$gt": "a"}}, "collation": CASELESS},
     {"key": {"n": 1, "l": 1}},
+    {"key": {"l": 1, "m": -1}},
+    {"key": {"r.x": 1, "r.y": -1}},
+    {"key": {"r.y": 1, "r.x": 1, "n": 1}, "collation": CASELESS},
+    {"key": {"r.y": 1, "r.x": 1}, "unique": True, "sparse": True},
+    {"key": {"r.x": 1, "r.y": 1}, "unique": True},
     {"key": {"b": -1}, "unique": True},
     {"key": {"n": 1, "t": 1}, "unique": True, "sparse": True},
 ]

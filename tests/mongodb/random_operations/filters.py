@@ -77,6 +77,9 @@ class Filters(Expressions):
             elif draw < 0.2:
                 array = self.choice("lra")
                 result[array] = {"$elemMatch": self.element_filter(array)}
+            elif draw < 0.25:
+                both = {name: self.one(self.comparison(f"r.{name}"), self.operand(f"r.{name}")) for name in "xy"}
+                result |= self.one({"r": {"$elemMatch": both}}, {f"r.{name}": test for name, test in both.items()})
             elif draw < 0.35:
                 result[path] = self.operand(path)
             elif draw < 0.39:

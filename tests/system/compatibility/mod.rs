@@ -8,6 +8,7 @@ mod federated;
 mod fixtures;
 mod formats;
 mod imports;
+mod index_versions;
 mod legacy_data;
 pub mod levels;
 mod programs_0_2;

@@ -95,3 +95,24 @@ async fn unicode_escapes_work_in_statements_at_once_and_in_validators_from_level
     run(&node, "b", "db.checked.insertOne({name: 'José'})").await.ok();
     run(&node, "b", "db.checked.insertOne({name: 'Ann'})").await.error("validation_failed");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_validator_may_repeat_large_classes_from_level_10() {
+    const CREATE: &str = r"db.createCollection('c', {validator: {first: /^\p{L}{2,30}$/, last: /^[\p{L} .-]{1,100}$/,
+        $jsonSchema: {properties: {bio: {pattern: '^.{1,2000}$'}}}}})";
+    let root = tempfile::tempdir().unwrap();
+    let node = node_at_level(root.path(), 9).await;
+    run(&node, "shop", CREATE).await.error("bad_request");
+
+    node.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
+    for db in ["json", "bson"] {
+        node.post("/api/dbs", json!({ "name": db, "model": db })).await.ok();
+        run(&node, db, CREATE).await.ok();
+
+        let path = format!("/api/doc?db={db}&col=c");
+        let person = |first: &str, length| json!({ "first": first, "last": "de Sá", "bio": "é".repeat(length) });
+        node.post(&path, person("Zoë", 2_000)).await.ok();
+        node.post(&path, person("Zo€", 1)).await.error("validation_failed");
+        node.post(&path, person("Zoë", 50_000)).await.error("validation_failed");
+    }
+}

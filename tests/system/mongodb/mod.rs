@@ -25,6 +25,7 @@ pub mod wire;
 mod access;
 mod activity;
 mod arguments;
+mod array_indexes;
 mod background_jobs;
 mod bulk_writes;
 mod counters;

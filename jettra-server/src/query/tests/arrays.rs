@@ -24,6 +24,9 @@ const KEYS: &[&[&str]] = &[
     &["n", "t"],
 ];
 
+/// The arrays that a filter tests with `$elemMatch`.
+const NESTINGS: &[&[&str]] = &[&[], &[], &["l"], &["l.m"], &["l.m", "l"]];
+
 fn scalar() -> BoxedStrategy<Value> {
     let rare = vec![json!(null), json!(null), json!("x"), json!("z".repeat(1_100))];
     prop_oneof![10 => (0..3).prop_map(Value::from), 1 => select(rare)].boxed()
@@ -79,7 +82,7 @@ fn nest(filter: &mut serde_json::Map<String, Value>, prefix: &str) {
 
 fn clause(paths: &'static [&'static str]) -> impl Strategy<Value = Value> {
     let conditions = prop::collection::vec(prop::option::weighted(0.6, condition()), paths.len());
-    (conditions, select(&[&[][..], &[], &["l"], &["l.m"], &["l.m", "l"]][..])).prop_map(move |(conditions, nested)| {
+    (conditions, select(NESTINGS)).prop_map(move |(conditions, nested)| {
         let present = paths.iter().zip(conditions).filter_map(|(path, one)| Some(((*path).to_owned(), one?)));
         let mut filter = present.collect();
         nested.iter().for_each(|prefix| nest(&mut filter, prefix));

@@ -13,7 +13,7 @@ fn definition(json: &str) -> Box<IndexDefinition> {
     Box::new(IndexDefinition::parse(json.as_bytes()).unwrap())
 }
 
-fn create(replica: &mut Replica, json: &str) -> Result<Answer, Error> {
+pub(super) fn create(replica: &mut Replica, json: &str) -> Result<Answer, Error> {
     replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition: definition(json) })
 }
 
@@ -24,14 +24,14 @@ fn build(replica: &mut Replica) {
     }
 }
 
-fn index(replica: &Replica, name: &str) -> (Index, u64) {
+pub(super) fn index(replica: &Replica, name: &str) -> (Index, u64) {
     let indexes = replica.state.indexes(&database("db"), &collection("c"));
     let (index, entries) = indexes.iter().find(|(index, _)| index.definition.name == name).unwrap();
     ((**index).clone(), *entries)
 }
 
 /// Compares the entries of each ready index with the keys of the documents at the same revision.
-fn check(state: &State, pin: &Pin) {
+pub(super) fn check(state: &State, pin: &Pin) {
     let view = state.collection_at(&database("db"), "c", pin);
     for index in view.indexes().iter().filter(|index| index.is_ready()) {
         let mut want = BTreeSet::new();

@@ -1,5 +1,6 @@
 //! Tests of the whole state machine, and their shared helpers.
 
+mod array_indexes;
 mod budget;
 mod catalog;
 mod changes;

@@ -4,7 +4,7 @@ use super::*;
 use crate::document::IndexDefinition;
 use crate::state::command::{Access, Edit, Image, Modify};
 
-fn modify(filter: &'static str, access: Access, update: &'static str) -> Modify {
+pub(super) fn modify(filter: &'static str, access: Access, update: &'static str) -> Modify {
     Modify {
         db: database("db"),
         col: collection("c"),

@@ -1,0 +1,56 @@
+//! Compound indexes over one array that were created before they had a key for each element.
+
+use serde_json::json;
+
+use super::levels::node_at_level;
+use crate::common::{Answer, Node};
+
+const CREATE: &str = "db.c.createIndex({'l.a': 1, 'l.b': 1}, {name: 'i', unique: true})";
+const INSERT: &str = "db.c.insertOne({l: [{a: 7, b: 7}, {a: 8, b: 8}]})";
+
+async fn run(node: &Node, db: &str, statement: &str) -> Answer {
+    node.post(&format!("/api/command?db={db}"), json!({ "command": statement })).await
+}
+
+async fn rejection(node: &Node, db: &str) -> String {
+    run(node, db, INSERT).await.error("bad_request")["message"].to_string()
+}
+
+async fn copy(node: &Node, to: &str) {
+    let file = node.post("/api/backup?db=d", "").await.ok()["file"].take();
+    node.post("/api/restore", json!({ "file": file, "db": to })).await.ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_index_keeps_its_keys_and_uniqueness_until_it_is_rebuilt() {
+    let root = tempfile::tempdir().unwrap();
+    let mut node = node_at_level(root.path(), 9).await;
+    run(&node, "d", CREATE).await.ok();
+    // With a key for each element, both documents have (2, null).
+    run(&node, "d", "db.c.insertMany([{_id: 'x', l: [{a: 1, b: 1}, {a: 2}]}, {_id: 'y', l: [{a: 2}]}])").await.ok();
+    assert!(rejection(&node, "d").await.contains("both arrays"));
+
+    node.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
+    run(&node, "d", CREATE).await.ok();
+    run(&node, "d", "db.c.aggregate([{$out: 'c'}])").await.ok();
+    copy(&node, "old").await;
+    for db in ["d", "old"] {
+        assert!(rejection(&node, db).await.contains("drop it and create it again"));
+        assert_eq!(run(&node, db, "db.c.distinct('_id', {'l.a': 2})").await.ok(), json!(["x", "y"]));
+    }
+
+    run(&node, "d", "db.c.dropIndex('i')").await.ok();
+    run(&node, "d", CREATE).await.error("conflict");
+    run(&node, "d", "db.c.deleteOne({_id: 'y'})").await.ok();
+    run(&node, "d", CREATE).await.ok();
+    run(&node, "d", INSERT).await.ok();
+    copy(&node, "new").await;
+
+    node.stop_gracefully().await;
+    node.start().await;
+    node.catch_up().await;
+    for db in ["d", "new"] {
+        run(&node, db, INSERT).await.error("conflict");
+        assert_eq!(run(&node, db, "db.c.distinct('_id', {'l.a': 2, 'l.b': 1})").await.ok(), json!(["x"]));
+    }
+}
