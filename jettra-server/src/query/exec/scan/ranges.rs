@@ -26,10 +26,12 @@ impl Reader {
 
         let filter = self.scan.filter.clone();
         let needles = Needles::of(&filter);
+        let alternatives = self.alternatives().cloned();
         let screen = move |body: &[u8]| match &needles {
             // The query must reserve memory for a large document.
             _ if body.len() >= LARGE_ROW_BYTES => None,
             Some(needles) if needles.rule_out(body) => Some(false),
+            _ if let Some(alternatives) = &alternatives => alternatives.matches(&filter, body).ok(),
             _ => filter.matches(body).ok(),
         };
         self.ranges(ids, Some(Arc::new(screen)))

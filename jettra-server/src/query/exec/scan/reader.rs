@@ -97,7 +97,7 @@ pub struct Reader {
     pub work: Arc<Work>,
     /// Covers the document that was read last, in all paths of the scan.
     pub row: Arc<RowMemory>,
-    alternatives: Arc<OnceLock<Option<Alternatives>>>,
+    alternatives: Arc<OnceLock<Option<Arc<Alternatives>>>>,
 }
 
 impl Reader {
@@ -203,8 +203,10 @@ impl Reader {
         })
     }
 
-    fn alternatives(&self) -> Option<&Alternatives> {
-        self.alternatives.get_or_init(|| Alternatives::of(&self.scan.filter, &self.scan.sort.collation)).as_ref()
+    /// The lookup tables of the scan's filter, if it has a large `$or`.
+    pub fn alternatives(&self) -> Option<&Arc<Alternatives>> {
+        let build = || Alternatives::of(&self.scan.filter, &self.scan.sort.collation).map(Arc::new);
+        self.alternatives.get_or_init(build).as_ref()
     }
 
     /// Evaluates `filter`, which is that of the scan or the part of it that remains for this document.
