@@ -149,7 +149,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Open cursors per node, and likewise change streams", Count(size(limits::CURSORS))),
         ("Idle time of a cursor", time(limits::CURSOR_IDLE)),
         ("Documents in one message", Count(Private("mongo/frame.rs", "MAX_DOCUMENTS"))),
-        ("Size of a message before login", Bytes(Private("mongo/connection.rs", "SMALL_MESSAGE_BYTES"))),
+        ("Size of a message before login", Bytes(Private("mongo/memory.rs", "SMALL_MESSAGE_BYTES"))),
         ("Change streams that read the change log concurrently", Count(Private("limits.rs", "CHANGE_READERS"))),
         ("Sessions whose last transaction a node remembers", Count(Private("mongo/sessions.rs", "MAX_SESSIONS"))),
     ]),
