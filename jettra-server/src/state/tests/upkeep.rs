@@ -230,7 +230,9 @@ fn a_drop_frees_whole_files_and_is_completed_after_a_crash() {
     reclaim();
     assert_eq!(replica.records(keys::CURRENT).0, 5_004);
 
+    // The first step ends with the catalog's garbage, and the second one reaches the collection.
     drop(pin);
+    reclaim();
     reclaim();
     assert!(disk_bytes(dir.path()).unwrap() < full_bytes / 4);
 

@@ -61,10 +61,12 @@ impl Sizer {
         let worked = elapsed.saturating_sub(latency);
         let target = latency.max(MIN_WORK);
 
-        if self.is_probing() {
-            // A single stall must not cause large steps.
-            self.commit_latency = Some(elapsed.min(latency * 5 / 4));
-        } else {
+        if self.is_probing() || self.documents == MIN_DOCUMENTS || elapsed < latency / 2 {
+            // Neither a single stall nor a single fast commit changes the estimate much.
+            let lowest = (latency * 7 / 8).min(2 * elapsed);
+            self.commit_latency = Some(elapsed.clamp(lowest, latency * 9 / 8));
+        }
+        if !self.is_probing() {
             let documents = if worked < target { self.documents * 5 / 4 } else { self.documents * 3 / 4 };
             self.documents = documents.clamp(MIN_DOCUMENTS, MAX_DOCUMENTS);
         }
