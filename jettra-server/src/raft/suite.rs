@@ -202,8 +202,8 @@ async fn a_gap_between_chunks_is_damage_unless_all_before_it_was_purged() {
         log.0.write_mark().unwrap();
         let before = chunks(&path);
         let first = std::fs::read(&before[0]).unwrap();
-        log.purge(LogId::new_term_index(1, purged)).await.unwrap();
         log.0.drain().await.unwrap();
+        log.0.purge(LogId::new_term_index(1, purged)).await.unwrap();
         drop(log);
         // Of two removals only the second one has reached the disk.
         std::fs::write(&before[0], first).unwrap();

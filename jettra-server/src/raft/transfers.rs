@@ -52,8 +52,8 @@ impl Transfers {
         Transfer { transfers: Arc::clone(self), job, began: Instant::now() }
     }
 
-    /// The bytes sent, if the log is retained for a receiver. It would otherwise need another snapshot as soon as it has
-    /// installed one.
+    /// The bytes sent, if the log is retained for a receiver. It would otherwise need another snapshot as soon as it
+    /// has installed one.
     pub fn retained_for(&self) -> Option<u64> {
         let totals = self.totals.lock();
         totals.retains_log().then_some(totals.sent)
