@@ -6,7 +6,8 @@
 //!   not show it, the key repeats another element's value.
 //!
 //! A unique index gives up the second property for missing fields, so that it rejects the same documents as MongoDB: it
-//! always stores null for them, and if it is sparse, it has no key for an element that lacks all fields.
+//! always stores null for them, and if it is sparse, it has no key for an element that lacks all fields. A path such
+//! as `items.0.sku` gets no null for the other elements.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -36,8 +37,14 @@ impl IndexDefinition {
     }
 
     /// Whether an element that lacks all fields has no key.
-    pub(crate) fn omits_elements(&self) -> bool {
+    fn omits_elements(&self) -> bool {
         self.has_unique_elements() && self.sparse
+    }
+
+    /// Whether a document that matches null at a path may lack that key.
+    pub(crate) fn omits_nulls(&self) -> bool {
+        let enters_position = || self.keys.iter().any(|part| part.path.has_position() && !part.path.ends_in_position());
+        self.has_unique_elements() && (self.sparse || (self.model.is_bson() && enters_position()))
     }
 
     /// Replaces the error for a document that the index would accept if it were rebuilt.
@@ -71,7 +78,7 @@ impl IndexDefinition {
         let mut rows = walk.rows(&all, 0, Some(document))?;
         if self.omits_elements() {
             rows.remove(&Row::from_iter(walk.columns.iter().map(|column| column.gap)));
-        } else {
+        } else if !self.omits_nulls() {
             walk.add_unused_values(&mut rows)?;
         }
         debug_assert!(!rows.is_empty());

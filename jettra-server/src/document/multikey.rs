@@ -91,7 +91,7 @@ impl Multikey {
             Some(Layout::Wildcard(layout)) if self.is_set() => {
                 layout.visit_arrays(document, &mut |path| self.add(path, rev));
             }
-            _ if keys <= 1 && !index.omits_elements() => {}
+            _ if keys <= 1 && !index.omits_nulls() => {}
             None if level >= feature::MULTIKEY_PATHS => {
                 index.keys.iter().for_each(|part| self.add_arrays_on(&part.path, document, rev));
             }

@@ -123,7 +123,7 @@ impl Request<'_> {
         if path.is_multikey {
             found.retain(|(bounds, scope, _)| {
                 earlier.iter().enumerate().all(|(n, other)| is_in_same_key(scope, n, other))
-                    && !(index.definition.omits_elements() && bounds.depend_on_missing(path.model))
+                    && !(index.definition.omits_nulls() && bounds.depend_on_missing(path.model))
             });
             found.sort_by_key(|(bounds, ..)| bounds.breadth());
         }

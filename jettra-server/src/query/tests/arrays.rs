@@ -207,6 +207,13 @@ fn an_array_costs_the_other_paths_neither_ranges_nor_order() {
 }
 
 #[test]
+fn a_unique_index_on_one_position_has_one_key() {
+    let document = r#"{"l":[{"a":1,"b":1},{"a":2,"b":2}]}"#.to_owned();
+    let memory = Memory::in_model(ValueModel::Bson, &[document], &[r#"{"field":"l.0.a,l.0.b","unique":true}"#]);
+    assert_eq!(memory.entries[&0].len(), 1);
+}
+
+#[test]
 fn a_wildcard_index_with_too_many_array_paths_assumes_arrays_everywhere() {
     let many =
         Value::from_iter((0..=crate::document::multikey::MAX_ARRAY_PATHS).map(|n| (format!("f{n}"), json!([1]))));
