@@ -11,6 +11,9 @@ use crate::error::{Error, Result};
 
 /// The usual size of a full batch. A batch that reaches an eighth of it grows to this size in one step.
 const FULL_BATCH_BYTES: usize = 1 << 20;
+/// The usual size of a reply without its rows, and of one with several rows. Growing a reply copies it.
+const ENVELOPE_BYTES: usize = 256;
+const PAGE_BYTES: usize = 16 << 10;
 
 /// The reply to a command that opens or continues a cursor, while its rows are added.
 pub struct Batch {
@@ -58,6 +61,8 @@ impl Batch {
         let used = if self.rows == 0 { 0 } else { self.out.bytes() };
         if used + row.len() > FULL_BATCH_BYTES / 8 {
             self.out.reserve(FULL_BATCH_BYTES);
+        } else if self.rows < 2 {
+            self.out.reserve(if self.rows == 0 { row.len() + ENVELOPE_BYTES } else { PAGE_BYTES });
         }
         let added = match bson_bytes_over(row, model, self.max_bytes.saturating_sub(used)) {
             None => self.out.json(self.rows, row, model),

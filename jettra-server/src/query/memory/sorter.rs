@@ -94,7 +94,7 @@ impl Sorter {
     pub fn finish(mut self) -> Result<Sorted> {
         if self.runs.is_empty() {
             self.sort_buffer();
-            return Ok(Sorted::Memory(self.buffer.into_iter(), self.memory));
+            return Ok(Sorted::Memory { records: self.buffer.into_iter(), memory: self.memory, last_bytes: 0 });
         }
         self.spill()?;
         // A merge holds one buffer and one record for each run.
@@ -122,7 +122,12 @@ impl Sorter {
 
 /// The output of a [`Sorter`].
 pub enum Sorted {
-    Memory(std::vec::IntoIter<Record>, Reservation),
+    /// The last record stays reserved while the next operator works on it.
+    Memory {
+        records: std::vec::IntoIter<Record>,
+        memory: Reservation,
+        last_bytes: usize,
+    },
     Disk(Merge),
 }
 
@@ -131,9 +136,10 @@ impl Iterator for Sorted {
 
     fn next(&mut self) -> Option<Self::Item> {
         match self {
-            Sorted::Memory(records, memory) => {
+            Sorted::Memory { records, memory, last_bytes } => {
+                memory.shrink(std::mem::take(last_bytes));
                 let record = records.next()?;
-                memory.shrink(record.memory());
+                *last_bytes = record.memory();
                 Some(memory.budget().step().map(|()| record))
             }
             Sorted::Disk(merge) => merge.next(),
@@ -147,7 +153,8 @@ pub struct Merge {
     heads: BinaryHeap<Reverse<Head>>,
     left: usize,
     pub(super) memory: Reservation,
-    _row: RowMemory,
+    /// Covers the largest record.
+    pub(super) row: RowMemory,
 }
 
 /// The next record of a run. Earlier runs win ties.
@@ -183,7 +190,7 @@ impl Merge {
         for (run, records) in runs.iter_mut().enumerate() {
             heads.extend(records.next().transpose()?.map(|record| Reverse(Head { record, run })));
         }
-        Ok(Merge { runs, heads, left: limit, memory, _row: row })
+        Ok(Merge { runs, heads, left: limit, memory, row })
     }
 
     fn pop(&mut self) -> Result<Option<Record>> {

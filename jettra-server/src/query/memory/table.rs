@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::budget::Reservation;
 use super::record::Record;
+use super::row::RowMemory;
 use super::sorter::{Sorted, Sorter};
 use super::spill::Run;
 use crate::error::Result;
@@ -18,6 +19,8 @@ const PAGE_BYTES: usize = 8 << 10;
 pub struct Table {
     storage: Storage,
     _memory: Reservation,
+    /// Covers a record that is read from the disk.
+    _row: Option<RowMemory>,
 }
 
 enum Storage {
@@ -28,15 +31,15 @@ enum Storage {
 
 impl Table {
     pub fn new(sorter: Sorter) -> Result<Arc<Table>> {
-        let merge = match sorter.finish()? {
-            Sorted::Memory(records, _memory) => {
-                return Ok(Arc::new(Table { storage: Storage::Memory(records.collect()), _memory }));
+        let mut merge = match sorter.finish()? {
+            Sorted::Memory { records, memory: _memory, .. } => {
+                return Ok(Arc::new(Table { storage: Storage::Memory(records.collect()), _memory, _row: None }));
             }
             Sorted::Disk(merge) => merge,
         };
         let mut memory = merge.memory.sibling();
         let (mut run, mut pages, mut page_end) = (memory.spill()?, Vec::new(), 0);
-        for record in merge {
+        for record in &mut merge {
             let record = record?;
             if run.position() >= page_end {
                 memory.grow(record.key().len() + size_of::<(Box<[u8]>, u64)>())?;
@@ -45,7 +48,7 @@ impl Table {
             }
             run.push(record.key(), record.payload())?;
         }
-        Ok(Arc::new(Table { storage: Storage::Disk(run.finish()?, pages), _memory: memory }))
+        Ok(Arc::new(Table { storage: Storage::Disk(run.finish()?, pages), _memory: memory, _row: Some(merge.row) }))
     }
 
     /// The payloads with this key, in the order in which they were added.
