@@ -1,14 +1,13 @@
-//! The read path of scans: a cursor over each run, and their merge. Unlike the iterators that compactions use, it lends
-//! its keys instead of allocating them.
+//! Scans for queries and compactions: a cursor over each run, and their merge.
 
 use std::ops::Bound;
 
 use bytes::Bytes;
-use lsm_tree::Result;
+use lsm_tree::{InternalValue, Result, ValueType};
 
 use super::block::{Block, Entry};
 use super::table::{Caching, Table};
-use super::tables::{Run, overlapping};
+use super::tables::{Item, Run, overlapping};
 use crate::storage::Order;
 
 /// The usual number of entries from one restart point to the next, and room for a usual key.
@@ -34,6 +33,7 @@ fn precedes(key: &[u8], other: &[u8], is_ascending: bool) -> bool {
 struct Cursor<'a> {
     /// The current table and those that remain.
     tables: &'a [Table],
+    end: Bound<&'a [u8]>,
     is_ascending: bool,
     caching: Caching,
     /// The blocks from the root of the table down to a data block, each with the current child or group.
@@ -44,11 +44,17 @@ struct Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
-    /// A cursor on the first entry from `start` on, if there is one.
-    fn seek(tables: &'a [Table], start: Bound<&[u8]>, is_ascending: bool, caching: Caching) -> Result<Option<Self>> {
+    /// A cursor on the first entry from `start` to `end`, if there is one.
+    fn seek(
+        tables: &'a [Table],
+        start: Bound<&[u8]>,
+        end: Bound<&'a [u8]>,
+        is_ascending: bool,
+        caching: Caching,
+    ) -> Result<Option<Self>> {
         let entries = Vec::with_capacity(GROUP_ENTRIES);
         let key = Vec::with_capacity(KEY_BYTES);
-        let mut cursor = Cursor { tables, is_ascending, caching, path: Vec::new(), entries, key };
+        let mut cursor = Cursor { tables, end, is_ascending, caching, path: Vec::new(), entries, key };
 
         let is_wanted = |key: &[u8]| is_within(key, start, !is_ascending);
         cursor.descend(|block| block.search(|key| is_wanted(key) != is_ascending))?;
@@ -58,7 +64,7 @@ impl<'a> Cursor<'a> {
                 return Ok(None);
             }
         }
-        Ok(Some(cursor))
+        Ok(is_within(&cursor.key, end, is_ascending).then_some(cursor))
     }
 
     fn table(&self) -> &'a Table {
@@ -87,7 +93,7 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// Moves to the next entry. Returns false at the end of the run.
+    /// Moves to the next entry. Returns false at the end of the range.
     #[inline]
     fn advance(&mut self) -> Result<bool> {
         self.entries.pop();
@@ -95,7 +101,7 @@ impl<'a> Cursor<'a> {
             return Ok(false);
         }
         self.load_key();
-        Ok(true)
+        Ok(is_within(&self.key, self.end, self.is_ascending))
     }
 
     fn next_group(&mut self) -> Result<bool> {
@@ -136,6 +142,7 @@ impl<'a> Cursor<'a> {
         let entry = &self.entries[self.entries.len() - 1];
         Version {
             seqno: entry.seqno + self.table().global_seqno(),
+            hides_older: false,
             value: entry.value.clone().map(|value| data.slice(value)),
         }
     }
@@ -144,15 +151,17 @@ impl<'a> Cursor<'a> {
 /// One version of a key.
 pub(super) struct Version {
     seqno: u64,
+    /// Whether the merged runs have another version.
+    pub hides_older: bool,
     /// `None` for a tombstone.
     pub value: Option<Bytes>,
 }
 
-/// The newest version of each key in a range. It must not be used after an error.
+/// The newest version of each key in a range, tombstones included. It ends after the first error.
 pub(super) struct MergedCursor<'a> {
     /// Sorted by their keys. The next key is last.
     cursors: Vec<Cursor<'a>>,
-    end: Bound<&'a [u8]>,
+    caching: Caching,
     is_ascending: bool,
 }
 
@@ -164,24 +173,28 @@ impl<'a> MergedCursor<'a> {
         order: Order,
         caching: Caching,
     ) -> Result<Self> {
-        let is_ascending = order == Order::Ascending;
-        let start = if is_ascending { from } else { to };
-        let mut merged = MergedCursor { cursors: Vec::new(), end: if is_ascending { to } else { from }, is_ascending };
-
-        for tables in runs.map(|run| overlapping(run, from, to)).filter(|tables| !tables.is_empty()) {
-            merged.cursors.extend(Cursor::seek(tables, start, is_ascending, caching)?);
-            merged.sort_last();
+        let mut merged = MergedCursor { cursors: Vec::new(), caching, is_ascending: order == Order::Ascending };
+        for run in runs {
+            merged.add(run, from, to)?;
         }
         Ok(merged)
+    }
+
+    /// Adds a run with its own range, before the first key is taken.
+    pub fn add(&mut self, run: &'a [Table], from: Bound<&'a [u8]>, to: Bound<&'a [u8]>) -> Result<()> {
+        let tables = overlapping(run, from, to);
+        if !tables.is_empty() {
+            let [start, end] = if self.is_ascending { [from, to] } else { [to, from] };
+            self.cursors.extend(Cursor::seek(tables, start, end, self.is_ascending, self.caching)?);
+            self.sort_last();
+        }
+        Ok(())
     }
 
     /// Appends the next key to `keys`, and returns its newest version.
     #[inline]
     pub fn next_into(&mut self, keys: &mut Vec<u8>) -> Result<Option<Version>> {
-        let Some(first) = self.cursors.last().filter(|cursor| is_within(&cursor.key, self.end, self.is_ascending))
-        else {
-            return Ok(None);
-        };
+        let Some(first) = self.cursors.last() else { return Ok(None) };
         let start = keys.len();
         keys.extend_from_slice(&first.key);
 
@@ -189,6 +202,7 @@ impl<'a> MergedCursor<'a> {
         self.advance()?;
         while let Some(other) = self.cursors.last().filter(|cursor| cursor.key[..] == keys[start..]) {
             newest = std::cmp::max_by_key(other.version(), newest, |version| version.seqno);
+            newest.hides_older = true;
             self.advance()?;
         }
         Ok(Some(newest))
@@ -196,7 +210,7 @@ impl<'a> MergedCursor<'a> {
 
     #[inline]
     fn advance(&mut self) -> Result<()> {
-        if self.cursors.last_mut().map_or(Ok(false), Cursor::advance)? {
+        if self.cursors.last_mut().map_or(Ok(false), Cursor::advance).inspect_err(|_| self.cursors.clear())? {
             self.sort_last();
         } else {
             self.cursors.pop();
@@ -212,5 +226,17 @@ impl<'a> MergedCursor<'a> {
             self.cursors.swap(n - 1, n - 2);
             n -= 1;
         }
+    }
+}
+
+impl Iterator for MergedCursor<'_> {
+    type Item = Item;
+
+    fn next(&mut self) -> Option<Item> {
+        let mut key = Vec::with_capacity(self.cursors.last()?.key.len());
+        Some(self.next_into(&mut key).transpose()?.map(|Version { seqno, value, .. }| {
+            let kind = if value.is_some() { ValueType::Value } else { ValueType::Tombstone };
+            InternalValue::from_components(key, value.unwrap_or_default(), seqno, kind)
+        }))
     }
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use lsm_tree::table::Writer;
-use lsm_tree::{CompressionType, InternalValue, ValueType};
+use lsm_tree::{CompressionType, InternalValue, Slice, ValueType};
 use proptest::prelude::*;
 
 use super::FjallEngine;
@@ -87,17 +87,19 @@ proptest! {
             if is_empty_range(from, to) {
                 continue;
             }
-            let items = tables::scan(&mut runs.iter(), from, to, Order::Ascending, Caching::Uncached);
+            let range = (from.map(Slice::from), to.map(Slice::from));
+            let items = runs.iter().flatten().flat_map(|table| table.range(range.clone()));
             let mut expected: Vec<_> = items.map(Result::unwrap).collect();
+            expected.sort_by(|a, b| a.key.cmp(&b.key));
+            expected.dedup_by_key(|item| item.key.user_key.clone());
 
             for order in [Order::Ascending, Order::Descending] {
                 let mut cursor = MergedCursor::seek(runs.iter(), from, to, order, Caching::Cached).unwrap();
                 for item in &expected {
-                    let mut key = Vec::new();
-                    let value = cursor.next_into(&mut key).unwrap().unwrap().value;
-                    prop_assert_eq!((&key[..], value), (&item.key.user_key[..], value_of(item.clone())));
+                    let found = cursor.next().unwrap().unwrap();
+                    prop_assert_eq!((found.key.clone(), value_of(found)), (item.key.clone(), value_of(item.clone())));
                 }
-                prop_assert!(cursor.next_into(&mut Vec::new()).unwrap().is_none());
+                prop_assert!(cursor.next().is_none());
                 expected.reverse();
             }
         }
@@ -107,6 +109,19 @@ proptest! {
             prop_assert_eq!(tables::value(&runs, key.as_bytes()).unwrap(), expected);
         }
     }
+}
+
+#[test]
+fn an_unreadable_run_never_lets_an_older_version_through() {
+    let dir = tempfile::tempdir().unwrap();
+    let folder = TableFolder::new(dir.path(), 0);
+    let writes = ["a", "aa", "b"].map(|key| (key.to_owned(), Some(1))).into();
+    let spec = RunSpec { writes, block_bytes: 1, is_partitioned: false };
+    let runs = [0, 1].map(|age| write_run(&folder, &spec, age));
+    std::fs::write(runs[0][1].file().path(), "").unwrap();
+
+    let items = tables::scan(&runs, Bound::Unbounded, Bound::Unbounded).unwrap();
+    assert_eq!(items.map(|item| item.is_ok()).collect::<Vec<_>>(), [true, false]);
 }
 
 #[test]

@@ -9,10 +9,9 @@ use std::ops::Bound::{Excluded, Included, Unbounded};
 use lsm_tree::Slice;
 
 use super::failure::guarded;
-use super::newest::Newest;
 use super::pace::free_bytes;
 use super::policy::{LAST_LEVEL, STOP_RUNS};
-use super::table::{Caching, Table};
+use super::table::Table;
 use super::tables::{self, Run, Tables};
 use super::tree::{Reservation, Tree};
 use super::writer::RunWriter;
@@ -159,17 +158,14 @@ impl<'a> Plan<'a> {
         let merged = self.write_merged(tree)?;
         let mut remainder = RunWriter::for_compaction(tree);
         if let Some(key) = &self.remainder {
-            tables::scan(&mut self.sources.iter(), Included(key), Unbounded, Order::Ascending, Caching::Uncached)
-                .try_for_each(|item| remainder.add(item?))?;
+            tables::scan(&self.sources, Included(key), Unbounded)?.try_for_each(|item| remainder.add(item?))?;
         }
         Ok(Output { merged, remainder: remainder.finish()? })
     }
 
     fn write_merged(&self, tree: &Tree) -> lsm_tree::Result<Run> {
-        let end = self.remainder.clone().map_or(Unbounded, Excluded);
-        let read = |run, end| tables::read(run, (Unbounded, end), Caching::Uncached);
-        let mut readers: Vec<_> = self.sources.iter().map(|run| read(run, end.clone())).collect();
-        readers.push(read(&self.targets, Unbounded));
+        let mut items = tables::scan(&self.sources, Unbounded, self.remainder.as_deref().map_or(Unbounded, Excluded))?;
+        items.add(&self.targets, Unbounded, Unbounded)?;
 
         let rewritten: HashSet<u64> = self.targets.iter().map(|table| table.id()).collect();
         let mut kept = self.target_run().iter().filter(|table| !rewritten.contains(&table.id())).peekable();
@@ -179,7 +175,7 @@ impl<'a> Plan<'a> {
         let mut rests = tree.pace.rests();
         let mut group = Vec::new();
         let mut group_bytes = 0;
-        for item in Newest::new(readers, Order::Ascending) {
+        for item in items {
             let item = item?;
             let key = &item.key.user_key[..];
             let bytes = key.len() + item.value.len();

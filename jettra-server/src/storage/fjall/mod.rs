@@ -4,9 +4,9 @@
 //! tables and decides on compactions, because the library accepts no strategy from outside, and can replace chosen
 //! tables only by opening all of them again. Older releases open the result with the library alone.
 //!
-//! - `block`, `cursor`: the read path of gets and scans; `split`: cuts a range into parts for a parallel scan
+//! - `block`, `cursor`: decode blocks and merge runs; `split`: cuts a range into parts for a parallel scan
 //! - `table`, `tables`: one table, and reads over a list of them; `extents`: the runs that a read can skip
-//! - `newest`: merges the runs of a compaction; `verify`: checks the files
+//! - `verify`: checks the files
 //! - `tree`, [`manifest`]: the current list of tables, in memory and on disk
 //! - `writer`: writes tables; `checkpoint`: writes a batch
 //! - `policy`: which level is due; `merge`: one step on a level; `compaction`: runs the steps
@@ -34,7 +34,6 @@ mod failure;
 mod garbage;
 mod manifest;
 mod merge;
-mod newest;
 mod pace;
 mod policy;
 mod rewrite;

@@ -9,18 +9,18 @@ use std::collections::BTreeMap;
 use std::fs::File;
 use std::ops::{Bound, Range};
 
+use lsm_tree::InternalValue;
 use lsm_tree::table::block::decoder::ParsedItem as _;
 use lsm_tree::table::{Block, BlockHandle, IndexBlock, KeyedBlockHandle};
-use lsm_tree::{InternalValue, Slice};
 
 use super::failure::guarded;
 use super::manifest::MAX_RUNS;
 use super::pace::free_bytes;
-use super::table::{Caching, Table};
+use super::table::Table;
 use super::tables::{self, Item, Run};
 use super::tree::Tree;
 use super::writer::RunWriter;
-use crate::storage::{Order, Result, StorageError};
+use crate::storage::{Result, StorageError};
 use crate::sys::fatal::Kind;
 
 /// The maximum number of runs that one step merges.
@@ -86,13 +86,13 @@ fn merge_adjacent(tree: &Tree, runs: &mut Vec<Run>, is_required: bool) -> Result
     let sizes: Vec<u64> = runs.iter().map(tables::bytes).collect();
     let Some(chosen) = choose_runs(&sizes, free_bytes(&tree.folder.dir), is_required) else { return Ok(false) };
 
-    let merged = guarded(&tree.path, "compaction", || write_run(tree, scan_all(&runs[chosen.clone()])))?;
+    let merged = guarded(&tree.path, "compaction", || write_run(tree, scan_all(&runs[chosen.clone()])?))?;
     runs.splice(chosen, [merged]);
     Ok(true)
 }
 
-fn scan_all(runs: &[Run]) -> impl Iterator<Item = Item> {
-    tables::scan(&mut runs.iter(), Bound::Unbounded, Bound::Unbounded, Order::Ascending, Caching::Uncached)
+fn scan_all(runs: &[Run]) -> lsm_tree::Result<impl Iterator<Item = Item>> {
+    tables::scan(runs, Bound::Unbounded, Bound::Unbounded)
 }
 
 /// Each table of `runs`, which are ordered newest first.
@@ -130,15 +130,18 @@ impl Located<'_> {
         if self.table.last_key() < first || last < self.table.first_key() {
             return Ok(false);
         }
-        let mut previous = None;
-        for item in self.table.handle(Caching::Uncached)?.range(Slice::from(first)..=Slice::from(last)) {
-            let key = item?.key;
-            let is_hidden = previous.as_ref() == Some(&key.user_key)
-                || tables::find(self.newer.iter().copied(), &key.user_key)?.is_some();
-            if is_hidden || key.is_tombstone() {
+
+        let run = vec![self.table.clone()];
+        let mut cursor = tables::scan([&run], Bound::Included(first), Bound::Included(last))?;
+        let mut key = Vec::new();
+        while let Some(version) = cursor.next_into(&mut key)? {
+            if version.hides_older
+                || version.value.is_none()
+                || tables::find(self.newer.iter().copied(), &key)?.is_some()
+            {
                 return Ok(true);
             }
-            previous = Some(key.user_key);
+            key.clear();
         }
         Ok(false)
     }
@@ -191,7 +194,7 @@ pub(super) fn without_garbage(
     let table = located.table;
     let from = Bound::Included(table.first_key());
     let to = Bound::Included(table.last_key());
-    let mut newer = tables::scan(&mut located.newer.iter().copied(), from, to, Order::Ascending, Caching::Uncached);
+    let mut newer = tables::scan(located.newer.iter().copied(), from, to)?;
     let mut next_newer = newer.next().transpose()?;
     let mut keep = |item: InternalValue| -> lsm_tree::Result<Option<InternalValue>> {
         while next_newer.as_ref().is_some_and(|newer| newer.key.user_key < item.key.user_key) {
@@ -205,7 +208,7 @@ pub(super) fn without_garbage(
 
     // A table may hold several versions of a key, and a tombstone must not be dropped without those that it hides.
     let runs = [vec![table.clone()]];
-    write_run(tree, scan_all(&runs).filter_map(|item| item.and_then(&mut keep).transpose()))
+    write_run(tree, scan_all(&runs)?.filter_map(|item| item.and_then(&mut keep).transpose()))
 }
 
 fn write_run(tree: &Tree, mut items: impl Iterator<Item = Item>) -> lsm_tree::Result<Run> {

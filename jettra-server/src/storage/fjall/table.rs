@@ -34,7 +34,6 @@ pub(super) struct TableFolder {
     pub dir: PathBuf,
     /// The cache of the tables that are opened from now on.
     pub cache: Mutex<Arc<Cache>>,
-    empty_cache: Arc<Cache>,
     descriptors: Arc<DescriptorTable>,
 }
 
@@ -43,7 +42,6 @@ impl TableFolder {
         Arc::new(TableFolder {
             dir: dir.to_owned(),
             cache: Mutex::new(Arc::new(Cache::with_capacity_bytes(cache_bytes))),
-            empty_cache: Arc::new(Cache::with_capacity_bytes(0)),
             descriptors: Arc::new(DescriptorTable::new(fd_limit::table_files(fd_limit::limit()))),
         })
     }
@@ -106,14 +104,12 @@ impl Drop for TableFile {
     }
 }
 
-/// An immutable sorted file. It dereferences to the library's handle that uses the cache.
+/// An immutable sorted file. It dereferences to the library's handle.
 #[derive(Clone)]
-pub(super) struct Table(Arc<Handles>);
+pub(super) struct Table(Arc<Shared>);
 
-/// The library binds a handle to one cache, so uncached reads need a second handle.
-struct Handles {
-    cached: lsm_tree::Table,
-    uncached: OnceLock<lsm_tree::Table>,
+struct Shared {
+    handle: lsm_tree::Table,
     /// The top level of a partitioned index, which is small.
     root: OnceLock<Block>,
     file: Arc<TableFile>,
@@ -122,19 +118,8 @@ struct Handles {
 impl Table {
     pub fn open(file: Arc<TableFile>, entry: TableEntry) -> lsm_tree::Result<Table> {
         let cache = file.folder.cache.lock().clone();
-        let cached = file.open(entry, cache)?;
-        Ok(Table(Arc::new(Handles { cached, uncached: OnceLock::new(), root: OnceLock::new(), file })))
-    }
-
-    pub fn handle(&self, caching: Caching) -> lsm_tree::Result<&lsm_tree::Table> {
-        match (caching, self.0.uncached.get()) {
-            (Caching::Cached, _) => Ok(&self.0.cached),
-            (Caching::Uncached, Some(handle)) => Ok(handle),
-            (Caching::Uncached, None) => {
-                let handle = self.file().open(self.entry(), self.file().folder.empty_cache.clone())?;
-                Ok(self.0.uncached.get_or_init(|| handle))
-            }
-        }
+        let handle = file.open(entry, cache)?;
+        Ok(Table(Arc::new(Shared { handle, root: OnceLock::new(), file })))
     }
 
     /// The number of index blocks above a data block.
@@ -236,6 +221,6 @@ impl Deref for Table {
     type Target = lsm_tree::Table;
 
     fn deref(&self) -> &lsm_tree::Table {
-        &self.0.cached
+        &self.0.handle
     }
 }

@@ -4,10 +4,10 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use lsm_tree::table::filter::standard_bloom::Builder as Bloom;
-use lsm_tree::{InternalValue, SeqNo, Slice};
+use lsm_tree::{InternalValue, SeqNo};
 
+use super::cursor::MergedCursor;
 use super::extents::{Extent, Extents};
-use super::newest::Newest;
 use super::policy::{LEVELS, Shape, TableSizes};
 use super::table::{Caching, Table};
 use crate::storage::{Backlog, Order};
@@ -122,44 +122,13 @@ pub(super) fn value<'a>(runs: impl IntoIterator<Item = &'a Run>, key: &[u8]) -> 
     Ok(None)
 }
 
-/// The newest version of each key of `runs` between the bounds, tombstones included.
-pub(super) fn scan<'a>(
-    runs: &mut dyn Iterator<Item = &'a Run>,
-    from: Bound<&[u8]>,
-    to: Bound<&[u8]>,
-    order: Order,
-    caching: Caching,
-) -> impl Iterator<Item = Item> + use<'a> {
-    let range = (from.map(Slice::from), to.map(Slice::from));
-    let runs = runs.map(|run| overlapping(run, from, to)).filter(|tables| !tables.is_empty());
-    Newest::new(runs.map(|tables| read(tables, range.clone(), caching)).collect(), order)
-}
-
-/// All versions of the keys of one run within `range`.
-pub(super) fn read(
-    run: &[Table],
-    range: (Bound<Slice>, Bound<Slice>),
-    caching: Caching,
-) -> impl DoubleEndedIterator<Item = Item> {
-    run.iter()
-        .flat_map(move |table| Opened(table.handle(caching).map(|table| table.range(range.clone())).map_err(Some)))
-}
-
-/// The items of a table, or the error of opening it.
-struct Opened<I>(Result<I, Option<lsm_tree::Error>>);
-
-impl<I: Iterator<Item = Item>> Iterator for Opened<I> {
-    type Item = Item;
-
-    fn next(&mut self) -> Option<Item> {
-        self.0.as_mut().map_or_else(|error| error.take().map(Err), I::next)
-    }
-}
-
-impl<I: DoubleEndedIterator<Item = Item>> DoubleEndedIterator for Opened<I> {
-    fn next_back(&mut self) -> Option<Item> {
-        self.0.as_mut().map_or_else(|error| error.take().map(Err), I::next_back)
-    }
+/// An ascending scan of `runs` that bypasses the cache.
+pub(super) fn scan<'a, 'r: 'a>(
+    runs: impl IntoIterator<Item = &'r Run>,
+    from: Bound<&'a [u8]>,
+    to: Bound<&'a [u8]>,
+) -> lsm_tree::Result<MergedCursor<'a>> {
+    MergedCursor::seek(runs.into_iter(), from, to, Order::Ascending, Caching::Uncached)
 }
 
 /// The first key of `runs` between the bounds in `order`, even if it is deleted.
@@ -169,7 +138,7 @@ pub(super) fn seek<'a>(
     to: Bound<&[u8]>,
     order: Order,
 ) -> lsm_tree::Result<Option<Vec<u8>>> {
-    let first = scan(&mut runs.into_iter(), from, to, order, Caching::Cached).next().transpose()?;
+    let first = MergedCursor::seek(runs.into_iter(), from, to, order, Caching::Cached)?.next().transpose()?;
     Ok(first.map(|item| item.key.user_key.to_vec()))
 }
 

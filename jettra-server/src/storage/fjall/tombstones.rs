@@ -12,10 +12,10 @@ use parking_lot::Mutex;
 use super::failure::guarded;
 use super::pace::free_bytes;
 use super::rewrite::{self, Replacements, locate};
-use super::table::{Caching, Table};
+use super::table::Table;
 use super::tables::{self, Run, Tables};
 use super::tree::Tree;
-use crate::storage::{Batch, MANY_TOMBSTONES, Order, Result, keys};
+use crate::storage::{Batch, MANY_TOMBSTONES, Result, keys};
 
 const MAX_RANGES: usize = 256;
 /// One step covers about this many bytes of each run.
@@ -84,15 +84,7 @@ impl DeletedRanges {
 /// Whether tombstones dominate the start of a range. Deletes that are scattered over a large collection do not slow a scan.
 pub(super) fn is_dense(tables: &Tables, (first, last): &KeyRange) -> lsm_tree::Result<bool> {
     let (mut tombstones, mut live) = (0, 0);
-    for item in tables::scan(
-        &mut tables.runs(),
-        Bound::Included(first),
-        Bound::Included(last),
-        Order::Ascending,
-        Caching::Uncached,
-    )
-    .take(SAMPLE_KEYS)
-    {
+    for item in tables::scan(tables.runs(), Bound::Included(first), Bound::Included(last))?.take(SAMPLE_KEYS) {
         *(if item?.is_tombstone() { &mut tombstones } else { &mut live }) += 1;
         if tombstones >= MANY_TOMBSTONES.max(live) || live > 2 * tombstones + MANY_TOMBSTONES {
             break;

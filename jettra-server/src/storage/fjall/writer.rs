@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use lsm_tree::table::Writer;
-use lsm_tree::{CompressionType, InternalValue, Slice};
+use lsm_tree::{CompressionType, InternalValue};
 
 use super::manifest::TableEntry;
 use super::pace::SpaceGuard;
@@ -17,8 +17,6 @@ use super::tree::Tree;
 const MEASURE_BYTES: u64 = 128 << 10;
 /// A table's items take at most this multiple of the table size, which bounds the work on very compressible data.
 const MAX_COMPRESSION: u64 = 4;
-/// From this size on, a block has so few values that its last key is often a slice of it.
-const LARGE_VALUE_BYTES: usize = 256;
 
 /// Writes one run.
 pub(super) struct RunWriter<'a> {
@@ -68,14 +66,10 @@ impl<'a> RunWriter<'a> {
         RunWriter { space, table_bytes: tree.shape().table_bytes, ..Self::for_checkpoint(tree, 0, true) }
     }
 
-    pub fn add(&mut self, mut item: InternalValue) -> lsm_tree::Result<()> {
+    pub fn add(&mut self, item: InternalValue) -> lsm_tree::Result<()> {
         let bytes = item.key.user_key.len() + item.value.len();
         if let Some(space) = &mut self.space {
             space.add(bytes)?;
-            if item.value.len() >= LARGE_VALUE_BYTES {
-                // The writer keeps the last key of each block, which would keep its whole input block in memory.
-                item.key.user_key = Slice::from(&item.key.user_key[..]);
-            }
         }
 
         let table = match &mut self.current {
