@@ -336,7 +336,7 @@ fn no_expression_takes_too_much() {
     let nested = r#"{"$reduce":{"input":"$l","initialValue":0,"in":["$$value"]}}"#;
     // A long text makes the way short.
     let loops = format!(
-        r#"{{"$map":{{"input":"$l","in":{{"$map":{{"input":"$l","in":{{"$eq":["{}",1]}}}}}}}}}}"#,
+        r#"{{"$map":{{"input":"$l","as":"outer","in":{{"$map":{{"input":"$l","in":{{"$eq":["{}",["$$this","$$outer"]]}}}}}}}}}}"#,
         "x".repeat(50_000)
     );
     let document = format!(r#"{{"l":[{}0]}}"#, "0,".repeat(3_000));

@@ -185,7 +185,7 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
     let many: Vec<Value> = (0..400).map(|n| json!({ "n": n })).collect();
     node.post("/api/docs?db=t&col=many", Value::from(many)).await.ok();
     let all = format!(r#"{{"$split":["{}","x"]}}"#, "x".repeat(150));
-    let inner = format!(r#"{{"$size":{{"$filter":{{"input":{all},"cond":{{"$eq":["$$this","$n"]}}}}}}}}"#);
+    let inner = format!(r#"{{"$size":{{"$filter":{{"input":{all},"cond":{{"$eq":["$$this","$$value"]}}}}}}}}"#);
     let loops = format!(r#"{{"$expr":{{"$reduce":{{"input":{all},"initialValue":0,"in":{inner}}}}}}}"#);
     let began = std::time::Instant::now();
     let answer = node.post("/api/query?db=t&col=many&timeout=1", format!(r#"{{"filter":{loops}}}"#)).await;
