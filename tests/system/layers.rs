@@ -84,7 +84,7 @@ fn sources() -> Vec<Source> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
     let (mut pending, mut sources) = (vec![root.clone()], Vec::new());
     while let Some(path) = pending.pop() {
-        if TEST_ONLY.iter().any(|name| path.ends_with(name)) {
+        if TEST_ONLY.iter().any(|name| path.ends_with(name)) || path.to_string_lossy().ends_with("_tests.rs") {
             continue;
         }
         if path.is_dir() {

@@ -13,6 +13,8 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 /// four times as many while a snapshot is sent), calls to other nodes, and the places that are kept for those who come when
 /// all others are taken.
 const OWN: usize = 352;
+/// The open table files of a store that [`OWN`] includes.
+const MIN_TABLE_FILES: usize = 48;
 /// Connections below which a node would be of no use.
 const FEWEST: usize = 64;
 /// Files that can still be opened whatever comes: a connection that would leave fewer is closed at once.
@@ -50,7 +52,7 @@ pub fn default_connections(memory: usize, limit: usize) -> usize {
 /// # Errors
 /// One line where too few are left, with what to do.
 pub fn fit(wanted: usize, limit: usize) -> Result<usize, String> {
-    let room = limit.saturating_sub(OWN);
+    let room = limit.saturating_sub(OWN + 2 * (table_files(limit) - MIN_TABLE_FILES));
     if room < FEWEST {
         return Err(format!(
             "this process may open only {limit} files, but a node needs {}: raise the limit with ulimit -n 4096, or \
@@ -63,7 +65,7 @@ pub fn fit(wanted: usize, limit: usize) -> Result<usize, String> {
 
 /// The table files that a store keeps open. Two stores exist while a snapshot is installed.
 pub fn table_files(limit: usize) -> usize {
-    (limit.saturating_sub(4_096) / 16).clamp(48, 2_048)
+    (limit.saturating_sub(4_096) / 16).clamp(MIN_TABLE_FILES, 2_048)
 }
 
 /// Who has as many files open as may be.
