@@ -43,7 +43,7 @@ class Load:
     latencies: list[float] = field(default_factory=list)
 
     def run(self, port: int, collection: str, batches: range) -> None:
-        """Inserts the batches from several connections, so that they arrive slightly out of order. Nothing is retried."""
+        """Inserts the batches from several connections, slightly out of order. Nothing is retried."""
         remaining = iter(batches)
         orders.bodies()
 

@@ -96,7 +96,7 @@ impl State {
             let record =
                 Change::Deleted { id: String::new() }.encode(collection, &changed.db, &changed.col, time.as_deref());
             if record != *value {
-                batch.put(key.to_vec(), record);
+                batch.put(key, record);
             }
         }
 
