@@ -16,6 +16,7 @@ mod collection_options;
 mod command;
 mod database;
 mod databases;
+mod describe;
 mod documents;
 mod explain;
 mod find;

@@ -9,6 +9,7 @@ mod cluster;
 mod collection;
 mod contention;
 mod database;
+mod description;
 mod doctor;
 mod error;
 mod events;
@@ -37,6 +38,7 @@ pub use cluster::{
 pub use collection::{CollectionInfo, TailBatch};
 pub use contention::{ContendedQuery, ContentionList};
 pub use database::{DatabaseDetails, ValueModel};
+pub use description::{CollectionDescription, FieldDescription, StoredSize, TypeFrequency};
 pub use doctor::{Diagnosis, Finding, HealthReport};
 pub use error::{ErrorBody, ErrorCode, ErrorDetail};
 pub use events::{ClusterEvent, EventKind};
