@@ -51,8 +51,16 @@ pub struct JettraClient {
 }
 
 /// Calls that can be within a transaction.
-const TRANSACTED: [&str; 7] =
-    ["/api/batch", "/api/doc", "/api/docs", "/api/query", "/api/count", "/api/command", "/api/aggregate"];
+const TRANSACTED: [&str; 8] = [
+    "/api/batch",
+    "/api/doc",
+    "/api/docs",
+    "/api/query",
+    "/api/count",
+    "/api/command",
+    "/api/aggregate",
+    "/api/cursor",
+];
 
 /// What the clones of a client share.
 pub(crate) struct Inner {

@@ -189,6 +189,9 @@ impl Exchange<'_> {
     }
 
     async fn next_url(&mut self) -> Result<String> {
+        if let Some(url) = self.request.preferred_url.as_ref().filter(|_| self.tried.is_empty()) {
+            return Ok(url.clone());
+        }
         if let Some(url) = self.inner.pick(self.prefers_leader(), &self.tried) {
             return Ok(url);
         }

@@ -36,6 +36,7 @@
 //! |---|---|
 //! | Connect, authenticate, set timeouts | [`JettraClientBuilder`], [`Tls`] |
 //! | Read, write and query documents | [`Collection`], [`Find`] |
+//! | Stream the rows of SQL or mongosh text | [`JettraClient::stream_command`], [`RowStream`] |
 //! | Write several documents atomically | [`JettraClient::write_batch`], [`JettraClient::transaction`] |
 //! | Change and return one document; mixed writes | [`Collection::find_one_and_update`], [`Collection::bulk_write`] |
 //! | Use MongoDB's types | `Database::bson_collection` (feature `bson`), [`Database::create_with_model`] |
@@ -130,7 +131,7 @@ mod transport;
 #[cfg(feature = "http")]
 pub use api::{
     BatchOperation, BulkOperation, Change, Collection, CommandOutput, Database, Download, Find, FindAndModifyOptions,
-    Found, Transaction, Watch,
+    Found, RowStream, StatementOutput, Transaction, Watch,
 };
 #[cfg(all(feature = "bson", feature = "http"))]
 pub use api::{BsonChange, BsonCollection, BsonWatch};

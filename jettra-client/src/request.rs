@@ -40,6 +40,8 @@ pub(crate) struct Request {
     pub(crate) from: u64,
     /// How the file that is sent, or else the one that is asked for, is packed.
     pub(crate) encoding: Option<String>,
+    /// The URL of the node to try first.
+    pub(crate) preferred_url: Option<String>,
 }
 
 /// Gives a body as often as it is asked for one.
@@ -88,6 +90,7 @@ impl Request {
             source: None,
             from: 0,
             encoding: None,
+            preferred_url: None,
         }
     }
 
@@ -120,6 +123,12 @@ impl Request {
     /// Sends what `source` gives.
     pub(crate) fn sending(mut self, source: Source) -> Request {
         self.source = Some(source);
+        self
+    }
+
+    /// Tries the node at `url` before the others.
+    pub(crate) fn preferring(mut self, url: &str) -> Request {
+        self.preferred_url = Some(url.to_owned());
         self
     }
 

@@ -74,6 +74,8 @@ fn after_refusal(safety: Safety, refusal: &Refusal) -> Next {
         ErrorCode::Busy => Next::Wait(refusal.retry_after.unwrap_or_default()),
         ErrorCode::NotLeader => Next::Elsewhere,
         ErrorCode::Unauthorized => Next::LogIn,
+        // A retry would exceed the statement's own time limit.
+        ErrorCode::Timeout if refusal.details.contains_key("maxTimeMS") => Next::GiveUp,
         // The node may have taken part in it before it said so.
         ErrorCode::NoLeader | ErrorCode::Unavailable | ErrorCode::Timeout if safety != Safety::Once => Next::Elsewhere,
         // Something between here and the node, such as a proxy, that lost the node.

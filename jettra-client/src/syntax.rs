@@ -21,7 +21,8 @@ impl Language {
     /// The language of a statement, judged by its first word.
     pub fn of(statement: &str) -> Language {
         let rest = &statement[blank_len(statement)..];
-        if rest[..word_len(rest)].eq_ignore_ascii_case("db") { Language::JavaScript } else { Language::Sql }
+        let word = &rest[..word_len(rest)];
+        if word.eq_ignore_ascii_case("db") || word == "rs" { Language::JavaScript } else { Language::Sql }
     }
 }
 
@@ -164,6 +165,14 @@ pub fn is_script(text: &str) -> bool {
     let text = &text[blank_len(text)..];
     let (word, rest) = text.split_at(word_len(text));
     WORDS.contains(&word) || (!word.is_empty() && rest.trim_start().starts_with('='))
+}
+
+/// Whether mongosh text may contain a password. The text need not be valid.
+pub fn has_password(text: &str) -> bool {
+    const WORDS: [&str; 4] = ["pwd", "createUser", "updateUser", "changeUserPassword"];
+    let is_marker = |word: &str| WORDS.iter().any(|marker| word.eq_ignore_ascii_case(marker));
+    let is_call = |rest: &str| rest.trim_start().starts_with('(');
+    text.split(|c: char| !c.is_alphanumeric()).any(is_marker) || text.split("auth").skip(1).any(is_call)
 }
 
 /// Whether a character ends a line.

@@ -36,6 +36,10 @@ pub(crate) struct Answer {
     pub(crate) rev: Option<u64>,
     /// Where the next page of a query begins, from `X-Jettra-Next`.
     pub(crate) next: Option<String>,
+    /// The token of the next batch, from `X-Jettra-Cursor`.
+    pub(crate) cursor: Option<String>,
+    /// The URL of the node that responded.
+    pub(crate) url: String,
     /// The header `X-Jettra-Warning`.
     pub(crate) warning: Option<String>,
     pub(crate) signs: Signs,
@@ -102,9 +106,19 @@ async fn send(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
     let status = answer.status();
     let headers = answer.headers().clone();
     let signs = Signs::of(&headers);
+    let url = way.url.to_owned();
     if request.streams && status.is_success() {
         let opened = Some(Opened { url: way.url.to_owned(), response: answer });
-        return Ok(Answer { body: Bytes::new(), rev: None, next: None, warning: None, signs, opened });
+        return Ok(Answer {
+            body: Bytes::new(),
+            rev: None,
+            next: None,
+            cursor: None,
+            url,
+            warning: None,
+            signs,
+            opened,
+        });
     }
     let body = match read(answer, way.max_bytes).await {
         Ok(Some(body)) => body,
@@ -114,7 +128,8 @@ async fn send(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
     if status.is_success() {
         let next = text(&headers, "x-jettra-next").map(str::to_owned);
         let warning = text(&headers, "x-jettra-warning").map(str::to_owned);
-        return Ok(Answer { body, rev: etag(&headers), next, warning, signs, opened: None });
+        let cursor = text(&headers, "x-jettra-cursor").map(str::to_owned);
+        return Ok(Answer { body, rev: etag(&headers), next, cursor, url, warning, signs, opened: None });
     }
     Err(Attempt::Failed(Failure::Refused(refusal(status.as_u16(), &headers, &body)), signs))
 }

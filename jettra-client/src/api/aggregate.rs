@@ -60,12 +60,23 @@ impl JettraClient {
         options: &ReadOptions,
         codec: Codec,
     ) -> Result<Vec<R>> {
-        let safety = if may_write(&pipeline) { Safety::Numbered } else { Safety::Read };
-        let request = place(Request::post("/api/aggregate", safety), database, collection).reading(options);
+        let request = pipeline_request((database, collection), pipeline, collation, options);
         let name = request.name();
-        let response = self.call(request.maybe("collation", collation).bytes(pipeline.into()).at_length()).await?;
-        codec.decode_response(&name, safety != Safety::Read, &response.body)
+        let written = request.safety != Safety::Read;
+        let response = self.call(request).await?;
+        codec.decode_response(&name, written, &response.body)
     }
+}
+
+pub(super) fn pipeline_request(
+    (database, collection): (&str, &str),
+    pipeline: String,
+    collation: Option<&str>,
+    options: &ReadOptions,
+) -> Request {
+    let safety = if may_write(&pipeline) { Safety::Numbered } else { Safety::Read };
+    let request = place(Request::post("/api/aggregate", safety), database, collection).reading(options);
+    request.maybe("collation", collation).bytes(pipeline.into()).at_length()
 }
 
 /// Whether JSON or mongosh text has `$out` or `$merge` as a key. Such a pipeline is numbered, so that a retry writes once.

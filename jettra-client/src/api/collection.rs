@@ -8,8 +8,10 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
+use super::aggregate::pipeline_request;
 use super::command::CommandOutput;
 use super::find::{Find, is_everything, json};
+use super::rows::RowStream;
 use super::transfer::Download;
 use super::watch::Watch;
 use crate::client::JettraClient;
@@ -156,6 +158,15 @@ impl<T> Collection<T> {
         self.client
             .run_pipeline(self.place(), pipeline.to_string(), self.collation.as_deref(), &self.read, self.codec)
             .await
+    }
+
+    /// Like [`aggregate`](Collection::aggregate), but streams the results.
+    ///
+    /// # Errors
+    /// As [`aggregate`](Collection::aggregate).
+    pub async fn stream_aggregate(&self, pipeline: impl ToString) -> Result<RowStream> {
+        let request = pipeline_request(self.place(), pipeline.to_string(), self.collation.as_deref(), &self.read);
+        self.client.stream_rows(request, self.codec).await
     }
 
     /// Atomically applies `update`, such as `json!({"$set":{"city":"Paris"}})`, to the documents that match `filter`,

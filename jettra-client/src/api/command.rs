@@ -14,6 +14,7 @@ use crate::error::Result;
 use crate::options::ReadOptions;
 use crate::request::Request;
 use crate::retry::Safety;
+use crate::transport::Answer;
 use crate::wire::CommandAnswer;
 
 const COMMAND: &str = "/api/command";
@@ -35,6 +36,12 @@ pub struct CommandOutput {
 }
 
 impl CommandOutput {
+    pub(super) fn of(request: &Request, response: Answer) -> Result<CommandOutput> {
+        let written = request.safety != Safety::Read;
+        let json = decode(&request.name(), written, &response.body)?;
+        Ok(CommandOutput { json, written, warning: response.warning })
+    }
+
     /// The JSON text.
     pub fn as_str(&self) -> &str {
         self.json.get()
@@ -124,23 +131,12 @@ impl JettraClient {
         params: &[P],
         options: &ReadOptions,
     ) -> Result<CommandOutput> {
-        let written = !only_reads(command) || super::aggregate::may_write(command);
-        let request = if written {
-            let mut request = Request::write(Method::POST, COMMAND);
-            request.deadline = options.timeout;
-            request
-        } else {
-            Request::post(COMMAND, Safety::Read).reading(options)
-        };
-        let body = DocumentBody::of(&Body { command, params })?.into_bytes();
-        self.call_for_output(request.param("db", database).bytes(body).at_length()).await
+        self.call_for_output(command_request(database, command, params, options)?).await
     }
 
     pub(super) async fn call_for_output(&self, request: Request) -> Result<CommandOutput> {
-        let name = request.name();
-        let written = request.safety != Safety::Read;
-        let response = self.call(request).await?;
-        Ok(CommandOutput { json: decode(&name, written, &response.body)?, written, warning: response.warning })
+        let response = self.call(request.clone()).await?;
+        CommandOutput::of(&request, response)
     }
 
     /// Calls a method of a collection as mongosh would. Its arguments are JSON.
@@ -172,6 +168,22 @@ impl JettraClient {
     }
 }
 
+pub(super) fn command_request<P: Serialize>(
+    database: &str,
+    command: &str,
+    params: &[P],
+    options: &ReadOptions,
+) -> Result<Request> {
+    let request = if only_reads(command) && !super::aggregate::may_write(command) {
+        Request::post(COMMAND, Safety::Read).reading(options)
+    } else {
+        Request { deadline: options.timeout, ..Request::write(Method::POST, COMMAND) }
+    };
+
+    let body = DocumentBody::of(&Body { command, params })?.into_bytes();
+    Ok(request.param("db", database).bytes(body).at_length())
+}
+
 /// Skips `db["name"`, because the name may contain dots and parentheses.
 fn after_quoted_name(command: &str) -> &str {
     let Some(rest) = command.strip_prefix("db[") else { return command };
@@ -189,7 +201,9 @@ fn only_reads(command: &str) -> bool {
             .split_once('(')
             .and_then(|(path, _)| path.rsplit_once('.'))
             .map(|(_, method)| method);
-        return matches!(method, Some("find" | "findOne" | "countDocuments" | "distinct" | "aggregate" | "explain"));
+        // A report about a node must come from the node that serves reads, not from the leader.
+        return matches!(method, Some("find" | "findOne" | "countDocuments" | "distinct" | "aggregate" | "explain"))
+            || matches!(method, Some("stats" | "hello" | "isMaster" | "serverStatus" | "hostInfo"));
     }
     let first = command.split_whitespace().next().unwrap_or_default();
     ["select", "explain", "find", "aggregate"].iter().any(|word| first.eq_ignore_ascii_case(word))

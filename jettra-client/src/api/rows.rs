@@ -1,0 +1,244 @@
+//! Results of any size, read in batches through a cursor on a node.
+
+use std::time::Duration;
+
+use futures_util::stream::{BoxStream, try_unfold};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+
+use super::command::{CommandOutput, command_request};
+use super::find::query;
+use crate::client::{JettraClient, decode};
+use crate::codec::Codec;
+use crate::document::Document;
+use crate::error::{Error, Result};
+use crate::options::{QueryOptions, ReadOptions};
+use crate::request::Request;
+use crate::retry::Safety;
+use crate::transport::Answer;
+use crate::wire::ErrorCode;
+
+const CURSOR: &str = "/api/cursor";
+/// The first batch is small, so that it arrives quickly. The node limits the others by size and time.
+const FIRST_BATCH_ROWS: usize = 101;
+/// The default timeout of a later batch, which may have to scan far for its first row. It is a node's maximum.
+const BATCH_TIMEOUT: Duration = Duration::from_secs(600);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The result of [`JettraClient::stream_command`].
+#[derive(Debug)]
+pub enum StatementOutput {
+    /// Documents, rows or values.
+    Rows(RowStream),
+    /// Any other result, such as one document, a count, a plan or the summary of a write.
+    Value(CommandOutput),
+}
+
+impl StatementOutput {
+    /// The node's warning; see [`CommandOutput::warning`].
+    pub fn warning(&self) -> Option<&str> {
+        match self {
+            StatementOutput::Rows(rows) => rows.warning(),
+            StatementOutput::Value(value) => value.warning(),
+        }
+    }
+}
+
+/// The rows of a query, all from one snapshot. The stream buffers one batch of about 1 MiB.
+///
+/// It may stay idle for 10 minutes. Dropping it ends the query on the node. An incomplete result always ends with an
+/// error. A server before 0.4.0 sends all rows as one batch, which must fit into `max_response_bytes`.
+#[derive(Debug)]
+pub struct RowStream {
+    rows: std::vec::IntoIter<Document>,
+    /// `None` after the last batch.
+    cursor: Option<Box<Cursor>>,
+    warning: Option<String>,
+    codec: Codec,
+}
+
+/// A cursor that is open on a node.
+#[derive(Debug)]
+struct Cursor {
+    client: JettraClient,
+    /// Names the next batch, so that the node can reject a retry that would skip a lost one.
+    token: String,
+    /// The URL that opened the cursor. Other nodes would have to relay its batches.
+    url: String,
+    timeout: Duration,
+    failure: Option<Error>,
+}
+
+impl Cursor {
+    /// Returns the next batch, and the token of the one after it.
+    async fn fetch(&self) -> Result<(Vec<Document>, Option<String>)> {
+        let request = Request::post(CURSOR, Safety::Read).param("cursor", &self.token).preferring(&self.url);
+        let name = request.name();
+        let response = self.client.call(request.patient(self.timeout)).await?;
+        Ok((decode(&name, false, &response.body)?, response.cursor))
+    }
+
+    async fn close(self) {
+        let request = Request::delete(CURSOR, Safety::Read).param("cursor", &self.token).preferring(&self.url);
+        // The node also closes an idle cursor, so a failure needs no handling.
+        self.client.outside().call(request.patient(CLOSE_TIMEOUT)).await.ok();
+    }
+}
+
+impl RowStream {
+    fn new(client: &JettraClient, request: &Request, response: Answer, codec: Codec) -> Result<RowStream> {
+        let rows: Vec<Document> = decode(&request.name(), request.safety != Safety::Read, &response.body)?;
+        let timeout = request.deadline.unwrap_or(BATCH_TIMEOUT);
+        let open = |token| Cursor { client: client.clone(), token, url: response.url, timeout, failure: None };
+        let cursor = response.cursor.map(open).map(Box::new);
+        Ok(RowStream { rows: rows.into_iter(), cursor, warning: response.warning, codec })
+    }
+
+    /// Returns the next row, or `None` after the last one.
+    ///
+    /// Canceling the call stops the work on the node. A later call then continues or fails, but never skips rows.
+    ///
+    /// # Errors
+    /// Those of the query. Code `not_found` if the cursor has expired, or a batch was lost. Every later call returns the
+    /// same error.
+    pub async fn next(&mut self) -> Result<Option<Document>> {
+        self.fill().await?;
+        Ok(self.rows.next())
+    }
+
+    /// Returns the buffered rows, or else the next batch. A batch is never empty.
+    ///
+    /// # Errors
+    /// See [`next`](RowStream::next).
+    pub async fn next_batch(&mut self) -> Result<Option<Vec<Document>>> {
+        self.fill().await?;
+        let rows: Vec<Document> = std::mem::take(&mut self.rows).collect();
+        Ok(if rows.is_empty() { None } else { Some(rows) })
+    }
+
+    /// The rows that have been received but not returned yet.
+    pub fn buffered(&self) -> &[Document] {
+        self.rows.as_slice()
+    }
+
+    /// Whether all rows have been returned.
+    pub fn is_finished(&self) -> bool {
+        self.buffered().is_empty() && self.cursor.is_none()
+    }
+
+    /// The node's warning; see [`CommandOutput::warning`].
+    pub fn warning(&self) -> Option<&str> {
+        self.warning.as_deref()
+    }
+
+    /// Ends the query on the node, and waits up to 2 s for that. Dropping the stream does the same in the background.
+    pub async fn close(mut self) {
+        if let Some(cursor) = self.cursor.take() {
+            cursor.close().await;
+        }
+    }
+
+    /// Returns the remaining rows as a `futures::Stream` of your type, which ends after its first error.
+    pub fn into_stream<T: DeserializeOwned + Send + 'static>(self) -> BoxStream<'static, Result<T>> {
+        Box::pin(try_unfold(self, |mut rows| async move {
+            let Some(row) = rows.next().await? else { return Ok(None) };
+            Ok(Some((row.decode(rows.codec)?, rows)))
+        }))
+    }
+
+    async fn fill(&mut self) -> Result<()> {
+        while self.buffered().is_empty() {
+            let Some(cursor) = &mut self.cursor else { break };
+            if let Some(error) = &cursor.failure {
+                return Err(error.clone());
+            }
+
+            let fetched = cursor.fetch().await;
+            let (rows, token) = fetched.inspect_err(|error| cursor.failure = Some(error.clone()))?;
+            self.rows = rows.into_iter();
+            match token {
+                Some(token) => cursor.token = token,
+                None => self.cursor = None,
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Drop for RowStream {
+    fn drop(&mut self) {
+        if let Some(cursor) = self.cursor.take()
+            && let Ok(runtime) = tokio::runtime::Handle::try_current()
+        {
+            runtime.spawn(cursor.close());
+        }
+    }
+}
+
+impl JettraClient {
+    /// Like [`command_with`](JettraClient::command_with), but streams a result that consists of rows. The timeout in
+    /// `options` applies to each batch.
+    ///
+    /// # Errors
+    /// As [`command`](JettraClient::command).
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> jettra_client::Result<()> {
+    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
+    /// # let client = node.client();
+    /// # client.save_document("shop", "users", r#"{"_id":"ada"}"#).await?;
+    /// use jettra_client::{ReadOptions, StatementOutput};
+    ///
+    /// match client.stream_command("shop", "SELECT * FROM users", &[], &ReadOptions::new()).await? {
+    ///     StatementOutput::Rows(mut rows) => {
+    ///         while let Some(row) = rows.next().await? {
+    ///             println!("{}", row.as_str());
+    ///         }
+    ///     }
+    ///     StatementOutput::Value(value) => println!("{}", value.as_str()),
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn stream_command(
+        &self,
+        database: &str,
+        command: &str,
+        params: &[Value],
+        options: &ReadOptions,
+    ) -> Result<StatementOutput> {
+        let request = command_request(database, command, params, options)?;
+        let response = self.first_batch(&request).await?;
+
+        if response.body.starts_with(b"[") {
+            return RowStream::new(self, &request, response, Codec::Json).map(StatementOutput::Rows);
+        }
+        CommandOutput::of(&request, response).map(StatementOutput::Value)
+    }
+
+    /// Like [`query_documents`](JettraClient::query_documents), but streams the documents. A limit of 0 returns all.
+    ///
+    /// # Errors
+    /// Code `bad_request` for an invalid filter, order or hint.
+    pub async fn stream_query(&self, database: &str, collection: &str, options: &QueryOptions) -> Result<RowStream> {
+        self.stream_rows(query(database, collection, options, false)?, Codec::Json).await
+    }
+
+    pub(super) async fn stream_rows(&self, request: Request, codec: Codec) -> Result<RowStream> {
+        let response = self.first_batch(&request).await?;
+        RowStream::new(self, &request, response, codec)
+    }
+
+    async fn first_batch(&self, request: &Request) -> Result<Answer> {
+        match self.call(request.clone().param("batch", FIRST_BATCH_ROWS.to_string())).await {
+            // Servers before 0.4.0 reject the parameter before they run anything.
+            Err(Error::Server { code: ErrorCode::BadRequest, message, outcome_unknown: false, .. })
+                if message.starts_with(&format!("{} takes no parameter", request.name())) =>
+            {
+                self.call(request.clone()).await
+            }
+            response => response,
+        }
+    }
+}
