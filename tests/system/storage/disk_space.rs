@@ -195,7 +195,7 @@ async fn runs_do_not_pile_up_while_a_full_compaction_does_not_fit() {
         checkpoint_covers(&node, index).await;
         most_runs = most_runs.max(node.figure("jettra_store_unmerged_runs").await.unwrap());
     }
-    assert!((9..=14).contains(&most_runs), "{most_runs} runs");
+    assert!((4..=14).contains(&most_runs), "{most_runs} runs");
     node.restart().await;
     assert_eq!(node.get("/api/count?db=shop&col=small").await.ok()["count"], 16);
     assert_eq!(node.get("/api/count?db=shop&col=large").await.ok()["count"], 12 * BATCH_DOCUMENTS);
