@@ -137,6 +137,10 @@ pub const RESTORE_LIMITS: u64 = 10;
 pub const COUNT_LIMIT_ERRORS: u64 = 10;
 /// From this level on, dropping a database records which users lose their access.
 pub const REVOKED_ACCESS: u64 = 10;
+/// From this level on, a user may have several roles, and a change of a user may keep their logins.
+pub const DATABASE_ROLES: u64 = 10;
+/// From this level on, there is the setting `recoveryWindowLocked`.
+pub const WINDOW_LOCK: u64 = 10;
 /// From this level on, rules, indexes and read validation are charged against the step budget of a command.
 pub const APPLY_BUDGET: u64 = 8;
 /// From this level on, `apply` limits the size of update descriptions, rules, index definitions, index build steps and errors.

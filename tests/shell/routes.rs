@@ -49,6 +49,7 @@ show storage; set retention c versions=1; purge history shop
 drop col c; drop db shop
 create user ada admin
 login ada first-password
+create user app readWrite@a,backup; change user app grant=read@b revoke=backup; show users --roles
 change user nobody role=admin; show users; drop user nobody; show tokens; end token missing
 logout
 "#;
@@ -65,6 +66,7 @@ async fn every_route_has_a_command() {
     };
     let mut output = run(&SCRIPT.replace("$URL", &node.url()), &[]);
     output += &run("change password", &[("JETTRA_USER", "ada"), ("JETTRA_PASSWORD", "first-password")]);
+    assert!(output.contains(" readWrite@a, read@b") && !output.contains("backup, readWrite"), "{output}");
     assert!(output.contains("\n1 document\n{\"collated\":1}\n"), "{output}");
 
     let (api, metrics) = (node.get("/api/openapi.json").await.ok(), node.get("/metrics").await.body);

@@ -124,6 +124,19 @@ impl JettraClient {
     /// # }
     /// ```
     pub async fn change_password(&self, old: &str, new: &str) -> Result<()> {
+        self.set_own_password(json!({"oldPassword": old, "newPassword": new}), new).await
+    }
+
+    /// Like [`change_password`](Self::change_password), but the user's tokens, logged-in MongoDB connections and
+    /// running requests stay valid. Servers before 0.4.0 end them nevertheless.
+    ///
+    /// # Errors
+    /// As [`change_password`](Self::change_password); code `conflict` below feature level 10.
+    pub async fn rotate_password(&self, old: &str, new: &str) -> Result<()> {
+        self.set_own_password(json!({"oldPassword": old, "newPassword": new, "keepConnections": true}), new).await
+    }
+
+    async fn set_own_password(&self, body: serde_json::Value, new: &str) -> Result<()> {
         let known = self.inner()?.identity().credentials.clone().map(|(user, _)| user);
         // A token alone does not say whose it is, and ends with the password.
         let user = match known {
@@ -131,7 +144,7 @@ impl JettraClient {
             None => self.whoami().await?.username,
         };
         let request = Request::post("/api/change-password", Safety::Once);
-        self.call(request.json(&json!({"oldPassword": old, "newPassword": new}))).await?;
+        self.call(request.json(&body)).await?;
         *self.inner()?.identity() = Identity { credentials: Some((user, new.to_owned())), token: None };
         Ok(())
     }

@@ -9,7 +9,7 @@ use crate::error::Result;
 use crate::request::Request;
 use crate::retry::Safety;
 use crate::spec::{NewUser, UserUpdate};
-use crate::wire::{UserInfo, WhoAmI};
+use crate::wire::{Account, UserInfo, WhoAmI};
 
 const USERS: &str = "/api/users";
 
@@ -25,8 +25,24 @@ impl JettraClient {
     /// The users of the cluster.
     ///
     /// # Errors
-    /// Code `forbidden` unless the user is an administrator.
+    /// Code `forbidden` unless the user may manage users.
     pub async fn users(&self) -> Result<Vec<UserInfo>> {
+        self.call_json(Request::read(USERS)).await
+    }
+
+    /// Like [`whoami`](Self::whoami), with the roles on each database.
+    ///
+    /// # Errors
+    /// See [`Error`](crate::Error).
+    pub async fn own_account(&self) -> Result<Account<WhoAmI>> {
+        self.call_json(Request::read("/api/whoami")).await
+    }
+
+    /// Like [`users`](Self::users), with the roles on each database.
+    ///
+    /// # Errors
+    /// Code `forbidden` unless the user may manage users.
+    pub async fn accounts(&self) -> Result<Vec<Account<UserInfo>>> {
         self.call_json(Request::read(USERS)).await
     }
 

@@ -4,6 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
+use crate::wire::RoleGrant;
+
 /// What a user may do. Each role includes the ones before it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -54,6 +56,18 @@ impl NewUser {
     pub fn all_databases(self) -> Self {
         Self { fields: self.fields.all_databases(), ..self }
     }
+
+    /// Sets any number of roles, instead of one role for a list of databases.
+    ///
+    /// ```
+    /// use jettra_client::{NewUser, wire::RoleGrant};
+    ///
+    /// let roles = [RoleGrant::on("readWrite", "shop"), RoleGrant::cluster_wide("clusterMonitor")];
+    /// let user = NewUser::new("eva", "correct horse").roles(roles);
+    /// ```
+    pub fn roles(self, roles: impl IntoIterator<Item = RoleGrant>) -> Self {
+        Self { fields: self.fields.roles(roles), ..self }
+    }
 }
 
 /// Changes for [`JettraClient::update_user`](crate::JettraClient::update_user). Anything not set stays as it is.
@@ -66,6 +80,14 @@ pub struct UserUpdate {
     role: Option<UserRole>,
     #[serde(skip_serializing_if = "Option::is_none")]
     allowed_dbs: Option<Vec<String>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    roles: Option<Vec<RoleGrant>>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    grant: Vec<RoleGrant>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    revoke: Vec<RoleGrant>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    keep_connections: bool,
 }
 
 impl UserUpdate {
@@ -92,6 +114,29 @@ impl UserUpdate {
     /// Grants access to all databases, including future ones.
     pub fn all_databases(self) -> Self {
         self.databases(["*"])
+    }
+
+    /// Replaces all roles.
+    pub fn roles(self, roles: impl IntoIterator<Item = RoleGrant>) -> Self {
+        Self { roles: Some(roles.into_iter().collect()), ..self }
+    }
+
+    /// Adds a role.
+    pub fn grant(mut self, role: RoleGrant) -> Self {
+        self.grant.push(role);
+        self
+    }
+
+    /// Removes a role, if the user has it.
+    pub fn revoke(mut self, role: RoleGrant) -> Self {
+        self.revoke.push(role);
+        self
+    }
+
+    /// Keeps the user's tokens, logged-in MongoDB connections and running requests valid despite a new password. The
+    /// update must remove no permission.
+    pub fn keep_connections(self) -> Self {
+        Self { keep_connections: true, ..self }
     }
 }
 

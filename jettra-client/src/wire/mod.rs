@@ -50,7 +50,7 @@ pub use query::{BulkWriteResult, Candidate, CommandAnswer, Explanation, PlanRepo
 pub use rules::{RulesChecked, Violation};
 pub use transaction::{BatchWritten, Begun};
 pub use undo::{PastPoint, RestoreReport, Undo};
-pub use user::{UserInfo, WhoAmI};
+pub use user::{Account, RoleGrant, UserInfo, WhoAmI};
 pub use watch::{ChangeData, ChangeOp, CollectionPath, CompactedData, NoPosition, Position, ProgressData};
 
 use serde::{Deserialize, Serialize};

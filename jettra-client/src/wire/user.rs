@@ -27,3 +27,45 @@ pub struct WhoAmI {
     /// `password`, or `protected` while no password is set and only local requests are accepted.
     pub mode: String,
 }
+
+/// A role on a database.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[non_exhaustive]
+pub struct RoleGrant {
+    /// One of JettraDB's roles or of MongoDB's built-in roles, such as `writereader` or `dbOwner`.
+    pub role: String,
+    /// The database; `*` means all.
+    pub db: String,
+}
+
+impl RoleGrant {
+    /// A role on one database.
+    pub fn on(role: impl Into<String>, db: impl Into<String>) -> Self {
+        Self { role: role.into(), db: db.into() }
+    }
+
+    /// A role on the whole cluster, such as `backup` or `readAnyDatabase`.
+    pub fn cluster_wide(role: impl Into<String>) -> Self {
+        Self::on(role, "*")
+    }
+}
+
+/// Writes `role@db`, or only the role if it is cluster-wide.
+impl std::fmt::Display for RoleGrant {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if self.db == "*" { f.write_str(&self.role) } else { write!(f, "{}@{}", self.role, self.db) }
+    }
+}
+
+/// A [`UserInfo`] or a [`WhoAmI`] with the user's roles.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct Account<U> {
+    /// The user, with the role that they have on all of their databases.
+    #[serde(flatten)]
+    pub user: U,
+    /// All roles. Empty if `user` describes them completely.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub roles: Vec<RoleGrant>,
+}

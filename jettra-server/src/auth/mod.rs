@@ -8,7 +8,7 @@
 //!
 //! - Users, password hashes and revocations are replicated. Caches and rate limits are local.
 //! - This node's users may be outdated. A command therefore carries the user's revision, and `apply` checks it again.
-//! - A token is valid for one revision of its user, so any change of the user revokes it.
+//! - A token is valid for one revision of its user, which advances with every change that removes a permission.
 //! - A member whose state is not open never assumes protected mode.
 //! - An unknown user costs the same work and gets the same error as a wrong password.
 //!
@@ -19,14 +19,17 @@
 //! - `origin`: the local user behind a connection; `page`: defenses against cross-site requests and DNS rebinding
 //! - `password`: hashing, and the cache of correct passwords; [`scram`], `scram_login`: MongoDB logins
 //! - `attempts`, `rate_limit`: limits on wrong passwords and on logins
-//! - `users`: creating and changing users; `token`, `logins`: tokens and their records
+//! - `principal`: the caller and their permissions
+//! - `users`, `role_change`: creating and changing users; `token`, `logins`: tokens and their records
 
 mod attempts;
 mod logins;
 mod origin;
 mod page;
 mod password;
+mod principal;
 mod rate_limit;
+mod role_change;
 pub mod scram;
 mod scram_login;
 mod token;
@@ -34,10 +37,12 @@ mod users;
 
 pub use origin::{FarEnd, Origin};
 pub use page::{check_host, check_one_host, check_page, host_of};
+pub use principal::{Principal, roles_with};
+pub use role_change::{RoleChange, parse_grant};
 pub use scram_login::{ScramExchange, ScramLogin};
 pub use users::UserChange;
 
-pub use crate::state::UserRole as Role;
+pub use crate::state::{ALL_DATABASES, BuiltInRole, Permission, RoleGrant, Roles, UserRole as Role};
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -52,63 +57,21 @@ use self::token::Renewals;
 use crate::cluster::{Call, Cluster, Consistency};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
-use crate::state::{By, Command, NewUser, Op, State, User};
+use crate::state::{Command, NewUser, Op, State, User};
 use jettra_client::wire::{ErrorCode, LoginAnswer};
 
 /// The administrator's name.
 pub const ADMIN: &str = "admin";
 
-/// The user on whose behalf a request runs.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Principal {
-    /// The user's name.
-    pub name: String,
-    /// The user's role.
-    pub role: Role,
-    /// The revision of the user's last change, as this node knows it; 0 in protected mode.
-    pub rev: u64,
-    /// The id of the token that authenticated the request, if any.
-    pub token: Option<String>,
-    /// The databases that the user may access; `None` means all.
-    pub databases: Option<Vec<String>>,
-}
-
-impl Principal {
-    /// The unauthenticated caller of a public route.
-    pub fn nobody() -> Self {
-        Principal { name: String::new(), role: Role::Reader, rev: 0, token: None, databases: None }
-    }
-
-    /// Whether the caller of a public route is unauthenticated.
-    pub fn is_nobody(&self) -> bool {
-        self.name.is_empty()
-    }
-
-    fn admin() -> Self {
-        Principal { name: ADMIN.to_owned(), role: Role::Admin, rev: 0, token: None, databases: None }
-    }
-
-    /// The credentials that a command carries, so that the leader and `apply` can check them again.
-    pub fn by(&self) -> Option<By> {
-        let by = By { user: self.name.as_str().into(), rev: self.rev, token: self.token.clone() };
-        Some(by).filter(|by| !by.user.is_empty())
-    }
-
-    /// Refuses a role that is too low.
-    ///
-    /// # Errors
-    /// `forbidden`, naming both roles.
-    pub fn require(&self, role: Role) -> Result<()> {
-        if self.role >= role {
-            return Ok(());
-        }
-        Err(Error::forbidden(format!(
-            "user {:?} has role {}, but this request requires {}: ask an administrator",
-            self.name,
-            self.role.as_str(),
-            role.as_str()
-        )))
-    }
+/// The arguments of [`Auth::change_password`].
+#[derive(Default)]
+pub struct PasswordChange<'a> {
+    /// By default the caller.
+    pub user: Option<&'a str>,
+    pub old: Option<&'a str>,
+    pub new: &'a str,
+    /// See [`UserChange::keeps_connections`].
+    pub keeps_connections: bool,
 }
 
 /// Whether a request failed because its user or token changed after authentication.
@@ -358,10 +321,8 @@ impl Auth {
             self.verifier.verify(name, password, users.get(name), origin.address).await?;
         }
         let user = users.get(name);
-        let role = user.map(|user| user.role);
-        let role = role.ok_or_else(|| Error::forbidden(format!("user {name:?} was removed during the request")))?;
-        let databases = user.and_then(self::users::databases_of);
-        Ok(Principal { name: name.to_owned(), role, rev: user.map_or(0, |u| u.rev), token: None, databases })
+        let user = user.ok_or_else(|| Error::forbidden(format!("user {name:?} was removed during the request")))?;
+        Ok(Principal::of(name, user))
     }
 
     async fn by_token(self: &Arc<Self>, text: &str, basis: Basis) -> Result<Principal> {
@@ -376,7 +337,6 @@ impl Auth {
         }
         let user = users.get(&valid.user).filter(|user| user.rev == valid.user_rev);
         let user = user.ok_or_else(|| Error::unauthorized("the token has expired or was revoked: log in again"))?;
-        let (role, databases) = (user.role, self::users::databases_of(user));
         let renewal = valid.renewal(now).map(|expires_ms| Op::TokenRenew {
             id: valid.id.clone(),
             user: valid.user.clone(),
@@ -396,7 +356,7 @@ impl Auth {
                 }
             });
         }
-        Ok(Principal { name: valid.user, role, rev: valid.user_rev, token: Some(valid.id), databases })
+        Ok(Principal { name: valid.user, roles: user.roles.clone(), rev: valid.user_rev, token: Some(valid.id) })
     }
 
     /// `POST /api/login`.
@@ -429,7 +389,7 @@ impl Auth {
         }
         Ok(LoginAnswer {
             token: format!("Bearer {token}"),
-            role: principal.role.as_str().to_owned(),
+            role: principal.roles.role().as_str().to_owned(),
             expires: now + limits::TOKEN_MS,
         })
     }
@@ -468,9 +428,10 @@ impl Auth {
                 "the cluster's feature level does not support revoking all tokens: upgrade the cluster first",
             ));
         }
-        let User { role, password_hash, databases, .. } = user;
-        let user = NewUser { name: caller.name.clone(), role, password_hash, databases };
-        let op = Op::SetUser { user, only_if_no_admin: false, expected: None };
+        // A grant leaves the revision that `apply` checks unchanged, and must not be undone either.
+        let expected = Some(user.changed).filter(|_| state.feature_level() >= crate::feature::DATABASE_ROLES);
+        let user = NewUser::new(caller.name.clone(), user.roles, user.password_hash);
+        let op = Op::SetUser { user, only_if_no_admin: false, expected };
         let done = self.cluster.write(call, &Command::new(op)).await?;
         done.outcome.into_result()?;
         self.cluster.consensus()?.wait_applied(done.index, call.left()).await;
@@ -486,33 +447,33 @@ impl Auth {
         &self,
         caller: &Principal,
         call: &Call,
-        user: Option<&str>,
-        old: Option<&str>,
-        new: &str,
+        change: PasswordChange<'_>,
         origin: &Origin,
     ) -> Result<()> {
+        let PasswordChange { user, old, new, keeps_connections } = change;
         let name = user.unwrap_or(&caller.name);
         if name != caller.name {
-            caller.require(Role::Admin)?;
+            caller.require(Permission::Administer)?;
         }
         check_fitness("newPassword", new)?;
         let protected = self.is_protected_mode();
-        let administers = name != caller.name && caller.role == Role::Admin;
+        let administers = name != caller.name;
         let needs_old = !protected && (!administers || old.is_some());
         if needs_old {
             let old = old.ok_or_else(|| Error::bad_request("oldPassword is missing"))?;
             self.by_password(name, old, origin, Basis::Cluster).await?;
         }
         let state = self.cluster.state()?;
-        let (role, databases, rev) = match state.user(name) {
+        let (roles, rev) = match state.user(name) {
             // With any other role, protected mode would never end.
-            Some(user) if protected && name == ADMIN => (Role::Admin, vec!["*".to_owned()], Some(user.rev)),
-            Some(user) => (user.role, user.databases, Some(user.rev)),
-            None if name == ADMIN => (Role::Admin, vec!["*".to_owned()], None),
+            Some(user) if protected && name == ADMIN => (Arc::new(Roles::admin()), Some(user.changed)),
+            Some(user) => (user.roles, Some(user.changed)),
+            None if name == ADMIN => (Arc::new(Roles::admin()), None),
             None => return Err(Error::not_found(format!("there is no user {name:?}"))),
         };
         let password_hash = hash(new).await?;
-        let user = NewUser { name: name.to_owned(), role, password_hash: password_hash.clone(), databases };
+        let keeps_logins = keeps_connections && !protected;
+        let user = NewUser { name: name.to_owned(), roles, password_hash: password_hash.clone(), keeps_logins };
         // Must not undo a concurrent change or deletion of the user.
         let expected = rev.filter(|_| state.feature_level() >= crate::feature::USERS);
         let op = Op::SetUser { user, only_if_no_admin: protected, expected };
@@ -534,8 +495,8 @@ impl Auth {
             }
             if state.is_some() {
                 let call = Call::internal(Duration::from_secs(10));
-                match self.change_password(&Principal::admin(), &call, None, None, &password, &Origin::internal()).await
-                {
+                let change = PasswordChange { new: &password, ..PasswordChange::default() };
+                match self.change_password(&Principal::admin(), &call, change, &Origin::internal()).await {
                     Ok(()) => return,
                     Err(e) => tracing::info!(error = %e, "failed to set AdminPassword; retrying"),
                 }

@@ -316,12 +316,13 @@ mod tests {
     async fn user(password: &str, rev: u64) -> User {
         let password_hash = hash(password).await.unwrap();
         User {
-            role: crate::state::UserRole::Admin,
+            roles: crate::state::Roles::admin().into(),
             password_hash,
-            databases: vec![],
             rev,
+            changed: rev,
             created: None,
             revoked: vec![],
+            first_password_id: None,
         }
     }
 

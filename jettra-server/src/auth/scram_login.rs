@@ -10,7 +10,6 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 
 use super::scram::{self, Challenge, ClientFirst};
-use super::users::databases_of;
 use super::{ADMIN, Auth, CATCH_UP_TIMEOUT, Origin, Principal};
 use crate::cluster::{Call, Consistency};
 use crate::error::{Error, Result};
@@ -46,12 +45,13 @@ impl VerifierChecks {
 pub struct ScramExchange {
     pub challenge: Challenge,
     password_hash: String,
+    password_id: String,
 }
 
-/// A completed login. It lasts as long as the user's password.
+/// A completed login. It lasts as long as [`User::password_id`].
 pub struct ScramLogin {
     name: String,
-    password_hash: String,
+    password_id: String,
 }
 
 impl Auth {
@@ -68,11 +68,12 @@ impl Auth {
         if found.is_none() && first.user == ADMIN && self.store_configured_verifier().await {
             found = self.stored_verifier(ADMIN).await?;
         }
+        let password_id = found.as_ref().map_or("", |(user, _)| user.password_id()).to_owned();
         let (password_hash, verifier) = match found {
             Some((user, verifier)) => (user.password_hash, verifier),
             None => (String::new(), scram::decoy(&self.decoy_salt(&first.user)?)),
         };
-        Ok(ScramExchange { challenge: first.challenge(verifier), password_hash })
+        Ok(ScramExchange { challenge: first.challenge(verifier), password_hash, password_id })
     }
 
     /// Checks the client's proof, and returns the server's signature.
@@ -85,23 +86,17 @@ impl Auth {
         message: &[u8],
         origin: &Origin,
     ) -> Result<(ScramLogin, String)> {
-        let ScramExchange { challenge, password_hash } = exchange;
+        let ScramExchange { challenge, password_hash, password_id } = exchange;
         let signature =
             self.verifier.throttled(challenge.user(), &password_hash, origin.address, || challenge.verify(message))?;
-        Ok((ScramLogin { name: challenge.user().to_owned(), password_hash }, signature))
+        Ok((ScramLogin { name: challenge.user().to_owned(), password_id }, signature))
     }
 
     /// The user of a login as it is now; `None` if the user was deleted or the password has changed.
     pub fn scram_principal(&self, login: &ScramLogin) -> Option<Principal> {
         let users = self.state()?.users();
-        let user = users.get(&login.name).filter(|user| user.password_hash == login.password_hash)?;
-        Some(Principal {
-            name: login.name.clone(),
-            role: user.role,
-            rev: user.rev,
-            token: None,
-            databases: databases_of(user),
-        })
+        let user = users.get(&login.name).filter(|user| user.password_id() == login.password_id)?;
+        Some(Principal::of(&login.name, user))
     }
 
     /// Turns the setting `scramVerifiers` on, as soon as the cluster's feature level allows it.

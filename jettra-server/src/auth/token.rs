@@ -169,12 +169,11 @@ mod tests {
 
     #[test]
     fn a_token_lives_for_a_while_and_renewal_does_not_move_its_last_end() {
-        let user = crate::state::NewUser {
-            name: "ann".into(),
-            role: crate::state::UserRole::Admin,
-            password_hash: "x".into(),
-            databases: vec![],
-        };
+        let user = crate::state::NewUser::new(
+            "ann".into(),
+            crate::state::Roles::uniform(crate::state::UserRole::Admin, vec![]),
+            "x".into(),
+        );
         let set = || Op::SetUser { user: user.clone(), only_if_no_admin: false, expected: None };
         let fresh = state(vec![set()]);
         let (token, record) = issue(&fresh, "ann", 2, NOW).unwrap();
@@ -216,12 +215,11 @@ mod tests {
 
     #[test]
     fn logins_are_bounded_and_those_that_have_ended_make_room() {
-        let user = crate::state::NewUser {
-            name: "ann".into(),
-            role: crate::state::UserRole::Admin,
-            password_hash: "x".into(),
-            databases: vec![],
-        };
+        let user = crate::state::NewUser::new(
+            "ann".into(),
+            crate::state::Roles::uniform(crate::state::UserRole::Admin, vec![]),
+            "x".into(),
+        );
         let state = state(vec![
             Op::SetUser { user, only_if_no_admin: false, expected: None },
             Op::SetSettings(Settings { max_sessions: 1000, ..Settings::default() }.to_map()),

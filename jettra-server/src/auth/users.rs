@@ -1,14 +1,14 @@
 //! Creates, changes and deletes users.
 
-use super::{ADMIN, Auth, Principal, Role, hash, password};
-use crate::cluster::Call;
-use crate::document::DatabaseName;
+use super::{ADMIN, Auth, Principal, RoleChange, hash, password};
+use crate::cluster::{Call, Consistency};
 use crate::document::names::shown;
-use crate::error::{Error, Result};
-use crate::state::{Command, NewUser, Op, RequestKey, User};
+use crate::error::{Cause, Error, Result};
+use crate::feature;
+use crate::state::{Command, NewUser, Op, Permission, RequestKey, Roles, User};
 
-/// Databases that one user may be given by name.
-const MAX_DATABASES: usize = 1_000;
+/// Only administrators create users beyond this number.
+const MAX_USERS: usize = 10_000;
 const MAX_NAME_CHARS: usize = 128;
 /// The name is part of the key under which a user's idempotent requests are stored.
 const MAX_NAME_BYTES: usize = 256;
@@ -19,22 +19,18 @@ type KeyedCall<'a> = (&'a Call, Option<RequestKey>);
 /// Changes to a user. Absent fields keep their value.
 #[derive(Debug, Default)]
 pub struct UserChange {
-    /// The name of the role.
-    pub role: Option<String>,
-    /// The databases that the user may use.
-    pub databases: Option<Vec<String>>,
-    /// The password.
+    pub roles: RoleChange,
     pub password: Option<String>,
-    /// The revision of the user from which the change was computed, if it was.
-    pub expected_rev: Option<u64>,
+    /// Whether the user's connections, tokens and running requests must stay valid.
+    pub keeps_connections: bool,
 }
 
 impl UserChange {
-    /// Validates a new user of this name, and returns its role.
+    /// Validates a new user of this name, and returns its roles at a feature level.
     ///
     /// # Errors
     /// `bad_request` for an invalid name, password or role, and the errors of an invalid list of databases.
-    pub fn check_new(&self, name: &str) -> Result<Role> {
+    pub fn check_new(&self, name: &str, level: u64) -> Result<Roles> {
         let is_fine = (1..=MAX_NAME_CHARS).contains(&name.chars().count())
             && name.len() <= MAX_NAME_BYTES
             && !name.contains(|c: char| c.is_control() || c == ':');
@@ -47,69 +43,118 @@ impl UserChange {
         }
         let secret = self.password.as_deref().ok_or_else(|| Error::bad_request("password is missing"))?;
         password::check_fitness("password", secret)?;
-        check_databases(self.databases.as_deref().unwrap_or_default())?;
-        role_of(self.role.as_deref().unwrap_or("reader"))
+        self.roles.apply(None, level)
+    }
+
+    /// The value of [`NewUser::keeps_logins`]. A grant interrupts nothing, whether or not that was requested.
+    fn keeps_logins(&self, old: &Roles, new: &Roles, level: u64) -> Result<bool> {
+        let loses_nothing = || old.list().iter().all(|grant| new.covers(grant));
+        if !self.keeps_connections {
+            let is_grant = self.roles.has_grants() && self.password.is_none();
+            return Ok(is_grant && level >= feature::DATABASE_ROLES && loses_nothing());
+        }
+
+        if loses_nothing() {
+            return Ok(true);
+        }
+        Err(Error::bad_request("a change that removes permissions cannot keep connections: make it separately"))
     }
 }
 
-fn role_of(text: &str) -> Result<Role> {
-    Role::parse(text).ok_or_else(|| {
-        Error::bad_request(format!("role: {} is not one of reader, writereader, owner, admin", shown(text)))
-    })
-}
-
-fn check_databases(databases: &[String]) -> Result<()> {
-    if databases.len() > MAX_DATABASES {
-        return Err(Error::too_large(format!(
-            "allowed_dbs can list at most {MAX_DATABASES} databases; use \"*\" for all"
-        )));
+/// Checks that the caller may manage the user `name` if that user has `roles`.
+fn check_manager(caller: &Principal, name: &str, roles: &Roles) -> Result<()> {
+    if name == caller.name || name == ADMIN {
+        return caller.require(Permission::Administer);
     }
-    databases.iter().filter(|name| *name != "*").try_for_each(|name| DatabaseName::parse(name).map(drop))
+    if caller.roles.may_manage(roles) {
+        return Ok(());
+    }
+    Err(Error::forbidden(format!(
+        "user {:?} may manage only the users of their own databases, and only with permissions that they have too: \
+         ask an administrator",
+        caller.name
+    )))
 }
 
 impl Auth {
-    /// Makes a user.
+    /// Creates a user.
     ///
     /// # Errors
-    /// `bad_request` for an invalid role, name or password; `conflict` if the user exists.
-    pub async fn create_user(&self, asked: KeyedCall<'_>, name: &str, change: UserChange) -> Result<()> {
-        let role = change.check_new(name)?;
-        let (secret, databases) = (change.password.unwrap_or_default(), change.databases.unwrap_or_default());
-        if name == ADMIN && role != Role::Admin && self.is_protected_mode() {
+    /// `bad_request` for an invalid role, name or password; `conflict` if the user exists; `forbidden`.
+    pub async fn create_user(
+        &self,
+        caller: &Principal,
+        call: KeyedCall<'_>,
+        name: &str,
+        change: UserChange,
+    ) -> Result<()> {
+        // The stored form of the roles depends on the feature level.
+        self.cluster.ready_to_read(call.0, Consistency::Linearizable, None).await?;
+        let state = self.cluster.state()?;
+        let roles = change.check_new(name, state.feature_level())?;
+        check_manager(caller, name, &roles)?;
+        if state.users().len() >= MAX_USERS && !caller.roles.is_admin() {
+            return Err(Error::forbidden(format!("the cluster has {MAX_USERS} users: ask an administrator")));
+        }
+        if name == ADMIN && !roles.is_admin() && self.is_protected_mode() {
             return Err(Error::bad_request(format!(
                 "role: {ADMIN} must be an administrator until the cluster has one: use the role \"admin\", or set a \
                  password with POST /api/change-password"
             )));
         }
+
+        let secret = change.password.unwrap_or_default();
         let password_hash = hash(&secret).await?;
-        let user = NewUser { name: name.to_owned(), role, password_hash: password_hash.clone(), databases };
-        let set = Op::SetUser { user, only_if_no_admin: false, expected: Some(0) };
-        self.run(asked, set).await?;
+        let user = NewUser::new(name.to_owned(), roles, password_hash.clone());
+        self.run(call, Op::SetUser { user, only_if_no_admin: false, expected: Some(0) }).await?;
         self.store_verifier(name, &secret, password_hash).await;
         Ok(())
     }
 
-    /// Changes a user, which revokes their tokens and ends their streams.
+    /// Changes a user. After a concurrent change, it starts again until the call's deadline.
     ///
     /// # Errors
-    /// As [`Auth::create_user`]; `not_found`; `conflict` for the last administrator or a concurrent change.
-    pub async fn change_user(&self, asked: KeyedCall<'_>, name: &str, change: UserChange) -> Result<()> {
-        let User { role, password_hash, databases, rev, .. } = self.known(name)?;
-        let role = change.role.as_deref().map_or(Ok(role), role_of)?;
-        let databases = change.databases.unwrap_or(databases);
-        check_databases(&databases)?;
-        let password_hash = match &change.password {
-            Some(secret) => {
-                password::check_fitness("password", secret)?;
-                hash(secret).await?
+    /// As [`Auth::create_user`]; `not_found`; `conflict` for the last administrator.
+    pub async fn change_user(
+        &self,
+        caller: &Principal,
+        call: KeyedCall<'_>,
+        name: &str,
+        change: UserChange,
+    ) -> Result<()> {
+        let mut new_hash = None;
+        loop {
+            self.cluster.ready_to_read(call.0, Consistency::Linearizable, None).await?;
+            let level = self.cluster.state()?.feature_level();
+            let old = self.known(name)?;
+            check_manager(caller, name, &old.roles)?;
+
+            let roles = change.roles.apply(Some(&old.roles), level)?;
+            if !roles.list().is_empty() {
+                check_manager(caller, name, &roles)?;
             }
-            None => password_hash,
-        };
-        let user = NewUser { name: name.to_owned(), role, password_hash: password_hash.clone(), databases };
-        self.run(asked, Op::SetUser { user, only_if_no_admin: false, expected: change.expected_rev.or(Some(rev)) })
-            .await?;
-        if let Some(secret) = &change.password {
-            self.store_verifier(name, secret, password_hash).await;
+            if let Some(secret) = change.password.as_ref().filter(|_| new_hash.is_none()) {
+                password::check_fitness("password", secret)?;
+                new_hash = Some(hash(secret).await?);
+            }
+
+            let user = NewUser {
+                name: name.to_owned(),
+                keeps_logins: change.keeps_logins(&old.roles, &roles, level)?,
+                roles: roles.into(),
+                password_hash: new_hash.clone().unwrap_or(old.password_hash),
+            };
+            let op = Op::SetUser { user, only_if_no_admin: false, expected: Some(old.changed) };
+            match self.run(call.clone(), op).await {
+                Ok(()) => break,
+                Err(error) if !error.has_cause(Cause::RevisionMismatch) => return Err(error),
+                Err(error) if call.0.left().is_zero() => return Err(Error::busy(error.message())),
+                Err(_) => {}
+            }
+        }
+
+        if let Some((secret, password_hash)) = change.password.zip(new_hash) {
+            self.store_verifier(name, &secret, password_hash).await;
         }
         Ok(())
     }
@@ -117,10 +162,10 @@ impl Auth {
     /// Removes a user.
     ///
     /// # Errors
-    /// `not_found`; `conflict` for the last administrator.
-    pub async fn delete_user(&self, asked: KeyedCall<'_>, name: &str) -> Result<()> {
-        self.known(name)?;
-        self.run(asked, Op::DeleteUser { name: name.to_owned() }).await
+    /// `not_found`; `conflict` for the last administrator; `forbidden`.
+    pub async fn delete_user(&self, caller: &Principal, call: KeyedCall<'_>, name: &str) -> Result<()> {
+        check_manager(caller, name, &self.known(name)?.roles)?;
+        self.run(call, Op::DeleteUser { name: name.to_owned() }).await
     }
 
     fn known(&self, name: &str) -> Result<User> {
@@ -135,32 +180,4 @@ impl Auth {
         self.cluster.consensus()?.wait_applied(done.index, call.left()).await;
         Ok(())
     }
-}
-
-impl Principal {
-    /// Checks access to a database, whether or not it exists.
-    ///
-    /// # Errors
-    /// `forbidden`.
-    pub fn may_use(&self, db: &str) -> Result<()> {
-        if self.sees(db) {
-            return Ok(());
-        }
-        Err(Error::forbidden(format!(
-            "user {:?} may not use the database {}: ask an administrator",
-            self.name,
-            shown(db)
-        )))
-    }
-
-    /// Whether this user may access a database.
-    pub fn sees(&self, db: &str) -> bool {
-        self.databases.as_ref().is_none_or(|databases| databases.iter().any(|own| own == db))
-    }
-}
-
-/// The databases that a user may access; `None` means all.
-pub(super) fn databases_of(user: &User) -> Option<Vec<String>> {
-    let is_all = user.role == Role::Admin || user.databases.iter().any(|name| name == "*");
-    (!is_all).then(|| user.databases.clone())
 }

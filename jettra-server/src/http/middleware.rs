@@ -26,7 +26,7 @@ use crate::http::routes::system::LIVEZ;
 use crate::http::span;
 use crate::limits;
 use crate::net::connection::Connection;
-use crate::service::access::ADMINISTER;
+use crate::service::access::MONITOR;
 
 /// Answers a request to a route.
 pub(super) async fn serve(
@@ -221,18 +221,18 @@ async fn principal(
     origin: &Origin,
     basis: Basis,
 ) -> Result<Principal> {
-    let role = match access {
+    let permission = match access {
         Access::Public => return Ok(Principal::nobody()),
         Access::Machine if app.service.config.metrics_public || origin.check_owner().await.is_ok() => {
             return Ok(Principal::nobody());
         }
-        Access::Machine => ADMINISTER,
-        Access::Role(role) => role,
+        Access::Machine => MONITOR,
+        Access::Role(permission) => permission,
     };
     let header = authorization.map(|v| v.to_str());
     let header = header.transpose().map_err(|_| Error::unauthorized("the Authorization header is not readable"))?;
     let principal = app.service.auth.principal(header, origin, basis).await?;
-    principal.require(role)?;
+    principal.require(permission)?;
     Ok(principal)
 }
 

@@ -297,6 +297,20 @@ pub struct ChangePasswordRequest {
     pub old_password: Option<String>,
     /// The new password, 8 to 1024 bytes.
     pub new_password: String,
+    /// Keeps the user's tokens, logged-in connections and running requests valid.
+    pub keep_connections: Option<bool>,
+}
+
+/// A role on a database.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct NewGrant {
+    /// The name of the role.
+    #[cfg_attr(test, schemars(with = "crate::auth::BuiltInRole"))]
+    pub role: String,
+    /// The database. Omit it for a cluster-wide role.
+    pub db: Option<String>,
 }
 
 /// A node to add to the cluster.

@@ -12,7 +12,7 @@ use super::app::App;
 use super::body_fields::BodyKind;
 use super::request::{Query, Request};
 use super::response::Response;
-use crate::auth::Role;
+use crate::auth::Permission;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 
@@ -21,10 +21,11 @@ use crate::error::{Error, Result};
 pub enum Access {
     /// Everybody.
     Public,
-    /// The user that the node runs as, on this machine, without credentials, others as administrators, unless configured.
+    /// The user that the node runs as, on this machine, without credentials, others with `MONITOR`, unless configured.
     Machine,
-    /// Users with at least this role, which is one of [`crate::service::access`]. Others are rejected before their body is read.
-    Role(Role),
+    /// Users with a role that has this permission; with `READ`, all users. Others are rejected before their body
+    /// is read. The service checks the database.
+    Role(Permission),
 }
 
 /// What a route does, and with it the query parameters that it takes beside its own.

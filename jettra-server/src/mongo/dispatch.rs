@@ -243,9 +243,8 @@ fn context(
         address: Some(client.origin.address),
         is_step: false,
         lease: None,
-        // For other users the option has no effect, since they could not remove the validator either.
-        bypasses_validation: principal.role >= access::CHANGE_SCHEMA
-            && fields.is_set("bypassDocumentValidation") == Ok(true),
+        bypasses_validation: fields.is_set("bypassDocumentValidation") == Ok(true)
+            && may_bypass_validation(&principal, command, fields),
         models: AssumedModels::with_default(ValueModel::Bson),
     };
     check_read_arguments(fields)?;
@@ -264,6 +263,13 @@ fn context(
         idempotency_key: Ok(None),
         max_bson_bytes: Some(server.max_document_bytes()),
     })
+}
+
+/// For other users the option has no effect, since they could not remove the validator either.
+fn may_bypass_validation(principal: &Principal, command: &Command, fields: &Fields<'_>) -> bool {
+    // A pipeline may write to another database, which the service checks.
+    command.name == "aggregate"
+        || fields.get("$db").and_then(RawBsonRef::as_str).is_some_and(|db| principal.can(access::CHANGE_SCHEMA, db))
 }
 
 /// Rejects an unknown read concern or read preference, also for a command whose result does not depend on it.

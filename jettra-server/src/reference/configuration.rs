@@ -20,6 +20,7 @@ pub const SETTINGS: &[(&str, &str)] = &[
     ("maxChangeRevisions", "Revisions for which changes are retained for watchers"),
     ("recoveryWindowMs", "Length of the [recovery window](../operate/history.md), limited by `tombstoneMs`"),
     ("recoveryWindowBytes", "Size of the recovery window, with every version counted at its full length"),
+    ("recoveryWindowLocked", "1 [locks the recovery window](../operate/history.md#lock-the-window)"),
     ("requestMs", "Time for which the result of a request with an `Idempotency-Key` is retained"),
     ("maxRequests", "Number of such results"),
     ("maxRequestBytes", "Total size of such results"),
@@ -53,6 +54,7 @@ pub fn all_settings() -> Map<String, Value> {
     let all = Settings {
         backup_every_ms: 60_000,
         backup_keep: 1,
+        recovery_window_locked: 1,
         backup_continuous: 1,
         backup_backlog_bytes: 1,
         backup_remove_uploaded: 1,

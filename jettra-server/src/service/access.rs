@@ -1,6 +1,6 @@
-//! Access control: the role that each kind of operation requires, and the checks on databases and collections.
+//! Access control: short names for the permissions, and the checks on databases and collections.
 //!
-//! Every operation of the service checks its caller. A protocol may use the same roles and functions to reject a request
+//! Every operation of the service checks its caller. A protocol may use the same checks to reject a request
 //! before it reads or parses a large body.
 
 use std::cell::Cell;
@@ -8,34 +8,57 @@ use std::time::{Duration, Instant};
 
 use jettra_client::wire::HealthReport;
 
-use crate::auth::{Principal, Role};
+pub use crate::auth::ALL_DATABASES;
+use crate::auth::{Permission, Principal};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{By, State};
 
-/// Reading documents and the cluster's status; managing one's own login and transactions.
-pub const READ: Role = Role::Reader;
-/// Writing documents.
-pub const WRITE: Role = Role::WriteReader;
-/// Changing collections and indexes, and writing to collections such as `_rules`.
-pub const CHANGE_SCHEMA: Role = Role::Owner;
-/// Managing databases, users, backups and the cluster; reading `_system`.
-pub const ADMINISTER: Role = Role::Admin;
+pub const INSPECT: Permission = Permission::Inspect;
+pub const READ: Permission = Permission::Read;
+pub const INSERT: Permission = Permission::Insert;
+pub const WRITE: Permission = Permission::Write;
+pub const CHANGE_SCHEMA: Permission = Permission::ChangeSchema;
+pub const CREATE_DATABASE: Permission = Permission::CreateDatabase;
+pub const DROP_DATABASE: Permission = Permission::DropDatabase;
+pub const MANAGE_USERS: Permission = Permission::ManageUsers;
+pub const MONITOR: Permission = Permission::Monitor;
+pub const KILL_OPERATIONS: Permission = Permission::KillOperations;
+pub const LIST_BACKUPS: Permission = Permission::ListBackups;
+pub const BACKUP: Permission = Permission::Backup;
+pub const RESTORE: Permission = Permission::Restore;
+pub const STOP_NODES: Permission = Permission::StopNodes;
+pub const MANAGE_CLUSTER: Permission = Permission::ManageCluster;
+pub const ADMINISTER: Permission = Permission::Administer;
 
 /// The interval at which a long response checks its caller again.
 const RECHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Checks that the user may read a database.
 pub fn check_read(principal: &Principal, db: &DatabaseName) -> Result<()> {
-    if db.is_system() { principal.require(ADMINISTER) } else { principal.may_use(db.as_str()) }
+    if db.is_system() { principal.require(ADMINISTER) } else { principal.check(READ, db.as_str()) }
 }
 
-/// Checks that the user may write documents to a collection. Only the cluster itself writes to `_system`.
+/// Checks that the user may see the collections, indexes, sizes and activity of a database.
+pub fn check_inspect(principal: &Principal, db: &DatabaseName) -> Result<()> {
+    if db.is_system() { principal.require(ADMINISTER) } else { principal.check(INSPECT, db.as_str()) }
+}
+
+/// Checks that the user may add, change and delete the documents of a collection.
 pub fn check_write(principal: &Principal, db: &DatabaseName, col: &CollectionName) -> Result<()> {
-    principal.require(WRITE)?;
-    principal.may_use(db.as_str())?;
+    check_change(principal, WRITE, db, col)
+}
+
+/// Checks a permission that changes a collection. Only the cluster itself writes to `_system`.
+pub fn check_change(
+    principal: &Principal,
+    permission: Permission,
+    db: &DatabaseName,
+    col: &CollectionName,
+) -> Result<()> {
+    principal.check(permission, db.as_str())?;
     if col.is_reserved() {
-        principal.require(CHANGE_SCHEMA)?;
+        principal.check(CHANGE_SCHEMA, db.as_str())?;
     }
     if db.is_system() {
         return Err(Error::forbidden(
@@ -47,8 +70,7 @@ pub fn check_write(principal: &Principal, db: &DatabaseName, col: &CollectionNam
 
 /// Checks that the user may drop a collection or change its indexes.
 pub fn check_schema_change(principal: &Principal, db: &DatabaseName, col: &CollectionName) -> Result<()> {
-    principal.require(CHANGE_SCHEMA)?;
-    check_write(principal, db, col)
+    check_change(principal, CHANGE_SCHEMA, db, col)
 }
 
 /// Removes the findings and notices about databases that the user may not see.
@@ -66,7 +88,7 @@ pub fn is_event_visible(principal: &Principal, event: &[u8]) -> bool {
 
 /// `path` is `database/collection`.
 fn is_path_visible(principal: &Principal, path: &str) -> bool {
-    path.split_once('/').is_none_or(|(db, _)| principal.sees(db))
+    path.split_once('/').is_none_or(|(db, _)| principal.can(INSPECT, db))
 }
 
 /// The credentials that a long response was granted under. They can be revoked while it is sent.

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use jettra_client::wire::ErrorCode;
 use serde_json::{Map, Value};
 
-use super::access::ADMINISTER;
+use super::access::{ADMINISTER, MANAGE_CLUSTER, MONITOR, STOP_NODES};
 use super::context::Context;
 use super::shared::{Service, internal};
 use crate::cluster::{ClusterCall, ClusterRequest};
@@ -16,7 +16,13 @@ use crate::state::{Op, Settings};
 
 /// Runs a cluster operation on the leader, or with `dry_run` reports what it would do.
 pub async fn run(service: &Service, context: &Context, call: ClusterCall, dry_run: bool) -> Result<Value> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(match call {
+        // A new member receives all data, and an upgrade cannot be undone.
+        ClusterCall::Register { .. } | ClusterCall::Upgrade { .. } => ADMINISTER,
+        ClusterCall::Stop { .. } => STOP_NODES,
+        _ => MANAGE_CLUSTER,
+    })?;
+
     match &call {
         ClusterCall::Stop { node, .. } if !service.config.distributed => {
             let stopped = service.cluster.stop_standalone(node, &context.principal.name, dry_run).await?;
@@ -53,7 +59,7 @@ fn check_distributed(service: &Service) -> Result<()> {
 /// # Errors
 /// `quorum_at_risk`.
 pub async fn check_safe_to_stop(service: &Service, context: &Context, node: &str) -> Result<Value> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(STOP_NODES)?;
     check_distributed(service)?;
     let call = ClusterCall::Stop { node: node.to_owned(), force: false };
     let mut verdict =
@@ -72,7 +78,7 @@ pub async fn check_safe_to_stop(service: &Service, context: &Context, node: &str
 
 /// The replicated settings, with the log index that they reflect.
 pub async fn settings(service: &Service, context: &Context) -> Result<(Arc<Settings>, u64)> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(MONITOR)?;
     let index = service.wait_until_readable(context).await?;
     Ok((effective_settings(service)?, index))
 }
@@ -109,7 +115,7 @@ pub async fn change_settings(
 
 /// The effective configuration with its secrets masked, and the fixed limits under `limits`.
 pub fn configuration(service: &Service, context: &Context) -> Result<Map<String, Value>> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(MONITOR)?;
     let mut all: Map<String, Value> = serde_json::from_str(&service.config.masked_json()).map_err(internal)?;
     let limits = super::limit_table::TABLE.iter().map(|(name, limit)| ((*name).to_owned(), Value::from(*limit)));
     all.insert("limits".to_owned(), limits.collect());

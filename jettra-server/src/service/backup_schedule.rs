@@ -5,7 +5,7 @@ use std::time::Duration;
 use jettra_client::wire::{BackupPolicy, BackupScheduleChange};
 use serde_json::{Map, Value};
 
-use super::access::ADMINISTER;
+use super::access::{ADMINISTER, LIST_BACKUPS};
 use super::admin;
 use super::context::Context;
 use super::shared::Service;
@@ -26,7 +26,7 @@ const DIRECTORY: &str = "dir";
 
 /// Waits until the schedule can be read as the context requires, and returns the log index that it reflects.
 pub async fn prepare_read(service: &Service, context: &Context) -> Result<u64> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(LIST_BACKUPS)?;
     service.wait_until_readable(context).await
 }
 

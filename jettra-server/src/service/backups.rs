@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use jettra_client::wire::BackupMade;
 use tempfile::TempPath;
 
-use super::access::{ADMINISTER, CHANGE_SCHEMA, Grant};
+use super::access::{ADMINISTER, BACKUP, CHANGE_SCHEMA, Grant, INSPECT, LIST_BACKUPS, RESTORE};
 use super::context::Context;
 use super::restore::{self, RestoreOptions, Restored};
 use super::shared::{Service, blocking, internal};
@@ -31,7 +31,7 @@ const LEADER_WAIT: Duration = Duration::from_secs(1);
 
 /// Writes a backup of one database, or of everything, on this node.
 pub async fn create(service: &Service, context: &Context, db: Option<DatabaseName>) -> Result<BackupMade> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(BACKUP)?;
     if db.as_ref().is_some_and(|db| db.as_str().starts_with('_')) {
         return Err(Error::bad_request("db: system databases are included only in a full backup: leave db out"));
     }
@@ -61,7 +61,7 @@ pub struct Listing {
 }
 
 pub fn list(service: &Service, context: &Context) -> Result<Listing> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(LIST_BACKUPS)?;
     let directory = &service.cluster.backups;
     let files = directory.names().into_iter().map(|name| {
         let bytes = directory.size(&name).unwrap_or(0);
@@ -70,7 +70,7 @@ pub fn list(service: &Service, context: &Context) -> Result<Listing> {
     Ok(Listing { files: files.collect(), in_progress: directory.under_way() })
 }
 
-/// A backup file on this node that the caller is authorized to use.
+/// A backup file on this node that the caller may verify.
 pub struct LocalBackup {
     path: PathBuf,
     /// Deletes the file after use, if it was fetched from the bucket.
@@ -80,7 +80,7 @@ pub struct LocalBackup {
 impl LocalBackup {
     /// Finds a backup on this node. This works without a quorum, because deleting a backup may be what frees the disk.
     pub async fn find(service: &Service, context: &Context, name: &str) -> Result<Option<Self>> {
-        context.principal.require(ADMINISTER)?;
+        context.principal.require(LIST_BACKUPS)?;
         let cluster = &service.cluster;
         if let Err(error) = cluster.ready_to_read(&Call::internal(LEADER_WAIT), Consistency::Linearizable, None).await {
             tracing::debug!(%error, "accessing a backup without a leader");
@@ -95,7 +95,7 @@ impl LocalBackup {
 
     /// Fetches a backup from the schedule's bucket for one operation, if it is there.
     pub async fn fetch(service: &Service, context: &Context, name: &str) -> Result<Option<Self>> {
-        context.principal.require(ADMINISTER)?;
+        context.principal.require(LIST_BACKUPS)?;
         let (directory, url) = (service.cluster.backups.clone(), service.cluster.state()?.settings().backup_to.clone());
         if url.is_empty() {
             return Ok(None);
@@ -128,6 +128,7 @@ impl LocalBackup {
 
     /// Streams a range of the file's bytes.
     pub async fn read(self, service: &Service, context: &Context, range: Range<u64>) -> Result<Output> {
+        context.principal.require(BACKUP)?;
         let grant = Grant::of(&context.principal);
         let is_authorized = service.cluster.running().map(|consensus| grant.periodic_check(consensus.state()));
         let copy = move |sink: &mut Sink<()>| {
@@ -160,7 +161,8 @@ impl LocalBackup {
         .await
     }
 
-    pub async fn delete(self, service: &Service) -> Result<()> {
+    pub async fn delete(self, service: &Service, context: &Context) -> Result<()> {
+        context.principal.require(ADMINISTER)?;
         tokio::fs::remove_file(&self.path).await.map_err(|e| failed(&self.path, &e))?;
         // Without a majority the alarm cannot be written now; the periodic check raises it later.
         tokio::time::timeout(LEADER_WAIT, service.cluster.check_backups()).await.ok();
@@ -169,6 +171,7 @@ impl LocalBackup {
 
     /// Restores a database or a collection from the file.
     pub async fn restore(self, service: &Arc<Service>, context: &Context, options: RestoreOptions) -> Result<Restored> {
+        context.principal.require(RESTORE)?;
         // An upload may have used all of the request's time.
         let call = Call { deadline: Instant::now() + service.config.request_timeout, ..context.call.clone() };
         service.cluster.ready_to_read(&call, Consistency::Linearizable, None).await?;
@@ -198,7 +201,7 @@ pub async fn restore_upload(
     compression: String,
     upload: impl Read + Send + 'static,
 ) -> Result<(String, Restored)> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(RESTORE)?;
     let directory = &service.cluster.backups;
     directory.open()?;
     let (name, mut file) = directory.begin(&format!("uploaded_{}", stamp(service.cluster.time_ms())))?;
@@ -233,5 +236,7 @@ pub async fn restore_upload(
 /// The number of documents that each running restore or undo has written. The user's own come first.
 pub fn restores_in_progress(service: &Service, context: &Context) -> Result<Vec<u64>> {
     context.principal.require(CHANGE_SCHEMA)?;
-    Ok(service.restores.progress(&service.cluster.state()?, &context.call.principal, |db| context.principal.sees(db)))
+    Ok(service
+        .restores
+        .progress(&service.cluster.state()?, &context.call.principal, |db| context.principal.can(INSPECT, db)))
 }

@@ -196,7 +196,7 @@ impl Bulk {
         context: &Context,
         operations: BulkOperations<'_>,
     ) -> Result<BulkResult> {
-        access::check_write(&context.principal, &self.namespace.0, &self.namespace.1)?;
+        access::check_change(&context.principal, access::INSERT, &self.namespace.0, &self.namespace.1)?;
         let mut result = BulkResult::default();
         let done = self.apply(service, context, operations, &mut result).await;
         done.map_err(|error| result.summary.interrupted_by(error))?;
@@ -254,6 +254,9 @@ impl Bulk {
         pending: &mut Pending,
         result: &mut BulkResult,
     ) -> Result<usize> {
+        if matches!(operation, Ok(Parsed::Modify(_))) {
+            context.principal.check(access::WRITE, self.namespace.0.as_str())?;
+        }
         if !matches!(operation, Ok(Parsed::Insert(_))) {
             self.insert(service, context, &std::mem::take(&mut pending.inserts), result).await?;
             if self.has_stopped(result) {

@@ -3,7 +3,7 @@
 use futures_util::FutureExt as _;
 use jettra_client::wire::DatabaseInfo;
 
-use super::access::{ADMINISTER, CHANGE_SCHEMA};
+use super::access::{ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, DROP_DATABASE, INSPECT};
 use super::context::Context;
 use super::shared::Service;
 use crate::document::ValueModel;
@@ -18,7 +18,8 @@ pub async fn databases(service: &Service, context: &Context) -> Result<(Vec<Data
     let index = service.wait_until_readable(context).await?;
     let principal = &context.principal;
     let mut databases = service.cluster.state()?.list_databases();
-    databases.retain(|db| principal.role >= ADMINISTER || (db.name != SYSTEM_DATABASE && principal.sees(&db.name)));
+    databases
+        .retain(|db| principal.has(ADMINISTER) || (db.name != SYSTEM_DATABASE && principal.can(INSPECT, &db.name)));
     Ok((databases, index))
 }
 
@@ -29,11 +30,11 @@ pub async fn collections(
     db: &DatabaseName,
 ) -> Result<(Vec<CollectionName>, u64)> {
     let index = service.wait_until_readable(context).await?;
-    let is_admin = context.principal.role >= ADMINISTER;
+    let is_admin = context.principal.has(ADMINISTER);
     if db.is_system() && !is_admin {
         return Ok((Vec::new(), index));
     }
-    context.principal.may_use(db.as_str())?;
+    context.principal.check(INSPECT, db.as_str())?;
     let mut names = service.cluster.state()?.list_collections(db);
     names.retain(|name| is_admin || !name.is_reserved());
     Ok((names, index))
@@ -47,7 +48,7 @@ pub async fn create_database(
     engine: Option<String>,
     model: Option<ValueModel>,
 ) -> Result<u64> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.check(CREATE_DATABASE, name.as_str())?;
     name.check_creatable()?;
     let op = Op::CreateDatabase { name: name.clone(), engine, model: model.unwrap_or_default() };
     let index = change(service, context, op).await?;
@@ -63,9 +64,9 @@ pub async fn create_database(
 /// The value model of a database that is about to be written to. A missing one is created with the protocol's default.
 ///
 /// # Errors
-/// `forbidden` if it is missing and the user is not an administrator.
+/// `forbidden` if it is missing and the user may not create it.
 pub async fn ensure_database(service: &Service, context: &Context, db: &DatabaseName) -> Result<ValueModel> {
-    context.principal.may_use(db.as_str())?;
+    context.principal.check(INSPECT, db.as_str())?;
     if service.needs_barrier(context, db, true) {
         service.wait_until_readable(context).boxed().await?;
     }
@@ -77,7 +78,7 @@ pub async fn ensure_database(service: &Service, context: &Context, db: &Database
     if service.earlier_outcome(context).await?.is_some() {
         return Ok(model);
     }
-    if context.principal.role < ADMINISTER {
+    if !context.principal.can(CREATE_DATABASE, db.as_str()) {
         return Err(Error::forbidden(format!("database {db} does not exist, and only an administrator can create it")));
     }
     db.check_creatable()?;
@@ -135,13 +136,13 @@ pub async fn size(
 ) -> Result<Option<CollectionSize>> {
     service.wait_until_readable(context).await?;
     if !db.is_system() {
-        context.principal.may_use(db.as_str())?;
+        context.principal.check(INSPECT, db.as_str())?;
     }
     Ok(CollectionSize::of(&service.cluster.state()?, db, name))
 }
 
 pub async fn drop_database(service: &Service, context: &Context, name: DatabaseName) -> Result<u64> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.check(DROP_DATABASE, name.as_str())?;
     change(service, context, Op::DeleteDatabase { name }).await
 }
 
@@ -187,8 +188,7 @@ pub async fn rename_collection(
 }
 
 fn check_owner(context: &Context, db: &DatabaseName) -> Result<()> {
-    context.principal.require(CHANGE_SCHEMA)?;
-    context.principal.may_use(db.as_str())
+    context.principal.check(CHANGE_SCHEMA, db.as_str())
 }
 
 pub(super) async fn change(service: &Service, context: &Context, op: Op) -> Result<u64> {

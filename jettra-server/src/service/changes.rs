@@ -137,7 +137,7 @@ impl Poller {
         }
 
         let scope = self.scope.clone();
-        let is_restricted = context.principal.databases.is_some();
+        let is_restricted = !context.principal.sees(access::ALL_DATABASES);
         let read = service.read_state(move |state| {
             let wanted = |db: &str, col: &str| scope.covers(db, col);
             let changes = match is_restricted {

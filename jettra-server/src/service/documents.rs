@@ -118,7 +118,8 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
         _ => return Err(Error::internal("the command is not a document write")),
     };
     for run in writes.chunk_by(|a, b| a.db == b.db && a.col == b.col) {
-        access::check_write(&context.principal, &run[0].db, &run[0].col)?;
+        let permission = if run.iter().all(Write::is_insert) { access::INSERT } else { access::WRITE };
+        access::check_change(&context.principal, permission, &run[0].db, &run[0].col)?;
     }
     if let Some(owner) = relay::owner(service, context) {
         return owner.call(service, context, Operation::write(op)?).await;

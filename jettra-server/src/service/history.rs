@@ -8,20 +8,21 @@ use super::shared::Service;
 use crate::document::names::{SYSTEM_DATABASE, is_reserved};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
-use crate::state::{HistoryOp, Op, Settings, State};
+use crate::state::{HistoryOp, Op, Settings, State, staging_name};
 
 const MAX_AGE_MS: u64 = 3_650 * 24 * 60 * 60 * 1000;
 
 /// The recovery window and the collections that the user may see. Only administrators see those of dropped databases.
 pub async fn report(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<(HistoryReport, u64)> {
     let principal = &context.principal;
-    db.map_or(Ok(()), |db| access::check_read(principal, db))?;
+    db.map_or(Ok(()), |db| access::check_inspect(principal, db))?;
     let index = service.wait_until_readable(context).await?;
-    let (state, is_admin) = (service.cluster.state()?, principal.role >= ADMINISTER);
+    let (state, is_admin) = (service.cluster.state()?, principal.has(ADMINISTER));
     let mut report = HistoryReport::default();
     report.window = state.recovery_window();
     report.collections = state.usage(|name, exists| {
-        db.map_or(name != SYSTEM_DATABASE, |db| db.as_str() == name) && (is_admin || (exists && principal.sees(name)))
+        db.map_or(name != SYSTEM_DATABASE, |db| db.as_str() == name)
+            && (is_admin || (exists && principal.can(access::INSPECT, name)))
     });
     report
         .collections
@@ -38,6 +39,11 @@ pub async fn set_retention(
     retention: Retention,
 ) -> Result<u64> {
     access::check_schema_change(&context.principal, db, col)?;
+    // `apply` exempts staging areas from the lock of the recovery window.
+    if staging_name(db.as_str()).is_some() || staging_name(col.as_str()).is_some() {
+        context.principal.require(ADMINISTER)?;
+    }
+
     Settings::check(
         &retention.max_versions.map(|count| ("maxVersions".to_owned(), count.into())).into_iter().collect(),
     )?;

@@ -31,7 +31,7 @@ pub struct IndexList {
 }
 
 pub async fn list(service: &Service, context: &Context, (db, col): &Namespace) -> Result<IndexList> {
-    access::check_read(&context.principal, db)?;
+    access::check_inspect(&context.principal, db)?;
     service.check_name(context, db, col).await?;
     let index = service.wait_until_readable(context).await?;
     let state = service.cluster.state()?;

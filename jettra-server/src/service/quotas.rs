@@ -8,7 +8,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use crate::auth::{Principal, Role};
+use crate::auth::Principal;
 use crate::config::Config;
 use crate::error::{Error, Result};
 use crate::limits;
@@ -93,7 +93,7 @@ impl Quota {
 
     /// Whether somebody may have as much as there is.
     pub fn exempts(&self, who: &Principal) -> bool {
-        !self.is_for_admins && who.role >= Role::Admin
+        !self.is_for_admins && who.roles.is_admin()
     }
 
     /// What one may have.
@@ -137,7 +137,7 @@ mod tests {
         let held = [share.acquire(&ann, 1, soon).await.unwrap(), share.try_acquire(&ann, 1).unwrap()];
         assert!(share.acquire(&ann, 1, soon).await.is_err() && share.try_acquire(&ann, 1).is_err());
         drop(share.try_acquire(&bob, 1).unwrap());
-        let admin = Principal { role: Role::Admin, ..user("admin") };
+        let admin = Principal { roles: crate::auth::Roles::admin().into(), ..user("admin") };
         assert!(share.try_acquire(&admin, 9).unwrap().is_none(), "an administrator is held to none");
         drop(held);
         drop(share.try_acquire(&ann, 9).unwrap());

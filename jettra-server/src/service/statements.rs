@@ -93,7 +93,7 @@ pub async fn parse_value(
     text: &str,
     is_query: bool,
 ) -> Result<Converted<Vec<u8>>> {
-    context.principal.may_use(db.as_str())?;
+    context.principal.check(super::access::INSPECT, db.as_str())?;
     // The caller may store the result, so the model must be current.
     service.wait_until_readable(context).await?;
     let model = service.local_model(context, db).unwrap_or_default();

@@ -6,6 +6,7 @@ use std::time::Duration;
 use jettra_client::wire::ErrorCode;
 use serde::{Deserialize, Serialize};
 
+use super::access::CHANGE_SCHEMA;
 use super::contention::{Hints, attempts};
 use super::context::{Context, ReadLevel};
 use super::relay::{Operation, Owner};
@@ -185,9 +186,11 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
         }
     };
     let of = tokio::time::timeout(context.call.left(), transaction.written_models()).await.map_err(|_| in_use())?;
+    // The option covers the whole commit, including databases in which no statement has used it.
+    let may_bypass = of.keys().all(|db| context.principal.can(CHANGE_SCHEMA, db));
     let call = Call {
         models: Models { default: context.call.models.default_model(), of: of.into() }.into(),
-        bypasses_validation: transaction.has_bypassed_validation(),
+        bypasses_validation: may_bypass && transaction.has_bypassed_validation(),
         ..context.call.clone()
     };
     // If the outcome is unknown, the transaction stays open so that the commit can be retried.

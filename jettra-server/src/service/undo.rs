@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use jettra_client::wire::{PastPoint, Undo};
 
-use super::access::{self, ADMINISTER, CHANGE_SCHEMA};
+use super::access::{self, ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, INSERT};
 use super::context::Context;
 use super::restore::{self, RestoreOptions, Restored, parse_point_in_time};
 use super::shared::{Service, blocking};
@@ -30,7 +30,7 @@ pub async fn undo(
     skip: Vec<String>,
 ) -> Result<Option<Restored>> {
     let (principal, source) = (context.principal.clone(), DatabaseName::parse(&request.db)?);
-    principal.require(CHANGE_SCHEMA)?;
+    principal.check(CHANGE_SCHEMA, source.as_str())?;
     access::check_read(&principal, &source)?;
     let options = RestoreOptions { key: context.key()?, ..target(&principal, &request)?.skipping(skip)? };
     let when = point(&request.at, service.cluster.time_ms().max(service.cluster.state()?.time_ms()))?;
@@ -72,8 +72,9 @@ fn target(principal: &Principal, request: &Undo) -> Result<RestoreOptions> {
     let options = RestoreOptions::parse(DatabaseName::parse(db)?, None, collection, None, request.ttl)?;
     match &options.collection {
         Some((_, name)) => access::check_schema_change(principal, &options.db, name)?,
-        None => principal.may_use(db)?,
+        None => principal.check(CHANGE_SCHEMA, db)?,
     }
+    principal.check(INSERT, db)?;
     Ok(RestoreOptions { only_new: true, ..options })
 }
 
@@ -81,7 +82,7 @@ fn target(principal: &Principal, request: &Undo) -> Result<RestoreOptions> {
 fn check_target(state: &State, principal: &Principal, options: &RestoreOptions) -> Result<()> {
     let exists = state.value_model(&options.db).is_some();
     let is_taken = match &options.collection {
-        Some(_) if !exists => return principal.require(ADMINISTER),
+        Some(_) if !exists => return principal.check(CREATE_DATABASE, options.db.as_str()),
         Some((_, name)) => restore::is_taken(state, &options.db, name),
         None => exists,
     };

@@ -1,55 +1,55 @@
 //! Administration of users and their tokens.
 
+use std::sync::Arc;
+
 use jettra_client::wire::Login;
 
-use super::access::ADMINISTER;
+use super::access::{ADMINISTER, MANAGE_USERS};
 use super::context::Context;
 use super::shared::Service;
-use crate::auth::{Role, UserChange};
+use crate::auth::{Roles, UserChange};
 use crate::error::{Error, Result};
 use crate::limits;
 
 /// A user, without credentials.
 pub struct UserSummary {
     pub name: String,
-    pub role: Role,
-    /// The databases that the user may use; `*` stands for all.
-    pub databases: Vec<String>,
-    /// The revision of the last change.
-    pub rev: u64,
+    pub roles: Arc<Roles>,
 }
 
-/// Lists the users, with the log index that the list reflects.
+/// Lists the users whom the caller may manage, with the log index that the list reflects.
 pub async fn list(service: &Service, context: &Context) -> Result<(Vec<UserSummary>, u64)> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(MANAGE_USERS)?;
     let index = service.wait_until_readable(context).await?;
+
     let users = service.cluster.state()?.users();
-    let summaries = users.iter().map(|(name, user)| UserSummary {
-        name: name.clone(),
-        role: user.role,
-        rev: user.rev,
-        databases: user.databases.clone(),
-    });
+    let visible = users.iter().filter(|(_, user)| context.principal.roles.may_manage(&user.roles));
+    let summaries = visible.map(|(name, user)| UserSummary { name: name.clone(), roles: user.roles.clone() });
     Ok((summaries.collect(), index))
+}
+
+/// Whether a name is taken.
+pub async fn exists(service: &Service, context: &Context, name: &str) -> Result<bool> {
+    context.principal.require(MANAGE_USERS)?;
+    service.wait_until_readable(context).await?;
+    Ok(service.cluster.state()?.user(name).is_some())
 }
 
 /// The caller's own account, which needs no permission.
 pub fn own(context: &Context) -> UserSummary {
-    let user = context.principal.clone();
-    let databases = user.databases.unwrap_or_else(|| vec!["*".to_owned()]);
-    UserSummary { name: user.name, role: user.role, databases, rev: user.rev }
+    UserSummary { name: context.principal.name.clone(), roles: context.principal.roles.clone() }
 }
 
 pub async fn create(service: &Service, context: &Context, name: &str, user: UserChange) -> Result<()> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(MANAGE_USERS)?;
     if service.was_applied(context).await? {
         return Ok(());
     }
-    service.auth.create_user((&context.call, context.key()?), name, user).await
+    service.auth.create_user(&context.principal, (&context.call, context.key()?), name, user).await
 }
 
 pub async fn update(service: &Service, context: &Context, name: &str, change: UserChange) -> Result<()> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(MANAGE_USERS)?;
     if name == context.principal.name && change.password.is_some() && !service.auth.is_protected_mode() {
         return Err(Error::bad_request(
             "password: changing your own password requires the old one: POST /api/change-password with oldPassword and \
@@ -59,15 +59,15 @@ pub async fn update(service: &Service, context: &Context, name: &str, change: Us
     if service.was_applied(context).await? {
         return Ok(());
     }
-    service.auth.change_user((&context.call, context.key()?), name, change).await
+    service.auth.change_user(&context.principal, (&context.call, context.key()?), name, change).await
 }
 
 pub async fn delete(service: &Service, context: &Context, name: &str) -> Result<()> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(MANAGE_USERS)?;
     if service.was_applied(context).await? {
         return Ok(());
     }
-    service.auth.delete_user((&context.call, context.key()?), name).await
+    service.auth.delete_user(&context.principal, (&context.call, context.key()?), name).await
 }
 
 /// Lists the active logins, newest first, with the log index that the list reflects.

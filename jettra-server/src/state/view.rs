@@ -104,9 +104,8 @@ impl Core {
         let mut users = BTreeMap::new();
         for doc in live_docs(store, system::USERS) {
             let (id, rev, body) = doc?;
-            let UserDoc { role, password_hash, databases, created, revoked, .. } =
-                system::parse(&body, "a user's document")?;
-            users.insert(id, User { role, password_hash, databases, rev, created, revoked });
+            let doc: UserDoc = system::parse(&body, "a user's document")?;
+            users.insert(id, User::from_doc(doc, rev));
         }
         let mut policies = Policies::default();
         for doc in live_docs(store, system::RETENTION) {

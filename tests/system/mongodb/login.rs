@@ -104,6 +104,7 @@ async fn the_first_password_revokes_the_connections_of_protected_mode() {
 async fn users_who_are_restored_from_a_backup_can_log_in() {
     let mut node = node_with_password().await;
     add_user(&node, "eva", "reader", "*").await;
+    node.put("/api/users?id=eva", json!({ "grant": [{ "role": "readWrite", "db": "blog" }] })).await.ok();
     let dir = node.dir().to_owned();
     let run = async |arguments: &[&str]| {
         let output = run_to_end(&dir, arguments).await;
@@ -126,4 +127,5 @@ async fn users_who_are_restored_from_a_backup_can_log_in() {
     })
     .await;
     assert!(can_read(&mut connect_as(&node, "eva").await).await);
+    connect_as(&node, "eva").await.run("blog", super::insert(doc! {})).await.ok();
 }

@@ -8,7 +8,7 @@
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
 //! - `replica_set`: discovery and failover; `names`: collection names; `unique`: duplicate keys
-//! - `users`: the user commands; `counters`: statistics
+//! - `users`: the user commands; `roles`: roles on both ports; `counters`: statistics
 //! - `validation`: the concurrent writes that a transaction tolerates
 //! - `leases`: transactions under contention
 //! - `type_loss`: typed values in `json` databases
@@ -43,6 +43,7 @@ mod names;
 mod oplog;
 mod parsing;
 mod replica_set;
+mod roles;
 mod sessions;
 mod single_updates;
 mod sizes;

@@ -31,10 +31,11 @@ async fn an_administrator_manages_users_with_the_roles_of_mongodb() {
     assert_eq!(filtered.ok().get("users"), listed.get("users"));
     let roles: Vec<_> =
         listed.get_array("users").unwrap().iter().map(|user| user.as_document().unwrap().get("roles")).collect();
-    assert_eq!(roles, [Some(&bson!([{ "role": "readWrite", "db": "shop" }]))]);
+    assert_eq!(roles, [Some(&bson!([{ "role": "read", "db": "shop" }, { "role": "readWrite", "db": "shop" }]))]);
 
     admin.run("shop", doc! { "revokeRolesFromUser": "eva", "roles": ["readWrite"] }).await.ok();
-    eva.run("shop", doc! { "find": "items" }).await.error(code::UNAUTHORIZED);
+    eva.run("shop", doc! { "find": "items" }).await.ok();
+    eva.run("shop", insert(doc! {})).await.error(code::UNAUTHORIZED);
     admin.run("shop", doc! { "updateUser": "eva", "pwd": "another long password" }).await.ok();
     connect(&node).await.login("eva", "another long password").await.unwrap().ok();
     admin.run("shop", doc! { "dropUser": "eva" }).await.ok();

@@ -65,6 +65,7 @@ impl WindowKeeper {
         self.last_full =
             cx.disk.is_full().then(Instant::now).or(self.last_full.filter(|at| at.elapsed() < LOW_AFTER_FULL));
         if self.last_disk_check.is_some_and(|last| last.elapsed() < DISK_INTERVAL)
+            || consensus.state().settings().is_window_locked()
             || !consensus.state().window_holds(MIN_WINDOW_BYTES)
         {
             return false;

@@ -35,7 +35,13 @@ fn complete(mut document: Value) -> Value {
                 operation["security"] = json!([{}, {"basic": []}, {"bearer": []}]);
                 operation["x-jettra-loopback-without-credentials"] = true.into();
             }
-            Access::Role(role) => operation["x-jettra-role"] = role.as_str().into(),
+            Access::Role(permission) => {
+                let roles = crate::auth::roles_with(permission);
+                operation["x-jettra-role"] = roles[0].into();
+                if let ["admin", other] = roles[..] {
+                    operation["x-jettra-other-role"] = other.into();
+                }
+            }
         }
         let (location, name) = match route.database() {
             Database::None => continue,

@@ -8,7 +8,7 @@ use crate::http::app::App;
 use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
-use crate::service::access::{ADMINISTER, READ};
+use crate::service::access::{MONITOR, READ};
 use crate::service::activity::reports;
 
 pub(super) const ROUTES: &[Route] = &[
@@ -17,7 +17,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/slow-queries", Access::Role(READ), Plain, ["db?"], slow_queries),
     route!(GET "/api/contention", Access::Role(READ), Plain, ["db?"], contention),
     route!(GET "/api/index/usage", Access::Role(READ), Plain, ["db?"], index_usage),
-    route!(GET "/api/jobs", Access::Role(ADMINISTER), Plain, [], jobs),
+    route!(GET "/api/jobs", Access::Role(MONITOR), Plain, [], jobs),
 ];
 
 fn database(request: &Request) -> Result<Option<DatabaseName>> {

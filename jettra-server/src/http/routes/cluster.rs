@@ -13,23 +13,23 @@ use crate::http::request::Request;
 use crate::http::request_bodies::{MemberRequest, RegisterRequest, UpgradeRequest};
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
-use crate::service::access::{ADMINISTER, READ};
+use crate::service::access::{ADMINISTER, MANAGE_CLUSTER, MONITOR, READ, STOP_NODES};
 use crate::service::admin;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/cluster", Access::Role(READ), Plain, [], show),
     route!(POST "/api/cluster/register", Access::Role(ADMINISTER), Membership, [], register, REGISTER),
-    route!(POST "/api/cluster/promote", Access::Role(ADMINISTER), Membership, [], promote, NODE),
-    route!(POST "/api/cluster/demote", Access::Role(ADMINISTER), Membership, [], demote, NODE),
-    route!(POST "/api/cluster/deregister", Access::Role(ADMINISTER), Membership, [], deregister, NODE),
-    route!(POST "/api/cluster/stop", Access::Role(ADMINISTER), Membership, [], stop, NODE),
-    route!(POST "/api/cluster/pause", Access::Role(ADMINISTER), Membership, [], pause, NODE),
-    route!(POST "/api/cluster/resume", Access::Role(ADMINISTER), Membership, [], resume, NODE),
+    route!(POST "/api/cluster/promote", Access::Role(MANAGE_CLUSTER), Membership, [], promote, NODE),
+    route!(POST "/api/cluster/demote", Access::Role(MANAGE_CLUSTER), Membership, [], demote, NODE),
+    route!(POST "/api/cluster/deregister", Access::Role(MANAGE_CLUSTER), Membership, [], deregister, NODE),
+    route!(POST "/api/cluster/stop", Access::Role(STOP_NODES), Membership, [], stop, NODE),
+    route!(POST "/api/cluster/pause", Access::Role(MANAGE_CLUSTER), Membership, [], pause, NODE),
+    route!(POST "/api/cluster/resume", Access::Role(MANAGE_CLUSTER), Membership, [], resume, NODE),
     route!(POST "/api/cluster/upgrade", Access::Role(ADMINISTER), Membership, [], upgrade, BodyKind::lenient::<UpgradeRequest>()),
-    route!(GET "/api/cluster/settings", Access::Role(ADMINISTER), Read, [], settings),
+    route!(GET "/api/cluster/settings", Access::Role(MONITOR), Read, [], settings),
     route!(PUT "/api/cluster/settings", Access::Role(ADMINISTER), Write, [], change_settings, BodyKind::strict::<serde_json::Value>()),
-    route!(POST "/api/cluster/transfer", Access::Role(ADMINISTER), Membership, [], transfer, NODE),
-    route!(GET "/api/cluster/safe-to-stop", Access::Role(ADMINISTER), Plain, ["node"], safe_to_stop),
+    route!(POST "/api/cluster/transfer", Access::Role(MANAGE_CLUSTER), Membership, [], transfer, NODE),
+    route!(GET "/api/cluster/safe-to-stop", Access::Role(STOP_NODES), Plain, ["node"], safe_to_stop),
 ];
 
 pub(super) const REGISTER: BodyKind = BodyKind::lenient::<RegisterRequest>();

@@ -17,13 +17,13 @@ use crate::http::request_bodies::{
 };
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
-use crate::service::access::{ADMINISTER, CHANGE_SCHEMA, READ};
+use crate::service::access::{ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, DROP_DATABASE, READ};
 use crate::service::{catalog, options};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/dbs", Access::Role(READ), Read, [], list),
-    route!(POST "/api/dbs", Access::Role(ADMINISTER), Write, [], create, BodyKind::lenient::<CreateDatabaseRequest>()),
-    route!(DELETE "/api/dbs", Access::Role(ADMINISTER), Write, ["name"], delete),
+    route!(POST "/api/dbs", Access::Role(CREATE_DATABASE), Write, [], create, BodyKind::lenient::<CreateDatabaseRequest>()),
+    route!(DELETE "/api/dbs", Access::Role(DROP_DATABASE), Write, ["name"], delete),
     route!(POST "/api/dbs/rename", Access::Role(ADMINISTER), Write, [], rename, BodyKind::lenient::<RenameDatabaseRequest>()),
     route!(GET "/api/dbs/{db}/cols", Access::Role(READ), Read, [], collections),
     route!(POST "/api/cols" of "database", Access::Role(CHANGE_SCHEMA), Write, [], create_collection, BodyKind::lenient::<CreateCollectionRequest>()),

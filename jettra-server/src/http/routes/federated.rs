@@ -10,7 +10,7 @@ use crate::http::app::App;
 use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
-use crate::service::access::{ADMINISTER, READ};
+use crate::service::access::{ADMINISTER, MANAGE_CLUSTER, READ, STOP_NODES};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/federated", Access::Role(READ), Plain, [], federated),
@@ -20,12 +20,12 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/federated/node-leader", Access::Role(READ), Plain, [], node_leader),
     route!(POST "/federated/login", Access::Public, Plain, [], sessions::login, sessions::LOGIN),
     route!(POST "/federated/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register, cluster::REGISTER),
-    route!(POST "/federated/removePeer", Access::Role(ADMINISTER), Membership, [], cluster::deregister, cluster::NODE),
-    route!(POST "/federated/stop", Access::Role(ADMINISTER), Membership, [], stop, cluster::NODE),
+    route!(POST "/federated/removePeer", Access::Role(MANAGE_CLUSTER), Membership, [], cluster::deregister, cluster::NODE),
+    route!(POST "/federated/stop", Access::Role(STOP_NODES), Membership, [], stop, cluster::NODE),
     route!(POST "/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register, cluster::REGISTER),
-    route!(POST "/federated/raft/removePeer", Access::Role(ADMINISTER), Membership, [], cluster::deregister, cluster::NODE),
+    route!(POST "/federated/raft/removePeer", Access::Role(MANAGE_CLUSTER), Membership, [], cluster::deregister, cluster::NODE),
     route!(POST "/api/federated/raft/addPeer", Access::Role(ADMINISTER), Membership, [], cluster::register, cluster::REGISTER),
-    route!(POST "/api/federated/raft/removePeer", Access::Role(ADMINISTER), Membership, [], cluster::deregister, cluster::NODE),
+    route!(POST "/api/federated/raft/removePeer", Access::Role(MANAGE_CLUSTER), Membership, [], cluster::deregister, cluster::NODE),
 ];
 
 /// JettraDBVM's Java programs read `raftPeerStates` of this route as Raft states, and the Rust client can decode only

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use crate::auth::PasswordChange;
 use crate::error::Result;
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
@@ -54,17 +55,14 @@ async fn end_login(app: &Arc<App>, request: &Request) -> Result<Response> {
 
 async fn change_password(app: &Arc<App>, request: &Request) -> Result<Response> {
     let body: ChangePasswordRequest = request.json()?;
-    let (user, old) = (body.username.as_deref(), body.old_password.as_deref());
-    app.service
-        .auth
-        .change_password(
-            &request.context.principal,
-            &request.context.call,
-            user,
-            old,
-            &body.new_password,
-            &request.origin,
-        )
-        .await?;
+    let change = PasswordChange {
+        user: body.username.as_deref(),
+        old: body.old_password.as_deref(),
+        new: &body.new_password,
+        keeps_connections: body.keep_connections == Some(true),
+    };
+
+    let context = &request.context;
+    app.service.auth.change_password(&context.principal, &context.call, change, &request.origin).await?;
     Response::status_only("Password updated")
 }

@@ -11,7 +11,7 @@ use crate::http::openapi;
 use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
-use crate::service::access::ADMINISTER;
+use crate::service::access::MONITOR;
 use crate::service::{admin, health};
 
 /// The liveness probe.
@@ -22,7 +22,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/readyz", Access::Public, Page, [], readyz),
     route!(GET "/metrics", Access::Machine, Plain, [], prometheus),
     route!(GET "/api/metrics", Access::Machine, Plain, [], machine),
-    route!(GET "/api/config", Access::Role(ADMINISTER), Plain, [], config),
+    route!(GET "/api/config", Access::Role(MONITOR), Plain, [], config),
     route!(GET "/api/openapi.json", Access::Public, Plain, [], document),
 ];
 

@@ -1,33 +1,41 @@
 //! Administration of users.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde::Deserialize;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::auth::UserChange;
+use crate::auth::{ALL_DATABASES, Permission, RoleChange, RoleGrant, Roles, UserChange, parse_grant};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::request::required;
+use crate::http::request_bodies::NewGrant;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
-use crate::service::access::{ADMINISTER, READ};
+use crate::service::access::{MANAGE_USERS, READ};
 use crate::service::users;
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/users", Access::Role(ADMINISTER), Read, [], list),
-    route!(POST "/api/users", Access::Role(ADMINISTER), Write, [], create, BodyKind::strict::<Body>()),
-    route!(PUT "/api/users", Access::Role(ADMINISTER), Write, ["id"], change, BodyKind::strict::<Body>()),
-    route!(DELETE "/api/users", Access::Role(ADMINISTER), Write, ["id"], delete),
+    route!(GET "/api/users", Access::Role(MANAGE_USERS), Read, [], list),
+    route!(POST "/api/users", Access::Role(MANAGE_USERS), Write, [], create, BodyKind::strict::<Body>()),
+    route!(PUT "/api/users", Access::Role(MANAGE_USERS), Write, ["id"], change, BodyKind::strict::<Body>()),
+    route!(DELETE "/api/users", Access::Role(MANAGE_USERS), Write, ["id"], delete),
     route!(GET "/api/whoami", Access::Role(READ), Plain, [], whoami),
 ];
 
 async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (users, index) = users::list(&app.service, &request.context).await?;
     let users = users.iter().map(|user| {
-        json!({ "_id": user.name, "username": user.name, "role": user.role.as_str(), "allowed_dbs": user.databases })
+        let roles = &user.roles;
+        let mut entry =
+            json!({ "_id": user.name, "username": user.name, "role": roles.role(), "allowed_dbs": roles.databases() });
+        if !roles.is_uniform() {
+            entry["roles"] = json!(roles.grants());
+        }
+        entry
     });
     Ok(Response::json(&users.collect::<Vec<_>>())?.index(index))
 }
@@ -40,18 +48,33 @@ struct Body {
     password: Option<String>,
     role: Option<String>,
     allowed_dbs: Option<Vec<String>>,
+    roles: Option<Vec<NewGrant>>,
+    grant: Option<Vec<NewGrant>>,
+    revoke: Option<Vec<NewGrant>>,
+    keep_connections: Option<bool>,
 }
 
 impl Body {
-    fn change(self) -> UserChange {
-        UserChange { role: self.role, databases: self.allowed_dbs, password: self.password, expected_rev: None }
+    fn change(self) -> Result<UserChange> {
+        let roles = RoleChange {
+            role: self.role,
+            databases: self.allowed_dbs,
+            roles: self.roles.as_deref().map(parse_grants).transpose()?,
+            grant: parse_grants(&self.grant.unwrap_or_default())?,
+            revoke: parse_grants(&self.revoke.unwrap_or_default())?,
+        };
+        Ok(UserChange { roles, password: self.password, keeps_connections: self.keep_connections == Some(true) })
     }
+}
+
+fn parse_grants(grants: &[NewGrant]) -> Result<Vec<RoleGrant>> {
+    grants.iter().map(|grant| parse_grant(&grant.role, grant.db.as_deref())).collect()
 }
 
 async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
     let mut body: Body = request.json()?;
     let name = required(body.username.take(), "username")?;
-    users::create(&app.service, &request.context, &name, body.change()).await?;
+    users::create(&app.service, &request.context, &name, body.change()?).await?;
     Response::status_only("User created")
 }
 
@@ -60,7 +83,7 @@ async fn change(app: &Arc<App>, request: &Request) -> Result<Response> {
     if body.username.as_deref().is_some_and(|name| name != id) {
         return Err(Error::bad_request("username: a user cannot be renamed: create another user"));
     }
-    users::update(&app.service, &request.context, id, body.change()).await?;
+    users::update(&app.service, &request.context, id, body.change()?).await?;
     Response::status_only("User updated")
 }
 
@@ -71,9 +94,22 @@ async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
 
 async fn whoami(app: &Arc<App>, request: &Request) -> Result<Response> {
     let principal = &request.context.principal;
-    let databases: Value = principal.databases.as_ref().map_or_else(|| json!(["*"]), |databases| json!(databases));
+    let roles = &principal.roles;
+    let databases = if roles.has_all_databases() { json!([ALL_DATABASES]) } else { json!(roles.databases()) };
     let mode = if app.service.auth.is_protected_mode() { "protected" } else { "password" };
-    Response::json(&json!({
-        "username": principal.name, "role": principal.role.as_str(), "allowed_dbs": databases, "mode": mode,
-    }))
+
+    let mut body = json!({ "username": principal.name, "role": roles.role(), "allowed_dbs": databases, "mode": mode });
+    if !roles.is_uniform() {
+        body["roles"] = json!(roles.grants());
+        body["permissions"] = json!(permissions_by_database(roles));
+    }
+    Response::json(&body)
+}
+
+fn permissions_by_database(roles: &Roles) -> BTreeMap<&str, BTreeSet<Permission>> {
+    let mut all = BTreeMap::<&str, BTreeSet<Permission>>::new();
+    for grant in roles.grants() {
+        all.entry(&grant.db).or_default().extend(grant.role.permissions());
+    }
+    all
 }

@@ -29,7 +29,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use self::entry::Unauthenticated;
-use crate::auth::{Basis, Role, check_one_host, check_page};
+use crate::auth::{Basis, Permission, check_one_host, check_page};
 use crate::document::names::shown;
 use crate::error::{Cause, Error, Result};
 use crate::http::app::App;
@@ -184,7 +184,7 @@ async fn status(State(app): State<Arc<App>>, request: axum::extract::Request) ->
         check_page(&parts.headers, authority(&parts))?;
         let origin = origin(&app, &parts, false)?;
         let header = parts.headers.get("authorization").and_then(|v| v.to_str().ok());
-        app.service.auth.principal(header, &origin, Basis::ThisNode).await?.require(Role::Admin)?;
+        app.service.auth.principal(header, &origin, Basis::ThisNode).await?.require(Permission::Administer)?;
         Response::json(&app.service.cluster.status.renderer.live_members()?)
     };
     answered.await.map_or_else(response::error, Response::into_response)

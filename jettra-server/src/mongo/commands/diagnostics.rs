@@ -7,7 +7,7 @@ use super::{COMMANDS, Command, Kind, replica_set};
 use crate::error::Result;
 use crate::mongo::counters::{Counter, OPERATIONS};
 use crate::mongo::request::{Reply, Request, long};
-use crate::service::access::ADMINISTER;
+use crate::service::access::MONITOR;
 use crate::sys::clock::now_ms;
 use crate::sys::host_metrics::{resident_bytes, virtual_bytes};
 
@@ -76,7 +76,7 @@ pub async fn list_commands(_: &Request<'_>) -> Result<Reply> {
 
 /// The real arguments are omitted, because they may contain secrets.
 pub async fn command_line(request: &Request<'_>) -> Result<Reply> {
-    request.context.principal.require(ADMINISTER)?;
+    request.context.principal.require(MONITOR)?;
     let config = &request.service.config;
     let mut parsed = json!({
         "net": { "bindIp": config.host, "port": config.mongo_port },

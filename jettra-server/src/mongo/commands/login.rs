@@ -70,6 +70,12 @@ pub async fn logout(request: &Request<'_>) -> Result<Reply> {
 pub async fn status(request: &Request<'_>) -> Result<Reply> {
     let principal = request.client.principal(request.service).await.ok();
     let users: Vec<_> = principal.iter().map(|user| json!({ "user": user.name, "db": "admin" })).collect();
-    let roles: Vec<_> = principal.iter().map(|user| json!({ "role": user.role.as_str(), "db": "admin" })).collect();
+    let roles = match &principal {
+        Some(user) if user.roles.is_admin() && user.roles.is_uniform() => {
+            vec![json!({ "role": "admin", "db": "admin" })]
+        }
+        Some(user) => super::roles::describe(&user.roles),
+        None => Vec::new(),
+    };
     Reply::of(&json!({ "authInfo": { "authenticatedUsers": users, "authenticatedUserRoles": roles } }))
 }

@@ -115,7 +115,8 @@ commands! {
     "profile", Other, activity::profile, ["slowms"], "Reports level 0 and `SlowQueryMs`, and cannot change them";
     "top", Other, activity::top, [], "Rejected, with a pointer to the slow-query log";
     "createUser", Other, users::create, ["pwd", "roles", "mechanisms", "digestPassword"], "";
-    "updateUser", Other, users::update, ["pwd", "roles", "mechanisms", "digestPassword"], "Not for one's own password";
+    "updateUser", Other, users::update, ["pwd", "roles", "mechanisms", "digestPassword", "keepConnections"],
+        "Not for one's own password";
     "grantRolesToUser", Other, users::grant, ["roles"], "";
     "revokeRolesFromUser", Other, users::revoke, ["roles"], "";
     "dropUser", Other, users::drop, [], "";

@@ -8,7 +8,7 @@ use crate::mongo::cluster_time::ClusterTime;
 use crate::mongo::failure::{Cause, fail};
 use crate::mongo::request::{Reply, Request, long};
 use crate::mongo::topology::{Member, MemberState, ReplicaSet, Topology};
-use crate::service::access::ADMINISTER;
+use crate::service::access::MANAGE_CLUSTER;
 use crate::service::admin;
 use crate::sys::clock::now_ms;
 
@@ -134,7 +134,7 @@ pub async fn initiate(request: &Request<'_>) -> Result<Reply> {
 }
 
 pub async fn step_down(request: &Request<'_>) -> Result<Reply> {
-    request.context.principal.require(ADMINISTER)?;
+    request.context.principal.require(MANAGE_CLUSTER)?;
     let ((_, topology), consensus) = (current(request)?, request.service.cluster.consensus()?);
     if topology.state != MemberState::Primary {
         return Err(fail(Cause::NOT_PRIMARY, "this node is not the primary, so it cannot step down"));

@@ -4,30 +4,32 @@ use bson::RawBsonRef;
 use serde_json::{Value, json};
 
 use super::login::MECHANISM;
-use super::roles::{self, ALL, Grants, NAMES};
-use crate::auth::{Role, UserChange};
+use super::roles;
+use crate::auth::{ALL_DATABASES, BuiltInRole, RoleChange, RoleGrant, UserChange, parse_grant};
 use crate::document::place::cut;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{self, missing};
 use crate::mongo::request::{Reply, Request};
+use crate::service::access::{MANAGE_USERS, WRITE};
 use crate::service::users::{self, UserSummary};
 
 /// The elements of a list of users, roles or mechanisms.
 const MAX_NAMES: usize = 1_000;
 
-/// The name in the command's first field, and that user. Requires an administrator.
-async fn lookup<'a>(request: &Request<'a>) -> Result<(&'a str, Option<UserSummary>)> {
-    let (all, _) = users::list(request.service, &request.context).await?;
+/// The name in the command's first field, and whether there is such a user.
+async fn lookup<'a>(request: &Request<'a>) -> Result<(&'a str, bool)> {
+    request.context.principal.require(MANAGE_USERS)?;
     let name = request.fields.first().and_then(|(_, name)| name.as_str());
     let name = name.ok_or_else(|| fail(Cause::TYPE_MISMATCH, "the name of the user must be a string"))?;
-    Ok((name, all.into_iter().find(|user| user.name == name)))
+    Ok((name, users::exists(request.service, &request.context, name).await?))
 }
 
-async fn existing(request: &Request<'_>) -> Result<UserSummary> {
-    let ((name, user), db) = (lookup(request).await?, request.database()?);
-    user.ok_or_else(|| fail(Cause::USER_NOT_FOUND, format!("User '{}@{db}' not found", cut(name))))
+async fn existing<'a>(request: &Request<'a>) -> Result<&'a str> {
+    let (name, exists) = lookup(request).await?;
+    let db = request.database()?;
+    if exists { Ok(name) } else { Err(fail(Cause::USER_NOT_FOUND, format!("User '{}@{db}' not found", cut(name)))) }
 }
 
 /// The roles and the password of `createUser` or `updateUser`.
@@ -39,62 +41,77 @@ fn parse_change(request: &Request<'_>) -> Result<UserChange> {
     if fields.array("mechanisms", MAX_NAMES)?.is_some_and(|names| !names.contains(&RawBsonRef::String(MECHANISM))) {
         return Err(unsupported(format_args!("a user without the mechanism {MECHANISM}")));
     }
-    let change = match fields.get("roles") {
-        Some(_) => Grants::default().grant(&roles::listed(fields)?)?.into_change()?,
-        None => UserChange::default(),
-    };
-    Ok(UserChange { password: fields.text("pwd")?.map(str::to_owned), ..change })
+
+    let roles = if fields.get("roles").is_some() { Some(roles::listed(fields)?) } else { None };
+    Ok(UserChange {
+        roles: RoleChange { roles, ..RoleChange::default() },
+        password: fields.text("pwd")?.map(str::to_owned),
+        keeps_connections: fields.is_set("keepConnections")?,
+    })
 }
 
-/// Creates the databases that the user will write to, which only an administrator can do.
-async fn create_databases(request: &Request<'_>, change: &UserChange) -> Result<()> {
-    if change.role.as_deref().and_then(Role::parse) > Some(Role::Reader) {
-        for db in change.databases.iter().flatten().filter(|db| *db != ALL) {
-            request.ensure_database(&DatabaseName::parse(db)?).await?;
-        }
+/// Creates the databases that the user will write to, so that they have the `bson` model on both ports.
+async fn create_databases(request: &Request<'_>, change: &RoleChange) -> Result<()> {
+    let grants = change.roles.iter().flatten().chain(&change.grant);
+    let writable: Vec<&RoleGrant> = grants.filter(|grant| grant.role.has(WRITE)).collect();
+    if writable.iter().any(|grant| grant.db == ALL_DATABASES) {
+        return Ok(());
+    }
+
+    for grant in writable {
+        request.ensure_database(&DatabaseName::parse(&grant.db)?).await?;
     }
     Ok(())
 }
 
 pub async fn create(request: &Request<'_>) -> Result<Reply> {
-    let (name, user) = lookup(request).await?;
-    if user.is_some() {
+    let (name, exists) = lookup(request).await?;
+    if exists {
         return Err(fail(Cause::USER_EXISTS, format!("User \"{name}@{}\" already exists", request.database()?)));
     }
     request.fields.get("roles").ok_or_else(|| missing("roles"))?;
+
     let change = parse_change(request)?;
-    change.check_new(name)?;
-    create_databases(request, &change).await?;
+    change.check_new(name, request.service.cluster.state()?.feature_level())?;
+    create_databases(request, &change.roles).await?;
     users::create(request.service, &request.context, name, change).await.map(|()| Reply::empty())
 }
 
-async fn apply(request: &Request<'_>, user: &UserSummary, change: UserChange) -> Result<Reply> {
-    create_databases(request, &change).await?;
-    let change = UserChange { expected_rev: Some(user.rev), ..change };
-    users::update(request.service, &request.context, &user.name, change).await.map(|()| Reply::empty())
+async fn apply(request: &Request<'_>, name: &str, change: UserChange) -> Result<Reply> {
+    create_databases(request, &change.roles).await?;
+    users::update(request.service, &request.context, name, change).await.map(|()| Reply::empty())
 }
 
 pub async fn update(request: &Request<'_>) -> Result<Reply> {
-    apply(request, &existing(request).await?, parse_change(request)?).await
+    apply(request, existing(request).await?, parse_change(request)?).await
 }
 
 pub async fn grant(request: &Request<'_>) -> Result<Reply> {
-    let user = existing(request).await?;
-    apply(request, &user, Grants::of(&user).grant(&roles::listed(request.fields)?)?.into_change()?).await
+    let name = existing(request).await?;
+    let roles = RoleChange { grant: roles::listed(request.fields)?, ..RoleChange::default() };
+    apply(request, name, UserChange { roles, ..UserChange::default() }).await
 }
 
 pub async fn revoke(request: &Request<'_>) -> Result<Reply> {
-    let user = existing(request).await?;
-    apply(request, &user, Grants::of(&user).revoke(&roles::listed(request.fields)?)?.into_change()?).await
+    let name = existing(request).await?;
+    let roles = RoleChange { revoke: roles::listed(request.fields)?, ..RoleChange::default() };
+    apply(request, name, UserChange { roles, ..UserChange::default() }).await
 }
 
 pub async fn drop(request: &Request<'_>) -> Result<Reply> {
-    users::delete(request.service, &request.context, &existing(request).await?.name).await.map(|()| Reply::empty())
+    users::delete(request.service, &request.context, existing(request).await?).await.map(|()| Reply::empty())
 }
 
 pub async fn drop_all(request: &Request<'_>) -> Result<Reply> {
-    let ((mut all, _), db) = (users::list(request.service, &request.context).await?, request.database()?);
-    all.retain(|user| user.role != Role::Admin && user.databases == [db.as_str()]);
+    let db = request.database()?;
+    let caller = &request.context.principal;
+    caller.check(MANAGE_USERS, db.as_str())?;
+
+    let (mut all, _) = users::list(request.service, &request.context).await?;
+    all.retain(|user| {
+        let grants = user.roles.list();
+        user.name != caller.name && !grants.is_empty() && grants.iter().all(|grant| grant.db == db.as_str())
+    });
     for user in &all {
         users::delete(request.service, &request.context, &user.name).await?;
     }
@@ -111,7 +128,7 @@ fn selected<'a>(request: &Request<'a>, field: &str, db: &'a str) -> Result<Optio
     values.into_iter().map(|value| roles::qualified(value, field, db)).collect::<Result<_>>().map(Some)
 }
 
-/// The users that `usersInfo` selects. Only an administrator may ask for others.
+/// The users that `usersInfo` selects. Every user may ask for their own account.
 async fn selected_users(request: &Request<'_>, db: &str) -> Result<Vec<UserSummary>> {
     let selector = request.fields.first().and_then(|(_, selector)| selector.as_document());
     let wants_all = selector.is_some_and(|selector| selector.get_bool("forAllDBs").unwrap_or(false));
@@ -122,7 +139,12 @@ async fn selected_users(request: &Request<'_>, db: &str) -> Result<Vec<UserSumma
     let (mut all, _) = users::list(request.service, &request.context).await?;
     all.retain(|user| match &names {
         Some(names) => names.iter().any(|(name, _)| *name == user.name),
-        None => wants_all || db == "admin" || user.databases.iter().any(|own| own == db),
+        None => {
+            wants_all
+                || db == "admin"
+                || user.roles.databases().iter().any(|own| own == db)
+                || user.roles.grants().iter().any(|grant| grant.db == db)
+        }
     });
     Ok(all)
 }
@@ -131,7 +153,7 @@ pub async fn info(request: &Request<'_>) -> Result<Reply> {
     let db = request.database()?;
     let (db, all) = (db.as_str(), selected_users(request, db.as_str()).await?);
     let entry = |user: &UserSummary| {
-        let (name, roles) = (&user.name, Grants::of(user).describe());
+        let (name, roles) = (&user.name, roles::describe(&user.roles));
         json!({ "_id": format!("{db}.{name}"), "user": name, "db": db, "roles": roles, "mechanisms": [MECHANISM] })
     };
     let (mut reply, rows) = (Reply::empty(), super::catalog::filtered(request, all.iter().map(entry))?);
@@ -143,10 +165,12 @@ pub async fn roles_info(request: &Request<'_>) -> Result<Reply> {
     let db = request.database()?;
     let mut wanted = match selected(request, "role", db.as_str())? {
         Some(names) => names,
-        None if request.fields.is_set("showBuiltinRoles")? => NAMES.iter().map(|role| (role.0, db.as_str())).collect(),
+        None if request.fields.is_set("showBuiltinRoles")? => {
+            BuiltInRole::ALL.map(|role| (role.as_str(), db.as_str())).to_vec()
+        }
         None => Vec::new(),
     };
-    wanted.retain(|role| Grants::default().grant(&[*role]).is_ok());
+    wanted.retain(|(name, db)| parse_grant(name, Some(db)).is_ok());
     let entry = |(role, db)| json!({ "role": role, "db": db, "isBuiltin": true, "roles": [], "inheritedRoles": [] });
     Reply::of(&json!({ "roles": wanted.into_iter().map(entry).collect::<Value>() }))
 }

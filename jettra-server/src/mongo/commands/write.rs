@@ -33,7 +33,8 @@ pub const DELETE_FIELDS: &[&str] = &["q", "limit", "hint", "collation"];
 /// Checks the user's rights, and returns the namespace with its value model. `may_insert` creates a missing database.
 async fn target(request: &Request<'_>, may_insert: bool) -> Result<(Namespace, Parser)> {
     let (db, col) = request.namespace()?;
-    access::check_write(&request.context.principal, &db, &col)?;
+    // The service checks the further permission for updates and deletes.
+    access::check_change(&request.context.principal, access::INSERT, &db, &col)?;
     let model = if may_insert { request.ensure_database(&db).await? } else { request.model(&db).await };
     if model.is_json() && request.fields.is_set("bypassDocumentValidation")? {
         return Err(crate::mongo::failure::unsupported("bypassDocumentValidation in a json database"));

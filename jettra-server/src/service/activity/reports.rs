@@ -11,16 +11,16 @@ use crate::document::index::PRIMARY;
 use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
-use crate::service::access::{self, ADMINISTER};
+use crate::service::access::{self, KILL_OPERATIONS, MONITOR};
 use crate::service::context::Context;
 use crate::service::shared::Service;
 
 fn checked(context: &Context, db: Option<&DatabaseName>) -> Result<Option<String>> {
-    db.map(|db| access::check_read(&context.principal, db).map(|()| db.to_string())).transpose()
+    db.map(|db| access::check_inspect(&context.principal, db).map(|()| db.to_string())).transpose()
 }
 
 fn is_visible(context: &Context, db: &str) -> bool {
-    DatabaseName::parse(db).is_ok_and(|db| access::check_read(&context.principal, &db).is_ok())
+    DatabaseName::parse(db).is_ok_and(|db| access::check_inspect(&context.principal, &db).is_ok())
 }
 
 pub async fn operations(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<OperationList> {
@@ -32,8 +32,8 @@ pub async fn operations(service: &Service, context: &Context, db: Option<&Databa
     list.operations.retain(|operation| is_visible(context, &operation.query.database));
     list.operations.sort_by_key(|operation| Reverse(operation.elapsed_ms));
     for operation in &mut list.operations {
-        operation.may_kill = principal.role >= ADMINISTER || operation.user.as_ref() == Some(&principal.name);
-        if !operation.may_kill {
+        operation.may_kill = principal.has(KILL_OPERATIONS) || operation.user.as_ref() == Some(&principal.name);
+        if !operation.may_kill && !principal.has(MONITOR) {
             (operation.user, operation.client) = (None, None);
         }
     }
@@ -43,14 +43,15 @@ pub async fn operations(service: &Service, context: &Context, db: Option<&Databa
 /// Tells an operation to stop, and returns whether it was running. One that the caller cannot see counts as not running.
 ///
 /// # Errors
-/// `forbidden` for another user's operation, unless the caller is an administrator; `unavailable` if its node does not respond.
+/// `forbidden` for another user's operation, unless the caller may kill those;
+/// `unavailable` if its node does not respond.
 pub async fn kill(service: &Service, context: &Context, id: &str) -> Result<bool> {
     let Some((node, Ok(number))) = id.rsplit_once(':').map(|(node, number)| (node, number.parse())) else {
         let message =
             format!("invalid operation id {}: use an id from the list of operations, such as node1:42", shown(id));
         return Err(Error::bad_request(message));
     };
-    let (user, is_admin) = (context.principal.name.clone(), context.principal.role >= ADMINISTER);
+    let (user, is_admin) = (context.principal.name.clone(), context.principal.has(KILL_OPERATIONS));
     match node::call_one(service, context, node, Request::Kill { number, user, is_admin }).await?.kill {
         KillResult::Killing => {
             // Any reader can kill their own queries, and could otherwise displace the entries of the audit log.
@@ -99,7 +100,7 @@ pub async fn contention(service: &Service, context: &Context, db: Option<&Databa
 }
 
 pub async fn jobs(service: &Service, context: &Context) -> Result<JobList> {
-    context.principal.require(ADMINISTER)?;
+    context.principal.require(MONITOR)?;
     let (responses, missing) = node::call_all(service, context, Request::Jobs).await?;
 
     let mut list = JobList::default();

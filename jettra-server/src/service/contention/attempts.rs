@@ -72,7 +72,7 @@ impl Attempts {
 /// Waits for a lease if the transaction is a retry or is likely to conflict.
 pub async fn begin(service: &Service, context: &Context, hints: Hints) -> Attempt {
     let arrived = Instant::now();
-    let may_retry = hints.previous.as_ref().filter(|_| context.principal.role >= access::WRITE);
+    let may_retry = hints.previous.as_ref().filter(|_| context.principal.has(access::WRITE));
     let history =
         may_retry.and_then(|name| service.attempts.notices.lock().take(&context.principal.name, name, arrived));
 

@@ -29,7 +29,11 @@ pub(super) async fn execute(
     (db, model): (DatabaseName, ValueModel),
     operation: Operation<'_>,
 ) -> Result<Outcome> {
-    context.principal.require(access::WRITE)?;
+    // Each operation checks its own permission. A reader is rejected before any other error.
+    if !context.principal.can(access::CHANGE_SCHEMA, db.as_str()) {
+        context.principal.check(access::INSERT, db.as_str())?;
+    }
+
     let (operation, returning) = match operation {
         Operation::Returning(operation, returning) => (*operation, Some(returning)),
         operation => (operation, None),
@@ -102,7 +106,7 @@ async fn change_schema(
             "tx: a transaction changes only documents; leave it out to change indexes or collections",
         ));
     }
-    context.principal.require(access::CHANGE_SCHEMA)?;
+    context.principal.check(access::CHANGE_SCHEMA, db.as_str())?;
     match operation {
         Operation::CreateIndex { collection, index } => {
             create_indexes(service, context, ((db, collection), model), &[index]).await
@@ -170,7 +174,7 @@ async fn save(
     condition: Option<Condition>,
     mut returning: Option<Returning>,
 ) -> Result<(WriteSummary, Option<Returned>)> {
-    access::check_write(&context.principal, &db, &col)?;
+    access::check_change(&context.principal, access::INSERT, &db, &col)?;
     update_many::check_count(texts.len())?;
     if let Some(returning) = &mut returning {
         returning.collate(&service.cluster.state()?.collation(&db, col.as_str()));

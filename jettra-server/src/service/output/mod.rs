@@ -37,6 +37,7 @@ pub(super) async fn run(
     access::check_write(&context.principal, &namespace.0, &namespace.1)?;
     let target_name = format!("{}.{}", namespace.0, namespace.1);
     let mut writer = Writer::new(service, context, namespace, model)?;
+    writer.call.bypasses_validation &= context.principal.can(access::CHANGE_SCHEMA, writer.namespace.0.as_str());
     let subject = Subject::Aggregate(scan.clone(), pipeline.clone());
     let source = CollectionName::parse(&scan.collection)?;
     let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, (db.clone(), source.clone())) };

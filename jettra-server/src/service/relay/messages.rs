@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
-use crate::auth::{Principal, Role};
+use crate::auth::{ALL_DATABASES, Principal, Role, RoleGrant, Roles};
 use crate::cluster::Call;
 use crate::error::Result;
 use crate::service::context::{Context, ReadOptions};
@@ -39,6 +39,9 @@ pub struct Caller {
     token: Option<String>,
     #[serde(default)]
     databases: Option<Vec<String>>,
+    /// See [`Roles::grants`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    grants: Vec<RoleGrant>,
     limit_ms: u64,
     id: String,
     /// Earlier releases neither send nor read this field.
@@ -48,14 +51,15 @@ pub struct Caller {
 
 impl Caller {
     pub fn new(context: &Context, timeout: Duration) -> Self {
-        let Principal { name: user, role, rev, token, databases } = context.principal.clone();
+        let Principal { name: user, roles, rev, token } = context.principal.clone();
         let limit_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
         Caller {
             user,
-            role,
+            role: roles.role(),
             rev,
             token,
-            databases,
+            databases: (!roles.has_all_databases()).then(|| roles.databases().to_vec()),
+            grants: roles.grants().to_vec(),
             limit_ms,
             id: context.call.id.clone(),
             models: context.call.models.get(),
@@ -64,8 +68,9 @@ impl Caller {
 
     /// The principal and the call on the receiving node.
     pub(super) fn into_parts(self) -> (Principal, Call) {
-        let Caller { user: name, role, rev, token, databases, limit_ms, id, models } = self;
-        let principal = Principal { name, role, rev, token, databases };
+        let Caller { user: name, role, rev, token, databases, grants, limit_ms, id, models } = self;
+        let roles = Roles::from_parts(role, databases.unwrap_or_else(|| vec![ALL_DATABASES.to_owned()]), grants);
+        let principal = Principal { name, roles: roles.into(), rev, token };
         let call = Call {
             principal: principal.name.clone(),
             by: principal.by(),

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::auth::{ALL_DATABASES, Permission, Principal};
 use crate::document::date::Moment;
 use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName};
@@ -105,6 +106,17 @@ impl RestoreOptions {
             return Err(Error::bad_request("skip: applies to a whole database, so col must be absent"));
         }
         Ok(RestoreOptions { skip: collections.into_iter().collect(), ..self })
+    }
+
+    /// Keeps a user from reading another database by restoring it from a stored backup into their own.
+    pub fn limited_to(self, principal: &Principal) -> Result<Self> {
+        if !principal.sees(self.db.as_str()) || principal.sees(ALL_DATABASES) {
+            return Ok(self);
+        }
+
+        let from = self.from.clone().unwrap_or_else(|| self.db.to_string());
+        principal.check(Permission::Read, &from)?;
+        Ok(RestoreOptions { from: Some(from), ..self })
     }
 
     /// Whether the restore creates the collection that has this name in the source.

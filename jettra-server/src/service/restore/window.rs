@@ -11,7 +11,7 @@ use crate::document::IdentifiedDocument;
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::service::shared::Service;
-use crate::state::{AsOf, Saved};
+use crate::state::{AsOf, Permission, Saved};
 
 /// Restores from the database that `catalog`, the catalog of `past`, calls `from`. Blocks.
 pub(in crate::service) fn from_window(
@@ -40,7 +40,7 @@ pub(in crate::service) fn from_window(
         let state = service.cluster.state()?;
         source.report_access(&state, options, &mut restored);
         if state.feature_level() < feature::REVOKED_ACCESS
-            && state.users().values().any(|user| !user.may_use(options.db.as_str()))
+            && state.users().values().any(|user| !user.roles.allows(Permission::Read, options.db.as_str()))
         {
             let warning = "dropping a database removes it from the allowed_dbs of its users: grant their access again";
             restored.warnings.push(warning.to_owned());

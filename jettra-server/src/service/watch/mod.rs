@@ -91,7 +91,7 @@ impl Watches {
             scope: Scope { db: spec.db.to_string(), col: spec.col.map(|col| col.to_string()) },
             filter: filter.map(Arc::new),
             grant: Grant::of(&context.principal),
-            is_restricted: context.principal.databases.is_some(),
+            is_restricted: !context.principal.sees(access::ALL_DATABASES),
             position,
             last_sent: None,
             outbox: outbox.clone(),

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::namespaces::{check_new_name, collection_doc, collection_for_writing, database_doc, new_database, save_doc};
-use super::{history, indexes, journal, rules, users};
+use super::{history, indexes, journal, rules, users, window_lock};
 use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
@@ -90,7 +90,7 @@ pub(super) fn rename_database(
         stage.note_change(*collection, from.as_str(), col.as_str(), &change);
     }
     if !is_restored {
-        users::follow_database(stage, from.as_str(), Some(to.as_str()))?;
+        users::change_roles(stage, |roles| roles.after_rename(from.as_str(), to.as_str()))?;
     }
     Ok(CHANGED)
 }
@@ -144,6 +144,7 @@ pub(super) fn rename_collection(
     to: &CollectionName,
 ) -> Result<Answer> {
     check_new_name(stage, db, to)?;
+    window_lock::check_rename(stage, to)?;
     let database = stage.core.catalog.database(db.as_str());
     let (database, collection) =
         database.and_then(|database| Some((database.id, database.collections.get(from)?))).ok_or_else(|| {

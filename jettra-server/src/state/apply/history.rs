@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use jettra_client::wire::Retention;
 
-use super::json;
+use super::{json, window_lock};
 use crate::error::Error;
 use crate::state::command::HistoryOp;
 use crate::state::model::{
@@ -22,6 +22,7 @@ const MAX_RELEASES: usize = 1_000;
 pub(super) fn run(stage: &mut Stage<'_>, op: &HistoryOp) -> Result<Answer> {
     match op {
         HistoryOp::Advance => release_expired(stage)?,
+        HistoryOp::Shorten if stage.core.settings.is_window_locked() => release_expired(stage)?,
         HistoryOp::Shorten => {
             if let Some(window) = &mut stage.meta.window {
                 window.shrink(None, window.bytes() / 2);
@@ -75,6 +76,11 @@ fn set_retention(stage: &mut Stage<'_>, db: &str, col: &str, retention: Retentio
     let id = id.ok_or_else(|| Error::not_found(format!("database {db} has no collection {col}: create it first")))?;
     let changed = stage.core.policies.of(id).own != retention;
     if changed {
+        // A copy in a staging area gets the retention of its source.
+        if staging_name(db).is_none() && staging_name(col).is_none() {
+            window_lock::check_retention(stage, id, retention)?;
+        }
+
         let settings = Arc::clone(&stage.core.settings);
         close_limits(stage, id, &settings)?;
         change_policy(stage, id, |policy| policy.set_own(retention, &settings))?;
@@ -93,6 +99,8 @@ pub(super) fn retire(stage: &mut Stage<'_>, id: CollectionId, dropped: Dropped) 
     if !is_retained {
         return release(stage, id);
     }
+
+    window_lock::check_drop(stage)?;
     stage.window_bytes += stage.stats(id).bytes;
     change_policy(stage, id, |policy| policy.dropped = Some(dropped))
 }

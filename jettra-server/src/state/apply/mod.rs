@@ -28,6 +28,7 @@ pub(super) mod salvage;
 mod sequence;
 mod size_limits;
 mod users;
+mod window_lock;
 
 use bytes::Bytes;
 
@@ -127,12 +128,12 @@ fn run_for(stage: &mut Stage<'_>, head: &Head, op: &Op) -> Result<(Outcome, bool
     }
     stage.default_model = head.models.default;
     stage.bypasses_validation = head.bypasses_validation;
-    stage.may_create_databases = users::may_create_databases(stage, by);
+    stage.caller = users::restricted_roles(stage, by);
     stage.is_restore = restore_limits::is_restore(stage, head, op);
     let outcome = run(stage, op)?;
     // After these conflicts the node reads again and proposes a new command under the same key.
     let is_decided = match (op, &outcome.result) {
-        (Op::Amend { .. }, Err(error)) => !error.has_cause(Cause::RevisionMismatch),
+        (Op::Amend { .. } | Op::SetUser { .. }, Err(error)) => !error.has_cause(Cause::RevisionMismatch),
         (Op::Modify(_), Err(error)) => !error.has_cause(Cause::Declined),
         _ => true,
     };

@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use super::{json, restore_limits};
+use super::{json, restore_limits, users};
 use crate::document::ValueModel;
 use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{CollectionFault, Error};
 use crate::feature;
-use crate::state::model::{AnswerOrHalt, CatalogDoc, DEFAULT_ENGINE, Database, SharedMap, id_text, system};
+use crate::state::model::{AnswerOrHalt, CatalogDoc, DEFAULT_ENGINE, Database, Permission, SharedMap, id_text, system};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
@@ -26,7 +26,7 @@ pub(super) fn collection_for_writing(
     check_new_name(stage, db, name)?;
     let database = match stage.core.catalog.database(db.as_str()) {
         Some(database) => database.id,
-        None if !stage.may_create_databases => {
+        None if !users::is_allowed(stage, Permission::CreateDatabase, db.as_str()) => {
             let message = format!("there is no database {db}, and administrators make them: POST /api/dbs");
             return Err(Error::not_found(message).into());
         }

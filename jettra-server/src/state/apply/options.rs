@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::namespaces::{collection_for_writing, next_id, save_doc};
-use super::{catalog, index_changes, rules, size_limits};
+use super::{catalog, index_changes, rules, size_limits, window_lock};
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, json};
 use crate::error::{CollectionFault, Error};
@@ -133,6 +133,7 @@ fn replace(
     if let Some(created_at) = created_at {
         check_output(stage, (db, name), find(stage, (db, from)).filter(|output| made_at(output.0) == created_at))?;
     }
+    window_lock::check_replacement(stage, db, name)?;
     catalog::delete_collection(stage, db, name)?;
     catalog::rename_collection(stage, db, from, name)?;
     Ok(true)

@@ -1,9 +1,10 @@
 //! The limits that give way to a restore, which must bring back data that was stored under higher settings.
 
+use super::users;
 use crate::document::DatabaseName;
 use crate::feature;
 use crate::state::command::{Head, Op};
-use crate::state::model::staging_name;
+use crate::state::model::{ALL_DATABASES, Permission, staging_name};
 use crate::state::stage::Stage;
 
 /// The highest values of the settings at [`feature::RESTORE_LIMITS`].
@@ -43,7 +44,7 @@ pub(super) fn max_collections(stage: &Stage<'_>) -> u32 {
     if may_exceed_counts(stage) { MAX_COLLECTIONS } else { stage.core.settings.max_collections }
 }
 
-/// Only for administrators, since an owner could repeat an undo to evade the limits.
+/// Not for an owner, who could repeat an undo to evade the limits.
 fn may_exceed_counts(stage: &Stage<'_>) -> bool {
-    stage.is_restore && stage.may_create_databases
+    stage.is_restore && users::is_allowed(stage, Permission::Restore, ALL_DATABASES)
 }

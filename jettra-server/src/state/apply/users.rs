@@ -11,7 +11,7 @@ use crate::feature;
 use crate::state::command::{By, NewUser};
 use crate::state::model::ScramVerifier;
 use crate::state::model::{
-    Answer, AnswerOrHalt, BackupUser, Envelope, Halt, Issued, TokenDoc, User, UserDoc, UserRole, system,
+    Answer, AnswerOrHalt, BackupUser, Envelope, Halt, Issued, Permission, Roles, TokenDoc, User, UserDoc, system,
 };
 use crate::state::stage::{Queue, Stage};
 
@@ -25,7 +25,7 @@ pub(in crate::state) fn check_caller(
     let is_same = match users.get(by.user.as_str()) {
         Some(user) => user.rev == by.rev,
         // Protected mode ends with the first administrator, whoever that is.
-        None => by.rev == 0 && users.values().all(|user| user.role != UserRole::Admin),
+        None => by.rev == 0 && users.values().all(|user| !user.roles.is_admin()),
     };
     let changed = |what: String| Ok(Err(Error::unauthorized(what).because(Cause::UserChanged, true)));
     if !is_same {
@@ -40,10 +40,16 @@ pub(in crate::state) fn check_caller(
     Ok(Ok(()))
 }
 
-/// Whether a write by this caller may create its database implicitly.
-pub(super) fn may_create_databases(stage: &Stage<'_>, by: Option<&By>) -> bool {
-    let user = by.and_then(|by| stage.core.users.get(by.user.as_str()));
-    stage.core.feature_level < feature::USERS || user.is_none_or(|user| user.role == UserRole::Admin)
+/// The value of [`Stage::caller`].
+pub(super) fn restricted_roles(stage: &Stage<'_>, by: Option<&By>) -> Option<Arc<Roles>> {
+    let user = stage.core.users.get(by?.user.as_str())?;
+    let is_restricted = stage.core.feature_level >= feature::USERS && !user.roles.is_admin();
+    is_restricted.then(|| Arc::clone(&user.roles))
+}
+
+/// Whether the caller has a permission that only the state shows to be necessary.
+pub(super) fn is_allowed(stage: &Stage<'_>, permission: Permission, db: &str) -> bool {
+    stage.caller.as_ref().is_none_or(|roles| roles.allows(permission, db))
 }
 
 fn token_doc(envelope: &Envelope) -> Option<TokenDoc> {
@@ -58,38 +64,43 @@ pub(super) fn set_user(
 ) -> Result<Answer, AnswerOrHalt> {
     DocumentId::parse(&user.name)?;
     if let Some(expected) = expected {
-        match stage.core.users.get(&user.name).map_or(0, |known| known.rev) {
+        match stage.core.users.get(&user.name).map_or(0, |known| known.changed) {
             now if now == expected => {}
             0 => return Err(Error::not_found(format!("there is no user {}", shown(&user.name))).into()),
             _ if expected == 0 => return Err(Error::conflict("User already exists").into()),
+            now if stage.core.feature_level >= feature::DATABASE_ROLES => {
+                let error = Error::conflict("the user was changed concurrently: try again");
+                return Err(error.because(Cause::RevisionMismatch, now).into());
+            }
             _ => return Err(Error::conflict("the user was changed by others meanwhile: look again").into()),
         }
-        if user.role != UserRole::Admin {
+        if !user.roles.is_admin() {
             keep_one_admin(stage, &user.name)?;
         }
     }
-    if only_if_no_admin && stage.core.users.values().any(|user| user.role == UserRole::Admin) {
+    if only_if_no_admin && stage.core.users.values().any(|user| user.roles.is_admin()) {
         return Err(Error::conflict("an administrator exists already; log in as that one").into());
     }
     if stage.core.users.get(&user.name).is_some_and(|known| known.password_hash != user.password_hash) {
         stage.remove(system::VERIFIERS, &user.name)?;
     }
-    let created = match stage.core.users.get(&user.name) {
-        Some(known) => known.created,
-        None => Some(stage.rev).filter(|_| stage.core.feature_level >= feature::REQUESTS),
-    };
-    let doc = UserDoc {
-        name: user.name.clone(),
-        role: user.role,
-        password_hash: user.password_hash.clone(),
-        databases: user.databases.clone(),
-        created,
-        revoked: stage.core.users.get(&user.name).map(|known| known.revoked.clone()).unwrap_or_default(),
-    };
+
+    let mut doc = UserDoc::new(&user.name, &user.roles, &user.password_hash);
+    if let Some(known) = stage.core.users.get(&user.name) {
+        doc.created = known.created;
+        doc.revoked.clone_from(&known.revoked);
+        doc.login_rev = user.keeps_logins.then_some(known.rev);
+        if known.password_hash == user.password_hash {
+            doc.first_password_id.clone_from(&known.first_password_id);
+        } else if user.keeps_logins {
+            doc.first_password_id = Some(known.password_id().to_owned());
+        }
+    } else if stage.core.feature_level >= feature::REQUESTS {
+        doc.created = Some(stage.rev);
+    }
+
     stage.save(system::USERS, &user.name, json(&doc)?)?;
-    let UserDoc { name, role, password_hash, databases, created, revoked } = doc;
-    let user = User { role, password_hash, databases, rev: stage.rev, created, revoked };
-    Arc::make_mut(&mut stage.core.users).insert(name, user);
+    Arc::make_mut(&mut stage.core.users).insert(user.name.clone(), User::from_doc(doc, stage.rev));
     Ok(Answer::Done { changed: true })
 }
 
@@ -120,8 +131,8 @@ pub(super) fn drop_unwanted_verifiers(stage: &mut Stage<'_>) -> Result<(), Halt>
 
 /// Sets the users of a backup.
 pub(in crate::state) fn take_users(stage: &mut Stage<'_>, users: Vec<BackupUser>) -> Result<(), Halt> {
-    for BackupUser { user: UserDoc { name, role, password_hash, databases, .. }, scram } in users {
-        let user = NewUser { name, role, password_hash, databases };
+    for BackupUser { user: UserDoc { name, role, password_hash, databases, roles, .. }, scram } in users {
+        let user = NewUser::new(name, Roles::from_parts(role, databases, roles), password_hash);
         let result = set_user(stage, &user, false, None).and_then(|answer| match &scram {
             Some(verifier) => set_verifier(stage, &user.name, &user.password_hash, verifier),
             None => Ok(answer),
@@ -137,7 +148,7 @@ pub(in crate::state) fn take_users(stage: &mut Stage<'_>, users: Vec<BackupUser>
 
 /// Refuses to leave a cluster without an administrator.
 fn keep_one_admin(stage: &Stage<'_>, name: &str) -> Result<(), AnswerOrHalt> {
-    let mut admins = stage.core.users.iter().filter(|(_, user)| user.role == UserRole::Admin);
+    let mut admins = stage.core.users.iter().filter(|(_, user)| user.roles.is_admin());
     match (admins.next(), admins.next()) {
         (Some((only, _)), None) if only == name => {
             let message = format!("{} is the last administrator: make another one first", shown(name));
@@ -148,7 +159,14 @@ fn keep_one_admin(stage: &Stage<'_>, name: &str) -> Result<(), AnswerOrHalt> {
 }
 
 pub(super) fn delete_user(stage: &mut Stage<'_>, name: &str) -> Result<Answer, AnswerOrHalt> {
+    // The user may have received more roles since the node checked this.
+    if let Some((caller, user)) = stage.caller.as_ref().zip(stage.core.users.get(name))
+        && !caller.may_manage(&user.roles)
+    {
+        return Err(Error::forbidden(format!("only an administrator can delete the user {}", shown(name))).into());
+    }
     keep_one_admin(stage, name)?;
+
     let changed = stage.remove(system::USERS, name)?;
     stage.remove(system::VERIFIERS, name)?;
     Arc::make_mut(&mut stage.core.users).remove(name);
@@ -162,7 +180,7 @@ const MAX_REVOKED: usize = 256;
 pub(super) fn revoke_database(stage: &mut Stage<'_>, name: &str, id: u64) -> Result<(), AnswerOrHalt> {
     if stage.core.feature_level >= feature::REVOKED_ACCESS {
         let users = Arc::make_mut(&mut stage.core.users).values_mut();
-        for user in users.filter(|user| user.databases.iter().any(|own| own == name)) {
+        for user in users.filter(|user| user.roles.after_drop(name).is_some()) {
             if user.revoked.len() >= MAX_REVOKED {
                 user.revoked.remove(0);
             }
@@ -171,30 +189,30 @@ pub(super) fn revoke_database(stage: &mut Stage<'_>, name: &str, id: u64) -> Res
     }
 
     // This stores exactly the users that were changed above.
-    follow_database(stage, name, None)
+    change_roles(stage, |roles| roles.after_drop(name))
 }
 
-/// Updates the users' access lists after a database was renamed or, without `to`, dropped.
-pub(super) fn follow_database(stage: &mut Stage<'_>, from: &str, to: Option<&str>) -> Result<(), AnswerOrHalt> {
+/// Stores the users for whom `change` returns new roles.
+pub(super) fn change_roles(
+    stage: &mut Stage<'_>,
+    change: impl Fn(&Roles) -> Option<Roles>,
+) -> Result<(), AnswerOrHalt> {
     if stage.core.feature_level < feature::USERS {
         return Ok(());
     }
-    let held = |user: &User| user.databases.iter().any(|own| own == from || Some(own.as_str()) == to);
-    let users: Vec<_> =
-        stage.core.users.iter().filter(|(_, user)| held(user)).map(|(n, u)| (n.clone(), u.clone())).collect();
-    for (name, User { role, password_hash, databases, .. }) in users {
-        // A grant for an unused name must not give access to a database that is renamed to it.
-        let kept = databases.into_iter().filter(|own| Some(own.as_str()) != to);
-        let databases = kept.filter_map(|own| if own == from { to.map(str::to_owned) } else { Some(own) }).collect();
-        set_user(stage, &NewUser { name, role, password_hash, databases }, false, None)?;
+
+    for (name, user) in Arc::clone(&stage.core.users).iter() {
+        if let Some(roles) = change(&user.roles) {
+            set_user(stage, &NewUser::new(name.clone(), roles, user.password_hash.clone()), false, None)?;
+        }
     }
     Ok(())
 }
 
 /// Gives every user a new revision, which invalidates streams and requests that were authenticated earlier.
 pub(super) fn rewrite_all(stage: &mut Stage<'_>) -> Result<(), AnswerOrHalt> {
-    for (name, User { role, password_hash, databases, .. }) in BTreeMap::clone(&stage.core.users) {
-        set_user(stage, &NewUser { name, role, password_hash, databases }, false, None)?;
+    for (name, User { roles, password_hash, .. }) in BTreeMap::clone(&stage.core.users) {
+        set_user(stage, &NewUser::new(name, roles, password_hash), false, None)?;
     }
     Ok(())
 }

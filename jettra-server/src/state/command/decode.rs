@@ -18,7 +18,7 @@ use crate::document::json::{Fields, JsonError, RawField, is_same_key, parse_u64,
 use crate::document::{
     CollectionName, DatabaseName, DocumentId, IdentifiedDocument, IndexDefinition, MergePatch, NodeName,
 };
-use crate::state::model::{Staging, UserRole};
+use crate::state::model::{Roles, Staging, UserRole};
 use crate::storage::keys::CollectionId;
 
 /// The reason why this version cannot decode an entry.
@@ -84,6 +84,11 @@ fn token_key(record: &Record<'_>) -> Result<Vec<u8>> {
 
 fn user_role(text: &str) -> Result<UserRole> {
     UserRole::parse(text).ok_or_else(|| CommandError(format!("unknown role {text:?}")))
+}
+
+fn roles(record: &Record<'_>) -> Result<Roles> {
+    let grants = if record.find("roles").is_some() { record.value("roles")? } else { Vec::new() };
+    Ok(Roles::from_parts(user_role(&record.text("role")?)?, record.value("databases")?, grants))
 }
 
 fn by(record: &Record<'_>) -> Result<By> {
@@ -203,9 +208,9 @@ fn op(record: &Record<'_>) -> Result<Op> {
         "set_user" => Op::SetUser {
             user: NewUser {
                 name: record.text("name")?.into_owned(),
-                role: user_role(&record.text("role")?)?,
+                roles: roles(record)?.into(),
                 password_hash: record.text("password_hash")?.into_owned(),
-                databases: record.value("databases")?,
+                keeps_logins: record.find("keeps_logins") == Some(b"true"),
             },
             only_if_no_admin: record.find("only_if_no_admin") == Some(b"true"),
             expected: record.optional_number("expected")?,

@@ -269,9 +269,15 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
         Op::ClusterUpdateNode { nodes } => object.array("nodes", nodes, node_change),
         Op::SetUser { user, only_if_no_admin, expected } => {
             object.text("name", &user.name);
-            object.text("role", user.role.as_str());
+            object.text("role", user.roles.role().as_str());
             object.text("password_hash", &user.password_hash);
-            object.value("databases", &user.databases);
+            object.value("databases", &user.roles.databases());
+            if !user.roles.is_uniform() {
+                object.value("roles", &user.roles.grants());
+            }
+            if user.keeps_logins {
+                object.raw("keeps_logins", b"true");
+            }
             if *only_if_no_admin {
                 object.raw("only_if_no_admin", b"true");
             }

@@ -1,5 +1,7 @@
 //! The operations that a log entry can contain, and their arguments.
 
+use std::sync::Arc;
+
 use jettra_client::wire::{Role, Status};
 
 use super::collection::CollectionAction;
@@ -12,7 +14,7 @@ use crate::document::{
     CollectionName, DatabaseName, Environment, Filter, IdentifiedDocument, IndexDefinition, NodeName,
 };
 use crate::state::model::ScramVerifier;
-use crate::state::model::{Audit, NewEvent, Settings, Staging, UserRole};
+use crate::state::model::{Audit, NewEvent, Roles, Settings, Staging};
 use crate::storage::keys::CollectionId;
 use bytes::Bytes;
 
@@ -184,7 +186,7 @@ pub enum Op {
         user: NewUser,
         /// Fail with `conflict` if an administrator exists.
         only_if_no_admin: bool,
-        /// The revision that the user must have; 0 if the user must not exist.
+        /// The revision of the user's last change; 0 if the user must not exist.
         expected: Option<u64>,
     },
     /// `set_verifier`: stores a user's SCRAM verifier, unless the password has changed or verifiers are turned off.
@@ -306,16 +308,23 @@ impl NodeChange {
 #[derive(Clone, PartialEq, Eq)]
 pub struct NewUser {
     pub name: String,
-    pub role: UserRole,
+    pub roles: Arc<Roles>,
     /// The password's hash, as a PHC string.
     pub password_hash: String,
-    /// The databases the user may use; `*` is all.
-    pub databases: Vec<String>,
+    /// Whether tokens, connections and running requests stay valid. The user must not lose a permission then.
+    pub keeps_logins: bool,
+}
+
+impl NewUser {
+    /// A change that invalidates earlier authentications.
+    pub fn new(name: String, roles: impl Into<Arc<Roles>>, password_hash: String) -> Self {
+        NewUser { name, roles: roles.into(), password_hash, keeps_logins: false }
+    }
 }
 
 impl std::fmt::Debug for NewUser {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("NewUser").field("name", &self.name).field("role", &self.role).finish_non_exhaustive()
+        f.debug_struct("NewUser").field("name", &self.name).field("roles", &self.roles).finish_non_exhaustive()
     }
 }
 

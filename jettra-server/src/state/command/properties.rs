@@ -125,6 +125,10 @@ impl Op {
             Op::CreateIndex { definition, .. } if definition.key_version == KeyVersion::PerElement => {
                 return feature::ELEMENT_KEYS;
             }
+            Op::SetUser { user, .. } if user.keeps_logins || !user.roles.is_uniform() => {
+                return feature::DATABASE_ROLES;
+            }
+            Op::SetSettings(changes) if changes.contains_key(Settings::WINDOW_LOCKED) => return feature::WINDOW_LOCK,
             Op::UnorderedBatch(_) => return feature::UNORDERED_BATCHES,
             _ if self.has_long_id() => return feature::LONG_IDS,
             Op::Sequence { commands, .. } => {
@@ -198,6 +202,11 @@ impl Op {
 }
 
 impl Write {
+    /// Whether it can only add a document.
+    pub fn is_insert(&self) -> bool {
+        matches!((&self.action, self.condition), (Action::Save(_), Some(super::Condition::Absent)))
+    }
+
     fn brings_in(&self) -> bool {
         !matches!(self.action, Action::Delete { .. } | Action::Check { .. })
     }

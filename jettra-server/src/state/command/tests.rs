@@ -6,7 +6,7 @@ use crate::document::IdentifiedDocument;
 use crate::document::ValueModel;
 use crate::document::{DatabaseName, Document, DocumentId, Filter, IndexDefinition, MergePatch, NodeName};
 use crate::state::ScramVerifier;
-use crate::state::model::{Audit, NewEvent, Settings, Staging, UserRole};
+use crate::state::model::{Audit, BuiltInRole, NewEvent, RoleGrant, Roles, Settings, Staging, UserRole};
 use crate::storage::keys::CollectionId;
 use jettra_client::wire::{EventKind, Role, Status};
 
@@ -76,12 +76,11 @@ fn commands() -> Vec<Command> {
     let version = Version { time_ms: 1_699_999_999_000, rev: 12 };
     let db = || DatabaseName::parse("shop").unwrap();
     let node = || NodeName::parse("node2").unwrap();
-    let user = NewUser {
-        name: "ann".into(),
-        role: UserRole::Owner,
-        password_hash: "$argon2id$v=19$m=19456,t=2,p=1$c2FsdA$aGFzaA".into(),
-        databases: vec!["shop".into()],
-    };
+    let user = NewUser::new(
+        "ann".into(),
+        Roles::uniform(UserRole::Owner, vec!["shop".into()]),
+        "$argon2id$v=19$m=19456,t=2,p=1$c2FsdA$aGFzaA".into(),
+    );
     let definition = br#"{"name":"by n","keys":[["n",-1],["a.b",1]],"unique":true,"filter":{"n":{"$gt":1.50}}}"#;
     let definition = IndexDefinition::parse(definition).unwrap();
     let modify = Modify {
@@ -192,14 +191,19 @@ fn commands() -> Vec<Command> {
             }),
             Op::History(HistoryOp::Purge { db: Some("shop".into()), col: None }),
             Op::SetUser {
-                user: NewUser {
-                    name: "bob".into(),
-                    role: UserRole::Reader,
-                    password_hash: "x".into(),
-                    databases: vec![],
-                },
+                user: NewUser::new("bob".into(), Roles::uniform(UserRole::Reader, vec![]), "x".into()),
                 only_if_no_admin: false,
                 expected: Some(0),
+            },
+            Op::SetUser {
+                user: NewUser {
+                    name: "bob".into(),
+                    roles: Roles::from_grants(vec![RoleGrant::new(BuiltInRole::ReadWrite, "shop")]).into(),
+                    password_hash: "x".into(),
+                    keeps_logins: true,
+                },
+                only_if_no_admin: false,
+                expected: Some(7),
             },
             Op::DeleteUser { name: "bob".into() },
             Op::RenameDatabase { from: db(), to: "store".parse().unwrap(), replaces: true },

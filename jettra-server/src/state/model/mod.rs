@@ -13,8 +13,9 @@
 //! - `chain`: the identity of a history, for the detection of forks
 //! - `rules`: the compiled validation rules
 //! - `stats`, `digest`: the count, size and digest of each collection
-//! - [`system`]: the system collections. Their documents are in `catalog`, `member`, `user`, `role`, `event`, `audit`,
+//! - [`system`]: the system collections. Their documents are in `catalog`, `member`, `user`, `event`, `audit`,
 //!   `drops`, `cluster` and `settings`
+//! - `permission`, `role`, `grants`: permissions, the roles that combine them, and the roles of a user
 //! - `progress`: the in-memory progress of maintenance
 //! - `shared_map`: the copy-on-write map of the catalog and the statistics
 
@@ -31,6 +32,7 @@ mod entry;
 mod envelope;
 mod event;
 mod garbage;
+mod grants;
 mod halt;
 mod index;
 mod ledger;
@@ -38,6 +40,7 @@ mod member;
 mod meta;
 pub mod options;
 mod outcome;
+mod permission;
 mod policy;
 mod progress;
 mod redo;
@@ -68,6 +71,7 @@ pub use entry::{Applied, LogEntry, MemberInfo, Payload};
 pub use envelope::{Content, Envelope, Kept};
 pub use event::{NewEvent, event_id};
 pub use garbage::Note;
+pub use grants::{ALL_DATABASES, RoleGrant, Roles};
 pub use halt::{AnswerOrHalt, Halt};
 pub use index::{Index, IndexState, Lives};
 pub use ledger::{Account, Census, Ledger};
@@ -75,11 +79,12 @@ pub use member::MemberDoc;
 pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};
 pub use options::StoredOptions;
 pub use outcome::{Answer, Outcome, WriteResult};
+pub use permission::Permission;
 pub use policy::{DEFAULT_POLICY, Dropped, InheritedLimits, Policies, Policy};
 pub use progress::{ReclaimCursors, ScrubTracker};
 pub use redo::{Effect, EffectKind, Redo, RedoWriter, checksum};
 pub use retention::{RetentionRule, Verdict, VersionWalk};
-pub use role::UserRole;
+pub use role::{BuiltInRole, UserRole};
 pub use rules::{AllRules, RULES};
 pub use settings::{
     BACKUP_BACKLOG, BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, SCRAM_VERIFIERS,

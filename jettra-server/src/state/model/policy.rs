@@ -96,6 +96,18 @@ impl Policy {
         self.aged_ms.max(self.own.max_age_ms.map_or(0, |age| now_ms.saturating_sub(age)))
     }
 
+    /// Whether the limits `own` would retain every version that the present ones do.
+    pub fn is_extended_by(&self, own: Retention, settings: &Settings) -> bool {
+        let count = |limits: Retention| limits.max_versions.unwrap_or(settings.max_versions);
+        let age = |limits: Retention| limits.max_age_ms.unwrap_or(u64::MAX);
+        let keeps_inherited =
+            own.max_versions == self.own.max_versions || self.inherited.is_none_or(|limits| limits.count <= count(own));
+
+        // Merging former limits prolongs the lower one.
+        let keeps_former = self.former.len() < MAX_FORMER_LIMITS;
+        count(own) >= count(self.own) && age(own) >= age(self.own) && keeps_inherited && keeps_former
+    }
+
     /// Replaces the collection's own limits.
     pub fn set_own(&mut self, own: Retention, settings: &Settings) {
         if let Some(inherited) = &mut self.inherited
@@ -175,6 +187,11 @@ impl Policies {
     /// The dropped collections whose documents are still stored.
     pub fn dropped(&self) -> impl Iterator<Item = (CollectionId, &Dropped)> {
         self.own.iter().filter_map(|(id, policy)| Some((*id, policy.dropped.as_ref()?)))
+    }
+
+    /// Whether another drop would release the oldest one.
+    pub fn is_at_drop_limit(&self) -> bool {
+        self.dropped().count() >= MAX_DROPPED_COLLECTIONS
     }
 
     /// The dropped collections that are no longer retained at `now_ms`, oldest first.

@@ -39,6 +39,9 @@ pub struct Settings {
     /// The logical size beyond which the recovery window is shortened, if it was set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery_window_bytes: Option<u64>,
+    /// 1 if only an administrator can shorten the recovery window.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub recovery_window_locked: u64,
     /// How long the outcome of a request with a key is kept, in milliseconds of cluster time.
     pub request_ms: u64,
     /// The maximum number of stored outcomes of idempotent requests.
@@ -108,6 +111,7 @@ impl Default for Settings {
             max_change_revisions: DEFAULT_CHANGE_REVISIONS,
             recovery_window_ms: None,
             recovery_window_bytes: None,
+            recovery_window_locked: 0,
             request_ms: DAY_MS,
             max_requests: 1_000_000,
             max_request_bytes: 256 * MIB,
@@ -142,6 +146,7 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     ("maxChangeRevisions", 100, 1_000_000_000),
     ("recoveryWindowMs", 0, 365 * DAY_MS),
     ("recoveryWindowBytes", MIB, 1 << 50),
+    (Settings::WINDOW_LOCKED, 0, 1),
     ("requestMs", 60_000, 365 * DAY_MS),
     ("maxRequests", 1_000, 100_000_000),
     ("maxRequestBytes", MIB, 1 << 40),
@@ -239,6 +244,13 @@ impl Settings {
         self.recovery_window_bytes.unwrap_or(DEFAULT_WINDOW_BYTES)
     }
 
+    /// The name of [`Self::recovery_window_locked`].
+    pub const WINDOW_LOCKED: &str = "recoveryWindowLocked";
+
+    pub fn is_window_locked(&self) -> bool {
+        self.recovery_window_locked != 0
+    }
+
     /// The name of [`Self::scrub_interval_ms`].
     pub const SCRUB_INTERVAL: &str = "scrubIntervalMs";
 
@@ -326,6 +338,7 @@ mod tests {
         let all = Settings {
             backup_every_ms: MIN_BACKUP_INTERVAL_MS,
             backup_keep: 1,
+            recovery_window_locked: 1,
             backup_continuous: 1,
             backup_backlog_bytes: 1,
             backup_remove_uploaded: 1,

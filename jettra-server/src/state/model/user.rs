@@ -1,35 +1,55 @@
 //! The stored records of users and tokens.
 
+use std::sync::Arc;
+
 use serde::{Deserialize, Serialize};
 
+use super::grants::{RoleGrant, Roles};
 use super::role::UserRole;
 
 /// A user, without the name.
 #[derive(Clone, PartialEq, Eq)]
 pub struct User {
-    pub role: UserRole,
+    pub roles: Arc<Roles>,
     /// The password's hash, as a PHC string.
     pub password_hash: String,
-    /// The databases the user may use; `*` is all.
-    pub databases: Vec<String>,
-    /// The revision of the last change, which invalidates earlier authentications.
+    /// The revision of the last change that invalidated earlier authentications.
     pub rev: u64,
+    /// The revision of the last change of any kind.
+    pub changed: u64,
     /// The revision that created the user, if known.
     pub created: Option<u64>,
-    /// The ids of the databases whose drop removed them from `databases`, oldest first.
+    /// The ids of the databases whose drop removed a role, oldest first.
     pub revoked: Vec<u64>,
+    /// The [`User::password_id`] that rotations of the password have preserved.
+    pub first_password_id: Option<String>,
 }
 
 impl User {
-    /// Whether the user may access a database of this name.
-    pub fn may_use(&self, db: &str) -> bool {
-        self.role == UserRole::Admin || self.databases.iter().any(|own| own == "*" || own == db)
+    /// The user whose document was written at revision `changed`.
+    pub fn from_doc(doc: UserDoc, changed: u64) -> User {
+        debug_assert!(doc.login_rev.is_none_or(|rev| rev <= changed));
+        User {
+            roles: Arc::new(Roles::from_parts(doc.role, doc.databases, doc.roles)),
+            password_hash: doc.password_hash,
+            rev: doc.login_rev.unwrap_or(changed),
+            changed,
+            created: doc.created,
+            revoked: doc.revoked,
+            first_password_id: doc.first_password_id,
+        }
+    }
+
+    /// A logged-in connection is valid while this stays the same. It is the random salt of a password.
+    pub fn password_id(&self) -> &str {
+        let salt = || self.password_hash.rsplit('$').nth(1).unwrap_or(&self.password_hash);
+        self.first_password_id.as_deref().unwrap_or_else(salt)
     }
 }
 
 impl std::fmt::Debug for User {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("User").field("role", &self.role).field("rev", &self.rev).finish_non_exhaustive()
+        f.debug_struct("User").field("roles", &self.roles).field("rev", &self.rev).finish_non_exhaustive()
     }
 }
 
@@ -48,6 +68,31 @@ pub struct UserDoc {
     /// Recorded from [`crate::feature::REVOKED_ACCESS`] on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revoked: Vec<u64>,
+    /// See [`Roles::grants`]. This and the following fields exist from [`crate::feature::DATABASE_ROLES`] on.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub roles: Vec<RoleGrant>,
+    /// [`User::rev`], if it is older than the document.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub login_rev: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub first_password_id: Option<String>,
+}
+
+impl UserDoc {
+    /// The document of a user without a past.
+    pub fn new(name: &str, roles: &Roles, password_hash: &str) -> UserDoc {
+        UserDoc {
+            name: name.to_owned(),
+            role: roles.role(),
+            password_hash: password_hash.to_owned(),
+            databases: roles.databases().to_vec(),
+            created: None,
+            revoked: Vec::new(),
+            roles: roles.grants().to_vec(),
+            login_rev: None,
+            first_password_id: None,
+        }
+    }
 }
 
 /// A user in a backup. Earlier releases ignore `scram`.

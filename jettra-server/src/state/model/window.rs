@@ -125,6 +125,9 @@ impl Window {
             Some(last) if is_open(last) => (last.end, last.bytes) = (now, last.bytes + bytes),
             _ => segments.push_back(Segment { start_ms: now.time_ms, end: now, bytes }),
         }
+
+        // Otherwise any writer could push the history out of a locked window.
+        let max_bytes = if settings.is_window_locked() { u64::MAX } else { max_bytes };
         self.shrink(now.time_ms.checked_sub(length_ms), max_bytes);
         self.deleted_ms = self.deleted_ms.max(now.time_ms.saturating_sub(settings.tombstone_ms));
         while self.redacted < self.purged.rev && now.time_ms >= self.in_grace.time_ms + PURGE_GRACE_MS {

@@ -3,6 +3,7 @@
 use jettra_client::wire::{CollectionUsage, RecoveryWindow};
 
 use crate::state::machine::State;
+use crate::state::model::Permission;
 use crate::state::view::View;
 use crate::storage::keys::CollectionId;
 
@@ -24,7 +25,8 @@ impl State {
         let view = self.view();
         let settings = &view.core.settings;
         view.meta.window.as_ref().is_some_and(|window| {
-            window.floor.rev > window.opened.rev
+            !settings.is_window_locked()
+                && window.floor.rev > window.opened.rev
                 && window.floor != window.purged
                 && window.floor.time_ms + settings.window_ms() > view.meta.time_ms
                 && window.bytes() > settings.window_bytes() / 3 * 2
@@ -34,7 +36,9 @@ impl State {
     /// The users who lost their access when the database with this id was dropped, and who cannot access `target`.
     pub fn users_without_access(&self, database: u64, target: &str) -> Vec<String> {
         let users = self.users();
-        let locked_out = users.iter().filter(|(_, user)| user.revoked.contains(&database) && !user.may_use(target));
+        let locked_out = users
+            .iter()
+            .filter(|(_, user)| user.revoked.contains(&database) && !user.roles.allows(Permission::Read, target));
         locked_out.map(|(name, _)| name.clone()).collect()
     }
 

@@ -14,7 +14,7 @@ use crate::state::command::{By, RequestKey};
 use crate::state::machine::State;
 use crate::state::model::{
     CatalogVersion, ClusterIdentity, Database, Envelope, Halt, IndexState, MemberDoc, Outcome, RESTORING, RULES,
-    SETTINGS_DOC, Settings, Staging, StagingContents, User, UserRole, staging_name, system,
+    SETTINGS_DOC, Settings, Staging, StagingContents, User, staging_name, system,
 };
 use crate::state::pins::Pin;
 use crate::storage::keys;
@@ -121,7 +121,7 @@ impl State {
     }
 
     pub fn has_admin(&self) -> bool {
-        self.view().core.users.values().any(|user| user.role == UserRole::Admin)
+        self.view().core.users.values().any(|user| user.roles.is_admin())
     }
 
     /// Checks that the credentials with which a request was authenticated are still valid in this state.

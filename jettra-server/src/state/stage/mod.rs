@@ -21,7 +21,8 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 
 use super::model::{
-    DigestCheck, Envelope, Halt, META_APPLIED, Meta, RedoWriter, ReplacedVersion, Saves, ScrubTracker, Stats, StatsMap,
+    DigestCheck, Envelope, Halt, META_APPLIED, Meta, RedoWriter, ReplacedVersion, Roles, Saves, ScrubTracker, Stats,
+    StatsMap,
 };
 use super::versions::Versions;
 use super::view::{Core, View};
@@ -65,8 +66,8 @@ pub struct Stage<'a> {
     pub meta: Meta,
     /// This entry's revision.
     pub rev: u64,
-    /// Whether this entry may create databases implicitly.
-    pub may_create_databases: bool,
+    /// The roles of the user who sent this entry, unless that is an administrator or the cluster itself.
+    pub caller: Option<Arc<Roles>>,
     /// The value model of a database that this entry creates implicitly.
     pub default_model: ValueModel,
     /// Whether validators do not apply to this entry.
@@ -161,7 +162,7 @@ impl<'a> Stage<'a> {
             touched: BTreeSet::new(),
             meta: view.meta.clone(),
             rev: view.rev(),
-            may_create_databases: true,
+            caller: None,
             default_model: ValueModel::Json,
             bypasses_validation: false,
             is_restore: false,

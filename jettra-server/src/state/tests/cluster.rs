@@ -62,12 +62,7 @@ fn the_members_follow_the_membership_and_the_leaders_commands() {
 fn a_command_with_a_revoked_permission_changes_nothing() {
     let mut replica = Replica::new();
     let set = |name: &str| {
-        let user = NewUser {
-            name: name.into(),
-            role: UserRole::Admin,
-            password_hash: "x".into(),
-            databases: vec!["*".into()],
-        };
+        let user = NewUser::new(name.into(), Roles::uniform(UserRole::Admin, vec!["*".into()]), "x".into());
         Op::SetUser { user, only_if_no_admin: false, expected: None }
     };
     let by = |user: &str, rev, token: Option<&str>| By { user: user.into(), rev, token: token.map(str::to_owned) };
@@ -128,12 +123,8 @@ fn users_tokens_and_the_cluster_identity_are_hidden() {
     assert_eq!(replica.run(init("c1")), Ok(Answer::Done { changed: true }));
     assert_eq!(replica.run(init("c1")), Ok(Answer::Done { changed: false }));
     assert_eq!(replica.run(init("c2")).unwrap_err().code(), ErrorCode::Conflict);
-    let user = |name: &str| NewUser {
-        name: name.into(),
-        role: UserRole::Admin,
-        password_hash: "$argon2id$x".into(),
-        databases: vec!["*".into()],
-    };
+    let user =
+        |name: &str| NewUser::new(name.into(), Roles::uniform(UserRole::Admin, vec!["*".into()]), "$argon2id$x".into());
     let set = |name: &str, only_if_no_admin| Op::SetUser { user: user(name), only_if_no_admin, expected: None };
     assert!(!replica.state.has_admin());
     assert!(replica.run(set("ann", true)).is_ok());

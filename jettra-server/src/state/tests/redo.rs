@@ -198,12 +198,7 @@ fn links_and_timelines_wait_for_their_feature_level() {
 #[test]
 fn records_contain_no_secrets() {
     let mut replica = recording();
-    let user = NewUser {
-        name: "ada".into(),
-        role: UserRole::Admin,
-        password_hash: "secret".into(),
-        databases: vec!["*".into()],
-    };
+    let user = NewUser::new("ada".into(), Roles::uniform(UserRole::Admin, vec!["*".into()]), "secret".into());
     replica.run(Op::SetUser { user, only_if_no_admin: false, expected: None }).unwrap();
     let (settings, feature_level) = (Settings::clone(&replica.state.settings()), feature::CONTINUOUS_BACKUP);
     replica

@@ -68,7 +68,7 @@ fn a_recreated_user_does_not_inherit_stored_outcomes() {
     let mut replica = Replica::new();
     replica.run(Op::RaiseFeatureLevel { level: crate::feature::LEVEL }).unwrap();
     let user = |name: &str, role| {
-        let user = NewUser { name: name.into(), role, password_hash: String::new(), databases: Vec::new() };
+        let user = NewUser::new(name.into(), Roles::uniform(role, Vec::new()), String::new());
         Op::SetUser { user, only_if_no_admin: false, expected: None }
     };
     replica.run(user("root", UserRole::Admin)).unwrap();

@@ -105,12 +105,8 @@ fn short_commands_about_large_documents_are_bounded() {
 #[test]
 fn databases_of_users_are_made_by_administrators() {
     let mut replica = opened(&Arc::new(Store::in_memory()));
-    let user = |name: &str, role| NewUser {
-        name: name.to_owned(),
-        role,
-        password_hash: String::new(),
-        databases: vec!["*".to_owned()],
-    };
+    let user =
+        |name: &str, role| NewUser::new(name.to_owned(), Roles::uniform(role, vec!["*".to_owned()]), String::new());
     for (name, role) in [("root", UserRole::Admin), ("eva", UserRole::Owner)] {
         let user = user(name, role);
         replica.run(Op::SetUser { user, only_if_no_admin: false, expected: None }).unwrap();

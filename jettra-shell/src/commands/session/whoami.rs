@@ -3,8 +3,9 @@
 use serde_json::json;
 
 use crate::commands::command::{Command, exactly};
+use crate::commands::users::roles;
 use crate::failure::Failure;
-use crate::output::Report;
+use crate::output::{self, Report};
 use crate::shell::Shell;
 use crate::text;
 
@@ -20,8 +21,13 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
-    let known = shell.client.whoami().await?;
+    let account = shell.client.own_account().await?;
+    let known = &account.user;
+
     let databases = known.allowed_dbs.join(", ");
     let said = format!("{} ({}; databases: {databases})", known.username, known.role);
-    Ok(Report::Message(text::plain(&said), json!(known)))
+    if !account.roles.is_empty() {
+        output::note(&format!("All roles: {}", text::plain(&roles::format(&account.roles))));
+    }
+    Ok(Report::Message(text::plain(&said), json!(account)))
 }

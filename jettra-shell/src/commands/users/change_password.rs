@@ -1,7 +1,7 @@
-//! `change password`
+//! `change password [keep-connections]`
 
 use super::create_user::new_password;
-use crate::commands::command::{Command, exactly};
+use crate::commands::command::Command;
 use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::{Shell, password_for};
@@ -10,7 +10,7 @@ use crate::shell::{Shell, password_for};
 pub const COMMAND: Command = Command {
     name: "change password",
     aliases: &[],
-    usage: "change password",
+    usage: "change password [keep-connections]",
     help: "change your own password; prompts for the old and new passwords unless JETTRA_PASSWORD and \
            JETTRA_NEW_PASSWORD are set",
     arguments: &[],
@@ -18,11 +18,20 @@ pub const COMMAND: Command = Command {
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
-    let [] = exactly(arguments, &COMMAND)?;
+    let keeps_connections = match arguments {
+        [] => false,
+        ["keep-connections"] => true,
+        _ => return Err(Failure::Usage(COMMAND.usage)),
+    };
+
     let user = shell.client.whoami().await?.username;
     let old = std::env::var("JETTRA_PASSWORD").map_or_else(|_| password_for(&user), Ok)?;
     let new = new_password(&user)?;
-    shell.client.change_password(&old, &new).await?;
+    if keeps_connections {
+        shell.client.rotate_password(&old, &new).await?;
+    } else {
+        shell.client.change_password(&old, &new).await?;
+    }
     shell.settings.credentials = Some((user, new));
     Ok(Report::status("Changed the password", "changed"))
 }

@@ -1,8 +1,9 @@
-//! `change user <name> [role=<reader|writereader|owner|admin>] [dbs=<db,…>] [password]`
+//! `change user <name> <change>…`
 
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json};
 
 use super::create_user::new_password;
+use super::roles;
 use crate::commands::command::Command;
 use crate::failure::Failure;
 use crate::output::Report;
@@ -13,9 +14,10 @@ use crate::text;
 pub const COMMAND: Command = Command {
     name: "change user",
     aliases: &[],
-    usage: "change user <name> [role=<reader|writereader|owner|admin>] [dbs=<db,…>] [password]",
-    help: "change a user's role, databases (dbs=* means all) or password; prompts for the password unless \
-           JETTRA_NEW_PASSWORD is set",
+    usage: "change user <name> [role=<reader|writereader|owner|admin>] [dbs=<db,…>] [password] [keep-connections] \
+            [grant=<role@db,…>] [revoke=<role@db,…>] [roles=<role@db,…>]",
+    help: "change a user's roles, databases (dbs=* means all) or password; keep-connections keeps the user's \
+           logins valid; prompts for the password unless JETTRA_NEW_PASSWORD is set",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -30,6 +32,10 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
                 let databases = databases.split(',').map(str::trim).filter(|name| !name.is_empty());
                 change.insert("allowed_dbs".into(), databases.collect())
             }
+            Some((field @ ("grant" | "revoke" | "roles"), list)) if !change.contains_key(field) => {
+                change.insert(field.into(), json!(roles::parse(list, &["*"])))
+            }
+            None if *word == "keep-connections" => change.insert("keep_connections".into(), true.into()),
             None if *word == "password" => change.insert("password".into(), new_password(name)?.into()),
             _ => return Err(Failure::Usage(COMMAND.usage)),
         };

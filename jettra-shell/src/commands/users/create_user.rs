@@ -1,5 +1,8 @@
 //! `create user <name> <role> [db…]`
 
+use jettra_client::NewUser;
+
+use super::roles;
 use crate::commands::command::{Argument, Command};
 use crate::failure::Failure;
 use crate::output::Report;
@@ -10,18 +13,26 @@ use crate::text;
 pub const COMMAND: Command = Command {
     name: "create user",
     aliases: &[],
-    usage: "create user <name> <reader|writereader|owner|admin> [db…]",
-    help: "create a user with access to the given databases (default: all); prompts for the password unless \
-           JETTRA_NEW_PASSWORD is set",
-    arguments: &[Argument::Any, Argument::OneOf(&["reader", "writereader", "owner", "admin"])],
+    usage: "create user <name> <reader|writereader|owner|admin|role@db,…> [db…]",
+    help: "create a user with access to the given databases (default: all), or with roles such as \
+           readWrite@shop,backup; prompts for the password unless JETTRA_NEW_PASSWORD is set",
+    arguments: &[Argument::Any, Argument::OneOf(roles::NATIVE)],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [name, role, databases @ ..] = arguments else { return Err(Failure::Usage(COMMAND.usage)) };
+    if !databases.is_empty() && role.contains('@') {
+        return Err(Failure::Usage(COMMAND.usage));
+    }
+
     let password = new_password(name)?;
     let databases = if databases.is_empty() { &["*"][..] } else { databases };
-    shell.client.create_user(name, &password, role, databases).await?;
+    if roles::NATIVE.contains(role) {
+        shell.client.create_user(name, &password, role, databases).await?;
+    } else {
+        shell.client.add_user(&NewUser::new(*name, password).roles(roles::parse(role, databases))).await?;
+    }
     Ok(Report::status(format!("Created user {}", text::plain(name)), "created"))
 }
 

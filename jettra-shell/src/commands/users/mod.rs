@@ -5,6 +5,7 @@ pub mod change_user;
 pub mod create_user;
 pub mod drop_user;
 pub mod end_token;
+pub mod roles;
 pub mod show_audit;
 pub mod show_tokens;
 pub mod show_users;

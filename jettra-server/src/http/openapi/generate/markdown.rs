@@ -76,9 +76,12 @@ fn operation_section(route: &str, operation: &Value) -> String {
         section.push(parameter_table(own.into_iter()));
     }
     let access = match operation["x-jettra-role"].as_str() {
-        Some(role) => format!("`{role}`"),
+        Some(role) => match operation["x-jettra-other-role"].as_str() {
+            Some(other) => format!("`{role}` or `{other}`"),
+            None => format!("`{role}`"),
+        },
         None if operation["security"] == json!([]) => "none".to_owned(),
-        None => "`admin`, or none for the node's own OS user on its host".to_owned(),
+        None => "`admin` or `clusterMonitor`, or none for the node's own OS user on its host".to_owned(),
     };
     let mut facts = vec![format!("- Role: {access}. Operation id: `{}`.", text(&operation["operationId"]))];
     let accepted = shared.iter().filter_map(|parameter| match text(&parameter["name"]) {

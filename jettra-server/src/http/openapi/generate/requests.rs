@@ -5,6 +5,7 @@
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::schemas::Filter;
+use crate::http::request_bodies::NewGrant;
 use crate::reference::configuration::{SETTINGS, all_settings};
 
 /// What an operation of a batch does.
@@ -103,6 +104,8 @@ pub struct CreateUserRequest {
     role: Option<UserRole>,
     /// The databases that the user may access; `*` means all. The default is none.
     allowed_dbs: Option<Vec<String>>,
+    /// Any number of roles, instead of `role` and `allowed_dbs`.
+    roles: Option<Vec<NewGrant>>,
 }
 
 /// Changes to a user. Absent fields stay as they are.
@@ -115,6 +118,14 @@ pub struct UpdateUserRequest {
     role: Option<UserRole>,
     /// The databases that the user may access; `*` means all.
     allowed_dbs: Option<Vec<String>>,
+    /// Replaces all roles, instead of `role` and `allowed_dbs`.
+    roles: Option<Vec<NewGrant>>,
+    /// Roles to add.
+    grant: Option<Vec<NewGrant>>,
+    /// Roles to remove.
+    revoke: Option<Vec<NewGrant>>,
+    /// Keeps the user's tokens, logged-in connections and running requests valid. The change must remove no permission.
+    keep_connections: Option<bool>,
 }
 
 /// The replicated settings, with the descriptions of the configuration reference.

@@ -103,6 +103,22 @@ pub struct User {
     id: String,
     #[serde(flatten)]
     user: wire::UserInfo,
+    /// All roles, if `role` and `allowed_dbs` describe only a part of them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    roles: Option<Vec<wire::RoleGrant>>,
+}
+
+/// The authenticated user.
+#[derive(JsonSchema)]
+pub struct WhoAmI {
+    #[serde(flatten)]
+    user: wire::WhoAmI,
+    /// All roles, if `role` and `allowed_dbs` describe only a part of them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    roles: Option<Vec<wire::RoleGrant>>,
+    /// The permissions of `roles` by database, such as `read` or `changeSchema`. Those under `*` apply everywhere.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    permissions: Option<BTreeMap<String, Vec<String>>>,
 }
 
 /// The outcome of a membership change.

@@ -22,23 +22,23 @@ use crate::http::request_bodies::{RestoreRequest, UndoRequest};
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::http::upload::Upload;
-use crate::service::access::{ADMINISTER, CHANGE_SCHEMA};
+use crate::service::access::{ADMINISTER, BACKUP, CHANGE_SCHEMA, LIST_BACKUPS, RESTORE};
 use crate::service::restore::{RestoreOptions, Restored};
 use crate::service::{self, backups};
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/backup", Access::Role(ADMINISTER), Plain, ["db?"], create),
-    route!(GET "/api/backups", Access::Role(ADMINISTER), Plain, ["detail?", "here?"], list),
-    route!(GET "/api/backup/download", Access::Role(ADMINISTER), Plain, ["file", "here?"], download),
-    route!(POST "/api/backup/verify", Access::Role(ADMINISTER), Plain, ["file", "here?"], verify),
+    route!(POST "/api/backup", Access::Role(BACKUP), Plain, ["db?"], create),
+    route!(GET "/api/backups", Access::Role(LIST_BACKUPS), Plain, ["detail?", "here?"], list),
+    route!(GET "/api/backup/download", Access::Role(BACKUP), Plain, ["file", "here?"], download),
+    route!(POST "/api/backup/verify", Access::Role(LIST_BACKUPS), Plain, ["file", "here?"], verify),
     route!(DELETE "/api/backup", Access::Role(ADMINISTER), Plain, ["file", "here?"], delete),
-    route!(GET "/api/backup/schedule", Access::Role(ADMINISTER), Read, [], schedule::get),
+    route!(GET "/api/backup/schedule", Access::Role(LIST_BACKUPS), Read, [], schedule::get),
     route!(PUT "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], schedule::set, BodyKind::strict::<BackupPolicy>()),
     route!(PATCH "/api/backup/schedule", Access::Role(ADMINISTER), Write, [], schedule::alter, BodyKind::strict::<BackupScheduleChange>()),
-    route!(POST "/api/restore", Access::Role(ADMINISTER), Write, ["here?"], restore, BodyKind::strict::<RestoreRequest>()),
+    route!(POST "/api/restore", Access::Role(RESTORE), Write, ["here?"], restore, BodyKind::strict::<RestoreRequest>()),
     route!(POST "/api/undo" of "db", Access::Role(CHANGE_SCHEMA), Write, [], undo, BodyKind::strict::<UndoRequest>()),
     route!(GET "/api/restore", Access::Role(CHANGE_SCHEMA), Plain, [], restoring),
-    route!(POST "/api/restore/upload", Access::Role(ADMINISTER), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?", "skip?"], upload, BodyKind::Data),
+    route!(POST "/api/restore/upload", Access::Role(RESTORE), Upload, ["db", "from?", "col?", "as?", "at?", "ttl?", "skip?"], upload, BodyKind::Data),
 ];
 
 async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -95,7 +95,9 @@ async fn verify(app: &Arc<App>, request: &Request) -> Result<Response> {
 
 async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
     match peers::locate(&app.service, request, request.query.required("file")?).await? {
-        Location::Local(backup) => backup.delete(&app.service).await.and_then(|()| Response::status_only("deleted")),
+        Location::Local(backup) => {
+            backup.delete(&app.service, &request.context).await.and_then(|()| Response::status_only("deleted"))
+        }
         Location::Remote(member) => peers::forward(&app.service, &member, request).await,
     }
 }
@@ -105,7 +107,7 @@ async fn restore(app: &Arc<App>, request: &Request) -> Result<Response> {
     let at = at.map(|at| at.as_str().map_or_else(|| at.to_string(), str::to_owned));
     let collection = (col.as_deref(), name.as_deref());
     let options = RestoreOptions::parse(DatabaseName::parse(&db)?, from, collection, at.as_deref(), ttl)?;
-    let options = options.skipping(skip.unwrap_or_default())?;
+    let options = options.skipping(skip.unwrap_or_default())?.limited_to(&request.context.principal)?;
     if backups::was_restored(&app.service, &request.context).await? {
         return Response::status_only("restored");
     }

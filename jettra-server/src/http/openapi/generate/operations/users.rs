@@ -1,12 +1,12 @@
 //! Logins and users.
 
-use jettra_client::wire::{Login, LoginAnswer, StatusAnswer, WhoAmI};
+use jettra_client::wire::{Login, LoginAnswer, StatusAnswer};
 use serde_json::json;
 
 use crate::http::openapi::generate::operation::{Operation, operation};
 use crate::http::openapi::generate::parameters::{integer, text};
 use crate::http::openapi::generate::requests::{CreateUserRequest, UpdateUserRequest};
-use crate::http::openapi::generate::responses::User;
+use crate::http::openapi::generate::responses::{User, WhoAmI};
 use crate::http::request_bodies::{ChangePasswordRequest, LoginRequest, LogoutRequest};
 
 const NOW_MS: u64 = 1_767_225_600_000;
