@@ -427,13 +427,16 @@ impl Importer<'_> {
                 continue;
             }
             let change = UserChange {
-                expected_rev: None,
-                role: user["role"].as_str().map(str::to_owned),
-                databases: serde_json::from_value(user["allowed_dbs"].clone()).ok(),
+                keeps_connections: false,
+                roles: crate::auth::RoleChange {
+                    role: user["role"].as_str().map(str::to_owned),
+                    databases: serde_json::from_value(user["allowed_dbs"].clone()).ok(),
+                    ..Default::default()
+                },
                 password: user["password"].as_str().map(str::to_owned),
             };
             // Checked here too, so that a dry run finds what the node would reject.
-            if let Err(e) = change.check_new(name) {
+            if let Err(e) = change.check_new(name, crate::feature::LEVEL) {
                 self.report.problem(format!("user {name}"), e.message());
                 continue;
             }

@@ -109,7 +109,7 @@ impl Connection {
     /// # Errors
     /// `busy` if the user has too many connections, or if this one has a slot that is reserved for administrators.
     pub fn admit(&self, user: &Principal, quota: &Quota, has_credentials: bool) -> error::Result<()> {
-        let is_admin = user.role >= crate::auth::Role::Admin;
+        let is_admin = user.roles.is_admin();
         self.belongs_to(user, quota)?;
         if self.is_extra() && !is_admin {
             return Err(error::Error::busy("too many connections: try again in a moment, or raise MaxConnections"));
