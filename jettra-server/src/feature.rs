@@ -106,6 +106,8 @@ pub const DROP_RECORDS: u64 = 9;
 pub const COLLECTION_OPTIONS: u64 = 9;
 /// From this level on, a validator is stored with the level at which it was set, and keeps the semantics of that level.
 pub const VALIDATOR_LEVELS: u64 = 10;
+/// From this level on, a collection may keep insertion order, and a database and the cluster have a default for that.
+pub const INSERTION_ORDER: u64 = 10;
 /// From this level on, replicated expressions convert the common notations of dates and numbers in strings.
 pub const TEXT_CONVERSIONS: u64 = 10;
 /// From this level on, a number in the path of a replicated expression in a `bson` database is a field name.

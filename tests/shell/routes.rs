@@ -30,7 +30,7 @@ cluster register $URL --dry-run; cluster deregister nobody; cluster promote nobo
 cluster stop nobody; cluster safe-to-stop nobody; cluster pause nobody; cluster resume nobody; cluster transfer nobody
 create db old; rename db old shop; show dbs; use shop
 create col old; rename col old c; show collections
-create col log {capped: true, size: 4096}; alter col c {validator: {}}; show options
+create col log {capped: true, size: 4096}; alter col c {validator: {}}; show options; natural order id; natural order
 create index c n; show indexes c; show usage; drop index c n; check rules
 insert c {_id: 'a'}; update c a {n: 1}; patch c a {n: 2}; get c a; insert c [{_id: 'b', name: 'Ada'}]
 history c a; show version c a 1_1; revert c a 1_1; delete c a

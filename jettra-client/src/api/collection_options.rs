@@ -1,4 +1,4 @@
-//! Capped collections, validators and views.
+//! Insertion order, capped collections, validators and views.
 
 use std::time::Duration;
 
@@ -12,12 +12,14 @@ use crate::request::{Request, place};
 use crate::wire::{CollectionInfo, TailBatch};
 
 const OPTIONS: &str = "/api/cols/options";
+const DATABASE_OPTIONS: &str = "/api/dbs/options";
 /// A node that waits for longer could be taken for an unresponsive one.
 const MAX_WAIT: Duration = Duration::from_secs(1);
 
 impl JettraClient {
     /// Creates a collection or a view, unless it exists with the same options. The options are those of MongoDB's `create`
     /// as JSON, such as `json!({"capped":true,"size":4096})` or `json!({"viewOn":"users","pipeline":[]})`.
+    /// With `json!({"insertionOrder":true})`, documents are ordered by insertion instead of by `_id`.
     ///
     /// # Errors
     /// Code `bad_request` for invalid options; `conflict` if the collection exists with others.
@@ -42,6 +44,24 @@ impl JettraClient {
     /// Code `forbidden` if the user may not access the database.
     pub async fn list_collection_infos(&self, database: &str) -> Result<Vec<CollectionInfo>> {
         self.call_json(Request::read(OPTIONS).param("db", database)).await
+    }
+
+    /// Whether new collections of a database keep insertion order; `None` if the cluster setting `insertionOrder` decides.
+    ///
+    /// # Errors
+    /// Code `not_found` if the database does not exist.
+    pub async fn default_insertion_order(&self, database: &str) -> Result<Option<bool>> {
+        let options: serde_json::Value = self.call_json(Request::read(DATABASE_OPTIONS).param("db", database)).await?;
+        Ok(options["insertionOrder"].as_bool())
+    }
+
+    /// Sets [the default](Self::default_insertion_order) of a database. Existing collections do not change.
+    ///
+    /// # Errors
+    /// Code `not_found` if the database does not exist.
+    pub async fn set_default_insertion_order(&self, database: &str, is_on: Option<bool>) -> Result<()> {
+        let request = Request::write(Method::PUT, DATABASE_OPTIONS).param("db", database);
+        self.call(request.json(&json!({"insertionOrder": is_on}))).await.map(drop)
     }
 
     /// Renames a collection, and in the same step drops the one that has the new name, if any.

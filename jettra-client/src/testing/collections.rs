@@ -37,6 +37,23 @@ pub(super) fn set_options(store: &mut Store, call: &Call) -> Reply {
     }
 }
 
+/// `GET /api/dbs/options`.
+pub(super) fn database_options(store: &Store, call: &Call) -> Reply {
+    if !store.engines.contains_key(call.param("db")) {
+        return Reply::not_found("database");
+    }
+    Reply::json(store.database_options.get(call.param("db")).unwrap_or(&json!({})))
+}
+
+/// `PUT /api/dbs/options`.
+pub(super) fn set_database_options(store: &mut Store, call: &Call) -> Reply {
+    if !store.engines.contains_key(call.param("db")) {
+        return Reply::not_found("database");
+    }
+    store.database_options.insert(call.param("db").to_owned(), call.json());
+    Reply::status("altered")
+}
+
 /// `GET /api/tail`, without waiting. A position is the revision of an insert.
 pub(super) fn tail(store: &Store, call: &Call) -> Answered {
     let (db, col, _) = call.place();

@@ -54,6 +54,7 @@ fn read(store: &Store, place: usize, call: &Call) -> Reply {
         "/api/query" => queries::query(store, call).unwrap_or_else(|error| error),
         "/api/count" => queries::count(store, call).unwrap_or_else(|error| error),
         "/api/watch" => watch(store, call).unwrap_or_else(|error| error),
+        "/api/dbs/options" => collections::database_options(store, call),
         "/api/cols/options" => collections::list(store, call),
         "/api/tail" => collections::tail(store, call).unwrap_or_else(|error| error),
         "/api/versions" => {
@@ -203,6 +204,7 @@ fn write_catalog(store: &mut Store, call: &Call) -> Reply {
             store.create_collection(&database, &call.field("collection"));
             Reply::status("created")
         }
+        ("PUT", "/api/dbs/options") => collections::set_database_options(store, call),
         ("POST" | "PATCH", "/api/cols/options") => collections::set_options(store, call),
         ("POST", "/api/undo") => collections::undo(store, call),
         ("DELETE", "/api/cols") => {

@@ -84,6 +84,8 @@ pub(super) struct Store {
     pub(super) engines: BTreeMap<String, String>,
     /// The databases that were created as `bson`. They are only listed as such.
     pub(super) bson: HashSet<String>,
+    /// The options of databases, which are only listed.
+    pub(super) database_options: HashMap<String, Value>,
     pub(super) login_required: bool,
     pub(super) tokens: HashSet<String>,
     pub(super) password: String,
@@ -106,6 +108,7 @@ impl Store {
             members: urls.into_iter().enumerate().map(member).collect(),
             engines: BTreeMap::new(),
             bson: HashSet::new(),
+            database_options: HashMap::new(),
             login_required: false,
             tokens: HashSet::new(),
             password: "password".into(),
@@ -161,6 +164,7 @@ impl Store {
         self.record_rename(name, None, None);
         self.engines.remove(name);
         self.bson.remove(name);
+        self.database_options.remove(name);
         self.collections.remove(name);
     }
 
@@ -168,6 +172,9 @@ impl Store {
         let Some(engine) = self.engines.remove(old) else { return false };
         self.record_rename(old, None, Some(new));
         self.engines.insert(new.to_owned(), engine);
+        if let Some(options) = self.database_options.remove(old) {
+            self.database_options.insert(new.to_owned(), options);
+        }
         if self.bson.remove(old) {
             self.bson.insert(new.to_owned());
         }

@@ -257,8 +257,8 @@ impl Modification {
     pub fn scan(&self, collection: &CollectionName, condition: &Condition) -> Scan {
         let sort = self.sort.clone();
         Scan {
-            // An update that is split continues after an id, so it must not take the nearest or oldest documents first.
-            sort: if self.is_many { sort.ignoring_insertion() } else { sort },
+            // A split update continues after a cursor, which has no distance and no position in a capped collection.
+            sort: if self.is_many { sort.like_ties() } else { sort },
             // A limit keeps a sort from holding all matches. It is correct only if the filter alone decides.
             limit: (!self.sort.parts.is_empty() && !self.is_many && condition.is_plain()).then_some(1),
             goal: (!self.is_many).then_some(1),

@@ -6,6 +6,7 @@ use super::model::ValueModel;
 use super::names::{CollectionName, shown};
 use super::place::quoted;
 use super::size::BsonSize;
+use super::sort::NaturalOrder;
 use super::steps::StepBudget;
 use super::validator::Validator;
 use super::value::{Kind, Value};
@@ -18,12 +19,25 @@ pub const MAX_OPTION_BYTES: usize = 256 << 10;
 pub const MAX_CAPPED_BYTES: u64 = 1 << 50;
 
 /// The options of a new collection, in the order in which they are stored.
-pub const NAMES: [&str; 10] =
-    ["capped", "size", "max", PRE_IMAGES, "validator", LEVEL, ACTION, "viewOn", "pipeline", "collation"];
+pub const NAMES: [&str; 11] = [
+    "capped",
+    "size",
+    "max",
+    PRE_IMAGES,
+    "validator",
+    LEVEL,
+    ACTION,
+    "viewOn",
+    "pipeline",
+    "collation",
+    INSERTION_ORDER,
+];
 /// The options that can be changed later. `cappedSize` and `cappedMax` change `size` and `max`.
 pub const CHANGES: [&str; 8] =
     ["cappedSize", "cappedMax", PRE_IMAGES, "validator", LEVEL, ACTION, "viewOn", "pipeline"];
 
+/// The name of the option, and of its default in a database and in the cluster settings.
+pub const INSERTION_ORDER: &str = "insertionOrder";
 const PRE_IMAGES: &str = "changeStreamPreAndPostImages";
 const LEVEL: &str = "validationLevel";
 const ACTION: &str = "validationAction";
@@ -72,6 +86,8 @@ enum Level {
 pub struct CollectionOptions {
     pub model: ValueModel,
     pub cap: Option<Cap>,
+    /// The requested `insertionOrder`; `None` takes the default. Only `true` is stored.
+    pub insertion_order: Option<bool>,
     /// The default for queries and new indexes.
     pub collation: Collation,
     pub view: Option<ViewDefinition>,
@@ -145,8 +161,7 @@ impl CollectionOptions {
         if let Some((name, _)) = for_collections.filter(|_| options.view.is_some()) {
             return Err(invalid(format!("a view cannot have the option {name}")));
         }
-        // The stored form is parsed again at every start, and may be longer than the input.
-        check_names(options.value(), &NAMES)?;
+        options.check_length()?;
         Ok(options)
     }
 
@@ -173,7 +188,17 @@ impl CollectionOptions {
                     (value != b"false" && value.integer() != Some(0)).then_some(Cap { bytes: 0, documents: None });
                 return Ok(self.cap.map(|_| b"true".to_vec()));
             }
-            ("capped", _) => return Err(wrong_type(name, "true or false", value)),
+            // A capped collection has an order of its own.
+            (INSERTION_ORDER, Kind::True) if self.cap.is_some() => return Ok(None),
+            (INSERTION_ORDER, Kind::False) if self.cap.is_some() => {
+                return Err(invalid("a capped collection always keeps insertion order: omit insertionOrder"));
+            }
+            (INSERTION_ORDER, Kind::True) => self.insertion_order = Some(true),
+            (INSERTION_ORDER, Kind::False) => {
+                self.insertion_order = Some(false);
+                return Ok(None);
+            }
+            ("capped" | INSERTION_ORDER, _) => return Err(wrong_type(name, "true or false", value)),
             ("size" | "max", _) => return Ok(self.set_limit(name, value)?.map(|limit| limit.to_string().into_bytes())),
             (PRE_IMAGES, _) => match value.bytes() {
                 br#"{"enabled":true}"# => self.has_pre_images = true,
@@ -269,6 +294,52 @@ impl CollectionOptions {
         let unlimited =
             Self::changed(Some(self), self.model.value(change(MAX_CAPPED_BYTES, 0).as_bytes()), feature::LEVEL)?;
         Ok(Some((unlimited, change(cap.bytes, cap.documents.unwrap_or(0)))))
+    }
+
+    pub fn natural_order(&self) -> NaturalOrder {
+        match self.insertion_order {
+            Some(true) => NaturalOrder::ByInsertion,
+            _ if self.cap.is_some() => NaturalOrder::Capped,
+            _ => NaturalOrder::ById,
+        }
+    }
+
+    /// The options of a collection that only keeps insertion order.
+    pub fn in_insertion_order(model: ValueModel) -> CollectionOptions {
+        CollectionOptions { model, json: "{}".to_owned(), ..CollectionOptions::default() }.or_insertion_order()
+    }
+
+    /// Turns insertion order on, unless the options decide the order themselves.
+    #[must_use]
+    pub fn or_insertion_order(mut self) -> CollectionOptions {
+        if self.insertion_order.is_none() && self.cap.is_none() && self.view.is_none() {
+            self.json = self.json_with_order(true);
+            self.insertion_order = Some(true);
+        }
+        self
+    }
+
+    /// The options in a `create` command, where `insertionOrder: false` overrides the default.
+    pub fn json_to_create(&self, feature_level: u64) -> String {
+        if self.insertion_order == Some(false) && feature_level >= feature::INSERTION_ORDER {
+            return self.json_with_order(false);
+        }
+        self.json.clone()
+    }
+
+    fn json_with_order(&self, is_on: bool) -> String {
+        debug_assert!(NAMES.ends_with(&[INSERTION_ORDER]) && self.insertion_order != Some(true));
+        let others = &self.json[..self.json.len() - 1];
+        let comma = if self.is_empty() { "" } else { "," };
+        format!(r#"{others}{comma}"{INSERTION_ORDER}":{is_on}}}"#)
+    }
+
+    /// Checks that the stored form, which may be longer than the input, can be parsed again at every start.
+    ///
+    /// # Errors
+    /// `too_large`.
+    pub fn check_length(&self) -> Result<()> {
+        check_names(self.value(), &NAMES)
     }
 
     /// The options as a JSON object. Equal options are written alike.

@@ -16,12 +16,33 @@ use crate::error::{Error, Result};
 /// Paths in the longest order.
 pub(crate) const MOST: usize = 16;
 
-/// By which paths documents are put in order; what is equal by all of them goes by `_id`.
+/// The order of a collection where a query does not decide it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NaturalOrder {
+    ById,
+    /// By insertion without a sort, but by `_id` among the ties of one.
+    Capped,
+    /// By insertion in both cases. Index entries with equal keys have that order too.
+    ByInsertion,
+}
+
+/// The order that a sort asks for among documents that its paths do not tell apart.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Fallback {
+    /// That of an unsorted query. A part on `_id` only gives the direction.
+    Natural,
+    /// That of the ties of a sort.
+    Ties,
+    Id,
+}
+
+/// The paths by which documents are ordered. Their *tiebreaker* is `_id`, or the position of their insert.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sort {
     pub(crate) parts: Vec<SortPart>,
-    /// Whether a capped collection is read in insertion order instead, in the direction of `_id`.
-    is_natural: bool,
+    fallback: Fallback,
+    /// Whether the tiebreaker is the position of the insert. [`Sort::resolve`] sets it.
+    pub(crate) uses_insertion: bool,
     pub(crate) collation: Collation,
     /// Whether `collation` is that of an index, and so is not replaced by the query's.
     has_own_collation: bool,
@@ -48,10 +69,17 @@ impl Collate for Sort {
 }
 
 impl Sort {
-    /// The order by `parts`, and then by `_id`.
+    /// The order by `parts`, and then by the tiebreaker.
     pub fn new(parts: Vec<SortPart>, model: ValueModel) -> Sort {
-        let (is_natural, collation) = (parts.is_empty(), Collation::default());
-        Sort { is_natural, parts, collation, has_own_collation: false, has_collated_ids: false, model }
+        Sort {
+            fallback: if parts.is_empty() { Fallback::Natural } else { Fallback::Ties },
+            parts,
+            uses_insertion: false,
+            collation: Collation::default(),
+            has_own_collation: false,
+            has_collated_ids: false,
+            model,
+        }
     }
 
     /// The same order under this collation, whichever one the query has.
@@ -78,20 +106,35 @@ impl Sort {
 
     fn natural(is_descending: bool, model: ValueModel) -> Result<Sort> {
         Ok(Sort {
-            is_natural: true,
+            fallback: Fallback::Natural,
             ..Sort::new(vec![SortPart { path: Path::parse("_id", model)?, is_descending }], model)
         })
     }
 
-    /// Whether it is the order of the collection: by insertion if that is capped, and otherwise by `_id`.
+    /// Whether it asks for the [`NaturalOrder`] of the collection.
     pub fn is_natural(&self) -> bool {
-        self.is_natural
+        self.fallback == Fallback::Natural
     }
 
-    /// The same order, which is by `_id` in a capped collection and with `$near` too.
+    /// The same order with `_id` as the tiebreaker, in any collection and with `$near` too.
     #[must_use]
     pub fn ignoring_insertion(self) -> Sort {
-        Sort { is_natural: false, ..self }
+        Sort { fallback: Fallback::Id, ..self }
+    }
+
+    /// The same order, with the order of ties in place of the natural one and of the distance of `$near`.
+    #[must_use]
+    pub fn like_ties(self) -> Sort {
+        Sort { fallback: Fallback::Ties, ..self }
+    }
+
+    /// Chooses the tiebreaker for a collection.
+    pub(crate) fn resolve(&mut self, order: NaturalOrder) {
+        self.uses_insertion = match self.fallback {
+            Fallback::Natural => order != NaturalOrder::ById,
+            Fallback::Ties => order == NaturalOrder::ByInsertion && !self.parts.iter().any(|part| self.is_id(part)),
+            Fallback::Id => false,
+        };
     }
 
     /// The same order for documents of another model.
@@ -180,7 +223,7 @@ impl Sort {
         Ok(Sort::new(parts.into_iter().map(|(path, is_descending)| SortPart { path, is_descending }).collect(), model))
     }
 
-    /// Whether it says nothing, or what is so anyway: by `_id`, ascending.
+    /// Whether the tiebreaker alone decides, in ascending order.
     pub fn is_by_id(&self) -> bool {
         self.parts.first().is_none_or(|part| self.is_id(part) && !part.is_descending)
     }

@@ -15,6 +15,16 @@ use super::openapi::generate::{
 use crate::dialect;
 use crate::document::ValueModel;
 
+/// The defaults of a database for its new collections.
+#[derive(serde::Serialize, Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields, rename_all = "camelCase")]
+pub struct DatabaseOptions {
+    /// Whether they keep insertion order. Without a value, the cluster setting `insertionOrder` decides.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub insertion_order: Option<bool>,
+}
+
 /// A query. `db` and `col` may be given here or as query parameters.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

@@ -1,21 +1,26 @@
 //! Where the next page begins: after the last document of this one, by its place in the order.
 
+use std::cmp::Ordering;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD as BASE64;
 use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
 
-use super::source::Found;
+use super::source::{Found, Source};
 use crate::document::DocumentId;
 use crate::document::filter::Filter;
 use crate::document::names::{shown, shown_in};
-use crate::document::sort::Sort;
+use crate::document::sort::{NaturalOrder, Sort};
 use crate::error::{Error, Result};
+use crate::state::InsertPosition;
 
 /// Bytes of the hash that names filter, order and place, and of that which tells a token from an `_id`.
 const HASH: usize = 8;
 /// Bytes of the longest values that go into a header.
 const LONGEST: usize = 2 << 10;
+/// Set in the kind of a token whose values follow an [`InsertPosition`].
+const HAS_POSITION: u8 = 0x80;
 
 /// A place in an order: the last document that was seen.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,6 +29,8 @@ pub struct Cursor {
     values: Values,
     /// Its id.
     pub(super) id: String,
+    /// Its position, if the collection has the option `insertionOrder`.
+    inserted: Option<InsertPosition>,
 }
 
 /// What a document is sorted by.
@@ -37,17 +44,49 @@ enum Values {
     Position([u8; 8]),
 }
 
+/// The last document of the previous page.
+#[derive(Clone)]
+pub struct Boundary {
+    /// Its `Sort::values`.
+    pub values: Vec<u8>,
+    /// Set if insertion order breaks ties.
+    pub position: Option<InsertPosition>,
+    /// Empty if only the position is known.
+    pub id: String,
+}
+
+impl Boundary {
+    /// Compares the tiebreaker of a document with its own.
+    pub fn compare_tiebreaker(&self, position: Option<InsertPosition>, id: &str) -> Ordering {
+        match self.position {
+            None => id.cmp(self.id.as_str()),
+            Some(_) if self.id.is_empty() => position.cmp(&self.position),
+            Some(_) => (position, id).cmp(&(self.position, self.id.as_str())),
+        }
+    }
+}
+
 impl Cursor {
     /// The place of a document.
     pub fn of(found: &Found, sort: &Sort) -> Cursor {
         let values = sort.values(&found.body);
         let values = if values.len() <= LONGEST { Values::Whole(values) } else { Values::Hashed(hash(&[&values])) };
-        Cursor { values, id: found.id.clone() }
+        Cursor { values, id: found.id.clone(), inserted: None }
+    }
+
+    /// Like [`Cursor::of`], but it also stays valid in insertion order after the document is deleted.
+    ///
+    /// # Errors
+    /// If the store fails.
+    pub fn in_source(source: &dyn Source, found: &Found, sort: &Sort) -> Result<Cursor> {
+        let has_position = source.natural_order() == NaturalOrder::ByInsertion;
+        let inserted = if has_position { source.position(&found.id)? } else { None };
+        Ok(Cursor { inserted, ..Cursor::of(found, sort) })
     }
 
     /// The place after a position in a capped collection, or after that many results of a view.
     pub fn at(position: u64) -> Cursor {
-        Cursor { values: Values::Position(position.to_be_bytes()), id: String::new() }
+        Cursor { values: Values::Position(position.to_be_bytes()), id: String::new(), inserted: None }
     }
 
     pub(super) fn position(&self) -> Option<u64> {
@@ -56,13 +95,18 @@ impl Cursor {
 
     /// As text for `after=`.
     pub fn token(&self, filter: &Filter, sort: &Sort) -> String {
-        let (kind, values) = match &self.values {
+        let (kind, values): (u8, _) = match &self.values {
             Values::Whole(values) => (0, &values[..]),
             Values::Hashed(hash) => (1, &hash[..]),
             Values::Position(position) => (2, &position[..]),
         };
+        let head = match self.inserted {
+            Some(position) => [&[kind | HAS_POSITION][..], &position.to_bytes()].concat(),
+            None => vec![kind],
+        };
+
         // The length of an id fits into 16 bits.
-        let place = [&(self.id.len() as u16).to_be_bytes()[..], self.id.as_bytes(), &[kind], values].concat();
+        let place = [&(self.id.len() as u16).to_be_bytes()[..], self.id.as_bytes(), &head, values].concat();
         let query = hash(&[&filter.to_json(), &sort.to_json(), &place]);
         BASE64.encode([&query[..], &hash(&[&place]), &place].concat())
     }
@@ -83,12 +127,15 @@ impl Cursor {
             && let Some((id, rest)) = rest.split_at_checked(usize::from(u16::from_be_bytes(*length)))
             && let Some((kind, values)) = rest.split_first()
         {
-            let values = match (kind, values.try_into()) {
+            let positioned = InsertPosition::split_first(values).filter(|_| kind & HAS_POSITION != 0);
+            let inserted = positioned.map(|(position, _)| position);
+            let values = positioned.map_or(values, |(_, rest)| rest);
+            let values = match (kind & !HAS_POSITION, values.try_into()) {
                 (1, Ok(hash)) => Values::Hashed(hash),
                 (2, Ok(position)) => Values::Position(position),
                 _ => Values::Whole(values.to_vec()),
             };
-            return Ok(Cursor { values, id: String::from_utf8_lossy(id).into_owned() });
+            return Ok(Cursor { values, id: String::from_utf8_lossy(id).into_owned(), inserted });
         }
         if sort.parts.is_empty() && !is_token {
             let id = if filter.model().is_bson() {
@@ -96,7 +143,7 @@ impl Cursor {
             } else {
                 text.to_owned()
             };
-            return Ok(Cursor { values: Values::Whole(Vec::new()), id });
+            return Ok(Cursor { values: Values::Whole(Vec::new()), id, inserted: None });
         }
         Err(Error::bad_request(format!(
             "after: {} does not belong to this filter and sort: use X-Jettra-Next from a response to the same query",
@@ -104,11 +151,38 @@ impl Cursor {
         )))
     }
 
+    /// Its place in the order of a resolved sort.
+    ///
+    /// # Errors
+    /// If that depends on a document that has changed or is gone.
+    pub(super) fn resolve(&self, source: &dyn Source, sort: &Sort) -> Result<Boundary> {
+        let id = self.id.clone();
+        if let Some(number) = self.position()
+            && sort.uses_insertion
+            && source.natural_order() == NaturalOrder::Capped
+        {
+            return Ok(Boundary { values: Vec::new(), position: Some(InsertPosition::in_capped(number)), id });
+        }
+
+        let values = self.values(sort, |id| source.document(id))?;
+        let position = match self.inserted {
+            _ if !sort.uses_insertion => None,
+            Some(known) => Some(known),
+            None => Some(source.last_position(&id)?.ok_or_else(|| {
+                let id = shown_in(&id, sort.model());
+                Error::bad_request(format!(
+                    "after: the collection is in insertion order and has no document {id}: use X-Jettra-Next"
+                ))
+            })?),
+        };
+        Ok(Boundary { values, position, id })
+    }
+
     /// What its document is sorted by; `document` is how that stands now.
     ///
     /// # Errors
     /// `compacted` where it has changed, and only it had what it was sorted by.
-    pub(super) fn values(&self, sort: &Sort, document: impl FnOnce(&str) -> Result<Option<Bytes>>) -> Result<Vec<u8>> {
+    fn values(&self, sort: &Sort, document: impl FnOnce(&str) -> Result<Option<Bytes>>) -> Result<Vec<u8>> {
         let known = match &self.values {
             Values::Whole(values) => return Ok(values.clone()),
             Values::Hashed(known) => known,

@@ -13,7 +13,7 @@ use super::exec::scan::{self, Choice, Work};
 use super::exec::{self, Collections, Executor, is_indexed};
 use super::logical::{Join, Operator, Plan, Scan};
 use super::memory::Budget;
-use super::optimize::access::{Access, IndexAccess, Sortedness, id_order};
+use super::optimize::access::{Access, IndexAccess, Sortedness, tiebreaker_order};
 use super::optimize::candidates::Planner;
 use super::optimize::range::Range;
 use super::source::{Found, Items, Source};
@@ -95,7 +95,7 @@ impl Collections for Recorder {
         *ended = running.extract_if(.., |work| Arc::strong_count(work) == 1).fold(*ended, plus);
         running.push(choice.work.clone());
         if scans.len() < MAX_SCANS && scans.iter().all(|(known, _)| known.collection != scan.collection) {
-            scans.push((scan::collated(&*self.database.source(&scan.collection), scan)?.into_owned(), choice));
+            scans.push((scan::resolved(&*self.database.source(&scan.collection), scan)?.into_owned(), choice));
         }
         Ok(found)
     }
@@ -145,7 +145,8 @@ fn record(
     };
     let source = database.source(&scan.collection);
     let planner = Planner::new(&*source, scan);
-    let (paths, sorts) = (planner.candidates(), |path: &Access| !path.is_ordered() && id_order(&scan.sort).is_none());
+    let (paths, sorts) =
+        (planner.candidates(), |path: &Access| !path.is_ordered() && tiebreaker_order(&scan.sort).is_none());
     let tried: Vec<_> = choice.losers.iter().map(|(path, _)| path).chain([&choice.path]).map(input).collect();
     let is_alternative = |path: &&Access| scan.hint.is_none() && (path.is_narrowed() || path.as_index().is_some());
     let untried = paths
@@ -157,10 +158,10 @@ fn record(
         Ok(RejectedPlan { plan: plan(&path, scan)?, keys_examined, documents_examined, sort_in_memory: sorts(&path) })
     });
     let others = others.iter().map(|(scan, choice)| {
-        Ok(OtherScan { collection: scan.collection.to_string(), plan: chosen_plan(choice, scan)? })
+        Ok(OtherScan { collection: scan.collection.to_string(), plan: plan(&choice.path, scan)? })
     });
     Ok(Report {
-        plan: chosen_plan(choice, scan)?,
+        plan: plan(&choice.path, scan)?,
         candidates: candidates(&*source, scan, choice, &paths),
         keys_examined,
         documents_examined,
@@ -210,16 +211,12 @@ fn join_access(join: &Join, executor: &Executor) -> Result<Value> {
     Ok(json!({ "collection": join.collection.as_str(), "field": join.field.text(), "access": access }))
 }
 
-fn chosen_plan(choice: &Choice, scan: &Scan) -> Result<Box<RawValue>> {
-    let mut input = input(&choice.path);
-    if choice.is_in_insertion_order {
+fn plan(path: &Access, scan: &Scan) -> Result<Box<RawValue>> {
+    let mut input = input(path);
+    if path.natural_direction(&scan.sort).is_some() {
         input["index"] = "$natural".into();
     }
-    with_filter(&input, &choice.path, scan)
-}
-
-fn plan(path: &Access, scan: &Scan) -> Result<Box<RawValue>> {
-    with_filter(&input(path), path, scan)
+    with_filter(&input, path, scan)
 }
 
 /// The filter stays text, so that its numbers keep their digits.

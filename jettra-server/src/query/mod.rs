@@ -32,9 +32,7 @@ mod view;
 pub mod views;
 
 pub use cursor::Cursor;
-pub use exec::scan::count;
-#[cfg(test)]
-pub use exec::scan::find;
+pub use exec::scan::{count, find};
 pub use explain::{explain, explain_select};
 pub use memory::Budget;
 pub use optimize::Search;

@@ -14,9 +14,10 @@ use crate::document::index_key::KeyVersion;
 use crate::document::multikey::Multikey;
 use crate::document::options::CollectionOptions;
 use crate::document::path::Path;
+use crate::document::sort::NaturalOrder;
 use crate::document::{Collation, ValueModel};
 use crate::error::Result;
-use crate::state::InsertionOrder;
+use crate::state::{CappedOrder, InsertPosition};
 use crate::storage::{Order, Screen, Screened};
 
 /// An index as a query finds it.
@@ -59,11 +60,16 @@ pub struct Found {
     pub body: Bytes,
 }
 
-/// An entry of an index.
-#[derive(Debug, Clone, PartialEq, Eq)]
+/// A document with its position in insertion order, if the source has read that too.
+pub type Positioned = (Found, Option<InsertPosition>);
+
+/// An entry of an index. Entries compare in the order of their index.
+#[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Entry {
     /// The key, as `index_key` makes it.
     pub key: Bytes,
+    /// The position of its document, if the index is ordered by that.
+    pub position: Option<InsertPosition>,
     /// Whose it is.
     pub id: String,
 }
@@ -94,8 +100,30 @@ pub trait Source: Send + Sync {
         None
     }
 
-    /// The order of a capped collection.
-    fn insertion_order(&self) -> Option<InsertionOrder> {
+    fn natural_order(&self) -> NaturalOrder {
+        NaturalOrder::ById
+    }
+
+    /// The position of a document; `None` if it is absent, or if the natural order is by `_id`.
+    fn position(&self, _id: &str) -> Result<Option<InsertPosition>> {
+        Ok(None)
+    }
+
+    /// Like [`Source::position`], but also for a deleted document if its position is still known.
+    fn last_position(&self, id: &str) -> Result<Option<InsertPosition>> {
+        match (self.position(id)?, self.unrecorded()) {
+            (None, Some(stored)) => stored.last_position(id),
+            (position, _) => Ok(position),
+        }
+    }
+
+    /// An entry without a key for each document that has a position, starting at `first`.
+    fn by_position(&self, _first: Option<InsertPosition>, _order: Order) -> Items<Entry> {
+        Box::new(std::iter::empty())
+    }
+
+    /// The order of a capped collection, for a reader that follows its inserts.
+    fn capped_order(&self) -> Option<CappedOrder> {
         None
     }
 
@@ -153,8 +181,8 @@ pub trait Source: Send + Sync {
         to: Bound<&str>,
         order: Order,
         _screen: Option<Screen>,
-    ) -> Items<Screened<Found>> {
-        Box::new(self.documents(from, to, order).map(|found| found.map(Screened::Undecided)))
+    ) -> Items<Screened<Positioned>> {
+        Box::new(self.documents(from, to, order).map(|found| Ok(Screened::Undecided((found?, None)))))
     }
 
     /// The mean size of the stored documents, or 0 if it is unknown.
@@ -162,8 +190,7 @@ pub trait Source: Send + Sync {
         self.unrecorded().map_or(0, |stored| stored.mean_bytes())
     }
 
-    /// The entries of an index from the key `from` on and before `to`, by key and then by id: those that there
-    /// were at the revision.
+    /// The entries of an index from the key `from` on and before `to`.
     fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry>;
 
     /// [`Self::entries`] for a caller that expects to read only one or two.

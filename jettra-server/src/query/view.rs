@@ -11,14 +11,15 @@ use super::cursor::Cursor;
 use super::exec::{Collections, Executor, Sources};
 use super::logical::Scan;
 use super::memory::Budget;
-use super::source::{Entry, Found, Index, Items, Source};
+use super::source::{Entry, Found, Index, Items, Positioned, Source};
 use super::views::WithViews;
 use crate::document::index_contents::Contents;
 use crate::document::options::CollectionOptions;
+use crate::document::sort::NaturalOrder;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
-use crate::state::{CollectionView, Halt, InsertionOrder, Pin, State};
-use crate::storage::keys::CollectionId;
+use crate::state::{CappedOrder, CollectionView, Doc, Halt, InsertPosition, Pin, State};
+use crate::storage::keys::{CollectionId, after_prefix};
 use crate::storage::{Order, Screen, Screened};
 
 /// A collection at a pinned revision.
@@ -38,6 +39,16 @@ impl Pinned {
     /// What it shows.
     pub fn view(&self) -> &Arc<CollectionView> {
         &self.view
+    }
+
+    /// Splits the positions from the stored keys of entries, if they have some.
+    fn decoded(&self, entries: impl Iterator<Item = Result<(Bytes, String), Halt>> + Send + 'static) -> Items<Entry> {
+        let has_positions = self.natural_order() == NaturalOrder::ByInsertion;
+        Box::new(entries.map(move |entry| {
+            let (mut key, id) = entry.map_err(failed)?;
+            let position = if has_positions { Some(InsertPosition::pop(&mut key).map_err(failed)?) } else { None };
+            Ok(Entry { key, position, id })
+        }))
     }
 }
 
@@ -74,8 +85,40 @@ impl Source for Pinned {
         self.view.options()
     }
 
-    fn insertion_order(&self) -> Option<InsertionOrder> {
-        self.view.insertion_order()
+    fn natural_order(&self) -> NaturalOrder {
+        self.view.natural_order()
+    }
+
+    fn position(&self, id: &str) -> Result<Option<InsertPosition>> {
+        if self.natural_order() == NaturalOrder::ByInsertion {
+            return self.view.position(id).map_err(failed);
+        }
+        let Some(capped) = self.capped_order() else { return Ok(None) };
+        Ok(capped.position(id).map_err(failed)?.map(InsertPosition::in_capped))
+    }
+
+    fn last_position(&self, id: &str) -> Result<Option<InsertPosition>> {
+        match self.position(id)? {
+            None => self.view.position_before_delete(id).map_err(failed),
+            position => Ok(position),
+        }
+    }
+
+    fn by_position(&self, first: Option<InsertPosition>, order: Order) -> Items<Entry> {
+        if let Some(capped) = self.capped_order() {
+            return capped_entries(&capped, first, order).unwrap_or_else(|error| Box::new(std::iter::once(Err(error))));
+        }
+
+        let Some(index) = self.view.order_index() else { return Box::new(std::iter::empty()) };
+        match (first.map(InsertPosition::to_bytes), order) {
+            (None, _) => self.entries(index.0, &[], None, order),
+            (Some(first), Order::Ascending) => self.entries(index.0, &first, None, order),
+            (Some(first), Order::Descending) => self.entries(index.0, &[], after_prefix(&first).as_deref(), order),
+        }
+    }
+
+    fn capped_order(&self) -> Option<CappedOrder> {
+        self.view.capped_order()
     }
 
     fn count(&self) -> u64 {
@@ -105,9 +148,13 @@ impl Source for Pinned {
         to: Bound<&str>,
         order: Order,
         screen: Option<Screen>,
-    ) -> Items<Screened<Found>> {
+    ) -> Items<Screened<Positioned>> {
+        let has_positions = self.natural_order() == NaturalOrder::ByInsertion;
+        let positioned =
+            move |doc: Doc| (Found { id: doc.id.into(), body: doc.body }, has_positions.then_some(doc.position));
+
         let items = self.view.documents(from, to, order).screened(screen);
-        Box::new(items.map(|item| Ok(item.map_err(failed)?.map(|doc| Found { id: doc.id.into(), body: doc.body }))))
+        Box::new(items.map(move |item| Ok(item.map_err(failed)?.map(positioned))))
     }
 
     fn mean_bytes(&self) -> usize {
@@ -115,14 +162,26 @@ impl Source for Pinned {
     }
 
     fn first_entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
-        let entries = self.view.entries_in_chunks(CollectionId(index), from, to, order, Some(2));
-        Box::new(entries.map(|entry| entry.map(|(key, id)| Entry { key, id }).map_err(failed)))
+        self.decoded(self.view.entries_in_chunks(CollectionId(index), from, to, order, Some(2)))
     }
 
     fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
-        let entries = self.view.entries(CollectionId(index), from, to, order);
-        Box::new(entries.map(|entry| entry.map(|(key, id)| Entry { key, id }).map_err(failed)))
+        self.decoded(self.view.entries(CollectionId(index), from, to, order))
     }
+}
+
+fn capped_entries(capped: &CappedOrder, first: Option<InsertPosition>, order: Order) -> Result<Items<Entry>> {
+    let mut range = capped.retained().map_err(failed)?;
+    match (first.map(InsertPosition::created), order) {
+        (None, _) => {}
+        (Some(first), Order::Ascending) => range.start = range.start.max(first),
+        (Some(first), Order::Descending) => range.end = first.saturating_add(1),
+    }
+
+    Ok(Box::new(capped.ids(range, order).map(|entry| {
+        let (number, id) = entry.map_err(failed)?;
+        Ok(Entry { key: Bytes::new(), position: Some(InsertPosition::in_capped(number)), id })
+    })))
 }
 
 type OpenCollection = Box<dyn Fn(&str) -> Arc<dyn Source> + Send + Sync>;
@@ -187,11 +246,16 @@ impl Database {
             let earlier = scan.after.as_ref().and_then(Cursor::position).unwrap_or(0);
             return Ok(Cursor::at(earlier + (scan.offset + rows) as u64));
         }
-        let order = (scan.sort.is_natural() && !scan.filter.has_search())
-            .then(|| self.source(&scan.collection).insertion_order())
-            .flatten();
-        let position = order.map(|order| order.position(&last.id)).transpose().map_err(failed)?.flatten();
-        Ok(position.map_or_else(|| Cursor::of(last, &scan.sort), Cursor::at))
+
+        let source = self.source(&scan.collection);
+        if source.natural_order() == NaturalOrder::Capped
+            && scan.sort.is_natural()
+            && !scan.filter.has_search()
+            && let Some(position) = source.position(&last.id)?
+        {
+            return Ok(Cursor::at(position.created()));
+        }
+        Cursor::in_source(&*source, last, &scan.sort)
     }
 }
 

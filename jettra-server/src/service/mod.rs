@@ -31,6 +31,7 @@ pub mod changes;
 pub mod contention;
 mod context;
 pub mod cursors;
+pub mod database_options;
 pub mod documents;
 pub mod execute;
 pub mod export;

@@ -1,4 +1,4 @@
-//! Collections with options: capped collections, validators, views and pre-images.
+//! Collections with options: insertion order, capped collections, validators, views and pre-images.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use super::{access, catalog, output};
 use crate::document::compose::ObjectWriter;
 use crate::document::index_pattern::KeyPattern;
 use crate::document::json::{self, push_string};
-use crate::document::options::CollectionOptions;
+use crate::document::options::{CollectionOptions, INSERTION_ORDER};
 use crate::document::place::quoted;
 use crate::document::value::Kind;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, Value, ValueModel};
@@ -60,11 +60,12 @@ pub async fn create(service: &Service, context: &Context, (db, name): Namespace,
     let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
     let options =
         checked(&state, (&db, &name), || CollectionOptions::parse(model.value(&json), options_level(&state)))?;
-    if options.is_empty() && state.collection_options(&db, name.as_str()).is_none() {
+
+    let json = options.json_to_create(state.feature_level());
+    if json == "{}" && state.collection_options(&db, name.as_str()).is_none() {
         return catalog::create_collection(service, context, db, name).await;
     }
-    let action =
-        CollectionAction::Create { options: options.json().to_owned(), validator_level: options.validator_level() };
+    let action = CollectionAction::Create { options: json, validator_level: options.validator_level() };
     catalog::change(service, context, Op::Collection { db, name, action }).await
 }
 
@@ -82,6 +83,10 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
     let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
     if !state.has_collection(&db, &name) {
         return Err(Error::not_found(format!("database {db} has no collection {name}")));
+    }
+    if model.value(&json).member(INSERTION_ORDER).is_some() {
+        let message = "insertionOrder is fixed at creation: create another collection, and fill it with $out";
+        return Err(CollectionFault::InvalidOptions.error(message));
     }
     if model.value(&json).member("capped").is_some() {
         let index = output::capped::convert(service, context, (db, name), model, json).boxed().await?;

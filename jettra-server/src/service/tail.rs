@@ -128,7 +128,7 @@ impl Tail {
 
 fn read(view: &View, scan: Scan, from: Option<TailPosition>) -> Result<TailBatch> {
     let (name, source) = (scan.collection.clone(), view.database.source(&scan.collection));
-    let order = match (source.insertion_order(), from) {
+    let order = match (source.capped_order(), from) {
         (Some(order), from) if from.is_none_or(|from| from.order == order.id.0) => order,
         (_, None) if source.exists() => {
             return Err(Error::bad_request(format!("{name} is not capped, so it cannot be tailed: watch it")));

@@ -314,8 +314,8 @@ pub(super) struct Gathered {
 }
 
 impl Gathered {
-    fn split_after(self, last: &Found, sort: &Sort) -> Self {
-        let token = Cursor::of(last, sort).token(&Filter::all(sort.model()), sort);
+    fn split_after(self, last: &Cursor, sort: &Sort) -> Self {
+        let token = last.token(&Filter::all(sort.model()), sort);
         Gathered { document: Some(format!("\"{token}\"").into()), has_more: true, ..self }
     }
 
@@ -361,6 +361,7 @@ impl UpdateSpec {
         let editor = self.editor()?;
         let condition = &*self.modification.prepared_condition(col, &executor)?;
         let sort = &self.modification.sort;
+        let cursor_of = |found: &Found| Cursor::in_source(&*source, found, sort);
         let scan =
             Scan { after: self.after.clone(), reads: self.reads(condition), ..self.modification.scan(col, condition) };
         // The previous match, if the update may be split after it.
@@ -373,7 +374,7 @@ impl UpdateSpec {
             let part_bytes = bytes.max(gathered.stored_bytes as usize);
             let is_full = part.is_some_and(|part| part.is_full(gathered.matched as usize, part_bytes));
             if let Some(last) = last.as_ref().filter(|_| is_full) {
-                return Ok(gathered.split_after(last, sort));
+                return Ok(gathered.split_after(&cursor_of(last)?, sort));
             }
             check_count(gathered.matched as usize + 1)?;
             let id = DocumentId::parse(&found.id)?;
@@ -403,7 +404,7 @@ impl UpdateSpec {
                 bytes += write.action.document().map_or(64, Bytes::len);
                 if bytes > max_bytes && !gathered.writes.is_empty() {
                     if let Some(last) = &last {
-                        return Ok(gathered.split_after(last, sort));
+                        return Ok(gathered.split_after(&cursor_of(last)?, sort));
                     }
                     let message = format!(
                         "the changed documents exceed {max_bytes} bytes, the limit of one atomic write: split the statement, for example by ranges of _id"
@@ -416,7 +417,7 @@ impl UpdateSpec {
                 if self.may_slice {
                     gathered
                         .positions
-                        .push(WritePosition { cursor: Cursor::of(&found, sort), matched: gathered.matched + 1 });
+                        .push(WritePosition { cursor: cursor_of(&found)?, matched: gathered.matched + 1 });
                 }
             }
             gathered.matched += 1;

@@ -81,11 +81,11 @@ pub use model::{
     Payload, RESTORING, RULES, Redo, SCRAM_VERIFIERS, ScramVerifier, Settings, Staging, StagingContents, Stats, User,
     UserRole, When, WriteResult, made_at, staging_name,
 };
-pub use model::{CatalogVersion, Fingerprint, NEW_TIMELINE};
+pub use model::{CatalogVersion, Fingerprint, InsertPosition, NEW_TIMELINE};
 pub use pins::Pin;
 pub use prefetch::Prefetch;
 pub use read::{
-    AsOf, Changes, ChangesLimit, CollectionView, Doc, Expander, Importer, InsertionOrder, Past, Saved, Tally, Wanted,
+    AsOf, CappedOrder, Changes, ChangesLimit, CollectionView, Doc, Expander, Importer, Past, Saved, Tally, Wanted,
 };
 pub use salvage::{Loss, SalvagedLog, salvage};
 pub use upkeep::{Backlog, Difference, Erasure, HistorySweep, Replay, SCRUB_STEP, Scrub, Scrubbed, compare};

@@ -5,15 +5,38 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use super::memory::{Charge, MAX_BYTES};
+use super::writes::OwnDocument;
 use crate::error::{Error, Result};
+use crate::query::source::{Entry, Index};
 
 /// The approximate memory of an entry beyond its key and id.
 const ENTRY_BYTES: usize = 128;
 
+/// An order in which queries read uncommitted documents.
+#[derive(Clone, Copy)]
+pub(super) enum EntryOrder<'a> {
+    Index(&'a Index),
+    Insertion,
+}
+
+impl EntryOrder<'_> {
+    /// Identifies it within a collection.
+    pub fn index_id(self) -> Option<u64> {
+        if let EntryOrder::Index(index) = self { Some(index.id) } else { None }
+    }
+
+    /// A document that the index rejects has no keys; the commit fails for it.
+    pub fn keys(self, document: &OwnDocument) -> Vec<Vec<u8>> {
+        match self {
+            EntryOrder::Index(index) => index.definition.keys_of(&document.body).unwrap_or_default(),
+            EntryOrder::Insertion => vec![Vec::new()],
+        }
+    }
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Entries {
-    /// Keys and ids.
-    pub set: BTreeSet<(Bytes, String)>,
+    pub set: BTreeSet<Entry>,
     memory: Charge,
 }
 
@@ -38,7 +61,8 @@ impl Entries {
     ///
     /// # Errors
     /// `too_large` if the transaction alone exceeds the memory, and `busy` if it does so together with others.
-    pub fn add(&mut self, id: &str, keys: Vec<Vec<u8>>, other_bytes: usize) -> Result<()> {
+    pub fn add(&mut self, order: EntryOrder<'_>, id: &str, document: &OwnDocument, other_bytes: usize) -> Result<()> {
+        let keys = order.keys(document);
         let added = size_of_entries(id, &keys);
         if other_bytes + self.bytes() + added > MAX_BYTES {
             return Err(Error::too_large(format!(
@@ -50,15 +74,18 @@ impl Entries {
         self.memory.check_growth(added)?;
 
         self.memory.set(self.bytes() + added);
-        self.set.extend(keys.iter().map(|key| (Bytes::copy_from_slice(key), id.to_owned())));
+        for key in &keys {
+            self.set.insert(Entry { key: Bytes::copy_from_slice(key), position: document.position, id: id.to_owned() });
+        }
         Ok(())
     }
 
     /// Removes keys that were added.
-    pub fn remove(&mut self, id: &str, keys: Vec<Vec<u8>>) {
+    pub fn remove(&mut self, order: EntryOrder<'_>, id: &str, document: &OwnDocument) {
+        let keys = order.keys(document);
         self.memory.set(self.bytes() - size_of_entries(id, &keys));
         for key in keys {
-            self.set.remove(&(key.into(), id.to_owned()));
+            self.set.remove(&Entry { key: key.into(), position: document.position, id: id.to_owned() });
         }
     }
 }

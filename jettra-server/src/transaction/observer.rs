@@ -36,6 +36,8 @@ impl Observable for Within {
 
         let mut used = scan.reads.clone();
         used.add(&query.paths);
+        let mut sort = scan.sort.clone();
+        sort.resolve(self.natural_order());
         Some(Box::new(ScanObserver {
             source: Arc::new(self.without_records()),
             noting: self.noting.clone(),
@@ -43,7 +45,7 @@ impl Observable for Within {
             query,
             equalities,
             used,
-            sort: scan.sort.clone(),
+            sort,
             offset: scan.offset,
             has_limit: scan.row_goal().is_some(),
         }))
@@ -120,9 +122,17 @@ impl ScanObserver {
         });
     }
 
+    fn position_of(&self, found: &Found) -> Option<ScanPosition> {
+        let mut position = ScanPosition::of(&found.id, &found.body, &self.sort)?;
+        if self.sort.uses_insertion {
+            position.inserted = Some(self.source.position(&found.id).ok()??);
+        }
+        Some(position)
+    }
+
     /// Records the query up to its `last` consumed match, or to its end.
     fn record_query(&self, last: Option<&Found>) {
-        let last = last.and_then(|last| ScanPosition::of(&last.id, &last.body, &self.sort));
+        let last = last.and_then(|last| self.position_of(last));
         let query = ObservedQuery { last, ..self.query.clone() };
         self.noting.record(|reads| reads.query(query, &self.equalities, self.source.model()));
     }

@@ -1,7 +1,7 @@
 //! The read set of a transaction: revisions and ranges, and from [`crate::feature::OBSERVED_READS`] on the values and
 //! queries that it observed.
 //!
-//! Observations never make a transaction fail. If they exceed their limits, it depends on the whole collection instead.
+//! Observations and scans do not make a transaction fail. Beyond their limits, it depends on the whole collection instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -79,6 +79,8 @@ struct CollectionReads {
     /// See [`Seen::mark`].
     mark: String,
     reads: BTreeSet<Read>,
+    /// Whether [`Read::COLLECTION`] has replaced all other reads, because they were too many.
+    is_escalated: bool,
     /// By id. A document whose revision was read needs no entry.
     observations: BTreeMap<String, Observation>,
     /// The distinct path sets, which the observations share.
@@ -178,6 +180,10 @@ impl Recorder<'_> {
     /// `too_large`, and then the commit fails too.
     pub fn read(&mut self, read: Read) -> Result<()> {
         self.usage.check()?;
+        if self.collection.is_escalated {
+            return Ok(());
+        }
+
         if let Read::Document(id, _) = &read {
             self.collection.observations.remove(id);
         } else if read == Read::COLLECTION {
@@ -193,9 +199,28 @@ impl Recorder<'_> {
         self.usage.check()
     }
 
+    /// Like [`Self::read`], but at the limit it depends on the whole collection, as a scan without an index would.
+    ///
+    /// # Errors
+    /// `too_large` if other collections fill the read set.
+    pub fn read_in_scan(&mut self, read: Read) -> Result<()> {
+        // After a read that could not be recorded, the commit must fail.
+        self.usage.check()?;
+        if self.read(read).is_ok() {
+            return Ok(());
+        }
+
+        let replaced = std::mem::take(&mut self.collection.reads);
+        self.usage.reads -= replaced.len();
+        self.usage.read_bytes -= replaced.iter().map(Read::bytes).sum::<usize>();
+        self.read(Read::COLLECTION)?;
+        self.collection.is_escalated = true;
+        Ok(())
+    }
+
     /// Makes any write to the collection a conflict. If the read set is full, the commit fails.
     pub fn read_collection(&mut self) {
-        self.read(Read::COLLECTION).ok();
+        self.read_in_scan(Read::COLLECTION).ok();
     }
 
     /// Records that `paths` of a document in the snapshot were used.

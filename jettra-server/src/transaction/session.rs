@@ -10,15 +10,16 @@ use super::Entered;
 use super::deferred::Operators;
 use super::reads::Read;
 use super::work::Work;
-use super::writes::{Place, WriteKind};
+use super::writes::{OwnDocument, Place, WriteKind};
 use crate::document::extended::id::for_client;
 use crate::document::names::shown_in;
 use crate::document::path_set::PathSet;
+use crate::document::sort::NaturalOrder;
 use crate::document::steps::StepBudget;
 use crate::document::update::UpdateTime;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{CollectionFault, Error, Result};
-use crate::state::{Action, Halt, KeyRejection, Pin, RequestKey, State, Write, WriteResult};
+use crate::state::{Action, Halt, InsertPosition, KeyRejection, Pin, RequestKey, State, Write, WriteResult};
 
 /// What a request reads and writes in a transaction, on one thread.
 pub struct Session {
@@ -173,6 +174,24 @@ impl Session {
         validate(None).or_else(|_| validate(self.document(place, id)?.as_ref().map(|(_, old)| &old[..])))
     }
 
+    /// The position of a document that is about to be saved, if its collection keeps insertion order.
+    fn position_of_save(&self, place: &Place, id: &str) -> Result<Option<InsertPosition>> {
+        let stored = self.state.collection_at(&place.0, place.1.as_str(), &self.pin);
+        if stored.natural_order() != NaturalOrder::ByInsertion {
+            return Ok(None);
+        }
+
+        let is_own = self.work.lock().writes.document(place, id).is_some();
+        let existing = if is_own {
+            self.work.lock().writes.position(place, id)
+        } else {
+            // A concurrent insert or delete of the document would give it another position.
+            self.depend_on(place, id, &PathSet::Nothing)?;
+            stored.position(id).map_err(failed)?
+        };
+        Ok(existing.or_else(|| Some(InsertPosition::uncommitted(self.work.lock().writes.count() as u32))))
+    }
+
     fn write_one(&self, write: &Write, operators: Option<Operators<'_>>) -> Result<WriteResult> {
         let (place, id) = ((write.db.clone(), write.col.clone()), write.action.id());
         let model = self.model(&write.db);
@@ -215,11 +234,15 @@ impl Session {
             (Some((_, old)), Some(new)) if may_defer => self.defer(&place, write, operators, old, new)?,
             _ => None,
         };
+        let document = match body {
+            Some(body) => Some(OwnDocument { body, position: self.position_of_save(&place, id.as_str())? }),
+            None => None,
+        };
         let is_update = !model.is_json() && matches!(write.action, Action::Rewrite(_) | Action::Update { .. });
         self.work.lock().write(
             &place,
             id.as_str(),
-            body,
+            document,
             WriteKind { model, is_update, deferred },
             self.state.feature_level(),
         )?;

@@ -9,22 +9,23 @@ use std::sync::Arc;
 use bytes::Bytes;
 use parking_lot::Mutex;
 
-use super::entries::Entries;
+use super::entries::{Entries, EntryOrder};
 use super::reads::{Read, Recorder};
 use super::recorded_scan::RecordedScan;
 use super::session::{Session, failed};
 use super::work::Work;
-use super::writes::{Documents, Place, keys};
+use super::writes::{Documents, Place};
 use crate::document::index_contents::Contents;
 use crate::document::options::CollectionOptions;
 use crate::document::path_set::PathSet;
+use crate::document::sort::NaturalOrder;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::feature;
 use crate::query::observer::Observable;
 use crate::query::source::{Entry, Found, Index, Items, Source};
 use crate::query::{Database, Held, Pinned};
-use crate::state::InsertionOrder;
+use crate::state::InsertPosition;
 use crate::storage::Order;
 use crate::sys::random::to_hex;
 
@@ -72,7 +73,7 @@ pub(super) struct Within {
     /// The number of the transaction's writes that `own` reflects.
     write_count: usize,
     /// The entries of `own` by index, once the transaction has written more.
-    earlier_entries: Arc<Mutex<HashMap<u64, Arc<Entries>>>>,
+    earlier_entries: Arc<Mutex<HashMap<Option<u64>, Arc<Entries>>>>,
     indexes: Arc<[Index]>,
     pub feature_level: u64,
     /// Whether the examined documents and ranges are recorded. Otherwise an observer records the scan.
@@ -92,7 +93,7 @@ impl Noting {
     }
 
     fn note(&self, read: Read) -> Result<()> {
-        self.record(|reads| reads.read(read))
+        self.record(|reads| reads.read_in_scan(read))
     }
 
     fn document(&self, id: &str, rev: u64) -> Result<()> {
@@ -123,21 +124,21 @@ impl Within {
         Box::new(RecordedScan::new(items, &self.noting.work, move |last| noting.note(range(last)).unwrap_or_default()))
     }
 
-    fn own_entries(&self, index: &Index) -> Result<Arc<Entries>> {
+    fn own_entries(&self, order: EntryOrder<'_>) -> Result<Arc<Entries>> {
         let mut work = self.noting.work.lock();
         if work.writes.count() == self.write_count {
-            return work.own_entries(&self.noting.place, index);
+            return work.own_entries(&self.noting.place, order);
         }
 
         let mut earlier = self.earlier_entries.lock();
-        if let Some(entries) = earlier.get(&index.id) {
+        if let Some(entries) = earlier.get(&order.index_id()) {
             return Ok(Arc::clone(entries));
         }
         let mut entries = Entries::new(work.memory.sibling());
-        for (id, body) in self.own.iter() {
-            entries.add(id, keys(index, body.as_ref()), 0)?;
+        for (id, document) in self.own.iter() {
+            document.iter().try_for_each(|document| entries.add(order, id, document, 0))?;
         }
-        Ok(Arc::clone(earlier.entry(index.id).or_insert(Arc::new(entries))))
+        Ok(Arc::clone(earlier.entry(order.index_id()).or_insert(Arc::new(entries))))
     }
 }
 
@@ -154,10 +155,37 @@ impl Source for Within {
         self.stored.options()
     }
 
-    /// A transaction does not write to a capped collection, and any write of others may change its order.
-    fn insertion_order(&self) -> Option<InsertionOrder> {
-        // If the read set has no room for the range, the commit fails.
-        self.stored.insertion_order().inspect(|_| self.noting.note(Read::COLLECTION).unwrap_or_default())
+    fn natural_order(&self) -> NaturalOrder {
+        self.stored.natural_order()
+    }
+
+    fn position(&self, id: &str) -> Result<Option<InsertPosition>> {
+        if let Some(own) = self.own.get(id) {
+            return Ok(own.as_ref().and_then(|document| document.position));
+        }
+
+        if self.is_recorded {
+            // The revision of the document covers its position.
+            self.document(id)?;
+        }
+        self.stored.position(id)
+    }
+
+    fn by_position(&self, start: Option<InsertPosition>, order: Order) -> Items<Entry> {
+        let entries = match self.own_entries(EntryOrder::Insertion) {
+            Ok(entries) => entries,
+            Err(error) => return Box::new(std::iter::once(Err(error))),
+        };
+        let own = walk_entries(entries, Entry::default(), None, order).skip_while(move |entry| match order {
+            Order::Ascending => entry.position < start,
+            Order::Descending => start.is_some() && entry.position > start,
+        });
+
+        // A read set has no ranges of positions.
+        let stored = self.recorded(self.stored.by_position(start, order), |_| Read::COLLECTION);
+        let hidden = Arc::clone(&self.own);
+        let stored = stored.filter(move |entry| !entry.as_ref().is_ok_and(|entry| hidden.contains_key(&entry.id)));
+        merged(stored, own, order, |a, b| a < b)
     }
 
     fn unrecorded(&self) -> Option<Arc<dyn Source>> {
@@ -199,13 +227,16 @@ impl Source for Within {
     }
 
     fn document(&self, id: &str) -> Result<Option<Bytes>> {
-        if !self.is_recorded {
-            return self.own.get(id).map_or_else(|| self.stored.document(id), |own| Ok(own.clone()));
-        }
         if let Some(own) = self.own.get(id) {
-            self.noting.record(|reads| reads.observe_own(id, &PathSet::All));
-            return Ok(own.clone());
+            if self.is_recorded {
+                self.noting.record(|reads| reads.observe_own(id, &PathSet::All));
+            }
+            return Ok(own.as_ref().map(|document| document.body.clone()));
         }
+        if !self.is_recorded {
+            return self.stored.document(id);
+        }
+
         let found = self.stored.view().document_with_rev(id).map_err(failed)?;
         self.noting.document(id, found.as_ref().map_or(0, |(rev, _)| *rev))?;
         Ok(found.map(|(_, body)| body))
@@ -216,7 +247,7 @@ impl Source for Within {
         let documents = Arc::clone(&self.own);
         let own = walk(range.clone(), order, move |bounds| {
             let saved = documents.range::<String, _>(bounds);
-            let saved = saved.filter_map(|(id, body)| Some((id.clone(), body.clone()?)));
+            let saved = saved.filter_map(|(id, document)| Some((id.clone(), document.as_ref()?.body.clone())));
             first(saved, order)
         });
         let own = own.map(|(id, body)| Found { id, body });
@@ -232,20 +263,17 @@ impl Source for Within {
         let stored = self.recorded(self.stored.documents(from, to, order), read);
         let hidden = Arc::clone(&self.own);
         let stored = stored.filter(move |found| !found.as_ref().is_ok_and(|found| hidden.contains_key(&found.id)));
-        merged(stored, own, order, |found| (Bytes::new(), found.id.clone()))
+        merged(stored, own, order, |a, b| a.id < b.id)
     }
 
     fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
         let known = self.indexes.iter().find(|known| known.id == index);
-        let entries = match known.map(|index| self.own_entries(index)).transpose() {
+        let entries = match known.map(|index| self.own_entries(EntryOrder::Index(index))).transpose() {
             Ok(entries) => entries.unwrap_or_default(),
             Err(error) => return Box::new(std::iter::once(Err(error))),
         };
-        let at = |key: &[u8]| (Bytes::copy_from_slice(key), String::new());
-        let own = walk((at(from), to.map(at)), order, move |bounds| {
-            first(entries.set.range::<(Bytes, String), _>(bounds), order).map(|entry| (entry.clone(), ()))
-        });
-        let own = own.map(|((key, id), ())| Entry { key, id });
+        let at = |key: &[u8]| Entry { key: Bytes::copy_from_slice(key), ..Entry::default() };
+        let own = walk_entries(entries, at(from), to.map(at), order);
         let (from_key, to_key) = (from.to_vec(), to.map(<[u8]>::to_vec));
         let read = move |last: Option<&Entry>| {
             let (mut from, mut to) = (&from_key[..], to_key.as_deref());
@@ -274,8 +302,15 @@ impl Source for Within {
             };
             entry.and_then(look).transpose()
         });
-        merged(stored, own, order, |entry| (entry.key.clone(), entry.id.clone()))
+        merged(stored, own, order, |a, b| a < b)
     }
+}
+
+fn walk_entries(entries: Arc<Entries>, from: Entry, to: Option<Entry>, order: Order) -> impl Iterator<Item = Entry> {
+    let pairs = walk((from, to), order, move |bounds| {
+        first(entries.set.range::<Entry, _>(bounds), order).map(|entry| (entry.clone(), ()))
+    });
+    pairs.map(|(entry, ())| entry)
 }
 
 /// Iterates over the keys from `from` on and before `to` without borrowing their map: `next` returns the first item, in
@@ -325,16 +360,16 @@ fn merged<T: Send + 'static>(
     stored: impl Iterator<Item = Result<T>> + Send + 'static,
     own: impl Iterator<Item = T> + Send + 'static,
     order: Order,
-    place: fn(&T) -> (Bytes, String),
+    is_less: fn(&T, &T) -> bool,
 ) -> Items<T> {
-    Box::new(Merged { stored: stored.peekable(), own: own.peekable(), order, place })
+    Box::new(Merged { stored: stored.peekable(), own: own.peekable(), order, is_less })
 }
 
 struct Merged<T, S: Iterator<Item = Result<T>>, O: Iterator<Item = T>> {
     stored: Peekable<S>,
     own: Peekable<O>,
     order: Order,
-    place: fn(&T) -> (Bytes, String),
+    is_less: fn(&T, &T) -> bool,
 }
 
 impl<T, S: Iterator<Item = Result<T>>, O: Iterator<Item = T>> Iterator for Merged<T, S, O> {
@@ -345,10 +380,7 @@ impl<T, S: Iterator<Item = Result<T>>, O: Iterator<Item = T>> Iterator for Merge
         let own_first = match self.stored.peek() {
             None => true,
             Some(Err(_)) => false,
-            Some(Ok(stored)) => {
-                let is_before = (self.place)(own) < (self.place)(stored);
-                is_before == (self.order == Order::Ascending)
-            }
+            Some(Ok(stored)) => (self.is_less)(own, stored) == (self.order == Order::Ascending),
         };
         if own_first { self.own.next().map(Ok) } else { self.stored.next() }
     }

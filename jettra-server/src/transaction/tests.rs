@@ -223,6 +223,30 @@ fn what_is_read_counts_once_and_by_its_bytes_too() {
 }
 
 #[test]
+fn a_scan_beyond_the_read_limit_depends_on_its_whole_collection() {
+    let runtime = runtime();
+    let transactions = Transactions::default();
+    let mut log = Log::new();
+
+    for is_changed in [false, true] {
+        let transaction = transactions.begin(log.state.clone(), None, 1, 0).unwrap();
+        let session = runtime.block_on(transaction.enter()).session();
+        let source = session.database(place().0, ValueModel::Json).source("accounts");
+        for n in 0..READS + 10 {
+            source.document(&n.to_string()).unwrap();
+        }
+        session.write(&[save("f", 1, 1)]).unwrap();
+        drop(session);
+
+        if is_changed {
+            log.apply(&Command::new(Op::Write(save("7", 1, 1)))).result.unwrap();
+        }
+        let Commit::Write(command) = runtime.block_on(transaction.commit()).unwrap() else { panic!("it has written") };
+        assert_eq!(log.apply(&command).result.is_err(), is_changed);
+    }
+}
+
+#[test]
 fn what_was_ended_elsewhere_is_not_committed_by_what_comes_late() {
     let (runtime, mut log, transactions) = (runtime(), Log::new(), Transactions::default());
     for comes_late in [true, false] {
@@ -298,6 +322,8 @@ async fn index_entries_and_writes_stop_at_the_memory_limit_and_free_their_memory
 
     drop(others);
     assert_eq!(count_entries().unwrap(), 103);
-    let too_many = entries::Entries::default().add("a", vec![vec![0]], memory::MAX_BYTES).unwrap_err();
+    let document = writes::OwnDocument { body: Bytes::new(), position: None };
+    let too_many =
+        entries::Entries::default().add(entries::EntryOrder::Insertion, "a", &document, memory::MAX_BYTES).unwrap_err();
     assert_eq!(too_many.code(), jettra_client::wire::ErrorCode::TooLarge);
 }

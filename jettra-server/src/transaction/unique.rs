@@ -1,11 +1,12 @@
 //! Checks unique indexes against the snapshot and the writes of a transaction. The commit checks them again.
 
+use super::entries::EntryOrder;
 use super::session::Session;
 use super::writes::Place;
 use crate::document::duplicate_key::unique_violation;
 use crate::error::Result;
 use crate::query::Pinned;
-use crate::query::source::{Index, Source};
+use crate::query::source::{Entry, Index, Source};
 use crate::state::Write;
 use crate::storage::Order;
 
@@ -40,11 +41,10 @@ impl Session {
         key: &[u8],
         id: &str,
     ) -> Result<Option<String>> {
-        let own = self.work.lock().own_entries(place, index)?;
-        let start = (bytes::Bytes::copy_from_slice(key), String::new());
-        if let Some((_, other)) = own.set.range(start..).take_while(|entry| entry.0 == key).find(|entry| entry.1 != id)
-        {
-            return Ok(Some(other.clone()));
+        let own = self.work.lock().own_entries(place, EntryOrder::Index(index))?;
+        let start = Entry { key: bytes::Bytes::copy_from_slice(key), ..Entry::default() };
+        if let Some(other) = own.set.range(start..).take_while(|entry| entry.key == key).find(|entry| entry.id != id) {
+            return Ok(Some(other.id.clone()));
         }
         let end = crate::storage::keys::after_prefix(key);
         for entry in stored.entries(index.id, key, end.as_deref(), Order::Ascending) {

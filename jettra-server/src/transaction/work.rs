@@ -5,14 +5,13 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 
-use super::entries::Entries;
+use super::entries::{Entries, EntryOrder};
 use super::memory::Charge;
 use super::reads::{ReadSet, Recorder};
-use super::writes::{Place, WriteKind, Writes};
+use super::writes::{OwnDocument, Place, WriteKind, Writes};
 use crate::document::ValueModel;
 use crate::document::path_set::PathSet;
 use crate::error::{Error, Result};
-use crate::query::source::Index;
 use crate::state::{By, Command, Op, RequestKey, WriteResult};
 use crate::{feature, limits};
 
@@ -116,15 +115,22 @@ impl Work {
         self.measure();
     }
 
-    /// The entries of its own documents in an index.
-    pub fn own_entries(&mut self, place: &Place, index: &Index) -> Result<Arc<Entries>> {
-        self.writes.entries(place, index, &self.memory)
+    /// The entries of its own documents.
+    pub fn own_entries(&mut self, place: &Place, order: EntryOrder<'_>) -> Result<Arc<Entries>> {
+        self.writes.entries(place, order, &self.memory)
     }
 
     /// Writes a document, or deletes it.
-    pub fn write(&mut self, place: &Place, id: &str, body: Option<Bytes>, kind: WriteKind, level: u64) -> Result<()> {
+    pub fn write(
+        &mut self,
+        place: &Place,
+        id: &str,
+        document: Option<OwnDocument>,
+        kind: WriteKind,
+        level: u64,
+    ) -> Result<()> {
         self.check_open()?;
-        let bytes = self.writes.bytes() + id.len() + body.as_ref().map_or(0, Bytes::len);
+        let bytes = self.writes.bytes() + id.len() + document.as_ref().map_or(0, |document| document.body.len());
         let limit = if kind.model.is_json() || level < feature::BSON_SIZES { WRITE_BYTES } else { BSON_WRITE_BYTES };
         if self.writes.count() >= WRITES || bytes > limit {
             let message = format!(
@@ -137,8 +143,9 @@ impl Work {
         self.memory.check_growth(bytes - self.writes.bytes())?;
 
         // Not a part of a request's body: that would keep all of it.
-        let body = body.map(|body| Bytes::copy_from_slice(&body));
-        self.writes.push(place, id, body, kind, &self.memory);
+        let document =
+            document.map(|document| OwnDocument { body: Bytes::copy_from_slice(&document.body), ..document });
+        self.writes.push(place, id, document, kind, &self.memory);
         self.measure();
         Ok(())
     }

@@ -8,20 +8,28 @@ use std::sync::{Arc, Weak};
 
 use bytes::Bytes;
 
-use super::entries::Entries;
+use super::entries::{Entries, EntryOrder};
 use super::memory::Charge;
 use crate::document::multikey::Multikey;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::Result;
 use crate::feature;
 use crate::query::source::Index;
-use crate::state::{Action, DeferredUpdate, Write};
+use crate::state::{Action, DeferredUpdate, InsertPosition, Write};
 
 /// A collection.
 pub(super) type Place = (DatabaseName, CollectionName);
 
 /// The documents that a transaction wrote to one collection, by id; `None` is a deletion.
-pub(super) type Documents = BTreeMap<String, Option<Bytes>>;
+pub(super) type Documents = BTreeMap<String, Option<OwnDocument>>;
+
+/// An uncommitted version of a document.
+#[derive(Debug, Clone)]
+pub(super) struct OwnDocument {
+    pub body: Bytes,
+    /// Set if the collection keeps insertion order.
+    pub position: Option<InsertPosition>,
+}
 
 /// The approximate memory of an entry of [`Documents`], without its body.
 const DOCUMENT_BYTES: usize = 160;
@@ -35,7 +43,8 @@ pub(super) struct Writes {
     bytes: usize,
     /// Per index: the log position up to which writes were examined, and the arrays so far.
     multikey: HashMap<u64, (usize, Multikey)>,
-    entries: HashMap<u64, IndexEntries>,
+    /// By collection and [`EntryOrder::index_id`].
+    entries: HashMap<(Place, Option<u64>), IndexEntries>,
     /// Earlier versions of `documents` that cursors still read.
     copies: Vec<(Weak<Documents>, Charge)>,
     /// Per collection: the log position up to which writes were counted, and the change in the number of documents.
@@ -46,9 +55,9 @@ pub(super) struct Writes {
 struct Logged {
     place: Place,
     id: String,
-    body: Option<Bytes>,
+    document: Option<OwnDocument>,
     /// The transaction's previous write of this document, if any.
-    previous: Option<Option<Bytes>>,
+    previous: Option<Option<OwnDocument>>,
     kind: WriteKind,
 }
 
@@ -70,7 +79,7 @@ struct IndexEntries {
 
 impl Logged {
     fn bytes(&self) -> usize {
-        self.id.len() + self.body.as_ref().map_or(0, Bytes::len)
+        self.id.len() + self.document.as_ref().map_or(0, |document| document.body.len())
     }
 }
 
@@ -78,11 +87,6 @@ impl Logged {
 fn since<'a>(log: &'a [Logged], place: &'a Place, position: &mut usize) -> impl Iterator<Item = &'a Logged> + use<'a> {
     let from = std::mem::replace(position, log.len());
     log[from..].iter().filter(move |write| write.place == *place)
-}
-
-/// A document that the index rejects has no keys; the commit fails for it.
-pub(super) fn keys(index: &Index, body: Option<&Bytes>) -> Vec<Vec<u8>> {
-    body.and_then(|body| index.definition.keys_of(body).ok()).unwrap_or_default()
 }
 
 impl Writes {
@@ -101,8 +105,8 @@ impl Writes {
         self.entries.clear();
     }
 
-    /// Saves a document, or deletes it if `body` is `None`.
-    pub fn push(&mut self, place: &Place, id: &str, body: Option<Bytes>, kind: WriteKind, memory: &Charge) {
+    /// Saves a document, or deletes it if `document` is `None`.
+    pub fn push(&mut self, place: &Place, id: &str, document: Option<OwnDocument>, kind: WriteKind, memory: &Charge) {
         let documents = self.documents.entry(place.clone()).or_default();
         if Arc::strong_count(documents) > 1 {
             let mut charge = memory.sibling();
@@ -111,8 +115,8 @@ impl Writes {
             self.copies.push((Arc::downgrade(documents), charge));
         }
 
-        let previous = Arc::make_mut(documents).insert(id.to_owned(), body.clone());
-        let write = Logged { place: place.clone(), id: id.to_owned(), body, previous, kind };
+        let previous = Arc::make_mut(documents).insert(id.to_owned(), document.clone());
+        let write = Logged { place: place.clone(), id: id.to_owned(), document, previous, kind };
         self.bytes += write.bytes();
         self.log.push(write);
     }
@@ -134,7 +138,12 @@ impl Writes {
 
     /// The last write of a document, if any; the inner `None` is a deletion.
     pub fn document(&self, place: &Place, id: &str) -> Option<Option<Bytes>> {
-        self.documents.get(place)?.get(id).cloned()
+        Some(self.documents.get(place)?.get(id)?.as_ref().map(|document| document.body.clone()))
+    }
+
+    /// The position that the last write of a document gave it, unless that was a deletion.
+    pub fn position(&self, place: &Place, id: &str) -> Option<InsertPosition> {
+        self.documents.get(place)?.get(id)?.as_ref()?.position
     }
 
     /// The documents written so far. Later writes do not change the result.
@@ -145,32 +154,37 @@ impl Writes {
     /// The arrays in `index`, including those of the written documents.
     pub fn multikey(&mut self, place: &Place, index: &Index) -> Multikey {
         let (position, multikey) = self.multikey.entry(index.id).or_insert_with(|| (0, index.multikey.clone()));
-        for body in since(&self.log, place, position).filter_map(|write| write.body.as_ref()) {
+        for document in since(&self.log, place, position).filter_map(|write| write.document.as_ref()) {
             // Assuming several keys is safe, and saves computing them.
-            let count = if multikey.is_set() { 2 } else { keys(index, Some(body)).len() };
-            multikey.record(&index.definition, body, count, feature::LEVEL, 0);
+            let count = if multikey.is_set() { 2 } else { EntryOrder::Index(index).keys(document).len() };
+            multikey.record(&index.definition, &document.body, count, feature::LEVEL, 0);
         }
         multikey.clone()
     }
 
-    /// The entries of the written documents in `index`.
-    pub fn entries(&mut self, place: &Place, index: &Index, memory: &Charge) -> Result<Arc<Entries>> {
+    /// The entries of the written documents.
+    pub fn entries(&mut self, place: &Place, order: EntryOrder<'_>, memory: &Charge) -> Result<Arc<Entries>> {
+        let key = (place.clone(), order.index_id());
         // They are taken out of the map, so that an error frees them.
         let empty = || IndexEntries { position: 0, entries: Arc::new(Entries::new(memory.sibling())) };
-        let IndexEntries { mut position, mut entries } = self.entries.remove(&index.id).unwrap_or_else(empty);
+        let IndexEntries { mut position, mut entries } = self.entries.remove(&key).unwrap_or_else(empty);
 
         let mut writes = since(&self.log, place, &mut position).peekable();
         if writes.peek().is_some() {
             let other_bytes = self.entries.values().map(|other| other.entries.bytes()).sum();
             let mut changed = Arc::try_unwrap(entries).or_else(|shared| shared.try_clone())?;
             for write in writes {
-                changed.remove(&write.id, keys(index, write.previous.as_ref().and_then(Option::as_ref)));
-                changed.add(&write.id, keys(index, write.body.as_ref()), other_bytes)?;
+                if let Some(Some(previous)) = &write.previous {
+                    changed.remove(order, &write.id, previous);
+                }
+                if let Some(document) = &write.document {
+                    changed.add(order, &write.id, document, other_bytes)?;
+                }
             }
             entries = Arc::new(changed);
         }
 
-        self.entries.insert(index.id, IndexEntries { position, entries: Arc::clone(&entries) });
+        self.entries.insert(key, IndexEntries { position, entries: Arc::clone(&entries) });
         Ok(entries)
     }
 
@@ -179,7 +193,7 @@ impl Writes {
         let (position, change) = self.counts.entry(place.clone()).or_default();
         for write in since(&self.log, place, position) {
             let existed = write.previous.as_ref().map_or_else(|| is_stored(&write.id), Option::is_some);
-            *change += i64::from(write.body.is_some()) - i64::from(existed);
+            *change += i64::from(write.document.is_some()) - i64::from(existed);
         }
         *change
     }
@@ -189,20 +203,31 @@ impl Writes {
         self.log.iter().map(|write| (&write.place, write.id.as_str(), write.kind.deferred.is_some()))
     }
 
-    /// The writes to commit, in order. Those of one document are combined at the position of the last, unless the change
-    /// feed reports each. `allows_merge` selects the documents that are committed as deferred updates.
+    /// The writes to commit, in order. Those of one document are combined, unless the change feed reports each.
+    /// `allows_merge` selects the documents that are committed as deferred updates.
     pub fn to_commit(&self, feature_level: u64, allows_merge: impl Fn(&Place, &str) -> bool) -> Vec<Write> {
-        let mut by_document: HashMap<_, Vec<&Logged>> = HashMap::new();
-        self.log.iter().for_each(|write| by_document.entry((&write.place, &write.id)).or_default().push(write));
-
-        let mut writes = Vec::new();
-        for write in self.log.iter().rev() {
+        let mut groups: HashMap<_, Vec<usize>> = HashMap::new();
+        for (n, write) in self.log.iter().enumerate() {
             let is_reported = !write.kind.model.is_json() && feature_level >= feature::BSON_EVENTS;
-            let parts = if is_reported { Some(vec![write]) } else { by_document.remove(&(&write.place, &write.id)) };
-            writes.extend(parts.and_then(|parts| combined(&parts, allows_merge(&write.place, &write.id))));
+            groups.entry((&write.place, &write.id, is_reported.then_some(n))).or_default().push(n);
         }
-        writes.reverse();
-        writes
+
+        let mut writes = BTreeMap::new();
+        for ((place, id, _), numbers) in groups {
+            let parts: Vec<&Logged> = numbers.iter().map(|n| &self.log[*n]).collect();
+            let mut slot = parts.len() - 1;
+
+            // In insertion order, a document takes its position from its first write after any deletion.
+            if parts[slot].document.as_ref().is_some_and(|document| document.position.is_some()) {
+                slot = 0;
+                if let Some(deletion) = parts.iter().rposition(|part| part.document.is_none()) {
+                    writes.insert(numbers[deletion], combined(&parts[..=deletion], false));
+                    slot = deletion + 1;
+                }
+            }
+            writes.insert(numbers[slot], combined(&parts, allows_merge(place, id)));
+        }
+        writes.into_values().flatten().collect()
     }
 }
 
@@ -212,7 +237,7 @@ fn combined(parts: &[&Logged], is_deferred: bool) -> Option<Write> {
     // It was an id when it was written.
     let id = DocumentId::parse(&last.id).ok()?;
 
-    let action = match last.body.clone() {
+    let action = match last.document.as_ref().map(|document| document.body.clone()) {
         _ if is_deferred => {
             debug_assert!(parts.iter().all(|part| part.kind.deferred.is_some()));
             Action::Edit { id, updates: parts.iter().filter_map(|part| part.kind.deferred.clone()).collect() }

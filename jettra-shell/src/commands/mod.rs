@@ -59,6 +59,7 @@ pub const TABLE: &[Command] = &[
     schema::create_db::COMMAND,
     schema::create_col::COMMAND,
     schema::alter_col::COMMAND,
+    schema::natural_order::COMMAND,
     schema::show_options::COMMAND,
     schema::rename_db::COMMAND,
     schema::rename_col::COMMAND,

@@ -12,6 +12,7 @@ mod dates;
 mod documents;
 mod import_export;
 mod indexes;
+mod insertion_order;
 mod language;
 mod leases;
 mod lookups;

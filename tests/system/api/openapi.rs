@@ -198,6 +198,7 @@ async fn every_operation_responds_as_documented() {
         node,
         "createDatabase listDatabases renameDatabase dropDatabase createCollection renameCollection listCollections
          createCollectionWithOptions alterCollection listCollectionOptions tailCollection
+         setDatabaseOptions getDatabaseOptions
          dropCollection checkRules checkLiveness checkReadiness getPrometheusMetrics getHostMetrics getConfig getOpenApi
          getWebUi getWebUiFile getCluster diagnoseCluster listClusterEvents streamCluster getClusterSettings
          updateClusterSettings getFederatedNodes getFederatedStatus getFederatedLeader federatedNodeLeader

@@ -66,6 +66,29 @@ async fn index_types_and_collection_options_are_refused_below_feature_level_9() 
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn insertion_order_is_rejected_below_feature_level_10() {
+    let root = tempfile::tempdir().unwrap();
+    let node = node_at_level(root.path(), 9).await;
+    node.post("/api/cols/options?db=new&col=by_id", json!({ "insertionOrder": false })).await.ok();
+
+    let requests = async || {
+        [
+            node.post("/api/cols/options?db=new&col=c", json!({ "insertionOrder": true })).await,
+            node.put("/api/dbs/options?db=new", json!({ "insertionOrder": true })).await,
+            node.put("/api/cluster/settings", json!({ "insertionOrder": 1 })).await,
+        ]
+    };
+    for response in requests().await {
+        assert!(response.body.contains("feature level 10"), "{}", response.body);
+    }
+
+    node.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
+    for response in requests().await {
+        response.ok();
+    }
+}
+
 /// Stores rules, and a note among them, as a release did that enforced none.
 async fn store_unenforced_rules(node: &Node) {
     for (col, documents) in [

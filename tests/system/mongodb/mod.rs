@@ -33,6 +33,7 @@ mod cursors;
 mod explain;
 mod framing;
 mod idle_streams;
+mod insertion_order;
 mod large_jobs;
 mod late_copies;
 mod leases;

@@ -20,7 +20,7 @@ fn ignore_case() -> Document {
     doc! { "locale": "en", "strength": 2 }
 }
 
-async fn create_databases(node: &Node) {
+pub(super) async fn create_databases(node: &Node) {
     for model in DATABASES {
         node.post("/api/dbs", json!({ "name": model, "model": model })).await.ok();
     }
@@ -30,7 +30,7 @@ async fn log_index(node: &Node) -> u64 {
     node.get("/api/dbs").await.number("x-jettra-index")
 }
 
-async fn write(connection: &mut Connection, db: &str, command: Document) -> Document {
+pub(super) async fn write(connection: &mut Connection, db: &str, command: Document) -> Document {
     let reply = connection.run(db, command).await.ok();
     assert!(!reply.contains_key("writeErrors"), "{reply}");
     reply
@@ -52,7 +52,7 @@ async fn enlarge(connection: &mut Connection, db: &str, col: &str) {
 }
 
 /// Runs a command on each of [`CLIENTS`] connections. Each must succeed with one log entry.
-async fn contend(node: &Node, db: &str, command: impl Fn(i32) -> Document) -> Vec<Document> {
+pub(super) async fn contend(node: &Node, db: &str, command: impl Fn(i32) -> Document) -> Vec<Document> {
     let before = log_index(node).await;
     let client = async |n: i32| write(&mut connect(node).await, db, command(n)).await;
     let replies = join_all((0..CLIENTS).map(client)).await;

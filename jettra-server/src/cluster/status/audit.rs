@@ -97,6 +97,7 @@ fn audited_action(op: &Op) -> Option<AuditedAction> {
             ("purge_history", [db, col].map(|name| name.as_deref().unwrap_or("*")).join("/"))
         }
         Op::CreateDatabase { name, .. } => ("create_db", name.to_string()),
+        Op::AlterDatabase { name, .. } => ("alter_db", name.to_string()),
         Op::DeleteDatabase { name } => ("delete_db", name.to_string()),
         Op::RenameDatabase { from, to, .. } => ("rename_db", format!("{from} to {to}")),
         Op::CreateCollection { db, name } => ("create_collection", col(db, name)),

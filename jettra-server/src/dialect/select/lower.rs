@@ -38,7 +38,7 @@ impl Select {
         }
         if !select.order.is_empty() {
             // Ties have the same order with and without an index.
-            scan.sort = scan.sort.ignoring_insertion();
+            scan.sort = scan.sort.like_ties();
         }
         let is_scalar = |path: &Path| executor.collections.is_scalar(&scan.collection, path);
         let is_filtered = select.sources.len() == 1

@@ -13,18 +13,20 @@ use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
 use crate::http::request::required;
 use crate::http::request_bodies::{
-    CreateCollectionRequest, CreateDatabaseRequest, RenameCollectionRequest, RenameDatabaseRequest,
+    CreateCollectionRequest, CreateDatabaseRequest, DatabaseOptions, RenameCollectionRequest, RenameDatabaseRequest,
 };
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, DROP_DATABASE, READ};
-use crate::service::{catalog, options};
+use crate::service::{catalog, database_options, options};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/dbs", Access::Role(READ), Read, [], list),
     route!(POST "/api/dbs", Access::Role(CREATE_DATABASE), Write, [], create, BodyKind::lenient::<CreateDatabaseRequest>()),
     route!(DELETE "/api/dbs", Access::Role(DROP_DATABASE), Write, ["name"], delete),
     route!(POST "/api/dbs/rename", Access::Role(ADMINISTER), Write, [], rename, BodyKind::lenient::<RenameDatabaseRequest>()),
+    route!(GET "/api/dbs/options", Access::Role(READ), Read, ["db"], get_options),
+    route!(PUT "/api/dbs/options", Access::Role(CHANGE_SCHEMA), Write, ["db"], set_options, BodyKind::strict::<DatabaseOptions>()),
     route!(GET "/api/dbs/{db}/cols", Access::Role(READ), Read, [], collections),
     route!(POST "/api/cols" of "database", Access::Role(CHANGE_SCHEMA), Write, [], create_collection, BodyKind::lenient::<CreateCollectionRequest>()),
     route!(DELETE "/api/cols", Access::Role(CHANGE_SCHEMA), Write, ["database", "collection"], delete_collection),
@@ -74,6 +76,19 @@ async fn rename(app: &Arc<App>, request: &Request) -> Result<Response> {
     let to = DatabaseName::parse(&required(body.new_name, "newName")?)?;
     let index = catalog::rename_database(&app.service, &request.context, from, to).await?;
     Ok(Response::status_only("renamed")?.index(index))
+}
+
+async fn get_options(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let db = request.query.database()?;
+    let (insertion_order, index) = database_options::insertion_order(&app.service, &request.context, &db).await?;
+    Ok(Response::json(&DatabaseOptions { insertion_order })?.index(index))
+}
+
+async fn set_options(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let db = request.query.database()?;
+    let body: DatabaseOptions = request.json()?;
+    let index = database_options::set_insertion_order(&app.service, &request.context, db, body.insertion_order).await?;
+    Ok(Response::status_only("altered")?.index(index))
 }
 
 async fn create_collection(app: &Arc<App>, request: &Request) -> Result<Response> {

@@ -15,7 +15,7 @@ use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, recast, unsupported};
 use crate::mongo::fields::missing;
 use crate::mongo::request::{Reply, Request};
-use crate::service::{Namespace, access, catalog, options};
+use crate::service::{Namespace, access, catalog, database_options, options};
 
 fn done(index: u64) -> Reply {
     Reply { index, ..Reply::empty() }
@@ -32,6 +32,14 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     }
     let json = selected(request, NAMES, request.ensure_database(&db).await?)?;
     options::create(request.service, &request.context, (db, name), &json).await.map(done)
+}
+
+pub async fn set_default_insertion_order(request: &Request<'_>) -> Result<Reply> {
+    let db = request.database()?;
+    let is_on = request.fields.flag("setDefaultInsertionOrder")?;
+
+    request.ensure_database(&db).await?;
+    database_options::set_insertion_order(request.service, &request.context, db, is_on).await.map(done)
 }
 
 /// Some fields of the command as a JSON object.

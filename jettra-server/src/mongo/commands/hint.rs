@@ -129,6 +129,8 @@ impl Hint {
         // A command has one collation, so the query's also applies to the order.
         if let Some((order, _)) = self.order.filter(|_| !modification.is_many) {
             modification.sort = order;
+        } else if self.is_by_id {
+            modification.sort = modification.sort.clone().ignoring_insertion();
         }
     }
 }

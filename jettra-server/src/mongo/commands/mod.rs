@@ -91,12 +91,14 @@ commands! {
     "endSessions", Public, transactions::end_sessions, [], "Aborts the open transactions of the sessions";
     "create", Other, catalog::create,
         ["capped", "size", "max", "validator", "validationLevel", "validationAction", "viewOn", "pipeline", "collation",
-         "changeStreamPreAndPostImages", "idIndex", "autoIndexId"], "";
+         "changeStreamPreAndPostImages", "idIndex", "autoIndexId", "insertionOrder"], "";
+    "setDefaultInsertionOrder", Other, catalog::set_default_insertion_order, [],
+        "Only in JettraDB. `true`, `false` or `null` sets the [default](collections.md#insertion-order) of the database";
     "collMod", Other, catalog::alter,
         ["cappedSize", "cappedMax", "validator", "validationLevel", "validationAction", "viewOn", "pipeline",
          "changeStreamPreAndPostImages", "index"], "`index` changes `expireAfterSeconds` or `hidden`";
     "convertToCapped", Other, catalog::convert_to_capped, ["size"],
-        "Keeps the indexes and the documents with the greatest ids. Fails if the collection is written to meanwhile";
+        "Keeps the indexes and the last documents. Fails if the collection is written to meanwhile";
     "drop", Other, catalog::drop_collection, [], "";
     "renameCollection", Other, catalog::rename, ["to", "dropTarget"], "Within one database";
     "dropDatabase", Other, catalog::drop_database, [], "";

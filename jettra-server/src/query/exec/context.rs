@@ -66,8 +66,11 @@ impl<F: Fn(&str) -> Result<Arc<dyn Source>> + Send + Sync> Collections for Sourc
     }
 
     fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access> {
-        let scan = Scan { sort: sort.clone(), goal: Some(1), ..Scan::new(collection, filter.clone()) };
-        let paths = Planner::new(&*(self.0)(collection)?, &scan).candidates();
+        let source = (self.0)(collection)?;
+        let mut scan = Scan { sort: sort.clone(), goal: Some(1), ..Scan::new(collection, filter.clone()) };
+        scan.sort.resolve(source.natural_order());
+
+        let paths = Planner::new(&*source, &scan).candidates();
         Ok(Access {
             is_narrowed: paths.iter().any(|path| path.is_narrowed()),
             is_ordered: paths.iter().any(|path| path.is_ordered()),

@@ -25,6 +25,7 @@ pub const ALL_IDS: IdRange = (Bound::Unbounded, Bound::Unbounded);
 #[derive(Debug, Clone)]
 pub enum Access {
     /// The documents themselves. `order` is the direction in which they have the order of the query, if they do.
+    /// For a query in insertion order, an ordered path over all ids reads them by position.
     Documents {
         ids: Arc<[IdRange]>,
         order: Option<Order>,
@@ -85,6 +86,7 @@ pub enum Ties {
     InOrder,
     /// The run is read in the other direction.
     Reversed,
+    /// The run is sorted by the tiebreaker.
     SortIds(Order),
     SortDocuments,
 }
@@ -101,7 +103,15 @@ pub enum Sortedness {
 impl Access {
     /// A scan of the whole collection.
     pub fn all(sort: &Sort) -> Access {
-        Access::Documents { ids: [ALL_IDS].into(), order: id_order(sort) }
+        Access::Documents { ids: [ALL_IDS].into(), order: tiebreaker_order(sort) }
+    }
+
+    /// The direction in which it reads the whole collection by position, if it does.
+    pub fn natural_direction(&self, sort: &Sort) -> Option<Order> {
+        match self {
+            Access::Documents { order, .. } if sort.uses_insertion && !self.is_narrowed() => *order,
+            _ => None,
+        }
     }
 
     /// The name of the index.
@@ -211,6 +221,16 @@ impl Ties {
 
 /// The direction of a sort that `_id` alone decides.
 pub fn id_order(sort: &Sort) -> Option<Order> {
+    tiebreaker_order(sort).filter(|_| !sort.uses_insertion)
+}
+
+/// The direction of a sort that insertion alone decides.
+pub fn position_order(sort: &Sort) -> Option<Order> {
+    tiebreaker_order(sort).filter(|_| sort.uses_insertion)
+}
+
+/// The direction of a sort that its tiebreaker alone decides.
+pub fn tiebreaker_order(sort: &Sort) -> Option<Order> {
     sort.parts.first().map_or(Some(Order::Ascending), |part| sort.is_id(part).then(|| direction(part.is_descending)))
 }
 

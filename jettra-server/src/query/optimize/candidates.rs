@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::sync::Arc;
 
-use super::access::{Access, IndexAccess, Sortedness, id_order};
+use super::access::{Access, IndexAccess, Sortedness, id_order, position_order, single_id, tiebreaker_order};
 use super::id_path;
 use super::implied::Implied;
 use super::index_path::Request;
@@ -13,6 +13,7 @@ use crate::document::index::PRIMARY;
 use crate::document::multikey::Multikey;
 use crate::document::names::shown;
 use crate::document::path::Path;
+use crate::document::sort::NaturalOrder;
 use crate::error::{Error, Result};
 use crate::query::logical::{Demand, IndexChoice, Scan};
 use crate::query::source::{Index, Source};
@@ -72,6 +73,7 @@ impl<'a> Planner<'a> {
             is_limited,
             max_values: MAX_VALUES,
             is_for_later: self.is_for_later,
+            has_positions: self.source.natural_order() == NaturalOrder::ByInsertion,
         })
     }
 
@@ -191,7 +193,11 @@ impl<'a> Planner<'a> {
         if primary.is_unique() && !is_exhaustive {
             return vec![primary];
         }
+
+        // A range of ids does not give insertion order, so it competes with the whole collection.
+        let needs_whole = position_order(request.sort).is_some() && !primary.is_ordered();
         let mut paths = Vec::from_iter(Some(primary).filter(|path| path.is_narrowed() || path.is_ordered()));
+        paths.extend(needs_whole.then(|| Access::all(request.sort)));
         for index in self.source.indexes() {
             for path in index_paths(request, index) {
                 let values = path.as_index().map_or(0, |access| access.ranges.len());
@@ -247,7 +253,7 @@ impl<'a> Planner<'a> {
             paths.retain(|path| match path.as_index() {
                 Some(access) if access.index.definition.text().is_some() => true,
                 Some(access) => (0..access.bounds.len()).any(|position| own.constrains(&access.index, position)),
-                None => by_id(own).is_narrowed(),
+                None => path.is_narrowed() && by_id(own).is_narrowed(),
             });
             ordered.extend(paths.iter().find(|path| path.is_ordered()).cloned());
             let paths = undominated(paths, false);
@@ -285,10 +291,10 @@ impl<'a> Planner<'a> {
 }
 
 fn by_id(request: Request<'_>) -> Access {
-    match id_path::ranges(request.conjuncts, request.sort.model()) {
-        Some(ids) => Access::Documents { ids: ids.into(), order: id_order(request.sort) },
-        None => Access::all(request.sort),
-    }
+    let Some(ids) = id_path::ranges(request.conjuncts, request.sort.model()) else { return Access::all(request.sort) };
+    let is_one_document = matches!(&ids[..], [only] if single_id(only).is_some());
+    let order = if is_one_document { tiebreaker_order(request.sort) } else { id_order(request.sort) };
+    Access::Documents { ids: ids.into(), order }
 }
 
 fn index_paths(request: Request<'_>, index: &Index) -> Vec<Access> {

@@ -31,6 +31,8 @@ pub(super) struct Request<'a> {
     pub max_values: usize,
     /// Whether the path is read in a later state, in which the [`Contents`] of an index may have changed.
     pub is_for_later: bool,
+    /// Whether entries with equal keys are in insertion order instead of by id.
+    pub has_positions: bool,
 }
 
 /// The bounds that are used at one path of an index.
@@ -239,8 +241,10 @@ impl Request<'_> {
                 && self.sort.parts.iter().any(|part| self.sort.is_id(part)));
         let ties = match keys.get(sorted) {
             _ if sorted < wanted.count() => self.is_limited.then_some(Ties::SortDocuments)?,
+            None if self.has_positions != self.sort.uses_insertion => Ties::SortIds(direction(ids_descend)),
             None if is_backward == ids_descend => Ties::InOrder,
             None => Ties::Reversed,
+            Some(_) if self.sort.uses_insertion => Ties::SortIds(direction(ids_descend)),
             Some(key) if key.path.is_id() && has_id_order && descends(key) == ids_descend => Ties::InOrder,
             Some(_) => Ties::SortIds(direction(ids_descend)),
         };

@@ -3,6 +3,7 @@
 use super::access::{Access, IndexAccess, KeyRange, Ties, single_id};
 use super::candidates::{Planner, find_small};
 use crate::document::metadata::Meta;
+use crate::document::sort::NaturalOrder;
 use crate::query::logical::Scan;
 use crate::query::source::{Entry, Source};
 use crate::state::{self, Stats};
@@ -38,12 +39,13 @@ struct Streams {
 }
 
 impl<'a> Search<'a> {
-    /// Unless `is_ordered`, any matching document will do, and not only the first in the order of the scan. The scan must
-    /// be collated.
+    /// Unless `is_ordered`, any matching document will do, and not only the first in the order of the scan. That never
+    /// holds with the option `insertionOrder`. The scan must be collated.
     pub fn new(source: &'a dyn Source, mut scan: Scan, is_ordered: bool, size: Option<Stats>) -> Self {
-        scan.goal = is_ordered.then_some(1);
+        scan.goal = (is_ordered || source.natural_order() == NaturalOrder::ByInsertion).then_some(1);
         // A document with a string as its id may be inserted before the command is applied.
         scan.sort.has_collated_ids = !scan.sort.collation.is_simple() && !scan.sort.is_natural();
+        scan.sort.resolve(source.natural_order());
         Search { source, scan, size }
     }
 
@@ -64,8 +66,10 @@ impl<'a> Search<'a> {
         &self,
         blocking: impl FnOnce(&dyn Fn() -> Option<state::Access>) -> Option<state::Access>,
     ) -> Option<state::Access> {
-        // `apply` does not search in insertion order.
-        if self.scan.sort.is_natural() && self.source.insertion_order().is_some() {
+        // `apply` breaks ties as the indexes of the collection do.
+        let sort = &self.scan.sort;
+        let has_ties = sort.is_natural() || !sort.parts.iter().any(|part| sort.is_id(part));
+        if has_ties && sort.uses_insertion != (self.source.natural_order() == NaturalOrder::ByInsertion) {
             return self.by_id();
         }
         if self.scan.filter.has_alternatives() {
@@ -137,11 +141,12 @@ impl<'a> Search<'a> {
     fn full_scan(&self) -> Option<state::Access> {
         let size = self.size?;
         let max_documents = if self.scan.sort.collation.is_simple() { SCAN_DOCUMENTS } else { COLLATED_SCAN_DOCUMENTS };
-        if size.count > max_documents || size.bytes > SCAN_BYTES || self.source.insertion_order().is_some() {
+        if size.count > max_documents || size.bytes > SCAN_BYTES || self.source.natural_order() == NaturalOrder::Capped
+        {
             return None;
         }
 
-        if self.scan.sort.is_by_id() {
+        if self.scan.sort.is_by_id() && self.source.natural_order() == NaturalOrder::ById {
             return Some(state::Access::Scan);
         }
         self.combine(Streams { ordered: Vec::new(), unordered: vec![state::Access::Scan] })
@@ -203,11 +208,16 @@ impl<'a> Search<'a> {
         if sort.parts.iter().any(|part| ignores_collation || Meta::of_sort(part).is_some()) {
             return None;
         }
-        Some(state::Access::Least { sort: String::from_utf8(sort.to_json()).ok()?, ordered, unordered })
+
+        let sort = match &sort.parts[..] {
+            [part] if sort.is_natural() => format!(r#"{{"$natural":{}}}"#, if part.is_descending { -1 } else { 1 }),
+            _ => String::from_utf8(sort.to_json()).ok()?,
+        };
+        Some(state::Access::Least { sort, ordered, unordered })
     }
 }
 
-/// `apply` reads the ranges of a stream one after the other, and equal keys by ascending id in either direction.
+/// `apply` reads the ranges of a stream one after the other, and equal keys in stored order in either direction.
 fn is_order_of_apply(access: &IndexAccess) -> bool {
     access.order.as_ref().is_some_and(|order| match order.ties {
         Ties::InOrder => order.direction == Order::Ascending || order.sorted.end < access.keys().len(),

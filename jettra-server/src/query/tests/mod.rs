@@ -2,6 +2,7 @@
 
 mod arrays;
 mod costs;
+mod insertion_order;
 mod plans;
 mod search;
 
@@ -21,9 +22,10 @@ use crate::document::filter::Filter;
 use crate::document::index::IndexDefinition;
 use crate::document::index_contents::Contents;
 use crate::document::multikey::Multikey;
-use crate::document::sort::Sort;
+use crate::document::sort::{NaturalOrder, Sort};
 use crate::error::Result;
 use crate::feature::LEVEL;
+use crate::state::InsertPosition;
 use crate::storage::Order;
 
 /// A collection at one revision.
@@ -33,6 +35,8 @@ struct Memory {
     indexes: Vec<Index>,
     entries: BTreeMap<u64, BTreeSet<(Vec<u8>, String)>>,
     model: ValueModel,
+    /// `None` is the order by `_id`.
+    order: Option<NaturalOrder>,
 }
 
 impl Memory {
@@ -71,6 +75,11 @@ impl Memory {
             memory.indexes.push(Index { id, definition: definition.into(), is_ready: true, multikey, contents });
         }
         memory
+    }
+
+    /// Positions have no relation to the order of the ids.
+    fn position_of(&self, id: &str) -> Option<InsertPosition> {
+        self.order.map(|_| InsertPosition::new(xxhash_rust::xxh3::xxh3_64(id.as_bytes()), 0))
     }
 
     fn source(self: &Arc<Self>) -> Arc<dyn Source> {
@@ -113,6 +122,25 @@ impl Source for Memory {
         &self.indexes
     }
 
+    fn natural_order(&self) -> NaturalOrder {
+        self.order.unwrap_or(NaturalOrder::ById)
+    }
+
+    fn position(&self, id: &str) -> Result<Option<InsertPosition>> {
+        Ok(self.position_of(id).filter(|_| self.documents.contains_key(id)))
+    }
+
+    fn by_position(&self, first: Option<InsertPosition>, order: Order) -> Items<Entry> {
+        let entry = |id: &String| Entry { key: Bytes::new(), position: self.position_of(id), id: id.clone() };
+        let mut entries: Vec<_> = self.documents.keys().map(entry).collect();
+        entries.retain(|entry| match order {
+            Order::Ascending => entry.position >= first,
+            Order::Descending => first.is_none() || entry.position <= first,
+        });
+        entries.sort();
+        in_order(entries, order)
+    }
+
     fn count(&self) -> u64 {
         self.documents.len() as u64
     }
@@ -145,11 +173,14 @@ impl Source for Memory {
 
     fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
         let is_inside = |key: &[u8]| key >= from && to.is_none_or(|to| key < to);
-        let found = self.entries[&index]
+        let position = |id: &str| self.position_of(id).filter(|_| self.order == Some(NaturalOrder::ByInsertion));
+        let mut found: Vec<_> = self.entries[&index]
             .iter()
             .filter(|(key, _)| is_inside(key))
-            .map(|(key, id)| Entry { key: Bytes::from(key.clone()), id: id.clone() });
-        in_order(found.collect(), order)
+            .map(|(key, id)| Entry { key: Bytes::from(key.clone()), position: position(id), id: id.clone() })
+            .collect();
+        found.sort();
+        in_order(found, order)
     }
 }
 
@@ -236,7 +267,15 @@ fn sort() -> impl Strategy<Value = &'static str> {
 /// Every document, one by one.
 fn by_looking_at_all(memory: &Memory, filter: &Filter, sort: &Sort) -> Vec<String> {
     let mut found: Vec<_> = memory.documents.iter().filter(|(_, body)| filter.matches(body).unwrap()).collect();
-    found.sort_by_cached_key(|(id, body)| (sort.values(body), (*id).clone()));
+    if sort.is_natural() || memory.order == Some(NaturalOrder::ByInsertion) {
+        found.sort_by_cached_key(|(id, _)| memory.position_of(id));
+    }
+
+    if !sort.is_natural() {
+        found.sort_by_cached_key(|(_, body)| sort.values(body));
+    } else if !sort.is_by_id() {
+        found.reverse();
+    }
     found.into_iter().map(|(id, _)| id.clone()).collect()
 }
 

@@ -73,6 +73,10 @@ fn order() -> impl Strategy<Value = String> {
     prop::collection::vec(part, 1..4).prop_map(|parts| Value::from_iter(parts).to_string())
 }
 
+fn find_order() -> impl Strategy<Value = String> {
+    prop_oneof![8 => order(), 1 => Just("$natural:desc".to_owned())]
+}
+
 fn stage() -> impl Strategy<Value = String> {
     prop_oneof![
         1 => condition().prop_map(|filter| format!(r#"{{"$match":{filter}}}"#)),
@@ -86,6 +90,7 @@ struct Forced(Arc<dyn Source>, usize, parking_lot::Mutex<usize>);
 
 impl Collections for Forced {
     fn scan(&self, query: &Scan, budget: &Budget) -> Result<Items<Found>> {
+        let query = &*scan::resolved(&*self.0, query)?;
         let (paths, mut most) = (Planner::new(&*self.0, query).candidates(), self.2.lock());
         *most = paths.len().max(*most);
         paths.get(self.1).map_or_else(|| find(&self.0, query, budget), |path| scan::force(&self.0, query, budget, path))
@@ -137,9 +142,9 @@ pub(super) fn check(memory: &Arc<Memory>, plan: &Plan) -> std::result::Result<()
     Ok(())
 }
 
-fn stored(is_bson: bool, documents: &[String]) -> Arc<Memory> {
+fn stored(is_bson: bool, order: Option<NaturalOrder>, documents: &[String]) -> Arc<Memory> {
     let model = if is_bson { ValueModel::Bson } else { ValueModel::Json };
-    Arc::new(Memory::in_model(model, documents, &[&INDEXES[..], &MORE_INDEXES].concat()))
+    Arc::new(Memory { order, ..Memory::in_model(model, documents, &[&INDEXES[..], &MORE_INDEXES].concat()) })
 }
 
 proptest! {
@@ -148,10 +153,11 @@ proptest! {
     #[test]
     fn no_plan_changes_the_rows_of_a_pipeline(
         is_bson: bool,
+        natural in prop::option::of(Just(NaturalOrder::ByInsertion)),
         stages in prop::collection::vec(stage(), 1..5),
         documents in documents(),
     ) {
-        let memory = stored(is_bson, &documents);
+        let memory = stored(is_bson, natural, &documents);
         // A `json` database rejects a numeric range over `_id`.
         let pipeline = Pipeline::parse(format!("[{}]", stages.join(",")).as_bytes(), memory.model);
         prop_assume!(!pipeline.as_ref().is_err_and(|error| error.message().contains("_id is a string")));
@@ -161,12 +167,13 @@ proptest! {
     #[test]
     fn no_plan_changes_the_rows_of_a_find_or_distinct(
         is_bson: bool,
-        (filter, sort) in (prop_oneof![6 => condition(), 1 => Just("{}".to_owned())], prop::option::weighted(0.8, order())),
+        natural in prop::option::of(prop_oneof![4 => Just(NaturalOrder::ByInsertion), 1 => Just(NaturalOrder::Capped)]),
+        (filter, sort) in (prop_oneof![6 => condition(), 1 => Just("{}".to_owned())], prop::option::weighted(0.8, find_order())),
         (offset, limit, after) in (0usize..3, prop::option::of(1usize..30), prop::option::of(0usize..30)),
         path in select(&["a", "b", "c", "t", "l.s"][..]),
         documents in documents(),
     ) {
-        let memory = stored(is_bson, &documents);
+        let memory = stored(is_bson, natural, &documents);
         let (filter, model) = (Filter::parse(filter.as_bytes(), memory.model), memory.model);
         prop_assume!(!filter.as_ref().is_err_and(|error| error.message().contains("_id is a string")));
         let (filter, sort) = (filter.unwrap(), Sort::parse(&sort.unwrap_or_default(), model).unwrap());

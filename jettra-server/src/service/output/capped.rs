@@ -1,22 +1,22 @@
-//! Converts a collection to a capped one: copies the last documents that fit, in `_id` order, and swaps the copy in.
+//! Converts a collection to a capped one: copies the last documents that fit, in their order, and swaps the copy in.
 
-use std::ops::Bound::{Excluded, Unbounded};
+use std::sync::Arc;
 
 use super::replace::swap_in;
 use super::writer::Writer;
-use crate::document::ValueModel;
 use crate::document::compose::ObjectWriter;
 use crate::document::options::{Cap, CollectionOptions};
+use crate::document::{Filter, Sort, ValueModel};
 use crate::error::{CollectionFault, Result};
 use crate::feature;
+use crate::query::logical::Scan;
 use crate::query::source::Source;
-use crate::query::{Budget, Pinned};
+use crate::query::{Budget, Cursor, Pinned, find};
 use crate::service::activity::subject::Subject;
 use crate::service::context::{Context, Namespace};
 use crate::service::query::view::{self, Scope};
 use crate::service::shared::Service;
 use crate::state::{CollectionAction, Op};
-use crate::storage::Order;
 
 /// `cap` is the compact object `{capped: true, size, max?}`. Returns the log index.
 ///
@@ -69,24 +69,27 @@ fn copy(writer: &mut Writer, cap: &[u8], limits: Cap, budget: &Budget) -> Result
         object.key(&name).extend_from_slice(&value);
     }
     object.end();
-    let source = Pinned::new(state.collection_at(&db, name.as_str(), &pin), model);
-    let last_evicted = last_evicted(&source, model, limits, budget)?;
-    let start = last_evicted.as_deref().map_or(Unbounded, Excluded);
-    let rows = source.documents(start, Unbounded, Order::Ascending).map(|found| found.map(|found| found.body));
+
+    let source: Arc<dyn Source> = Arc::new(Pinned::new(state.collection_at(&db, name.as_str(), &pin), model));
+    let mut scan = Scan::new(name.as_str(), Filter::all(model));
+    scan.after = last_evicted(&source, &scan, limits, budget)?;
+    let rows = find(&source, &scan, budget)?.map(|found| found.map(|found| found.body));
     let action =
         |from, created_at| CollectionAction::Convert { from, created_at, digest: original.mark(), old_options };
     swap_in(writer, (&original, String::from_utf8_lossy(&options).into_owned()), Box::new(rows), budget, action)
 }
 
-/// The id of the last document that does not fit. Eviction is not left to `apply`, which postpones it in a costly step.
-fn last_evicted(source: &Pinned, model: ValueModel, cap: Cap, budget: &Budget) -> Result<Option<String>> {
+/// The last document that does not fit. Eviction is not left to `apply`, which postpones it in a costly step.
+fn last_evicted(source: &Arc<dyn Source>, all: &Scan, cap: Cap, budget: &Budget) -> Result<Option<Cursor>> {
+    let model = source.model();
+    let backwards = Scan { sort: Sort::parse("$natural:desc", model)?, ..all.clone() };
+
     let mut bytes = 0;
-    for (count, found) in (1..).zip(source.documents(Unbounded, Unbounded, Order::Descending)) {
-        budget.step()?;
+    for (count, found) in (1..).zip(find(source, &backwards, budget)?) {
         let found = found?;
         bytes += Cap::size_of(model.value(&found.body));
         if cap.is_exceeded(count, bytes) {
-            return Ok(Some(String::from(&*found.id)));
+            return Cursor::in_source(&**source, &found, &all.sort).map(Some);
         }
     }
     Ok(None)

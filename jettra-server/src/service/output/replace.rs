@@ -4,6 +4,8 @@ use bytes::Bytes;
 
 use super::writer::{MAX_STEP, Writer, fill};
 use crate::document::CollectionName;
+use crate::document::options::CollectionOptions;
+use crate::document::sort::NaturalOrder;
 use crate::error::{CollectionFault, Result};
 use crate::query::Budget;
 use crate::query::source::Items;
@@ -17,7 +19,15 @@ pub(super) fn run(writer: &mut Writer, rows: Items<Bytes>, budget: &Budget) -> R
         return Err(CollectionFault::CappedOutput
             .error(format!("$out cannot replace the capped collection {name}: use $merge")));
     }
-    let options = target.options().map_or("{}", |options| options.json()).to_owned();
+
+    let options = match target.options() {
+        Some(options) => options.json().to_owned(),
+        // The default for a new target does not apply to its staging collection.
+        None if target.natural_order() == NaturalOrder::ByInsertion => {
+            CollectionOptions::in_insertion_order(writer.model).json().to_owned()
+        }
+        None => "{}".to_owned(),
+    };
     let action = |from, created_at| CollectionAction::Replace { from, created_at: Some(created_at) };
     swap_in(writer, (&target, options), rows, budget, action)
 }

@@ -27,6 +27,7 @@ struct Database {
     named_at: u64,
     engine: String,
     model: ValueModel,
+    insertion_order: Option<bool>,
 }
 
 struct Collection {
@@ -84,8 +85,8 @@ impl SourceCatalog {
     /// Adds a record, which replaces an earlier record of the same object. `from` is the database to restore.
     pub fn take(&mut self, saved: Saved, from: &str) {
         match saved {
-            Saved::Database { id, named_at, name, engine, model } if name == from => {
-                self.database = Some(Database { id, named_at, engine, model });
+            Saved::Database { id, named_at, name, engine, model, insertion_order } if name == from => {
+                self.database = Some(Database { id, named_at, engine, model, insertion_order });
             }
             Saved::Database { name, .. } => self.other_databases.push(name),
             Saved::Collection { id: CollectionId(id), .. }
@@ -110,10 +111,6 @@ impl SourceCatalog {
 
     pub fn database_id(&self) -> Option<u64> {
         self.database.as_ref().map(|database| database.id)
-    }
-
-    pub fn is_capped(&self, collection: CollectionId) -> bool {
-        self.options.get(&collection).is_some_and(|own| own.options.cap.is_some())
     }
 
     /// The ids and names of the collections in the source database.
@@ -217,6 +214,8 @@ impl SourceCatalog {
         target: &mut Target,
         selected: &BTreeMap<CollectionId, CollectionName>,
     ) -> Result<()> {
+        target.set_default_order(self.database.as_ref().and_then(|database| database.insertion_order))?;
+
         let mut changed = Vec::new();
         for (id, col) in selected {
             let options = self.options.get(id);

@@ -5,14 +5,14 @@
 //! - `mod`: reads a JettraDB backup; `legacy`: reads a JettraDBVM backup; `window`: reads the recovery window
 //! - `catalog`: the collections and definitions to restore
 //! - `target`: where either is written; `expected`: what must be there at the end; `cleanup`: what failed restores leave
-//! - `capped`: the order of capped collections; `progress`: the restores that are running
+//! - `ordered`: insertion order; `progress`: the restores that are running
 
-mod capped;
 mod catalog;
 mod cleanup;
 mod expected;
 mod legacy;
 mod options;
+mod ordered;
 mod progress;
 mod target;
 mod window;
@@ -38,7 +38,7 @@ use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocume
 use crate::error::{Error, Result};
 use crate::legacy::walk::OldBackup;
 use crate::service::shared::Service;
-use crate::state::{Past, RULES, Saved, State, Wanted, When};
+use crate::state::{InsertPosition, Past, RULES, Saved, State, Wanted, When};
 
 /// Restores what is wished of the backup at `path`. Blocks.
 ///
@@ -196,7 +196,7 @@ fn check_nothing_dropped(mut dropped: BTreeSet<&str>, options: &RestoreOptions, 
     )))
 }
 
-fn save(target: &mut Target, col: &CollectionName, id: &str, body: Bytes, inserted: (u64, u32)) -> Result<()> {
+fn save(target: &mut Target, col: &CollectionName, id: &str, body: Bytes, inserted: InsertPosition) -> Result<()> {
     target.save_in_order(col, inserted, IdentifiedDocument { id: DocumentId::parse(id)?, json: body })
 }
 

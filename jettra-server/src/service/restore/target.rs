@@ -9,14 +9,15 @@ use std::time::Duration;
 use jettra_client::wire::{ErrorCode, Retention};
 use tokio::runtime::Handle;
 
-use super::capped::CappedDocuments;
 use super::cleanup;
 use super::expected::Expected;
 use super::options::{RestoreOptions, Restored};
+use super::ordered::OrderedDocuments;
 use super::progress::Running;
 use crate::cluster::{AssumedModels, Call, Consistency};
 use crate::document::options::CollectionOptions;
 use crate::document::rule::{Needed, Rules};
+use crate::document::sort::NaturalOrder;
 use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
@@ -25,8 +26,8 @@ use crate::service::job::{JobWriter, step_call};
 use crate::service::rules::create_needed_indexes;
 use crate::service::shared::Service;
 use crate::state::{
-    Action, CollectionAction, Condition, HistoryOp, IndexState, Op, Outcome, RULES, RequestKey, Staging,
-    StagingContents, Write,
+    Action, CollectionAction, Condition, HistoryOp, IndexState, InsertPosition, Op, Outcome, RULES, RequestKey,
+    Staging, StagingContents, Write,
 };
 use crate::storage::Order;
 
@@ -77,7 +78,9 @@ pub(super) struct Target {
     /// The capped collections, each with the change that sets its limits. These are set last,
     /// because a collection may exceed them until its next insert.
     capped: BTreeMap<CollectionName, String>,
-    capped_documents: Option<CappedDocuments>,
+    /// The collections that are capped or keep insertion order.
+    ordered: HashSet<CollectionName>,
+    ordered_documents: Option<OrderedDocuments>,
     /// Rules are written last, so that they do not reject documents that predate them.
     rules: Vec<(u64, IdentifiedDocument)>,
     is_cancelled: Arc<AtomicBool>,
@@ -140,7 +143,8 @@ impl Target {
             unbuilt: Vec::new(),
             loader: None,
             capped: BTreeMap::new(),
-            capped_documents: None,
+            ordered: HashSet::new(),
+            ordered_documents: None,
             rules: Vec::new(),
             is_cancelled,
             skips: false,
@@ -227,7 +231,10 @@ impl Target {
         if let Some((unlimited, limits)) = options.without_limits()? {
             unlimited.json().clone_into(&mut json);
             self.capped.insert(col.clone(), limits);
-            self.capped_documents.get_or_insert_with(|| CappedDocuments::new(&self.service.query_memory));
+        }
+        if options.natural_order() != NaturalOrder::ById {
+            self.ordered.insert(col.clone());
+            self.ordered_documents.get_or_insert_with(|| OrderedDocuments::new(&self.service.query_memory));
         }
         self.expected.add_collection(&name);
         let action = CollectionAction::Create { options: json, validator_level: options.validator_level() };
@@ -241,17 +248,25 @@ impl Target {
         Ok(())
     }
 
-    /// Like [`Self::save`], but a capped collection is ordered by `inserted`.
+    /// Like [`Self::save`], but a collection that keeps insertion order is sorted by `inserted`.
     pub fn save_in_order(
         &mut self,
         col: &CollectionName,
-        inserted: (u64, u32),
+        inserted: InsertPosition,
         document: IdentifiedDocument,
     ) -> Result<()> {
-        match self.capped_documents.as_mut().filter(|_| self.capped.contains_key(col)) {
+        match self.ordered_documents.as_mut().filter(|_| self.ordered.contains(col)) {
             Some(documents) => documents.add(col, inserted, &document),
             None => self.save(col, 0, document),
         }
+    }
+
+    /// Sets the default of a restored database for new collections.
+    pub fn set_default_order(&self, insertion_order: Option<bool>) -> Result<()> {
+        if insertion_order.is_none() || self.staging.collection().is_some() {
+            return Ok(());
+        }
+        self.run(Op::AlterDatabase { name: self.staging.db().clone(), insertion_order })
     }
 
     /// Limits the history of a collection, unless the cluster's feature level has no such limits.
@@ -263,8 +278,8 @@ impl Target {
         self.run(Op::History(HistoryOp::SetRetention { db, col, retention }))
     }
 
-    fn finish_capped(&mut self) -> Result<()> {
-        let Some(documents) = self.capped_documents.take() else { return Ok(()) };
+    fn finish_ordered(&mut self) -> Result<()> {
+        let Some(documents) = self.ordered_documents.take() else { return Ok(()) };
         documents.drain(|col, document| self.save(col, 0, document))?;
         self.finish_collection()?;
         self.capped.iter().try_for_each(|(col, limits)| {
@@ -354,7 +369,7 @@ impl Target {
 
     fn complete(&mut self) -> Result<Outcome> {
         self.finish_collection()?;
-        self.finish_capped()?;
+        self.finish_ordered()?;
         if self.restores_only_rules() {
             return self.insert_live_rules();
         }

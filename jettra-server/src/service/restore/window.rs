@@ -51,10 +51,9 @@ pub(in crate::service) fn from_window(
 
 fn copy(past: &AsOf, source: &SourceCatalog, target: &mut Target) -> Result<()> {
     for (id, col) in &source.copied {
-        let is_capped = source.is_capped(*id);
         for document in past.documents(*id)? {
             let document = document?;
-            let inserted = if is_capped { past.insertion(*id, &document)? } else { (0, 0) };
+            let inserted = document.position;
             target.save_in_order(col, inserted, IdentifiedDocument { id: document.id, json: document.body })?;
         }
     }

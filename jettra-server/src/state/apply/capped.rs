@@ -23,7 +23,7 @@ pub(super) fn keep(
     (old, new): (Option<&[u8]>, Option<&[u8]>),
 ) -> Result<()> {
     let Some(stored) = stage.core.catalog.options(collection) else { return Ok(()) };
-    let (Some(order), model) = (stored.order(), stored.options.model) else { return Ok(()) };
+    let (Some(order), model) = (stored.capped_order(), stored.options.model) else { return Ok(()) };
     stage
         .budget
         .charge(WRITE_STEPS + old.iter().chain(&new).map(|json| BYTE_STEPS * json.len() as u64).sum::<u64>())?;

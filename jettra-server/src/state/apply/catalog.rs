@@ -9,8 +9,8 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::feature;
 use crate::state::model::{
-    Answer, AnswerOrHalt, CatalogDoc, Change, DropDoc, Dropped, Halt, Note, RULES, Staging, Stats, id_text, made_at,
-    parse_id, staging_name, system,
+    Answer, AnswerOrHalt, CatalogDoc, Change, Database, DropDoc, Dropped, Halt, Note, RULES, Staging, Stats, id_text,
+    made_at, named_at, parse_id, staging_name, system,
 };
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
@@ -31,6 +31,26 @@ pub(super) fn create_database(
         return Ok(UNCHANGED);
     }
     new_database(stage, name, engine, model)?;
+    Ok(CHANGED)
+}
+
+pub(super) fn alter_database(
+    stage: &mut Stage<'_>,
+    name: &DatabaseName,
+    insertion_order: Option<bool>,
+) -> Result<Answer> {
+    name.check_creatable()?;
+    let Some(old) = stage.core.catalog.database(name.as_str()) else {
+        return Err(Error::not_found(format!("there is no database {name}: create it first")).into());
+    };
+    if old.insertion_order == insertion_order {
+        return Ok(UNCHANGED);
+    }
+
+    let database = Database { insertion_order, ..old.clone() };
+    let named_at = stage.live(system::CATALOG, &id_text(database.id))?.as_ref().map(named_at).transpose()?;
+    save_doc(stage, database.id, &database_doc(name, &database, named_at))?;
+    Arc::make_mut(&mut stage.core.catalog).insert_database(name.clone(), database);
     Ok(CHANGED)
 }
 
@@ -81,7 +101,7 @@ pub(super) fn rename_database(
     if catalog.database(to.as_str()).is_some() {
         return Err(Error::conflict(format!("a database {to} exists already; choose another name")).into());
     }
-    let (id, doc) = (database.id, database_doc(to, &database.engine, database.model));
+    let (id, doc) = (database.id, database_doc(to, database, None));
     let collections = database.collections.clone();
     Arc::make_mut(&mut stage.core.catalog).rename_database(from.as_str(), to.clone());
     save_doc(stage, id, &doc)?;

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use super::LOOKUP_STEPS;
 use super::capped;
 use super::change_detail::Detail;
-use super::indexes::{self, UniqueClaims};
+use super::indexes::{self, Owner, UniqueClaims};
 use super::namespaces::collection_for_writing;
 use super::restore_limits;
 use super::rule_changes;
@@ -182,7 +182,8 @@ pub(super) fn delete(
     claims: &mut UniqueClaims,
 ) -> Result<Option<usize>, AnswerOrHalt> {
     let Some(old) = stage.live(collection, id)? else { return Ok(None) };
-    indexes::update_entries(stage, collection, id, (old.body().map(|body| &body[..]), None), 0, claims)?;
+    let owner = Owner { id, position: stage.insert_position(collection, Some(&old)) };
+    indexes::update_entries(stage, collection, owner, (old.body().map(|body| &body[..]), None), 0, claims)?;
     capped::keep(stage, collection, id, (old.body().map(|body| &body[..]), None))?;
     stage.remove(collection, id)?;
     let id = id.to_owned();
@@ -311,7 +312,9 @@ fn one(
     if write.col.as_str() == RULES {
         rule_changes::change(stage, &write.db, collection, id.as_str(), Some(&body))?;
     }
-    indexes::update_entries(stage, collection, id.as_str(), (live.map(|(_, old)| &old[..]), Some(&body)), n, claims)?;
+    let owner = Owner { id: id.as_str(), position: stage.insert_position(collection, old.as_ref()) };
+    indexes::update_entries(stage, collection, owner, (live.map(|(_, old)| &old[..]), Some(&body)), n, claims)?;
+    debug_assert_eq!(owner.position, stage.insert_position(collection, old.as_ref()));
     stage.replace(collection, id.as_str(), old.as_ref(), body.clone())?;
     let detail = Detail::new(stage, collection, old.as_ref());
     if model.is_json() {

@@ -12,7 +12,7 @@ use crate::document::extended::id::for_client;
 use crate::document::names::shown_in;
 use crate::document::steps::{MAX_STEPS, Shape, StepBudget};
 use crate::feature;
-use crate::state::model::{Answer, AnswerOrHalt, Envelope, Halt, Index, IndexState};
+use crate::state::model::{Answer, AnswerOrHalt, Envelope, Halt, Index, IndexState, stored_key};
 use crate::state::stage::Stage;
 use crate::storage::ChunkLimit;
 use crate::storage::keys::{self, CollectionId};
@@ -128,15 +128,16 @@ fn add_documents(
         contents = contents.map(|contents| contents.with(&index.definition.keys, model.value(body)));
         // A document that was written since the index was created may have its entries already.
         let is_new = envelope.rev < index.made_at();
+        let position = stage.insert_position(index.collection, Some(envelope));
         for key in &keys {
             if is_new {
-                stage.enter_first(index.id, key, id);
+                stage.enter_first(index.id, &stored_key(key, position), id);
             } else {
-                stage.enter(index.id, key, id)?;
+                stage.enter(index.id, &stored_key(key, position), id)?;
             }
             if index.definition.unique
                 && clashes.len() < MAX_REPORTED_IDS
-                && let Some(other) = stage.other_holder_in_build(index.id, key, id)?
+                && let Some(other) = stage.other_holder_in_build(index.id, key, position, id)?
             {
                 clashes
                     .extend([other, id.to_owned()].into_iter().filter(|id| !clashes.contains(id)).collect::<Vec<_>>());

@@ -17,7 +17,8 @@ use crate::error::{Cause, CollectionFault, Error};
 use crate::feature;
 use crate::state::command::IndexBy;
 use crate::state::model::{
-    Answer, AnswerOrHalt, Envelope, Index, IndexState, Lives, Note, RULES, Stats, id_text, system,
+    Answer, AnswerOrHalt, Envelope, Index, IndexState, InsertPosition, Lives, Note, RULES, Stats, id_text, stored_key,
+    system,
 };
 use crate::state::stage::Stage;
 use crate::storage::keys::{self, CollectionId};
@@ -200,9 +201,18 @@ pub(super) struct UniqueClaims {
 struct Claim {
     index: Arc<Index>,
     key: Vec<u8>,
+    position: Option<InsertPosition>,
     id: String,
     /// The position of the write in its command.
     write: usize,
+}
+
+/// The document to which index entries belong.
+#[derive(Clone, Copy)]
+pub(super) struct Owner<'a> {
+    pub id: &'a str,
+    /// See [`Stage::insert_position`].
+    pub position: Option<InsertPosition>,
 }
 
 /// Updates all indexes for a document that changes from `old` to `new`. `write` is the position of the write in its
@@ -210,13 +220,17 @@ struct Claim {
 pub(super) fn update_entries(
     stage: &mut Stage<'_>,
     collection: CollectionId,
-    id: &str,
+    owner: Owner<'_>,
     (old, new): (Option<&[u8]>, Option<&[u8]>),
     write: usize,
     claims: &mut UniqueClaims,
 ) -> Result<()> {
     // Checked before this document's removals are counted, so that a single document can always be deleted.
     claims.check_bytes(stage)?;
+    if old.is_some() != new.is_some() {
+        update_order(stage, collection, owner, new.is_some())?;
+    }
+
     let indexes = stage.core.catalog.indexes(collection);
     if indexes.is_empty() {
         return Ok(());
@@ -229,11 +243,30 @@ pub(super) fn update_entries(
 
     for (index, may_change) in kept.zip(changes) {
         if may_change {
-            update_keys(stage, index, id, [old, new], write, claims)?;
+            update_keys(stage, index, owner, [old, new], write, claims)?;
         }
         if let Some(due) = index.due {
-            update_expiry_entry(stage, (&index.definition, due), id, (old, new))?;
+            update_expiry_entry(stage, (&index.definition, due), owner.id, (old, new))?;
         }
+    }
+    Ok(())
+}
+
+/// Adds a document to the insertion order of its collection, or removes it.
+pub(super) fn update_order(
+    stage: &mut Stage<'_>,
+    collection: CollectionId,
+    owner: Owner<'_>,
+    is_insert: bool,
+) -> Result<()> {
+    let Some(position) = owner.position else { return Ok(()) };
+    let Some(order) = stage.core.catalog.insertion_order(collection) else { return Ok(()) };
+
+    stage.budget.charge(ENTRY_STEPS)?;
+    if is_insert {
+        stage.enter_first(order, &position.to_bytes(), owner.id);
+    } else {
+        stage.leave(order, &position.to_bytes(), owner.id)?;
     }
     Ok(())
 }
@@ -272,26 +305,27 @@ fn charge_update(stage: &Stage<'_>, index: &Index, versions: [Option<(&[u8], Sha
 fn update_keys(
     stage: &mut Stage<'_>,
     index: &Arc<Index>,
-    id: &str,
+    owner: Owner<'_>,
     versions: [Option<&[u8]>; 2],
     write: usize,
     claims: &mut UniqueClaims,
 ) -> Result<()> {
-    let [before, after] = keys_to_compare(stage, index, id, versions)?;
+    let Owner { id, position } = owner;
+    let [before, after] = keys_to_compare(stage, index, owner, versions)?;
 
     for key in difference(&before, &after) {
         claims.entry_bytes += ENTRY_OVERHEAD + key.len() + id.len();
         stage.budget.charge(ENTRY_STEPS)?;
-        stage.leave(index.id, key, id)?;
+        stage.leave(index.id, &stored_key(key, position), id)?;
     }
 
     for key in difference(&after, &before) {
         claims.entry_bytes += ENTRY_OVERHEAD + key.len() + id.len();
         claims.check_bytes(stage)?;
         stage.budget.charge(ENTRY_STEPS)?;
-        stage.enter(index.id, key, id)?;
+        stage.enter(index.id, &stored_key(key, position), id)?;
         if index.definition.unique {
-            claims.all.push(Claim { index: Arc::clone(index), key: key.clone(), id: id.to_owned(), write });
+            claims.all.push(Claim { index: Arc::clone(index), key: key.clone(), position, id: id.to_owned(), write });
         }
     }
     Ok(())
@@ -301,7 +335,7 @@ fn update_keys(
 fn keys_to_compare(
     stage: &mut Stage<'_>,
     index: &Index,
-    id: &str,
+    owner: Owner<'_>,
     versions: [Option<&[u8]>; 2],
 ) -> Result<[Vec<Vec<u8>>; 2]> {
     let level = stage.core.feature_level;
@@ -311,7 +345,7 @@ fn keys_to_compare(
     {
         let mut existing = Vec::new();
         for key in &appended {
-            if has_live_entry(stage, index, key, id)? {
+            if has_live_entry(stage, index, key, owner)? {
                 existing.push(key.clone());
             }
         }
@@ -407,9 +441,9 @@ impl UniqueClaims {
     /// An index build that fails here stores its ids as `id_model` shows them. That is the model of the database for
     /// `modify`, and `json` for every other command; changing it requires a feature level.
     pub fn check(self, stage: &mut Stage<'_>, is_batch: bool, id_model: ValueModel) -> Result<()> {
-        for Claim { index, key, id, write } in self.all {
+        for Claim { index, key, position, id, write } in self.all {
             let Some(now) = stage.core.catalog.index(index.collection, index.id).cloned() else { continue };
-            if !now.is_kept() || !has_live_entry(stage, &now, &key, &id)? {
+            if !now.is_kept() || !has_live_entry(stage, &now, &key, Owner { id: &id, position })? {
                 continue;
             }
             let Some(other) = stage.other_holder(index.id, &key, &id)? else { continue };
@@ -427,8 +461,9 @@ impl UniqueClaims {
 }
 
 /// Whether the document still has the key: a later write of the same command may have changed it.
-fn has_live_entry(stage: &Stage<'_>, index: &Index, key: &[u8], id: &str) -> Result<bool> {
-    let lives = stage.get(&keys::entry(index.id, key, id))?.map(|bytes| Lives::decode(&bytes)).transpose()?;
+fn has_live_entry(stage: &Stage<'_>, index: &Index, key: &[u8], owner: Owner<'_>) -> Result<bool> {
+    let entry = keys::entry(index.id, &stored_key(key, owner.position), owner.id);
+    let lives = stage.get(&entry)?.map(|bytes| Lives::decode(&bytes)).transpose()?;
     Ok(lives.is_some_and(|lives| lives.is_alive()))
 }
 

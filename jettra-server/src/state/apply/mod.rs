@@ -154,6 +154,7 @@ pub(super) fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::Commit { since, reads, writes } => commit::commit(stage, *since, reads, writes),
         Op::Load { db, col, documents } => documents::load(stage, db, col, documents),
         Op::CreateDatabase { name, engine, model } => catalog::create_database(stage, name, engine.as_deref(), *model),
+        Op::AlterDatabase { name, insertion_order } => catalog::alter_database(stage, name, *insertion_order),
         Op::DeleteDatabase { name } => catalog::delete_database(stage, name),
         Op::RenameDatabase { from, to, replaces } => catalog::rename_database(stage, from, to, *replaces),
         Op::FinishRestore { staging, fingerprint, only_new } => {

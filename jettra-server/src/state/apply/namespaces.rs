@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use super::{json, restore_limits, users};
+use super::{json, options, restore_limits, users};
 use crate::document::ValueModel;
 use crate::document::names::STANDARD_COLLECTIONS;
+use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{CollectionFault, Error};
 use crate::feature;
@@ -23,6 +24,22 @@ pub(super) fn collection_for_writing(
     if let Some(collection) = stage.core.catalog.collection(db.as_str(), name.as_str()) {
         return Ok(collection);
     }
+
+    let collection = create_without_options(stage, db, name)?;
+    let catalog = &stage.core.catalog;
+    if catalog.defaults_to_insertion_order(db.as_str(), name.as_str(), &stage.core.settings) {
+        let model = catalog.model(db.as_str()).unwrap_or_default();
+        options::store(stage, (db, name), collection, CollectionOptions::in_insertion_order(model))?;
+    }
+    Ok(collection)
+}
+
+/// Creates a collection that does not exist, and its database if necessary.
+pub(super) fn create_without_options(
+    stage: &mut Stage<'_>,
+    db: &DatabaseName,
+    name: &CollectionName,
+) -> Result<CollectionId> {
     check_new_name(stage, db, name)?;
     let database = match stage.core.catalog.database(db.as_str()) {
         Some(database) => database.id,
@@ -58,8 +75,8 @@ pub(super) fn new_database(
     }
     let id = next_id(stage)?;
     let engine = engine.unwrap_or(DEFAULT_ENGINE).to_owned();
-    save_doc(stage, id, &database_doc(name, &engine, model))?;
-    let database = Database { id, engine, model, collections: SharedMap::default() };
+    let database = Database { id, engine, model, insertion_order: None, collections: SharedMap::default() };
+    save_doc(stage, id, &database_doc(name, &database, None))?;
     Arc::make_mut(&mut stage.core.catalog).insert_database(name.clone(), database);
     for standard in STANDARD_COLLECTIONS {
         new_collection(stage, name, id, &CollectionName::parse(standard)?)?;
@@ -89,8 +106,14 @@ pub(super) fn next_id(stage: &mut Stage<'_>) -> Result<u64> {
     Ok(stage.next_id().ok_or_else(too_many)?)
 }
 
-pub(super) fn database_doc(name: &DatabaseName, engine: &str, model: ValueModel) -> CatalogDoc {
-    CatalogDoc::Database { name: name.to_string(), engine: engine.to_owned(), model }
+pub(super) fn database_doc(name: &DatabaseName, database: &Database, named_at: Option<u64>) -> CatalogDoc {
+    CatalogDoc::Database {
+        name: name.to_string(),
+        engine: database.engine.clone(),
+        model: database.model,
+        insertion_order: database.insertion_order,
+        named_at,
+    }
 }
 
 pub(super) fn collection_doc(database: u64, name: &CollectionName) -> CatalogDoc {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::namespaces::{collection_for_writing, next_id, save_doc};
+use super::namespaces::{create_without_options, next_id, save_doc};
 use super::{catalog, index_changes, rules, size_limits, window_lock};
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, json};
@@ -54,11 +54,23 @@ fn not_json(error: impl std::fmt::Display) -> Error {
 }
 
 fn create(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, validator_level: Option<u64>) -> Result<bool> {
-    let existed = find(stage, (db, name)).is_some();
-    let collection = collection_for_writing(stage, db, name)?;
+    let existing = find(stage, (db, name));
+    let existed = existing.is_some();
+    let collection = existing.map_or_else(|| create_without_options(stage, db, name), Ok)?;
     let model = stage.core.catalog.model(db.as_str()).unwrap_or_default();
     let json = json::compact(text.as_bytes(), model).map_err(not_json)?;
-    let options = CollectionOptions::parse_stored(model.value(&json), validator_level)?;
+    let mut options = CollectionOptions::parse_stored(model.value(&json), validator_level)?;
+
+    // A command that does not name the order accepts that of an existing collection, whatever the default is now.
+    let catalog = &stage.core.catalog;
+    let is_ordered = match existing {
+        Some(collection) => catalog.insertion_order(collection).is_some(),
+        None => catalog.defaults_to_insertion_order(db.as_str(), name.as_str(), &stage.core.settings),
+    };
+    if is_ordered {
+        options = options.or_insertion_order();
+        options.check_length()?;
+    }
 
     if existed && options_json(stage, collection) != options.json() {
         let message = format!("collection {db}.{name} already exists with other options: alter or drop it");
@@ -91,7 +103,7 @@ fn alter(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, index: Option
 }
 
 /// Returns whether the options differ from the stored ones.
-fn store(
+pub(super) fn store(
     stage: &mut Stage<'_>,
     names: Names<'_>,
     collection: CollectionId,

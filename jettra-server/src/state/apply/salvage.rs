@@ -2,7 +2,7 @@
 
 use super::membership::halted;
 use super::{capped, history, index_builds, indexes};
-use crate::state::model::{Answer, Envelope, Halt, Index, IndexState};
+use crate::state::model::{Answer, Halt, Index, IndexState};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
@@ -16,10 +16,13 @@ pub fn clear_window(stage: &mut Stage<'_>) -> Result<(), Halt> {
     dropped.into_iter().try_for_each(|id| history::release(stage, id)).map_err(halted)
 }
 
-/// Appends a document to the insertion order of its capped collection.
+/// Adds a document to the insertion order of its collection. In a capped collection it becomes the last one.
 pub fn append(stage: &mut Stage<'_>, collection: CollectionId, id: &str) -> Result<(), Halt> {
-    let Some(body) = stage.live(collection, id)?.and_then(Envelope::into_body) else { return Ok(()) };
-    capped::keep(stage, collection, id, (None, Some(&body[..]))).map_err(halted)
+    let Some(document) = stage.live(collection, id)? else { return Ok(()) };
+    let owner = indexes::Owner { id, position: stage.insert_position(collection, Some(&document)) };
+
+    indexes::update_order(stage, collection, owner, true).map_err(halted)?;
+    capped::keep(stage, collection, id, (None, document.body().map(|body| &body[..]))).map_err(halted)
 }
 
 /// Starts the build of an index that has no entries.

@@ -143,6 +143,9 @@ fn op(record: &Record<'_>) -> Result<Op> {
             engine: record.optional_text("engine")?,
             model: record.model()?,
         },
+        "alter_db" => {
+            Op::AlterDatabase { name: record.database("name")?, insertion_order: record.value("insertion_order")? }
+        }
         "delete_db" => Op::DeleteDatabase { name: record.database("name")? },
         "rename_db" => Op::RenameDatabase {
             from: record.database("from")?,

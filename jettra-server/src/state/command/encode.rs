@@ -98,6 +98,7 @@ fn op_name(op: &Op) -> &'static str {
         Op::Commit { .. } => "commit",
         Op::Load { .. } => "load",
         Op::CreateDatabase { .. } => "create_db",
+        Op::AlterDatabase { .. } => "alter_db",
         Op::DeleteDatabase { .. } => "delete_db",
         Op::RenameDatabase { .. } => "rename_db",
         Op::FinishRestore { .. } => "finish_restore",
@@ -211,6 +212,10 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
             object.model(*model);
             object.text("name", name.as_str());
             object.optional_text("engine", engine.as_deref());
+        }
+        Op::AlterDatabase { name, insertion_order } => {
+            object.text("name", name.as_str());
+            object.value("insertion_order", insertion_order);
         }
         Op::DeleteDatabase { name } => object.text("name", name.as_str()),
         Op::RenameDatabase { from, to, replaces } => {

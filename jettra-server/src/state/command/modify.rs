@@ -89,7 +89,7 @@ pub enum Access {
     Id(String),
     /// One of two documents. The command is declined if both match.
     EitherId(String, String),
-    /// The entries of an index. Documents with equal keys are examined in the order of their ids.
+    /// The entries of an index. Documents with equal keys are examined by id, or in insertion order.
     Index {
         /// The number of the index.
         index: u64,
@@ -107,7 +107,7 @@ pub enum Access {
     Scan,
     /// The first match of the first stream that has one.
     Any(Vec<Access>),
-    /// The match that sorts first, with ties broken by id.
+    /// The match that sorts first, with ties broken by id, or by insertion if the collection keeps that order.
     Least {
         /// The order as JSON.
         sort: String,

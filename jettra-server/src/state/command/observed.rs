@@ -8,6 +8,7 @@ use crate::document::path_set::PathSet;
 use crate::document::sort::SortPart;
 use crate::document::{Collation, Sort, ValueModel};
 use crate::error::Result;
+use crate::state::model::InsertPosition;
 use crate::sys::random::to_hex;
 
 /// A scan that stopped at a longer sort key is validated as if it had not stopped.
@@ -44,7 +45,11 @@ pub struct ScanPosition {
     /// The hexadecimal order key of the values at those paths.
     pub key: String,
     pub id: String,
+    /// The direction of the tiebreaker.
     pub ids_descend: bool,
+    /// Set if insertion order breaks the ties.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub inserted: Option<InsertPosition>,
 }
 
 impl ScanPosition {
@@ -65,6 +70,7 @@ impl ScanPosition {
             key: to_hex(&key),
             id: id.to_owned(),
             ids_descend: id_part.is_some_and(|part| part.is_descending),
+            inserted: None,
         })
     }
 
@@ -77,10 +83,10 @@ impl ScanPosition {
         Ok(Sort::new(parts, model).under(Collation::of_text(self.collation.as_deref())?.unwrap_or_default()))
     }
 
-    /// Whether the document with this order key and id comes later.
-    pub(in crate::state) fn precedes(&self, key: &[u8], id: &str) -> bool {
-        let by_id = self.id.as_str().cmp(id);
-        self.key.cmp(&to_hex(key)).then(if self.ids_descend { by_id.reverse() } else { by_id }).is_lt()
+    /// Whether the document with this order key, position and id comes later.
+    pub(in crate::state) fn precedes(&self, key: &[u8], inserted: InsertPosition, id: &str) -> bool {
+        let tie = (self.inserted.unwrap_or(inserted), self.id.as_str()).cmp(&(inserted, id));
+        self.key.cmp(&to_hex(key)).then(if self.ids_descend { tie.reverse() } else { tie }).is_lt()
     }
 }
 

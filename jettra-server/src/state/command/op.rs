@@ -70,6 +70,12 @@ pub enum Op {
         /// Its value model.
         model: ValueModel,
     },
+    /// `alter_db`: sets the defaults for new collections.
+    AlterDatabase {
+        name: DatabaseName,
+        /// `None` follows the cluster setting.
+        insertion_order: Option<bool>,
+    },
     /// `delete_db`: does nothing if the database is absent.
     DeleteDatabase {
         name: DatabaseName,

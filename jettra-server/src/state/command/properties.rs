@@ -9,6 +9,7 @@ use super::write::{Action, Write};
 use crate::document::ValueModel;
 use crate::document::index_key::KeyVersion;
 use crate::document::names::MAX_DOCUMENT_ID;
+use crate::document::options::INSERTION_ORDER;
 use crate::document::{CollectionName, DatabaseName, DocumentId, Filter};
 use crate::feature;
 use crate::state::model::staging_name;
@@ -36,6 +37,7 @@ impl Op {
             | Op::BuildIndex { .. }
             | Op::BuildIndexUpTo { .. } => true,
             Op::DeleteDatabase { .. }
+            | Op::AlterDatabase { .. }
             | Op::DeleteCollection { .. }
             | Op::DeleteIndex { .. }
             | Op::Expire
@@ -101,6 +103,17 @@ impl Op {
         }
     }
 
+    fn names_insertion_order(&self) -> bool {
+        match self {
+            Op::AlterDatabase { .. } => true,
+            Op::SetSettings(changes) => changes.contains_key(INSERTION_ORDER),
+            Op::Collection { action: CollectionAction::Create { options, .. }, .. } => {
+                ValueModel::Json.value(options.as_bytes()).member(INSERTION_ORDER).is_some()
+            }
+            _ => false,
+        }
+    }
+
     fn has_long_id(&self) -> bool {
         let is_long = |id: &DocumentId| id.as_str().len() > MAX_DOCUMENT_ID;
         match self {
@@ -129,6 +142,7 @@ impl Op {
                 return feature::DATABASE_ROLES;
             }
             Op::SetSettings(changes) if changes.contains_key(Settings::WINDOW_LOCKED) => return feature::WINDOW_LOCK,
+            _ if self.names_insertion_order() => return feature::INSERTION_ORDER,
             Op::UnorderedBatch(_) => return feature::UNORDERED_BATCHES,
             _ if self.has_long_id() => return feature::LONG_IDS,
             Op::Sequence { commands, .. } => {

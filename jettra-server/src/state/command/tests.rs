@@ -107,6 +107,7 @@ fn commands() -> Vec<Command> {
             Op::CreateDatabase { name: db(), engine: Some("JettraEngineStore".into()), model: ValueModel::Json },
             Op::CreateDatabase { name: db(), engine: None, model: ValueModel::Json },
             Op::DeleteDatabase { name: db() },
+            Op::AlterDatabase { name: db(), insertion_order: Some(true) },
             Op::RenameDatabase { from: db(), to: "store".parse().unwrap(), replaces: false },
             Op::CreateCollection { db: db(), name: "users".parse().unwrap() },
             Op::DeleteCollection { db: db(), name: "users".parse().unwrap() },

@@ -9,16 +9,18 @@ use std::sync::{Arc, Weak};
 
 use serde::{Deserialize, Serialize};
 
+use super::envelope::Envelope;
 use super::halt::Halt;
 use super::index::{Index, IndexState};
 use super::options::StoredOptions;
+use super::settings::Settings;
 use super::shared_map::SharedMap;
 use super::{staging_name, system};
 use crate::document::Collation;
 use crate::document::ValueModel;
 use crate::document::index_contents::Contents;
 use crate::document::multikey::{ArrayPaths, Multikey};
-use crate::document::names::SYSTEM_DATABASE;
+use crate::document::names::{SYSTEM_DATABASE, is_reserved};
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName};
 use crate::feature;
@@ -32,6 +34,14 @@ pub const OTHER_ENGINE: &str = "JettraEngineStore";
 /// The revision that created the object with this id.
 pub fn made_at(id: u64) -> u64 {
     id >> 16
+}
+
+/// The revision that created or last renamed the database or collection with this record in the catalog.
+pub fn named_at(record: &Envelope) -> Result<u64, Halt> {
+    match record.body().map(|body| system::parse(body, "a document of the catalog")).transpose()? {
+        Some(CatalogDoc::Database { named_at: Some(rev), .. }) => Ok(rev),
+        _ => Ok(record.rev),
+    }
 }
 
 /// All databases by name. A clone is cheap.
@@ -76,6 +86,8 @@ pub struct Database {
     pub id: u64,
     pub engine: String,
     pub model: ValueModel,
+    /// Whether new collections keep insertion order; `None` follows the cluster setting.
+    pub insertion_order: Option<bool>,
     pub collections: SharedMap<CollectionName, CollectionId>,
 }
 
@@ -88,6 +100,11 @@ pub enum CatalogDoc {
         engine: String,
         #[serde(default, skip_serializing_if = "ValueModel::is_json")]
         model: ValueModel,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        insertion_order: Option<bool>,
+        /// The revision that created or last renamed it, if that is not the revision of this document.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        named_at: Option<u64>,
     },
     /// A collection of the database with the id `database`, in hexadecimal digits.
     Collection { database: String, name: String },
@@ -124,8 +141,13 @@ impl Catalog {
         for (name, id) in system::VISIBLE {
             collections.insert(CollectionName::parse(name).map_err(broken_name)?, id);
         }
-        let system =
-            Database { id: system::DATABASE, engine: OTHER_ENGINE.to_owned(), model: ValueModel::Json, collections };
+        let system = Database {
+            id: system::DATABASE,
+            engine: OTHER_ENGINE.to_owned(),
+            model: ValueModel::Json,
+            insertion_order: None,
+            collections,
+        };
         let mut databases = SharedMap::default();
         databases.insert(DatabaseName::parse(SYSTEM_DATABASE).map_err(broken_name)?, Arc::new(system));
 
@@ -146,11 +168,11 @@ impl Catalog {
         let mut collections = Vec::new();
         for (id, doc) in docs {
             match doc {
-                CatalogDoc::Database { name, engine, model } => {
+                CatalogDoc::Database { name, engine, model, insertion_order, .. } => {
                     let name = DatabaseName::parse(&name).map_err(broken_name)?;
                     catalog.insert_database(
                         name.clone(),
-                        Database { id, engine, model, collections: SharedMap::default() },
+                        Database { id, engine, model, insertion_order, collections: SharedMap::default() },
                     );
                     names.insert(id, name);
                 }
@@ -257,6 +279,19 @@ impl Catalog {
 
     pub fn options(&self, collection: CollectionId) -> Option<&StoredOptions> {
         self.options.get(&collection)
+    }
+
+    /// The id of a collection's order, if it has the option `insertionOrder`.
+    pub fn insertion_order(&self, collection: CollectionId) -> Option<CollectionId> {
+        self.options(collection)?.insertion_order()
+    }
+
+    /// Whether a new collection keeps insertion order by default. A staging area gets only the options of its source.
+    pub fn defaults_to_insertion_order(&self, database: &str, name: &str, settings: &Settings) -> bool {
+        let own = self.database(database).and_then(|database| database.insertion_order);
+        own.unwrap_or(settings.insertion_order != 0)
+            && staging_name(database).or(staging_name(name)).is_none()
+            && !is_reserved(name)
     }
 
     /// The default collation of a collection.

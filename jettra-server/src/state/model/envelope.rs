@@ -10,6 +10,7 @@
 use bytes::{Buf as _, Bytes};
 
 use super::halt::Halt;
+use super::insertion::InsertPosition;
 use super::window::RestorePoint;
 
 const FORMAT: u8 = 1;
@@ -26,7 +27,7 @@ pub struct Envelope {
     pub time_ms: u64,
     /// The revision that created the document.
     pub created: u64,
-    /// In a capped collection, the rank of the document among those that `created` inserted; otherwise 0.
+    /// The rank of the document among those that `created` inserted; 0 in a collection that is ordered by `_id`.
     /// Unlike its entry in the insertion order, this outlives an eviction or a drop.
     pub ordinal: u32,
     /// The previous versions that were retained when this one was written.
@@ -74,6 +75,10 @@ impl Envelope {
             Content::Live(body) => Some(body),
             Content::Tombstone { .. } => None,
         }
+    }
+
+    pub fn position(&self) -> InsertPosition {
+        InsertPosition::new(self.created, self.ordinal)
     }
 
     /// When it was written.

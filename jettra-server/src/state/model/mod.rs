@@ -7,7 +7,7 @@
 //! - `envelope`, `change`, `garbage`: a stored document, a change record and a garbage note
 //! - `version`, `delta`: a previous version; `window`, `policy`, `retention`: which ones exist; `ledger`: their size
 //! - `bulk_writes`: the log entries that count as one command in the window
-//! - `index`: indexes and their entries
+//! - `index`: indexes and their entries; `insertion`: the position of a document in insertion order
 //! - [`options`]: the options of a collection, and the order of a capped one
 //! - `redo`: the effects of a revision, for the continuous backup; `staging`: the target of a restore
 //! - `chain`: the identity of a history, for the detection of forks
@@ -35,6 +35,7 @@ mod garbage;
 mod grants;
 mod halt;
 mod index;
+mod insertion;
 mod ledger;
 mod member;
 mod meta;
@@ -59,8 +60,8 @@ mod window;
 pub use audit::{Audit, AuditDoc};
 pub use bulk_writes::ReplacedVersion;
 pub use catalog::{
-    Catalog, CatalogDoc, CatalogVersion, DEFAULT_ENGINE, Database, ExpiryIndex, id_text, made_at, options_of_doc,
-    parse_id,
+    Catalog, CatalogDoc, CatalogVersion, DEFAULT_ENGINE, Database, ExpiryIndex, id_text, made_at, named_at,
+    options_of_doc, parse_id,
 };
 pub use chain::{Chain, Fingerprint, NEW_TIMELINE, short_hash};
 pub use change::{Change, Changed, Saves, position_of};
@@ -74,6 +75,7 @@ pub use garbage::Note;
 pub use grants::{ALL_DATABASES, RoleGrant, Roles};
 pub use halt::{AnswerOrHalt, Halt};
 pub use index::{Index, IndexState, Lives};
+pub use insertion::{InsertPosition, stored_key};
 pub use ledger::{Account, Census, Ledger};
 pub use member::MemberDoc;
 pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};

@@ -12,6 +12,7 @@ use std::sync::Arc;
 
 use super::halt::Halt;
 use crate::document::options::CollectionOptions;
+use crate::document::sort::NaturalOrder;
 use crate::storage::keys::{self, CollectionId};
 
 const BY_POSITION: u8 = 0;
@@ -27,8 +28,18 @@ pub struct StoredOptions {
 }
 
 impl StoredOptions {
-    /// The id of the insertion order, if the collection is capped.
+    /// The id of the entries that hold the order of the documents, unless that is by `_id`.
     pub fn order(&self) -> Option<CollectionId> {
+        self.capped_order().or(self.insertion_order())
+    }
+
+    /// [`Self::order`], if the collection has the option `insertionOrder`.
+    pub fn insertion_order(&self) -> Option<CollectionId> {
+        (self.options.natural_order() == NaturalOrder::ByInsertion).then_some(self.id)
+    }
+
+    /// [`Self::order`], if the collection is capped.
+    pub fn capped_order(&self) -> Option<CollectionId> {
         self.options.cap.map(|_| self.id)
     }
 }

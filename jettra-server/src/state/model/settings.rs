@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
 use crate::document::names::shown;
+use crate::document::options::INSERTION_ORDER;
 use crate::error::{Error, Result};
 use crate::sys::{age_key, s3};
 
@@ -58,6 +59,9 @@ pub struct Settings {
     pub max_databases: u32,
     /// The maximum number of collections in all databases.
     pub max_collections: u32,
+    /// 1 if new collections keep insertion order, unless their database or their options say otherwise.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub insertion_order: u64,
     /// The maximum number of entries in the cluster event log.
     pub max_events: u64,
     /// Bytes of those events.
@@ -120,6 +124,7 @@ impl Default for Settings {
             max_session_outcomes: 256,
             max_databases: 1_000,
             max_collections: 10_000,
+            insertion_order: 0,
             max_events: 10_000,
             max_event_bytes: 8 * MIB,
             event_ms: 365 * DAY_MS,
@@ -155,6 +160,7 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     ("maxSessionOutcomes", 16, 4_096),
     ("maxDatabases", 1, 100_000),
     ("maxCollections", 4, 1_000_000),
+    (INSERTION_ORDER, 0, 1),
     ("maxEvents", 10, 1_000_000),
     ("maxEventBytes", 64 << 10, 1 << 30),
     ("eventMs", 60_000, 3_650 * DAY_MS),
@@ -339,6 +345,7 @@ mod tests {
             backup_every_ms: MIN_BACKUP_INTERVAL_MS,
             backup_keep: 1,
             recovery_window_locked: 1,
+            insertion_order: 1,
             backup_continuous: 1,
             backup_backlog_bytes: 1,
             backup_remove_uploaded: 1,

@@ -15,6 +15,7 @@ use bytes::Bytes;
 use super::delta::{self, push_number, take_number};
 use super::envelope::{Content, Envelope, Kept};
 use super::halt::Halt;
+use super::insertion::InsertPosition;
 use super::window::RestorePoint;
 
 const FORMAT: u8 = 2;
@@ -49,6 +50,11 @@ impl Kept {
 }
 
 impl StoredVersion {
+    /// The position of the document; `None` for a tombstone.
+    pub fn position(&self) -> Option<InsertPosition> {
+        self.length.map(|_| self.envelope.position())
+    }
+
     /// The record of `version`: a delta against the revision and body of its `successor`, if that saves space.
     pub fn encode(version: &Envelope, successor: Option<(u64, &[u8])>) -> Bytes {
         let Some(body) = version.body() else { return version.encode() };

@@ -75,7 +75,7 @@ impl AsOf {
         let mut entries = self.documents(system::CATALOG)?.collect::<Result<Vec<_>>>()?;
         entries.sort_by(|a, b| a.id.as_str().cmp(b.id.as_str()));
         let mut catalog = Vec::with_capacity(entries.len());
-        for Doc { id, rev, time_ms, body } in entries {
+        for Doc { id, rev, time_ms, body, .. } in entries {
             let entry = Envelope {
                 rev,
                 time_ms,
@@ -118,17 +118,6 @@ impl AsOf {
         }
         let documents = self.clone().surviving(collection).chain(self.clone().deleted(collection));
         Ok(documents.filter_map(|found| found.map_err(failed).transpose()))
-    }
-
-    /// The sort key of a document in the insertion order of its capped collection.
-    ///
-    /// # Errors
-    /// As [`Self::documents`].
-    pub fn insertion(&self, collection: CollectionId, document: &Doc) -> Result<(u64, u32)> {
-        let version = Versions::of(self.state.store(), collection, document.id.as_str()).written_at(document.rev);
-        let version = version.map_err(|halt| failed(halt.into()))?;
-        let version = version.ok_or_else(|| self.unavailable(collection, "its retention has removed a version"))?;
-        Ok((version.created, version.ordinal))
     }
 
     fn surviving(self, collection: CollectionId) -> impl Iterator<Item = Found> {

@@ -10,8 +10,8 @@ use crate::document::options::CollectionOptions;
 use crate::document::{DatabaseName, IndexDefinition, ValueModel, json};
 use crate::state::machine::State;
 use crate::state::model::{
-    BackupUser, CatalogDoc, Envelope, Halt, IndexState, Policy, Stats, UserDoc, made_at, options_of_doc, parse_id,
-    staging_name, system,
+    BackupUser, CatalogDoc, Envelope, Halt, IndexState, InsertPosition, Policy, Stats, UserDoc, made_at,
+    options_of_doc, parse_id, staging_name, system,
 };
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
@@ -30,6 +30,8 @@ pub enum Saved {
         engine: String,
         /// Its value model.
         model: ValueModel,
+        /// Its default for new collections.
+        insertion_order: Option<bool>,
     },
     Collection {
         id: CollectionId,
@@ -69,8 +71,7 @@ pub enum Saved {
         id: String,
         /// The checked, compact JSON.
         body: Bytes,
-        /// The revision that inserted it and, in a capped collection, its rank in that revision.
-        inserted: (u64, u32),
+        inserted: InsertPosition,
     },
     /// A record that only a restore of the whole state needs.
     Other,
@@ -195,8 +196,9 @@ impl Saved {
         if collection == system::CATALOG {
             let number = parse_id(id).ok_or_else(broken)?;
             return Ok(match system::parse(&body, "a document of the catalog")? {
-                CatalogDoc::Database { name, engine, model } => {
-                    Saved::Database { id: number, named_at: state.rev, name, engine, model }
+                CatalogDoc::Database { name, engine, model, insertion_order, named_at } => {
+                    let named_at = named_at.unwrap_or(state.rev);
+                    Saved::Database { id: number, named_at, name, engine, model, insertion_order }
                 }
                 CatalogDoc::Collection { database, name } => Saved::Collection {
                     id: CollectionId(number),
@@ -231,6 +233,6 @@ impl Saved {
         if system::is_system(collection) {
             return Ok(Saved::Other);
         }
-        Ok(Saved::Document { collection, id: id.to_owned(), body, inserted: (state.created, state.ordinal) })
+        Ok(Saved::Document { collection, id: id.to_owned(), body, inserted: state.position() })
     }
 }

@@ -12,7 +12,7 @@ use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
 
 /// The documents of a capped collection by position. Positions ascend, but have gaps.
-pub struct InsertionOrder {
+pub struct CappedOrder {
     view: Arc<CollectionView>,
     /// Identifies the collection, whatever its name.
     pub id: CollectionId,
@@ -20,12 +20,12 @@ pub struct InsertionOrder {
 
 impl CollectionView {
     /// The insertion order, if the collection is capped.
-    pub fn insertion_order(self: &Arc<Self>) -> Option<InsertionOrder> {
-        Some(InsertionOrder { id: self.stored_options()?.order()?, view: self.clone() })
+    pub fn capped_order(self: &Arc<Self>) -> Option<CappedOrder> {
+        Some(CappedOrder { id: self.stored_options()?.capped_order()?, view: self.clone() })
     }
 }
 
-impl InsertionOrder {
+impl CappedOrder {
     /// The positions after the last eviction, up to that of the next insert.
     pub fn retained(&self) -> Result<Range<u64>, Halt> {
         let usage = self.first(Usage::PREFIX)?.map(|key| Usage::of_key(&key)).transpose()?.unwrap_or_default();

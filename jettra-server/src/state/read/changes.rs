@@ -12,7 +12,7 @@ use jettra_client::wire::Position;
 
 use crate::document::ValueModel;
 use crate::state::machine::State;
-use crate::state::model::{Change, Changed, Envelope, Halt, id_text, made_at, position_of, system};
+use crate::state::model::{Change, Changed, Envelope, Halt, id_text, made_at, named_at, position_of, system};
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{ChunkLimit, Order};
@@ -61,7 +61,7 @@ impl State {
             own.into_iter().flat_map(|own| own.collections.values()).copied().collect::<BTreeSet<_>>()
         });
         let record = own.map(|own| Versions::of(self.store(), system::CATALOG, &id_text(own.id)).current());
-        let named_at = record.transpose()?.flatten().map_or(u64::MAX, |record| record.rev);
+        let named_at = record.transpose()?.flatten().as_ref().map_or(Ok(u64::MAX), named_at)?;
         self.changes_of(after, upto, wanted, limit, |collection, changed| {
             let is_its_end = matches!(changed.change, Change::Dropped) && changed.position.rev > made_at;
             // This includes collections that were dropped since. A database that was replaced at `named_at` has only drops there.

@@ -12,10 +12,11 @@ use super::near::Near;
 use super::positions::PositionReader;
 use crate::document::Collation;
 use crate::document::options::CollectionOptions;
+use crate::document::sort::NaturalOrder;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
 use crate::state::machine::State;
-use crate::state::model::{Envelope, Halt, Index, IndexState, Lives, StoredOptions};
+use crate::state::model::{Envelope, Halt, Index, IndexState, InsertPosition, Lives, StoredOptions};
 use crate::state::pins::Pin;
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
@@ -26,6 +27,7 @@ pub struct CollectionView {
     state: State,
     collection: Option<CollectionId>,
     indexes: Arc<[Arc<Index>]>,
+    natural_order: NaturalOrder,
     pin: Pin,
     near: Mutex<Near>,
 }
@@ -36,7 +38,21 @@ impl State {
         let catalog = &at.view().core.catalog;
         let collection = catalog.collection(db.as_str(), col);
         let indexes = collection.map_or_else(|| Arc::from([]), |collection| catalog.indexes(collection));
-        CollectionView { state: self.clone(), collection, indexes, pin: at.clone(), near: Mutex::default() }
+        let natural_order = match collection {
+            Some(id) => catalog.options(id).map_or(NaturalOrder::ById, |stored| stored.options.natural_order()),
+            None if catalog.defaults_to_insertion_order(db.as_str(), col, &at.view().core.settings) => {
+                NaturalOrder::ByInsertion
+            }
+            None => NaturalOrder::ById,
+        };
+        CollectionView {
+            state: self.clone(),
+            collection,
+            indexes,
+            natural_order,
+            pin: at.clone(),
+            near: Mutex::default(),
+        }
     }
 
     /// The indexes of a collection, with how many entries each has.
@@ -51,6 +67,11 @@ impl State {
     /// The options of a collection, if it has some.
     pub(crate) fn collection_options(&self, db: &DatabaseName, col: &str) -> Option<Arc<CollectionOptions>> {
         self.view().core.catalog.options_of(db.as_str(), col).cloned()
+    }
+
+    /// The default of a database for `insertionOrder`, if it has its own.
+    pub(crate) fn default_insertion_order(&self, db: &DatabaseName) -> Option<bool> {
+        self.view().core.catalog.database(db.as_str())?.insertion_order
     }
 
     /// The default collation of a collection.
@@ -121,6 +142,16 @@ impl CollectionView {
         self.pin.view().core.catalog.options(self.collection?)
     }
 
+    /// Its order. For a missing collection, that is the order which its first write would give it.
+    pub fn natural_order(&self) -> NaturalOrder {
+        self.natural_order
+    }
+
+    /// The id of the index that holds its order, if it had the option `insertionOrder`.
+    pub fn order_index(&self) -> Option<CollectionId> {
+        self.stored_options()?.insertion_order()
+    }
+
     /// The limits on its history, if it has its own.
     pub(crate) fn own_retention(&self) -> Option<Retention> {
         Some(self.pin.view().core.policies.of(self.collection?).own).filter(|own| *own != Retention::default())
@@ -166,15 +197,32 @@ impl CollectionView {
 
     /// The revision and the body of a document.
     pub fn document_with_rev(&self, id: &str) -> Result<Option<(u64, Bytes)>, Halt> {
+        Ok(self.version(id)?.and_then(|version| Some((version.rev, version.into_body()?))))
+    }
+
+    /// The position of a document, if it existed. It is meaningful with the option `insertionOrder`.
+    pub fn position(&self, id: &str) -> Result<Option<InsertPosition>, Halt> {
+        Ok(self.version(id)?.filter(|version| version.body().is_some()).map(|version| version.position()))
+    }
+
+    /// Like [`Self::position`] for a deleted document, as long as its last version is stored.
+    pub fn position_before_delete(&self, id: &str) -> Result<Option<InsertPosition>, Halt> {
+        let Some(collection) = self.collection.filter(|_| self.order_index().is_some()) else { return Ok(None) };
+        let versions = Versions::of(self.state.store(), collection, id);
+        let Some(tombstone) = versions.at(self.pin.rev())? else { return Ok(None) };
+
+        let last = versions.before(&tombstone, u64::MAX).next().transpose()?;
+        Ok(last.and_then(|last| last.position()))
+    }
+
+    fn version(&self, id: &str) -> Result<Option<Envelope>, Halt> {
         let Some(collection) = self.collection else { return Ok(None) };
         let Some(bytes) = self.near.lock().get(self.state.store(), collection, id)? else { return Ok(None) };
         let newest = Envelope::decode_owned(bytes)?;
-        let state = if newest.rev <= self.pin.rev() {
-            Some(newest)
-        } else {
-            Versions::of(self.state.store(), collection, id).previous_at(self.pin.rev())?
-        };
-        Ok(state.and_then(|state| Some((state.rev, state.into_body()?))))
+        if newest.rev <= self.pin.rev() {
+            return Ok(Some(newest));
+        }
+        Versions::of(self.state.store(), collection, id).previous_at(self.pin.rev())
     }
 
     /// The ids at strictly ascending positions in id order, or `None` if the caller must scan. `step` is called for each

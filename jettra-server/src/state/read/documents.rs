@@ -8,7 +8,7 @@ use bytes::Bytes;
 use crate::document::{CollectionName, DatabaseName, DocumentId};
 use crate::state::command::Version;
 use crate::state::machine::State;
-use crate::state::model::{Envelope, Halt, RestorePoint, RetentionRule, Stats, Verdict};
+use crate::state::model::{Envelope, Halt, InsertPosition, RestorePoint, RetentionRule, Stats, Verdict};
 use crate::state::pins::Pin;
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
@@ -28,6 +28,8 @@ pub struct Doc {
     pub rev: u64,
     /// Cluster time of that write, in milliseconds since 1970.
     pub time_ms: u64,
+    /// Orders the documents of a collection that is capped or keeps insertion order.
+    pub position: InsertPosition,
     /// The raw JSON, with its `_id`.
     pub body: Bytes,
 }
@@ -157,7 +159,13 @@ impl Pin {
 }
 
 pub(super) fn doc(id: DocumentId, envelope: Envelope) -> Option<Doc> {
-    Some(Doc { id, rev: envelope.rev, time_ms: envelope.time_ms, body: envelope.into_body()? })
+    Some(Doc {
+        id,
+        rev: envelope.rev,
+        time_ms: envelope.time_ms,
+        position: envelope.position(),
+        body: envelope.into_body()?,
+    })
 }
 
 /// The retained previous versions of a document without its tombstones, newest first.

@@ -32,7 +32,7 @@ mod version_stream;
 
 pub use as_of::AsOf;
 pub use backup::Saved;
-pub use capped::InsertionOrder;
+pub use capped::CappedOrder;
 pub use changes::{Changes, ChangesLimit};
 pub use collection::CollectionView;
 pub use documents::Doc;

@@ -13,7 +13,9 @@ use bytes::Bytes;
 use super::logged_writes::{Address, LoggedWrites};
 use super::sources::Sources;
 use crate::state::command::Command;
-use crate::state::model::{Change, Content, Envelope, Halt, Kept, Stats, StoredOptions, made_at, system};
+use crate::state::model::{
+    Change, Content, Envelope, Halt, InsertPosition, Kept, Lives, Stats, StoredOptions, made_at, system,
+};
 use crate::state::view::Core;
 use crate::storage::keys::{self, CollectionId};
 
@@ -57,7 +59,12 @@ pub(super) fn recover(
 
     let mut unconfirmed = BTreeMap::<_, Vec<_>>::new();
     let collections = replay.collections;
-    for (collection, Candidates { latest, mut confirmed }) in collections {
+    for (collection, mut candidates) in collections {
+        if let Some(order) = core.catalog.insertion_order(collection) {
+            adopt_positions(sources, collection, order, &mut candidates)?;
+        }
+
+        let Candidates { latest, mut confirmed } = candidates;
         sources.recovered.extend(latest.clone());
         if is_complete(sources, collection)? {
             continue;
@@ -75,6 +82,34 @@ pub(super) fn recover(
         }
     }
     Ok(unconfirmed)
+}
+
+/// Takes the positions of recovered documents from the readable entries of `order`. The log only approximates them, and
+/// index entries that are kept must agree with their documents.
+fn adopt_positions(
+    sources: &Sources,
+    collection: CollectionId,
+    order: CollectionId,
+    candidates: &mut Candidates,
+) -> Result<(), Halt> {
+    for record in sources.base.remains.scan(&keys::entry(order, &[], "")) {
+        let (entry, remnant) = record?;
+        let is_live = remnant.value.is_some_and(|value| Lives::decode(&value).is_ok_and(|lives| lives.is_alive()));
+        let Some((position, id)) = InsertPosition::split_first(&entry[keys::ENTRY_KEY..]).filter(|_| is_live) else {
+            continue;
+        };
+
+        let key = keys::current(collection, &String::from_utf8_lossy(id));
+        for versions in [&mut candidates.latest, &mut candidates.confirmed] {
+            if let Some(Some(version)) = versions.get_mut(&key)
+                && position.created() <= version.rev
+            {
+                version.created = position.created();
+                version.ordinal = position.ordinal();
+            }
+        }
+    }
+    Ok(())
 }
 
 fn is_complete(sources: &Sources, collection: CollectionId) -> Result<bool, Halt> {
@@ -123,8 +158,8 @@ impl Replay<'_> {
                 None => self.sources.document(&key)?,
             };
 
-            let is_capped = self.core.catalog.options(collection).and_then(StoredOptions::order).is_some();
-            let ordinal = *ordinals.entry(collection).and_modify(|next| *next += u32::from(is_capped)).or_default();
+            let has_order = self.core.catalog.options(collection).and_then(StoredOptions::order).is_some();
+            let ordinal = *ordinals.entry(collection).and_modify(|next| *next += u32::from(has_order)).or_default();
             if old.as_ref().is_some_and(|old| old.rev >= rev) || self.sources.certain_until(&key)? >= rev {
                 continue;
             }

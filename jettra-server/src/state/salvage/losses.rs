@@ -80,6 +80,9 @@ pub(super) fn find(sources: &Sources, state: &State) -> Result<BTreeMap<Collecti
         for index in view.core.catalog.indexes(collection).iter().filter(|index| index.is_kept()) {
             name_from_index(sources, collection, index.id, &mut loss)?;
         }
+        if let Some(order) = view.core.catalog.insertion_order(collection) {
+            name_from_index(sources, collection, order, &mut loss)?;
+        }
         losses.insert(collection, loss);
     }
     name_from_changes(sources, &mut losses)?;

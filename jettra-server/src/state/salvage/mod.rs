@@ -81,9 +81,9 @@ pub fn salvage(
     let losses = losses::find(&sources, &state)?.into_iter();
     let losses =
         losses.map(|(id, loss)| Loss { unconfirmed: unconfirmed.remove(&id).unwrap_or_default(), ..loss }).collect();
-    for (collection, is_capped) in unindexed {
+    for (collection, has_order) in unindexed {
         state.reindex(collection)?;
-        if is_capped {
+        if has_order {
             state.restore_order(&sources, collection)?;
         }
     }
@@ -231,16 +231,21 @@ impl State {
         Ok(())
     }
 
-    /// Builds the insertion order of a capped collection.
+    /// Builds the insertion order of a collection.
     fn restore_order(&self, sources: &Sources, collection: CollectionId) -> Result<(), Halt> {
+        let append = |id: &str| self.amend_last_entry(|stage| apply::salvage::append(stage, collection, id));
+        let documents = keys::current_prefix(collection);
+        if self.view().core.catalog.insertion_order(collection).is_some() {
+            return sources.for_each_document(&documents, |_, id, _| append(id));
+        }
+
+        // A capped collection numbers its documents as they arrive.
         let mut order = BTreeSet::new();
-        sources.for_each_document(&keys::current_prefix(collection), |_, id, version| {
-            order.extend(version.body().map(|_| (version.created, version.ordinal, id.to_owned())));
+        sources.for_each_document(&documents, |_, id, version| {
+            order.extend(version.body().map(|_| (version.position(), id.to_owned())));
             Ok(())
         })?;
-        order
-            .iter()
-            .try_for_each(|(.., id)| self.amend_last_entry(|stage| apply::salvage::append(stage, collection, id)))
+        order.iter().try_for_each(|(_, id)| append(id))
     }
 
     /// Ends a salvage after the log was replayed. The history may have holes, so change streams and restores start here.

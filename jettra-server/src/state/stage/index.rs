@@ -3,7 +3,7 @@
 use std::ops::Bound;
 
 use super::Stage;
-use crate::state::model::{EffectKind, Halt, Lives, Note, Stats};
+use crate::state::model::{EffectKind, Halt, InsertPosition, Lives, Note, Stats};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, Order};
 
@@ -95,7 +95,13 @@ impl Stage<'_> {
 
     /// [`Stage::other_holder`] for an index that is being built. One seek serves all keys up to the next stored entry,
     /// which are many if the keys ascend with the ids.
-    pub fn other_holder_in_build(&mut self, index: CollectionId, key: &[u8], id: &str) -> Result<Option<String>, Halt> {
+    pub fn other_holder_in_build(
+        &mut self,
+        index: CollectionId,
+        key: &[u8],
+        position: Option<InsertPosition>,
+        id: &str,
+    ) -> Result<Option<String>, Halt> {
         let from = keys::entry(index, key, "");
         let Some(end) = keys::after_prefix(&from) else { return Ok(None) };
         if !self.unstored.contains(&from) {
@@ -103,7 +109,8 @@ impl Stage<'_> {
             let next = self.store.first(Bound::Included(&from), Bound::Excluded(&index_end), Order::Ascending)?;
             self.unstored = from.clone()..next.map_or(index_end, |(place, _)| place.to_vec());
         }
-        let is_own = |place: &[u8]| place[from.len()..] == *id.as_bytes();
+        let id_start = from.len() + position.map_or(0, |_| InsertPosition::BYTES);
+        let is_own = |place: &[u8]| place[id_start..] == *id.as_bytes();
         let is_alone =
             |batch: &Batch| batch.range(Bound::Included(&from), Bound::Excluded(&end)).all(|(place, _)| is_own(place));
         if end <= self.unstored.end && is_alone(&self.entry) && is_alone(&self.run) {

@@ -21,8 +21,8 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 
 use super::model::{
-    DigestCheck, Envelope, Halt, META_APPLIED, Meta, RedoWriter, ReplacedVersion, Roles, Saves, ScrubTracker, Stats,
-    StatsMap,
+    DigestCheck, Envelope, Halt, InsertPosition, META_APPLIED, Meta, RedoWriter, ReplacedVersion, Roles, Saves,
+    ScrubTracker, Stats, StatsMap,
 };
 use super::versions::Versions;
 use super::view::{Core, View};
@@ -435,8 +435,16 @@ impl<'a> Stage<'a> {
 
     /// The [`Envelope::ordinal`] of a document that is being inserted.
     fn next_ordinal(&mut self, collection: CollectionId) -> u32 {
-        let is_capped = self.core.catalog.options(collection).is_some_and(|stored| stored.order().is_some());
-        if is_capped { next(&mut self.numbers.ordinal) } else { 0 }
+        let has_order = self.core.catalog.options(collection).is_some_and(|stored| stored.order().is_some());
+        if has_order { next(&mut self.numbers.ordinal) } else { 0 }
+    }
+
+    /// The position of the document whose newest version is `old`, or else of the next insert. `None` unless the
+    /// collection has the option `insertionOrder`.
+    pub fn insert_position(&self, collection: CollectionId, old: Option<&Envelope>) -> Option<InsertPosition> {
+        self.core.catalog.insertion_order(collection)?;
+        let live = old.filter(|old| old.body().is_some());
+        Some(live.map_or(InsertPosition::new(self.rev, self.numbers.ordinal), Envelope::position))
     }
 
     pub fn next_garbage(&mut self) -> u32 {

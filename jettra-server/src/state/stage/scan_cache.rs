@@ -9,7 +9,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use super::Stage;
-use crate::state::model::{AnswerOrHalt, Envelope, Halt};
+use crate::state::model::{AnswerOrHalt, Envelope, Halt, InsertPosition};
 use crate::storage::ChunkLimit;
 use crate::storage::keys::{self, CollectionId};
 
@@ -18,8 +18,11 @@ const MAX_COLLECTIONS: usize = 32;
 const MAX_IDS: usize = 4_096;
 const CHUNK: ChunkLimit = ChunkLimit { pairs: 1_024, bytes: 1 << 20 };
 
-/// Bodies by id. `None` marks a document that was written since the last scan, perhaps by a discarded command.
-type Documents = BTreeMap<String, Option<Bytes>>;
+/// The position and the body of a document.
+type Cached = (InsertPosition, Bytes);
+
+/// Documents by id. `None` marks one that was written since the last scan, perhaps by a discarded command.
+type Documents = BTreeMap<String, Option<Cached>>;
 
 /// The cached collections, the most recently scanned first.
 #[derive(Debug, Default)]
@@ -44,7 +47,7 @@ impl ScanCache {
 impl Stage<'_> {
     /// The documents of a collection in the order of their ids. The caller must have checked that it is small, and the
     /// current command must not have written to it.
-    pub fn scan(&mut self, collection: CollectionId) -> Result<impl Iterator<Item = (&str, &Bytes)>, AnswerOrHalt> {
+    pub fn scan(&mut self, collection: CollectionId) -> Result<impl Iterator<Item = (&str, &Cached)>, AnswerOrHalt> {
         let documents = match self.scan_cache.take(collection) {
             Some(cached) => self.refresh(collection, cached)?,
             None => {
@@ -89,6 +92,6 @@ impl Stage<'_> {
 }
 
 /// A slice would keep a whole block of the engine in memory.
-fn copy_body(envelope: &Envelope) -> Option<Bytes> {
-    envelope.body().map(|body| Bytes::copy_from_slice(body))
+fn copy_body(envelope: &Envelope) -> Option<Cached> {
+    envelope.body().map(|body| (envelope.position(), Bytes::copy_from_slice(body)))
 }

@@ -14,6 +14,7 @@ mod feed;
 mod history;
 mod indexes;
 mod inherited_history;
+mod insertion_order;
 mod journal;
 mod model;
 mod modify;

@@ -22,7 +22,7 @@ fn alter(changes: &str) -> Op {
 }
 
 fn order_at(state: &State, pin: &Pin) -> Vec<String> {
-    let order = Arc::new(state.collection_at(&database("db"), "c", pin)).insertion_order().unwrap();
+    let order = Arc::new(state.collection_at(&database("db"), "c", pin)).capped_order().unwrap();
     order.ids(order.retained().unwrap(), Order::Ascending).map(|entry| entry.unwrap().1).collect()
 }
 

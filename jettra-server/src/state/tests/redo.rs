@@ -221,3 +221,14 @@ fn the_backlog_loses_archived_records_and_then_the_oldest() {
     assert_eq!(left(), revs[6..]);
     assert_eq!((extent.trim(&replica.state, revs[8], half).unwrap().bytes(), left().len()), (0, 0));
 }
+
+#[test]
+fn a_backup_and_a_replay_keep_insertion_order() {
+    let mut replica = recording();
+    let copy = restored(&replica.state);
+    replica.apply_all(&Vec::from_iter(insertion_order::operations().into_iter().map(Command::new)));
+
+    replay(&copy, &backlog(&replica, 0)).unwrap();
+    insertion_order::check(&copy);
+    insertion_order::check(&restored(&replica.state));
+}

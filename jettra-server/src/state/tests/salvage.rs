@@ -219,3 +219,17 @@ fn an_earlier_checkpoint_without_losses_is_preferred_if_the_log_continues_it() {
         assert_eq!(replica.body("db", "c", "b"), original.body("db", "c", "b"));
     }
 }
+
+#[test]
+fn a_salvage_keeps_insertion_order() {
+    let mut original = Replica::at_level(feature::LEVEL);
+    let log = run_logged(&mut original, insertion_order::operations());
+
+    let without_entries = remains_of(&original, |key| key[0] == keys::ENTRIES);
+    let without_documents = remains_of(&original, |key| is_document(key, &["z", "m", "b"]));
+    for remains in [without_entries, without_documents] {
+        let (replica, losses, _) = salvaged_with(vec![remains], &log, feature::LEVEL);
+        assert!(losses.is_empty(), "{losses:?}");
+        insertion_order::check(&replica.state);
+    }
+}

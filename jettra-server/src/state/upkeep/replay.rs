@@ -1,6 +1,6 @@
 //! Rolls a restored backup forward with redo records. No node may use the state meanwhile.
 //!
-//! Effects need only the settings, the retention policies and the caps of collections, which are updated with each
+//! Effects need only the settings, the retention policies and the orders of collections, which are updated with each
 //! record. Loading the whole catalog for each change of it would take quadratic time, so that is done at intervals.
 
 use std::collections::BTreeSet;
@@ -149,14 +149,14 @@ fn follow_definition(stage: &mut Stage<'_>, Effect { kind, target, id, data }: &
         (EffectKind::Remove, system::RETENTION) => {
             Arc::make_mut(&mut stage.core.policies).remove(CollectionId(number()?));
         }
-        (EffectKind::Save, system::CATALOG) => follow_cap(&mut stage.core, number()?, data)?,
+        (EffectKind::Save, system::CATALOG) => follow_order(&mut stage.core, number()?, data)?,
         _ => {}
     }
     Ok(())
 }
 
-/// Adopts a catalog document if it caps a collection or lifts its cap.
-fn follow_cap(core: &mut Core, id: u64, body: &[u8]) -> Result<(), Halt> {
+/// Adopts a catalog document if it gives a collection an insertion order, or removes one.
+fn follow_order(core: &mut Core, id: u64, body: &[u8]) -> Result<(), Halt> {
     if let CatalogDoc::Options { collection, model, options, validator_level } =
         system::parse(body, "a document of the catalog")?
     {

@@ -9,6 +9,7 @@
 //! Reading and hashing hold neither the writer's lock nor a pin. The lock is taken only to move the cursor of the
 //! [`ScrubTracker`], in which `apply` adds up its changes to the records that the scrub will not read any more.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
@@ -65,6 +66,8 @@ struct Sums {
     id: CollectionId,
     /// For a collection, the indexes that were ready at the start.
     indexes: Vec<Arc<Index>>,
+    /// For a collection with the option `insertionOrder`, the id of its order.
+    order: Option<CollectionId>,
     totals: BTreeMap<CollectionId, Stats>,
 }
 
@@ -140,15 +143,18 @@ impl Scrub {
     }
 
     fn start_tracking(&self, id: CollectionId, prefix: Vec<u8>) -> Result<Sums, Halt> {
-        let mut indexes = self.state.view().core.catalog.indexes(id).to_vec();
+        let view = self.state.view();
+        let order = view.core.catalog.insertion_order(id);
+        let mut indexes = view.core.catalog.indexes(id).to_vec();
         indexes.retain(|index| index.is_ready());
-        self.set_tracker(Some(ScrubTracker::new(id, prefix.clone(), indexes.iter().map(|index| index.id))));
+        let derived = indexes.iter().map(|index| index.id).chain(order);
+        self.set_tracker(Some(ScrubTracker::new(id, prefix.clone(), derived)));
 
         let last_read = self.last_key(&prefix)?;
         self.with_tracker(|tracker| {
             let last_written = tracker.written.take().map(|(_, last)| last);
             tracker.last = last_read.max(last_written).unwrap_or(prefix);
-            Ok(Sums { id, indexes, totals: BTreeMap::new() })
+            Ok(Sums { id, indexes, order, totals: BTreeMap::new() })
         })
     }
 
@@ -203,6 +209,12 @@ impl Scrub {
         serde_json::from_slice::<IgnoredAny>(body).map_err(|_| corrupt("a document that is not JSON"))?;
         sums.totals.entry(sums.id).or_default().add(id, envelope.rev, body);
 
+        let mut suffix = Cow::from(id.as_bytes());
+        if let Some(order) = sums.order {
+            suffix = [&envelope.position().to_bytes()[..], id.as_bytes()].concat().into();
+            sums.totals.entry(order).or_default().add("", 0, &suffix);
+        }
+
         let mut count = 1;
         for index in &sums.indexes {
             let index_keys = index.definition.keys_of(body).unwrap_or_default();
@@ -211,7 +223,7 @@ impl Scrub {
 
             let total = sums.totals.entry(index.id).or_default();
             for mut entry in index_keys {
-                entry.extend_from_slice(id.as_bytes());
+                entry.extend_from_slice(&suffix);
                 total.add("", 0, &entry);
             }
         }

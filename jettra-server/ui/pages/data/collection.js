@@ -32,6 +32,7 @@ export function collectionView(place, context) {
   let filter = null;
   // Where the pages begin that were gone through, and what lies before them; a page that is shown keeps its own.
   let starts = [{ after: "", before: 0 }];
+  const isInInsertionOrder = () => options.capped || options.insertionOrder;
   let page = { docs: [], way: starts, isLast: false, filter: null };
   let [columns, total, asking, frame, counting] = [[], null, null, null, null];
   // Words are looked for in the fields that are known; and changes came while a page was read.
@@ -106,7 +107,7 @@ export function collectionView(place, context) {
     const showing = setTimeout(() => { searching.hidden = false; }, SLOW_MS);
     try {
       await described;
-      const start = options.viewOn || options.capped ? { offset: way.at(-1).before } : { after: way.at(-1).after };
+      const start = options.viewOn || isInInsertionOrder() ? { offset: way.at(-1).before } : { after: way.at(-1).after };
       const found = await readDocuments(place, { ...start, filter: asked, limit: chosen.size + 1, signal: mine.signal });
       if (mine !== asking) return;
       const docs = found.docs.slice(0, chosen.size).map((doc) => ({ mark: "", turn: 0, ...doc }));
@@ -114,7 +115,7 @@ export function collectionView(place, context) {
       page = { docs, way, filter: asked, isLast: found.isLast && docs.length === found.docs.length };
       [columns, fields] = columnsOf(docs);
       // Rows are reused by id, which here does not identify their content.
-      if (options.viewOn || options.capped) frame = null;
+      if (options.viewOn || isInInsertionOrder()) frame = null;
       if (options.viewOn) docs.forEach((doc, n) => { doc.turn = n; });
       draw();
       recount();
@@ -252,8 +253,8 @@ export function collectionView(place, context) {
     const ids = detail.filter(({ isGone }) => !isGone).map(({ id }) => id);
     const found = page.filter && ids.length ? await passing(place, page.filter, ids, leaving.signal).catch(() => null) : new Set(ids);
     if (leaving.signal.aborted) return;
-    // A capped collection is in insertion order, so an id does not tell where a change belongs.
-    if (found === null || options.capped) {
+    // In insertion order, an id does not tell where a change belongs.
+    if (found === null || isInInsertionOrder()) {
       if (asking) hasMissed = true;
       else again ??= setTimeout(load, MISSED_MS);
       return;

@@ -7,7 +7,7 @@ import { elementsOf, membersOf } from "../../json.js";
 import { jsonView } from "../../show.js";
 import { href, isBson } from "./store.js";
 
-/** @typedef {{text: string, viewOn?: string, capped?: boolean, size?: number, max?: number, validator?: object, collation?: {locale: string}}} Options */
+/** @typedef {{text: string, viewOn?: string, insertionOrder?: boolean, capped?: boolean, size?: number, max?: number, validator?: object, collation?: {locale: string}}} Options */
 
 /**
  * The options of each collection of a database. `text` is their JSON.
@@ -24,9 +24,10 @@ export async function optionsIn(db, consistency) {
  * A summary of the options that expands to their definition.
  * @type {(db: string, options: Options) => HTMLElement | null}
  */
-export function optionsView(db, { text, viewOn, capped, size, max, validator, collation }) {
+export function optionsView(db, { text, viewOn, insertionOrder, capped, size, max, validator, collation }) {
   const facts = [
     viewOn && `A read-only view of ${viewOn}.`,
+    insertionOrder && "Keeps insertion order.",
     capped && `Capped at ${bytes(size)}${max ? ` or ${counted(max, "document")}` : ""}: inserts remove the oldest documents.`,
     validator && Object.keys(validator).length > 0 && "Has a validator.",
     collation && `Compares text with the collation ${collation.locale}.`,

@@ -8,6 +8,7 @@ pub mod create_index;
 pub mod drop_col;
 pub mod drop_db;
 pub mod drop_index;
+pub mod natural_order;
 pub mod rename_col;
 pub mod rename_db;
 pub mod show_collections;

@@ -12,6 +12,7 @@ use crate::document::extended::id;
 use crate::document::index_contents::Contents;
 use crate::document::index_key::KEPT;
 use crate::document::path::Path;
+use crate::document::sort::NaturalOrder;
 use crate::document::value::Kind;
 use crate::error::Result;
 use crate::query::logical::Demand;
@@ -19,6 +20,7 @@ use crate::query::memory::Sorter;
 use crate::query::optimize::access::{Access, IndexAccess, Sortedness};
 use crate::query::optimize::candidates::Planner;
 use crate::query::source::{Index, Items};
+use crate::storage::Order;
 
 /// A document with the fields that the demand names, if the entry of a hit determines them.
 pub fn stand_in(reader: &Reader, path: &Access, hit: &Hit) -> Option<Bytes> {
@@ -70,6 +72,10 @@ impl Runs {
         };
         // Skipped entries would be missing from a read set.
         if reader.scan.is_paged() || reader.source.unrecorded().is_some() {
+            return None;
+        }
+        // The first entry of a key must be its first document.
+        if reader.scan.sort.uses_insertion != (reader.source.natural_order() == NaturalOrder::ByInsertion) {
             return None;
         }
         let hint = planner.hint().ok()?;
@@ -134,7 +140,7 @@ impl Runs {
         Ok(reader.verified(firsts, &path))
     }
 
-    /// For each run its document with the least id, repeated once for each entry if they are counted, by id.
+    /// The first document of each run in the order of the tiebreaker, repeated for each entry if they are counted.
     fn by_id(self, reader: Arc<Reader>) -> Result<Items<Hit>> {
         let (needs_first, is_counted, needs_least) = match reader.scan.demand {
             Demand::Groups { needs_first, is_counted, .. } => (needs_first, is_counted, true),
@@ -142,27 +148,32 @@ impl Runs {
         };
         let reads_runs = is_counted || (needs_least && self.trailing_paths() > 0);
         let (mut entries, mut sorter) = (Entries::all(&reader, &self.access), Sorter::new(reader.memory(), None));
+        let mut key = Vec::new();
         while let Some(first) = entries.next_hit()? {
             let (prefix, mut count) = (self.prefix(&entries, &first), 1_u64);
             let Some(mut first) = reader.verify(first, None)? else { continue };
             match &prefix {
                 Some(prefix) if reads_runs => {
                     while let Some(next) = entries.next_under(prefix)? {
-                        (first.id, count) = (first.id.min(next.id), count + u64::from(is_counted));
+                        count += u64::from(is_counted);
+                        if reader.tiebreaker(&next) < reader.tiebreaker(&first) {
+                            first = next;
+                        }
                     }
                 }
                 Some(prefix) => entries.skip_run(prefix)?,
                 None => {}
             }
             let stand_in = prefix.filter(|_| !needs_first).and_then(|prefix| self.stand_in(&prefix));
-            sorter
-                .push(first.id.as_bytes(), &[count.to_be_bytes().as_slice(), &stand_in.unwrap_or_default()].concat())?;
+            key.clear();
+            reader.push_tiebreaker(&mut key, &first, Order::Ascending);
+            sorter.push(&key, &[count.to_be_bytes().as_slice(), &stand_in.unwrap_or_default()].concat())?;
         }
         let (mut records, mut current, mut left) = (sorter.finish()?, Hit::default(), 0);
         Ok(items(move || {
             if left == 0 {
                 let Some(record) = records.next().transpose()? else { return Ok(None) };
-                current.id = String::from_utf8_lossy(record.key()).into_owned();
+                current = reader.hit_of_tiebreaker(record.key());
                 let mut payload = record.into_payload();
                 left = bytes::Buf::get_u64(&mut payload);
                 current.body = (!payload.is_empty()).then_some(payload);

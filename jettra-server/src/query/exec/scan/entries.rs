@@ -63,7 +63,7 @@ impl Entries {
             let open = if self.long_runs > 0 { Source::first_entries } else { Source::entries };
             self.open = Some(open(&*self.reader.source, self.access.index.id, from, to.as_deref(), self.direction));
         }
-        let Some(Entry { key, id }) = self.open.as_mut().and_then(Iterator::next).transpose()? else {
+        let Some(Entry { key, position, id }) = self.open.as_mut().and_then(Iterator::next).transpose()? else {
             self.open = None;
             self.ranges.pop_front();
             return Ok(Step::Rejected);
@@ -78,7 +78,7 @@ impl Entries {
         } else {
             Pending::Residual
         };
-        Ok(Step::Hit(Hit { id, key, body: None, pending }))
+        Ok(Step::Hit(Hit { id, key, position, body: None, pending }))
     }
 
     pub fn next_hit(&mut self) -> Result<Option<Hit>> {

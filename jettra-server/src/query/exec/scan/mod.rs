@@ -2,7 +2,7 @@
 //!
 //! - `reader`: documents, and the count of the work; `ranges`, `entries`: cursors over ids and over an index
 //! - `ordered`, `unordered`: paths that give the order, and paths that need a sort
-//! - `natural`: the order of a capped collection
+//! - `natural`: a whole collection in insertion order
 //! - `race`: the choice between paths; `alternatives`: filters with a large `$or`
 //! - `covered`: scans that read no documents
 //! - `observed`: scans whose results a transaction records
@@ -35,6 +35,7 @@ use super::sort::{fresh_seed, next_random};
 use crate::document::Sort;
 use crate::document::extended::id;
 use crate::document::index::PRIMARY;
+use crate::document::sort::NaturalOrder;
 use crate::document::value::Kind;
 use crate::error::Result;
 use crate::query::logical::{Demand, Scan};
@@ -50,8 +51,6 @@ const MAX_SAMPLE: u64 = 10_000;
 /// How a scan runs.
 pub struct Choice {
     pub path: Access,
-    /// Whether a capped collection is read in insertion order instead of by `_id`.
-    pub is_in_insertion_order: bool,
     /// The work so far.
     pub work: Arc<Work>,
     /// The paths that lost a race, each with the keys and documents that its trials examined.
@@ -89,31 +88,11 @@ pub(in crate::query) fn start(
         return observed::start(observer, scan, budget);
     }
 
-    let scan = &*collated(&**source, scan)?;
+    let scan = &*resolved(&**source, scan)?;
     search::check_sort(scan)?;
-    let Some(condition) = scan.filter.test.search() else { return start_in_order(source, scan, budget) };
+    let Some(condition) = scan.filter.test.search() else { return start_planned(source, scan, budget) };
     let (reader, hits, path) = search::start(source, scan, condition, budget)?;
     Ok(page(reader, hits, path, Vec::new()))
-}
-
-/// Starts a scan in insertion order if its collection is capped and it has no other sort.
-fn start_in_order(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<(Items<Found>, Choice)> {
-    let needs_order = scan.sort.is_natural() && scan.demand != Demand::Count;
-    let Some(order) = needs_order.then(|| source.insertion_order()).flatten() else {
-        return start_planned(source, scan, budget);
-    };
-    let whole = Scan { after: None, demand: Demand::Documents, ..scan.clone() };
-    let reader = Reader::new(source, &whole, budget)?;
-    let is_indexed = Planner::new(&**source, &whole).contenders()?.iter().any(Access::is_narrowed);
-    // Sorting the matches of an index again for each page, or for each batch of a tail, would take quadratic time.
-    if !is_indexed || scan.after.is_some() {
-        let hits = natural::hits(reader.clone(), &order, scan.after.as_ref())?;
-        let (found, choice) = page(reader, hits, Access::all(&scan.sort), Vec::new());
-        return Ok((found, Choice { is_in_insertion_order: true, ..choice }));
-    }
-    let (found, choice) = start_planned(source, &Scan { offset: 0, limit: None, goal: None, ..whole }, budget)?;
-    let hits = natural::sorted(&reader, &order, found)?;
-    Ok((page(reader, hits, Access::all(&scan.sort), Vec::new()).0, choice))
 }
 
 /// Starts a scan on the cheapest of its access paths.
@@ -127,6 +106,10 @@ fn start_planned(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Resu
         return Ok(page(reader.clone(), runs.hits(&reader)?, path, Vec::new()));
     }
     let mut paths = planner.contenders()?;
+    // Sorting the matches of an index again for each page, or for each batch of a tail, would take quadratic time.
+    if scan.sort.uses_insertion && scan.after.is_some() && source.natural_order() == NaturalOrder::Capped {
+        paths = vec![Access::all(&scan.sort)];
+    }
     let Outcome { winner, progress, trials } = match paths.len() {
         1 => Outcome { winner: 0, progress: None, trials: Vec::new() },
         _ => race::run(&reader, &paths)?,
@@ -148,8 +131,9 @@ fn start_planned(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Resu
     Ok(page(reader, hits, path, losers))
 }
 
-/// The scan under its collation. The stored order still serves a sort by `_id` if no id can contain a string.
-pub(in crate::query) fn collated<'a>(source: &dyn Source, scan: &'a Scan) -> Result<Cow<'a, Scan>> {
+/// The scan under its collation, and with its tiebreaker. The stored order still serves a sort by `_id` if no id can
+/// contain a string.
+pub(in crate::query) fn resolved<'a>(source: &dyn Source, scan: &'a Scan) -> Result<Cow<'a, Scan>> {
     let mut scan = scan.collated(&source.collation());
     if !scan.sort.collation.is_simple()
         && !scan.sort.is_natural()
@@ -158,6 +142,14 @@ pub(in crate::query) fn collated<'a>(source: &dyn Source, scan: &'a Scan) -> Res
         let [from, to] = [Kind::String, Kind::Array].map(|kind| id::class(kind).to_string());
         let first = || source.documents(Bound::Included(&from), Bound::Excluded(&to), Order::Ascending).next();
         scan.to_mut().sort.has_collated_ids = source.model().is_json() || first().transpose()?.is_some();
+    }
+
+    match source.natural_order() {
+        NaturalOrder::ById => {}
+        NaturalOrder::Capped if scan.filter.has_search() => {}
+        // Reading by id is faster.
+        _ if scan.demand == Demand::Count && scan.after.is_none() => {}
+        order => scan.to_mut().sort.resolve(order),
     }
     Ok(scan)
 }
@@ -181,6 +173,7 @@ fn hits(reader: Arc<Reader>, path: &Access) -> Result<Items<Hit>> {
             let mut entries = Entries::all(&reader, access);
             Ok(reader.verified(items(move || entries.next_hit()), path))
         }
+        _ if let Some(direction) = path.natural_direction(&reader.scan.sort) => Ok(natural::hits(reader, direction)),
         Access::Documents { ids, .. } if path.is_ordered() => {
             Ok(reader.verified(reader.screened_documents(ids.clone()), path))
         }
@@ -222,13 +215,15 @@ fn page(
 ) -> (Items<Found>, Choice) {
     let index_of = |branch: &Access| match branch.as_index() {
         Some(access) => Some(access.index.id),
-        None if branch.is_narrowed() || (branch.is_ordered() && !reader.scan.sort.is_natural()) => {
+        None if branch.is_narrowed()
+            || (branch.is_ordered() && !reader.scan.sort.is_natural() && reader.id_order().is_some()) =>
+        {
             reader.source.primary_index()
         }
         None => None,
     };
     path.branches().iter().filter_map(index_of).for_each(|index| reader.budget.used_index(index));
-    let choice = Choice { path: path.clone(), is_in_insertion_order: false, work: reader.work.clone(), losers };
+    let choice = Choice { path: path.clone(), work: reader.work.clone(), losers };
     let mut positions = 0..reader.scan.end().unwrap_or(usize::MAX);
     let found = items(move || {
         for position in &mut positions {

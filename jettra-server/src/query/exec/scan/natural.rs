@@ -1,51 +1,73 @@
-//! Scans of a capped collection in insertion order.
+//! Scans of a whole collection in insertion order.
 
 use std::sync::Arc;
 
-use super::reader::{Hit, Pending, Reader};
-use crate::document::names::shown_in;
-use crate::error::{Error, Result};
-use crate::query::cursor::Cursor;
-use crate::query::memory::Sorter;
-use crate::query::source::{Found, Items};
-use crate::state::{Halt, InsertionOrder};
+use super::reader::{FETCH_COST, Hit, Pending, Reader, SCAN_COST, items};
+use crate::document::sort::NaturalOrder;
+use crate::error::Result;
+use crate::query::cursor::Boundary;
+use crate::query::optimize::access::ALL_IDS;
+use crate::query::source::{Entry, Items};
 use crate::storage::Order;
 
-fn failed(halt: Halt) -> Error {
-    Error::internal(halt.to_string())
+/// A scan stays with lookups until it has rejected this many documents, and at least this share of the collection.
+const MIN_REJECTED: u64 = 256;
+const REJECTED_DIVISOR: u64 = 32;
+
+/// The documents from the end of the previous page on, before [`Reader::verify`].
+pub fn candidates(reader: &Arc<Reader>, direction: Order) -> Items<Hit> {
+    let pending = if reader.scan.filter.is_all() { Pending::Nothing } else { Pending::Filter };
+    let entries = reader.source.by_position(reader.after.as_ref().and_then(|after| after.position), direction);
+
+    let reader = reader.clone();
+    Box::new(entries.map(move |entry| {
+        let Entry { position, id, .. } = entry?;
+        reader.charge(1)?;
+        Ok(Hit { id, position, pending, ..Hit::default() })
+    }))
 }
 
-/// The matching documents after a previous page, read in order.
-pub fn hits(reader: Arc<Reader>, order: &InsertionOrder, after: Option<&Cursor>) -> Result<Items<Hit>> {
-    let (mut range, direction) = (order.retained().map_err(failed)?, reader.id_order().unwrap_or(Order::Ascending));
-    if let Some(after) = after {
-        let position = after.position().map_or_else(|| order.position(&after.id), |known| Ok(Some(known)));
-        let position = position.map_err(failed)?.ok_or_else(|| {
-            let id = shown_in(&after.id, reader.source.model());
-            Error::bad_request(format!("after: the capped collection has no document {id}: use X-Jettra-Next"))
-        })?;
-        match direction {
-            Order::Ascending => range.start = range.start.max(position.saturating_add(1)),
-            Order::Descending => range.end = position,
+/// The matching documents. Each one costs a lookup, so if few match, the rest come from a scan by id and a sort.
+pub fn hits(reader: Arc<Reader>, direction: Order) -> Items<Hit> {
+    let max_rejected = match reader.source.natural_order() {
+        NaturalOrder::ByInsertion => MIN_REJECTED.max(reader.source.about() / REJECTED_DIVISOR),
+        // A tail reads only the end of its collection.
+        _ => u64::MAX,
+    };
+    let mut candidates = candidates(&reader, direction);
+    let mut rest: Option<Items<Hit>> = None;
+    let mut matched = 0;
+    let mut rejected = 0;
+
+    items(move || {
+        loop {
+            if let Some(rest) = &mut rest {
+                return rest.next().transpose();
+            }
+            let Some(hit) = candidates.next().transpose()? else { return Ok(None) };
+
+            if rejected >= max_rejected && rejected * SCAN_COST > matched * FETCH_COST {
+                rest = Some(sorted_from(&reader, hit, direction)?);
+            } else if let Some(hit) = reader.verify(hit, None)? {
+                matched += 1;
+                return Ok(Some(hit));
+            } else {
+                rejected += 1;
+            }
         }
-    }
-    Ok(Box::new(order.ids(range, direction).filter_map(move |entry| {
-        let pending = if reader.scan.filter.is_all() { Pending::Nothing } else { Pending::Filter };
-        let verify =
-            |(_, id)| reader.charge(1).and_then(|()| reader.verify(Hit { id, pending, ..Hit::default() }, None));
-        entry.map_err(failed).and_then(verify).transpose()
-    })))
+    })
 }
 
-/// The documents that an index has found, sorted by position.
-pub fn sorted(reader: &Reader, order: &InsertionOrder, found: Items<Found>) -> Result<Items<Hit>> {
-    let mut sorter = Sorter::new(reader.memory(), reader.scan.end());
-    for found in found {
-        let id = found?.id;
-        let position = order.position(&id).map_err(failed)?.unwrap_or_default();
-        let key = if reader.id_order() == Some(Order::Descending) { !position } else { position };
-        sorter.push(&key.to_be_bytes(), id.as_bytes())?;
-    }
-    let ids = sorter.finish()?.map(|record| Ok(String::from_utf8_lossy(&record?.into_payload()).into_owned()));
-    Ok(Box::new(ids.map(|id: Result<String>| Ok(Hit { id: id?, ..Hit::default() }))))
+/// The matches from the candidate `first` on.
+fn sorted_from(reader: &Arc<Reader>, first: Hit, direction: Order) -> Result<Items<Hit>> {
+    let first = Boundary { values: Vec::new(), position: first.position, id: first.id };
+    let remaining = |hit: Hit| -> Result<Option<Hit>> {
+        let Some(mut hit) = reader.verify(hit, None)? else { return Ok(None) };
+        reader.locate(&mut hit)?;
+
+        let order = first.compare_tiebreaker(hit.position, &hit.id);
+        let remains = if direction == Order::Ascending { order.is_ge() } else { order.is_le() };
+        Ok(remains.then_some(hit))
+    };
+    reader.sorted(reader.screened_documents([ALL_IDS].into()).filter_map(|hit| hit.and_then(remaining).transpose()))
 }

@@ -1,6 +1,6 @@
 //! Scans whose results a transaction records. No plan changes a result, so the record does not depend on the plan.
 
-use super::{Choice, collated, start_planned};
+use super::{Choice, resolved, start_planned};
 use crate::document::path_set::PathSet;
 use crate::error::Result;
 use crate::query::logical::{Demand, Scan};
@@ -36,7 +36,7 @@ pub fn start(observer: Box<dyn Observer>, scan: &Scan, budget: &Budget) -> Resul
     super::search::check_sort(&whole)?;
 
     let source = observer.source();
-    let started = collated(&*source, &whole).and_then(|whole| start_planned(&source, &whole, budget));
+    let started = resolved(&*source, &whole).and_then(|whole| start_planned(&source, &whole, budget));
     let (matches, choice) = started.inspect_err(|_| observer.record_failure())?;
 
     // `take` stops without asking for another match, so the observer does not mistake the limit for the end.

@@ -8,7 +8,8 @@ use std::collections::{BinaryHeap, HashMap};
 use std::sync::Arc;
 
 use super::entries::Entries;
-use super::reader::{Hit, Pending, Reader, items, push_id};
+use super::natural;
+use super::reader::{Hit, Pending, Reader, items};
 use crate::document::index_key::KEPT;
 use crate::document::{key_parts, order_key};
 use crate::error::Result;
@@ -35,7 +36,9 @@ pub fn hits(reader: &Arc<Reader>, path: &Access) -> Items<Hit> {
 pub fn candidates(reader: &Arc<Reader>, path: &Access) -> Items<Hit> {
     let mut streams = Vec::new();
     for branch in path.branches() {
-        if let Access::Documents { ids, .. } = branch {
+        if let Some(direction) = branch.natural_direction(&reader.scan.sort) {
+            streams.push((natural::candidates(reader, direction), None));
+        } else if let Access::Documents { ids, .. } = branch {
             streams.push((reader.documents(ids.clone()), None));
         } else if let Access::Index(access) = branch
             && let Some(order) = &access.order
@@ -92,7 +95,7 @@ fn sort_key_of_entry(reader: &Reader, access: &IndexAccess, hit: &Hit) -> Option
     if order.direction == Order::Descending {
         order_key::complement(&mut key);
     }
-    push_id(&mut key, &hit.id, ids);
+    reader.push_tiebreaker(&mut key, hit, ids);
     Some(key)
 }
 
@@ -187,7 +190,10 @@ impl Stream {
         let mut run = vec![first];
         while run.len() < SHORT_RUN {
             let Some(hit) = self.entries.next_under(&prefix)? else {
-                run.sort_by(|a, b| if order == Order::Ascending { a.id.cmp(&b.id) } else { b.id.cmp(&a.id) });
+                run.sort_by(|a, b| {
+                    let ascending = reader.tiebreaker(a).cmp(&reader.tiebreaker(b));
+                    if order == Order::Ascending { ascending } else { ascending.reverse() }
+                });
                 return Ok(Box::new(run.into_iter().map(Ok)));
             };
             run.push(hit);
@@ -214,23 +220,30 @@ impl Stream {
     }
 }
 
-fn sort_ids(reader: &Reader, hits: impl Iterator<Item = Result<Hit>>, order: Order) -> Result<Items<Hit>> {
-    let (mut sorter, mut key, mut pending) = (Sorter::new(reader.memory(), None), Vec::new(), Pending::Nothing);
+fn sort_ids(reader: &Arc<Reader>, hits: impl Iterator<Item = Result<Hit>>, order: Order) -> Result<Items<Hit>> {
+    let mut sorter = Sorter::new(reader.memory(), None);
+    let mut key = Vec::new();
+    let mut payload = Vec::new();
+    let mut pending = Pending::Nothing;
+
     for hit in hits {
         let hit = hit?;
         pending = pending.max(hit.pending);
         key.clear();
-        push_id(&mut key, &hit.id, order);
-        sorter.push(&key, hit.id.as_bytes())?;
+        payload.clear();
+        reader.push_tiebreaker(&mut key, &hit, order);
+        reader.push_tiebreaker(&mut payload, &hit, Order::Ascending);
+        sorter.push(&key, &payload)?;
     }
-    Ok(Box::new(sorter.finish()?.map(move |record| {
-        Ok(Hit { id: String::from_utf8_lossy(record?.payload()).into_owned(), pending, ..Hit::default() })
-    })))
+
+    let reader = reader.clone();
+    Ok(Box::new(sorter.finish()?.map(move |record| Ok(Hit { pending, ..reader.hit_of_tiebreaker(record?.payload()) }))))
 }
 
 /// The values of the previous page's last document at the sorted paths, in the encoding of the index.
 fn last_page_values(reader: &Reader, access: &IndexAccess, order: &IndexOrder) -> Option<Vec<u8>> {
-    let ((values, _), sort) = (reader.after.as_ref()?, &reader.scan.sort);
+    let values = &reader.after.as_ref()?.values;
+    let sort = &reader.scan.sort;
     let keys = access.keys()[order.sorted.clone()].iter();
     let common = keys.zip(&sort.parts).take_while(|(key, part)| key.path == part.path).count();
     let values = &values[..values.len().min(KEPT)];

@@ -8,7 +8,7 @@ use crate::document::filter::Needles;
 use crate::error::Result;
 use crate::query::memory::LARGE_ROW_BYTES;
 use crate::query::optimize::access::{IdRange, single_id};
-use crate::query::source::{Found, Items};
+use crate::query::source::{Found, Items, Positioned};
 use crate::storage::{Order, Screen, Screened};
 
 impl Reader {
@@ -53,10 +53,10 @@ impl Reader {
 
             let mut cursor =
                 RangeCursor { reader: reader.clone(), range: range.clone(), order, screen: screen.clone(), open: None };
-            if let Some((_, last)) = reader.after.as_ref().filter(|_| reader.id_order().is_some())
-                && !matches!(&*cursor.start(), Bound::Included(id) | Bound::Excluded(id) if !reader.is_passed(id))
+            if let Some(last) = reader.after.as_ref().filter(|_| reader.id_order().is_some())
+                && !matches!(&*cursor.start(), Bound::Included(id) | Bound::Excluded(id) if !reader.is_passed(None, id))
             {
-                *cursor.start() = Bound::Excluded(last.clone());
+                *cursor.start() = Bound::Excluded(last.id.clone());
             }
             items(move || cursor.next_hit())
         }))
@@ -68,7 +68,7 @@ struct RangeCursor {
     range: IdRange,
     order: Order,
     screen: Option<Screen>,
-    open: Option<Items<Screened<Found>>>,
+    open: Option<Items<Screened<Positioned>>>,
 }
 
 impl RangeCursor {
@@ -83,7 +83,7 @@ impl RangeCursor {
                 let [from, to] = [&self.range.0, &self.range.1].map(|bound| bound.as_ref().map(String::as_str));
                 self.reader.source.screened(from, to, self.order, self.screen.clone())
             });
-            let (Found { id, body }, pending) = match open.next().transpose()? {
+            let ((Found { id, body }, position), pending) = match open.next().transpose()? {
                 None => return Ok(None),
                 Some(Screened::Undecided(found)) => (found, Pending::Filter),
                 Some(Screened::Accepted(found)) => (found, Pending::Nothing),
@@ -99,7 +99,7 @@ impl RangeCursor {
             if self.reader.row.try_hold(bytes) {
                 self.reader.count_documents(1, bytes);
                 self.reader.charge(SCAN_COST)?;
-                return Ok(Some(Hit { id, body: Some(body), pending, ..Hit::default() }));
+                return Ok(Some(Hit { id, position, body: Some(body), pending, ..Hit::default() }));
             }
 
             // The query waits without the document and the data that was read ahead.

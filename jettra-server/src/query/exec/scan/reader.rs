@@ -9,10 +9,12 @@ use super::alternatives::{self, Alternatives};
 use crate::document::Filter;
 use crate::document::sort::SortPart;
 use crate::error::{Error, Result};
+use crate::query::cursor::Boundary;
 use crate::query::logical::Scan;
 use crate::query::memory::{Budget, Consumer, Reservation, RowMemory, Sorter, pack, unpack};
-use crate::query::optimize::access::{Access, direction, id_order};
+use crate::query::optimize::access::{Access, direction, id_order, tiebreaker_order};
 use crate::query::source::{Items, Source};
+use crate::state::InsertPosition;
 use crate::storage::Order;
 
 /// Costs, in units of reading one index entry: a document by id, the next document of a scan, and a seek.
@@ -30,6 +32,8 @@ pub struct Hit {
     pub id: String,
     /// The index key, if it is known.
     pub key: Bytes,
+    /// The position in insertion order, if it is known.
+    pub position: Option<InsertPosition>,
     /// `None` until the document is read.
     pub body: Option<Bytes>,
     pub pending: Pending,
@@ -91,8 +95,7 @@ impl Work {
 pub struct Reader {
     pub source: Arc<dyn Source>,
     pub scan: Scan,
-    /// The sort values and the id of the last document of the previous page.
-    pub after: Option<(Vec<u8>, String)>,
+    pub after: Option<Boundary>,
     pub budget: Budget,
     pub work: Arc<Work>,
     /// Covers the document that was read last, in all paths of the scan.
@@ -102,10 +105,7 @@ pub struct Reader {
 
 impl Reader {
     pub fn new(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<Arc<Reader>> {
-        let after = match &scan.after {
-            Some(after) => Some((after.values(&scan.sort, |id| source.document(id))?, after.id.clone())),
-            None => None,
-        };
+        let after = scan.after.as_ref().map(|after| after.resolve(&**source, &scan.sort)).transpose()?;
         Ok(Arc::new(Reader {
             source: source.clone(),
             scan: scan.clone(),
@@ -154,7 +154,12 @@ impl Reader {
         id_order(&self.scan.sort)
     }
 
-    /// The paths of the sort before `_id`, and the direction of the ids that break their ties.
+    /// The direction of the scan's order, if that needs no values of the documents.
+    pub fn tiebreaker_order(&self) -> Option<Order> {
+        tiebreaker_order(&self.scan.sort)
+    }
+
+    /// The paths of the sort before its tiebreaker, and the direction of that.
     pub fn sorted_paths(&self) -> (&[SortPart], Order) {
         let parts = &self.scan.sort.parts;
         let (paths, rest) = parts.split_at(parts.iter().take_while(|part| !self.scan.sort.is_id(part)).count());
@@ -194,13 +199,53 @@ impl Reader {
         Ok(hit.body.as_ref())
     }
 
-    /// Whether an id alone shows that its document belongs to an earlier page.
-    pub fn is_passed(&self, id: &str) -> bool {
-        self.after.as_ref().is_some_and(|(_, last)| match self.id_order() {
-            Some(Order::Ascending) => id <= last.as_str(),
-            Some(Order::Descending) => id >= last.as_str(),
+    /// Gives a hit its position, if the order needs that. Returns false if this shows that the document is absent.
+    pub fn locate(&self, hit: &mut Hit) -> Result<bool> {
+        if !self.scan.sort.uses_insertion || hit.position.is_some() {
+            return Ok(true);
+        }
+
+        self.charge(FETCH_COST)?;
+        hit.position = self.source.position(&hit.id)?;
+        Ok(hit.position.is_some())
+    }
+
+    /// The tiebreaker of a [located](Self::locate) hit.
+    pub fn tiebreaker<'h>(&self, hit: &'h Hit) -> (Option<InsertPosition>, &'h str) {
+        debug_assert!(hit.position.is_some() || !self.scan.sort.uses_insertion);
+        (hit.position.filter(|_| self.scan.sort.uses_insertion), &hit.id)
+    }
+
+    /// Appends the [tiebreaker](Self::tiebreaker) as the last part of a sort key.
+    pub fn push_tiebreaker(&self, key: &mut Vec<u8>, hit: &Hit, order: Order) {
+        let (position, id) = self.tiebreaker(hit);
+        if let Some(position) = position {
+            key.extend(position.sort_key(order == Order::Descending));
+        }
+
+        match order {
+            Order::Ascending => key.extend_from_slice(id.as_bytes()),
+            // UTF-8 has no byte 0xFF, so the terminator sorts a prefix after its extensions.
+            Order::Descending => key.extend(id.bytes().map(|byte| 0xFE - byte).chain([0xFF])),
+        }
+    }
+
+    /// The hit whose tiebreaker was [pushed](Self::push_tiebreaker) in ascending order.
+    pub fn hit_of_tiebreaker(&self, bytes: &[u8]) -> Hit {
+        let positioned = InsertPosition::split_first(bytes).filter(|_| self.scan.sort.uses_insertion);
+        let id = String::from_utf8_lossy(positioned.map_or(bytes, |(_, id)| id)).into_owned();
+        Hit { id, position: positioned.map(|(position, _)| position), ..Hit::default() }
+    }
+
+    /// Whether a position and an id alone show that their document belongs to an earlier page.
+    pub fn is_passed(&self, position: Option<InsertPosition>, id: &str) -> bool {
+        let Some(after) = &self.after else { return false };
+        match self.tiebreaker_order() {
+            _ if after.position.is_some() && position.is_none() => false,
+            Some(Order::Ascending) => after.compare_tiebreaker(position, id).is_le(),
+            Some(Order::Descending) => after.compare_tiebreaker(position, id).is_ge(),
             None => false,
-        })
+        }
     }
 
     /// The lookup tables of the scan's filter, if it has a large `$or`.
@@ -222,7 +267,7 @@ impl Reader {
     /// The hit, if its document matches and follows the previous page. The document is read only if that is needed.
     pub fn verify(&self, mut hit: Hit, residual: Option<&Filter>) -> Result<Option<Hit>> {
         let filter = match std::mem::take(&mut hit.pending) {
-            _ if self.is_passed(&hit.id) => return Ok(None),
+            _ if self.is_passed(hit.position, &hit.id) => return Ok(None),
             Pending::Nothing => None,
             Pending::Residual | Pending::Branch(_) if residual.is_some() => residual,
             Pending::Residual | Pending::Branch(_) | Pending::Filter => Some(&*self.scan.filter),
@@ -232,11 +277,18 @@ impl Reader {
         {
             return Ok(None);
         }
-        let Some((values, id)) = self.after.as_ref().filter(|_| self.id_order().is_none()) else {
-            return Ok(Some(hit));
-        };
-        let own = self.fetch(&mut hit)?.map(|body| self.scan.sort.values(body));
-        Ok(own.is_some_and(|own| (&own, &hit.id) > (values, id)).then_some(hit))
+
+        let Some(after) = &self.after else { return Ok(Some(hit)) };
+        if !self.locate(&mut hit)? {
+            return Ok(None);
+        }
+        if self.tiebreaker_order().is_some() {
+            return Ok((!self.is_passed(hit.position, &hit.id)).then_some(hit));
+        }
+
+        let Some(values) = self.fetch(&mut hit)?.map(|body| self.scan.sort.values(body)) else { return Ok(None) };
+        let order = values.cmp(&after.values).then_with(|| after.compare_tiebreaker(hit.position, &hit.id));
+        Ok(order.is_gt().then_some(hit))
     }
 
     /// The hits of `path` that [`Reader::verify`] accepts.
@@ -252,12 +304,16 @@ impl Reader {
 
     /// Appends bytes that sort as the documents do. Returns false if the document does not exist.
     pub fn push_sort_key(&self, key: &mut Vec<u8>, hit: &mut Hit) -> Result<bool> {
-        if self.id_order().is_none() {
+        if !self.locate(hit)? {
+            return Ok(false);
+        }
+
+        if self.tiebreaker_order().is_none() {
             let Some(body) = self.fetch(hit)? else { return Ok(false) };
             let document = self.scan.sort.model().value(body);
             self.sorted_paths().0.iter().for_each(|part| part.push_value(key, document, &self.scan.sort.collation));
         }
-        push_id(key, &hit.id, self.sorted_paths().1);
+        self.push_tiebreaker(key, hit, self.sorted_paths().1);
         Ok(true)
     }
 
@@ -289,15 +345,6 @@ impl Reader {
             let body = fields.next().map_or_else(|| reader.document(&id), |body| Ok(Some(payload.slice_ref(body))))?;
             Ok(Hit { id, body, ..Hit::default() })
         })))
-    }
-}
-
-/// Appends an id as the last part of a sort key.
-pub fn push_id(key: &mut Vec<u8>, id: &str, order: Order) {
-    match order {
-        Order::Ascending => key.extend_from_slice(id.as_bytes()),
-        // UTF-8 has no byte 0xFF, so the terminator sorts a prefix after its extensions.
-        Order::Descending => key.extend(id.bytes().map(|byte| 0xFE - byte).chain([0xFF])),
     }
 }
 

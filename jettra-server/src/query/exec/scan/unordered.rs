@@ -1,4 +1,4 @@
-//! Collects the ids of a path that does not give the order, and reads their documents in the order of the store.
+//! Collects the ids of a path that does not give the order, and reads their documents by id or by position.
 
 use std::sync::Arc;
 
@@ -6,11 +6,12 @@ use bytes::Bytes;
 
 use super::alternatives::MIN_BRANCHES;
 use super::entries::{Entries, Step};
+use super::natural;
 use super::reader::{FETCH_COST, Hit, Pending, Reader, SCAN_COST};
 use crate::error::Result;
 use crate::query::logical::Demand;
 use crate::query::memory::Reservation;
-use crate::query::optimize::access::{ALL_IDS, Access};
+use crate::query::optimize::access::{ALL_IDS, Access, position_order};
 use crate::query::source::Items;
 use crate::storage::Order;
 
@@ -48,7 +49,7 @@ fn size(hit: &Hit) -> usize {
 
 impl Collector {
     pub fn new(reader: Arc<Reader>, path: &Access) -> Collector {
-        let needed = reader.scan.end().filter(|_| reader.id_order().is_some());
+        let needed = reader.scan.end().filter(|_| reader.tiebreaker_order().is_some());
         let memory = reader.memory();
         // A scan may have to evaluate every branch for each document.
         let max_hits = max_ids(&reader).saturating_mul(1 + (path.branches().len() / MIN_BRANCHES) as u64);
@@ -83,8 +84,8 @@ impl Collector {
                 None => Step::End,
             };
             match step {
-                Step::Hit(hit) if !self.reader.is_passed(&hit.id) => self.add(hit)?,
-                Step::Hit(_) | Step::Rejected => {}
+                Step::Hit(hit) => self.add(hit)?,
+                Step::Rejected => {}
                 Step::End => {
                     self.branch = Some(match self.path.branches().get(self.started) {
                         Some(Access::Index(access)) => Branch::Index(Entries::all(&self.reader, access).into()),
@@ -99,6 +100,11 @@ impl Collector {
     }
 
     fn add(&mut self, mut hit: Hit) -> Result<()> {
+        let is_absent = self.reader.tiebreaker_order().is_some() && !self.reader.locate(&mut hit)?;
+        if is_absent || self.reader.is_passed(hit.position, &hit.id) {
+            return Ok(());
+        }
+
         if hit.pending == Pending::Residual {
             hit.pending = Pending::Branch(self.started as u32 - 1);
         }
@@ -126,24 +132,34 @@ impl Collector {
     /// The matching documents, in the order of the scan.
     pub fn finish(mut self) -> Result<Items<Hit>> {
         let (reader, path) = (self.reader.clone(), self.path.clone());
+        let mut order = reader.id_order();
         let hits = match &path {
             Access::Documents { ids, .. } => reader.screened_documents(ids.clone()),
             _ if self.advance(u64::MAX)? => {
                 let (mut hits, mut memory) = (self.hits.unwrap_or_default(), self.memory);
                 sort(&mut hits, &reader);
+                order = reader.tiebreaker_order();
                 reader.source.announce(hits.len().min(self.needed.unwrap_or(usize::MAX)));
                 Box::new(hits.into_iter().inspect(move |hit| memory.shrink(hit.id.len())).map(Ok))
+            }
+            _ if let Some(direction) = position_order(&reader.scan.sort) => {
+                return Ok(natural::hits(reader, direction));
             }
             _ => reader.screened_documents([ALL_IDS].into()),
         };
         let hits = reader.verified(hits, &path);
-        if reader.id_order().is_some() { Ok(hits) } else { reader.sorted(hits) }
+        if order.is_some() { Ok(hits) } else { reader.sorted(hits) }
     }
 }
 
-/// Sorts by id, and removes duplicates.
+/// Sorts by position if that is the order of the scan, or else by id, and removes duplicates.
 fn sort(hits: &mut Vec<Hit>, reader: &Reader) {
-    hits.sort_unstable_by(|a, b| a.id.cmp(&b.id));
+    if position_order(&reader.scan.sort).is_some() {
+        hits.sort_unstable_by(|a, b| reader.tiebreaker(a).cmp(&reader.tiebreaker(b)));
+    } else {
+        hits.sort_unstable_by(|a, b| a.id.cmp(&b.id));
+    }
+
     hits.dedup_by(|removed, kept| {
         let is_duplicate = removed.id == kept.id;
         if is_duplicate && removed.pending != kept.pending {
@@ -152,7 +168,7 @@ fn sort(hits: &mut Vec<Hit>, reader: &Reader) {
         }
         is_duplicate
     });
-    if reader.id_order() == Some(Order::Descending) {
+    if reader.tiebreaker_order() == Some(Order::Descending) {
         hits.reverse();
     }
 }

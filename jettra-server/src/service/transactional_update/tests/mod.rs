@@ -1,5 +1,6 @@
 //! Runs statements in transactions on a state machine without a cluster.
 
+mod insertion_order;
 mod precision;
 mod serial;
 
@@ -62,6 +63,10 @@ impl Replica {
         self.index += 1;
         let entry = LogEntry { index: self.index, position: b"position", payload: Payload::Command(&bytes) };
         self.state.apply(&[entry]).unwrap().remove(0).result.map(drop)
+    }
+
+    fn keep_insertion_order(&mut self) {
+        self.apply(Op::AlterDatabase { name: db(), insertion_order: Some(true) }, false).unwrap();
     }
 
     /// Runs a statement that must succeed, in a transaction of its own unless it changes the schema.

@@ -1,5 +1,6 @@
 //! Replays concurrent transactions one at a time, in commit order. The replay runs at the previous feature level, where
 //! a commit carries whole documents, so it shares neither the observations nor the merge with the code under test.
+//! Insertion order does not exist at that level, so it is replayed at the same one.
 
 use jettra_client::wire::ErrorCode;
 use proptest::prelude::*;
@@ -93,12 +94,20 @@ fn commit_and_replay(
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(150)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(200)))]
 
     #[test]
-    fn concurrent_transactions_equal_their_serial_replay(model in select(&MODELS[..]), schedule in schedule()) {
+    fn concurrent_transactions_equal_their_serial_replay(
+        model in select(&MODELS[..]),
+        is_ordered in prop::bool::weighted(0.3),
+        schedule in schedule(),
+    ) {
         let mut concurrent = Replica::new(OBSERVED_READS, model);
-        let mut serial = Replica::new(OBSERVED_READS - 1, model);
+        let mut serial = Replica::new(OBSERVED_READS - u64::from(!is_ordered), model);
+        if is_ordered {
+            concurrent.keep_insertion_order();
+            serial.keep_insertion_order();
+        }
         for statement in SETUP {
             concurrent.execute(statement);
             serial.execute(statement);

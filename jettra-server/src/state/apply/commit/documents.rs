@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::feature;
 use crate::state::apply::charge_read;
 use crate::state::command::Reads;
-use crate::state::model::{AnswerOrHalt, Envelope, id_text, system};
+use crate::state::model::{AnswerOrHalt, Envelope, id_text, named_at, system};
 use crate::state::stage::Stage;
 
 /// The changed documents that one conflict names, so that a retry can wait for all of them.
@@ -81,11 +81,15 @@ fn check_values<'a>(
     }
 
     let model = stage.core.catalog.model(read.db.as_str()).unwrap_or_default();
+    let is_ordered = collection(stage, read).and_then(|id| stage.core.catalog.insertion_order(id)).is_some();
     for values in &read.seen.values {
         for (id, digest) in &values.documents {
             let document = current(stage, read, id)?;
             let rev = document.as_ref().map_or(0, |document| document.rev);
+            // A document that was deleted and inserted again has moved, even if its values are the same.
+            let has_moved = is_ordered && document.as_ref().is_some_and(|document| document.created > since);
             let is_valid = charge_read(stage, document.as_ref()).is_ok()
+                && !has_moved
                 && document
                     .as_ref()
                     .and_then(Envelope::body)
@@ -116,8 +120,8 @@ fn same_collection(stage: &Stage<'_>, since: u64, read: &Reads) -> Result<(), An
     let (db, col) = (read.db.as_str(), read.col.as_str());
     let database = stage.core.catalog.database(db).map(|database| database.id);
     for id in database.into_iter().chain(collection(stage, read).map(|collection| collection.0)) {
-        let Some(rev) = stage.live(system::CATALOG, &id_text(id))?.map(|entry| entry.rev).filter(|rev| *rev > since)
-        else {
+        let record = stage.live(system::CATALOG, &id_text(id))?.filter(|record| record.rev > since);
+        let Some(rev) = record.as_ref().map(named_at).transpose()?.filter(|rev| *rev > since) else {
             continue;
         };
         let message = conflict_message(

@@ -130,7 +130,7 @@ impl<'a> Scans<'a> {
         let shape = Shape::of(body);
         // Without the budget to tell, the document counts as a conflict: a retry has fewer changes to examine.
         if charge_read(stage, Some(&document)).is_err()
-            || self.queries.may_gain(id, body, shape, &stage.budget).unwrap_or(true)
+            || self.queries.may_gain(id, document.position(), body, shape, &stage.budget).unwrap_or(true)
         {
             return Ok(true);
         }

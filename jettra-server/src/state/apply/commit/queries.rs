@@ -13,6 +13,7 @@ use crate::document::steps::{Shape, StepBudget};
 use crate::document::{Collation, Sort, Value, ValueModel};
 use crate::error::Result;
 use crate::state::command::{ObservedQuery, Seen};
+use crate::state::model::InsertPosition;
 
 /// Steps to prepare a query or its sort, apart from the filter.
 const QUERY_STEPS: u64 = 10_000;
@@ -64,7 +65,14 @@ impl<'a> Queries<'a> {
     ///
     /// # Errors
     /// If the budget is exhausted or an expression fails.
-    pub fn may_gain(&self, id: &str, document: &[u8], shape: Shape, budget: &StepBudget) -> Result<bool> {
+    pub fn may_gain(
+        &self,
+        id: &str,
+        inserted: InsertPosition,
+        document: &[u8],
+        shape: Shape,
+        budget: &StepBudget,
+    ) -> Result<bool> {
         let document = self.model.value(document);
         let unchanged = self.unchanged.get(id).copied().unwrap_or(&PathSet::Nothing);
 
@@ -79,7 +87,9 @@ impl<'a> Queries<'a> {
                 if unchanged.covers(&query.observed.paths) {
                     continue;
                 }
-                if query.filter.matches(&document, budget)? && !query.stopped_before(id, document, shape, budget)? {
+                if query.filter.matches(&document, budget)?
+                    && !query.stopped_before(id, inserted, document, shape, budget)?
+                {
                     return Ok(true);
                 }
             }
@@ -89,7 +99,14 @@ impl<'a> Queries<'a> {
 }
 
 impl Query<'_> {
-    fn stopped_before(&self, id: &str, document: Value<'_>, shape: Shape, budget: &StepBudget) -> Result<bool> {
+    fn stopped_before(
+        &self,
+        id: &str,
+        inserted: InsertPosition,
+        document: Value<'_>,
+        shape: Shape,
+        budget: &StepBudget,
+    ) -> Result<bool> {
         let (Some(last), Some(sort)) = (&self.observed.last, &self.sort) else { return Ok(false) };
 
         let scans = if sort.collation.is_simple() { KEY_SCANS } else { COLLATION_SCANS };
@@ -98,7 +115,7 @@ impl Query<'_> {
             let values = Shape::at(&part.path, document);
             budget.charge(scans * values.scan() * (1 + values.depth))?;
         }
-        Ok(last.precedes(&sort.values(&document), id))
+        Ok(last.precedes(&sort.values(&document), inserted, id))
     }
 }
 

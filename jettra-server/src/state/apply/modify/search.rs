@@ -12,7 +12,7 @@ use crate::error::Cause;
 use crate::state::apply::LOOKUP_STEPS;
 use crate::state::apply::amend::check_no_phantoms;
 use crate::state::command::{Access, Range};
-use crate::state::model::{AnswerOrHalt, Envelope};
+use crate::state::model::{AnswerOrHalt, Envelope, InsertPosition};
 use crate::state::stage::Stage;
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
@@ -26,8 +26,8 @@ const SCAN_STEPS: u64 = 64;
 /// The id and body of a matching document.
 pub(super) type Match = (DocumentId, Bytes);
 
-/// Receives a match, and returns whether the stream ends with it.
-type Visitor<'a> = &'a mut dyn FnMut(Match) -> Result<bool>;
+/// Receives a match with its position, and returns whether the stream ends with it.
+type Visitor<'a> = &'a mut dyn FnMut(Match, InsertPosition) -> Result<bool>;
 
 pub(super) struct Search<'a> {
     pub program: &'a Program<'a>,
@@ -43,10 +43,21 @@ impl Search<'_> {
                 (first, second) => Ok(first.or(second)),
             },
             Access::Found { id, only_since } => self.confirm(stage, id, *only_since).map(Some),
+            // The proposer did not know the order of the collection.
+            Access::Any(_) | Access::Scan if self.keeps_insertion_order(stage) => Err(declined().into()),
             Access::Any(streams) => streams.iter().find_map(|stream| self.first(stage, stream).transpose()).transpose(),
             Access::Least { sort, ordered, unordered } => self.least(stage, sort, ordered, unordered),
             stream => self.first(stage, stream),
         }
+    }
+
+    fn keeps_insertion_order(&self, stage: &Stage<'_>) -> bool {
+        self.collection.and_then(|collection| stage.core.catalog.insertion_order(collection)).is_some()
+    }
+
+    /// The length of an entry's storage key without the position and the id of its document.
+    fn key_end(&self, stage: &Stage<'_>, entry: &[u8], id: &str) -> usize {
+        entry.len() - id.len() - if self.keeps_insertion_order(stage) { InsertPosition::BYTES } else { 0 }
     }
 
     /// Checks that the result of the proposer's search is still valid.
@@ -65,7 +76,7 @@ impl Search<'_> {
 
     fn first(&self, stage: &mut Stage<'_>, stream: &Access) -> Result<Option<Match>> {
         let mut first = None;
-        self.visit(stage, stream, &mut |found| {
+        self.visit(stage, stream, &mut |found, _| {
             first = Some(found);
             Ok(true)
         })?;
@@ -84,10 +95,16 @@ impl Search<'_> {
         let parse = |_: &_| Sort::parse(sort, command.model).map_err(|_| declined());
         let sort = environment.parse(sort.len(), stage.core.feature_level, command.model, budget, parse)?;
 
+        let has_positions = self.keeps_insertion_order(stage);
+        let is_by_position = has_positions && sort.is_natural();
+
         let mut least: Option<(Vec<u8>, Match)> = None;
         for (n, stream) in ordered.iter().chain(unordered).enumerate() {
-            self.visit(stage, stream, &mut |found| {
-                let key = sort.values_within(&found.1, budget)?;
+            self.visit(stage, stream, &mut |found, position| {
+                let mut key = if is_by_position { Vec::new() } else { sort.values_within(&found.1, budget)? };
+                if has_positions {
+                    key.extend(position.sort_key(is_by_position && !sort.is_by_id()));
+                }
                 if least.as_ref().is_none_or(|(known, (id, _))| (&key, found.0.as_str()) < (known, id.as_str())) {
                     least = Some((key, found));
                 }
@@ -100,7 +117,7 @@ impl Search<'_> {
     /// Passes the matches of a stream to the visitor, and returns whether the visitor ended it.
     fn visit(&self, stage: &mut Stage<'_>, stream: &Access, visitor: Visitor<'_>) -> Result<bool> {
         let (index, ranges, is_descending) = match stream {
-            Access::Id(id) => return self.by_id(stage, id)?.map_or(Ok(false), visitor),
+            Access::Id(id) => return self.visit_id(stage, id, visitor),
             Access::Scan => return self.scan(stage, visitor),
             Access::Index { index, ranges, is_descending, is_multikey, arrays_at } => {
                 let index = CollectionId(*index);
@@ -131,14 +148,14 @@ impl Search<'_> {
     fn scan(&self, stage: &mut Stage<'_>, visitor: Visitor<'_>) -> Result<bool> {
         let Some(collection) = self.collection else { return Ok(false) };
         let stats = stage.stats(collection);
-        let is_capped = stage.core.catalog.options(collection).is_some_and(|options| options.order().is_some());
+        let is_capped = stage.core.catalog.options(collection).is_some_and(|options| options.capped_order().is_some());
         if is_capped || stats.count > Access::MAX_SCAN_DOCUMENTS || stats.bytes > Access::MAX_SCAN_BYTES {
             return Err(declined().into());
         }
 
         self.program.budget.charge(SCAN_STEPS * stats.count)?;
-        for (id, body) in stage.scan(collection)? {
-            if self.program.matches(body)? && visitor((DocumentId::parse(id)?, body.clone()))? {
+        for (id, (position, body)) in stage.scan(collection)? {
+            if self.program.matches(body)? && visitor((DocumentId::parse(id)?, body.clone()), *position)? {
                 return Ok(true);
             }
         }
@@ -147,9 +164,7 @@ impl Search<'_> {
 
     fn forward(&self, stage: &mut Stage<'_>, mut from: Vec<u8>, to: &[u8], visitor: Visitor<'_>) -> Result<bool> {
         while let Some((place, id)) = self.seek(stage, &from, to, Order::Ascending)? {
-            if let Some(found) = self.by_id(stage, &id)?
-                && visitor(found)?
-            {
+            if self.visit_id(stage, &id, visitor)? {
                 return Ok(true);
             }
             from = place;
@@ -158,10 +173,10 @@ impl Search<'_> {
         Ok(false)
     }
 
-    /// Takes the keys from the greatest down, and the documents of each key in ascending order of their ids.
+    /// Takes the keys from the greatest down, and the entries of each key in ascending order.
     fn backward(&self, stage: &mut Stage<'_>, from: &[u8], mut to: Vec<u8>, visitor: Visitor<'_>) -> Result<bool> {
         while let Some((mut place, id)) = self.seek(stage, from, &to, Order::Descending)? {
-            let key = place[..place.len() - id.len()].to_vec();
+            let key = place[..self.key_end(stage, &place, &id)].to_vec();
             place.push(0);
             if self.forward(stage, key.clone(), &place, visitor)? {
                 return Ok(true);
@@ -176,16 +191,28 @@ impl Search<'_> {
         let entry = stage.first_live_entry((from, to), order)?;
 
         // Keys that were truncated are not in order.
-        if entry.as_ref().is_some_and(|(place, id)| place.len() - id.len() - keys::ENTRY_KEY >= KEPT) {
+        if entry.as_ref().is_some_and(|(place, id)| self.key_end(stage, place, id) - keys::ENTRY_KEY >= KEPT) {
             return Err(declined().into());
         }
         Ok(entry)
     }
 
+    fn visit_id(&self, stage: &Stage<'_>, id: &str, visitor: Visitor<'_>) -> Result<bool> {
+        let Some(collection) = self.collection else { return Ok(false) };
+        let Some(document) = stage.live(collection, id)? else { return Ok(false) };
+
+        let position = document.position();
+        let body = document.into_body().unwrap_or_default();
+        Ok(self.test(&body)? && visitor((DocumentId::parse(id)?, body), position)?)
+    }
+
     fn by_id(&self, stage: &Stage<'_>, id: &str) -> Result<Option<Match>> {
-        let Some(collection) = self.collection else { return Ok(None) };
-        let Some(body) = stage.live(collection, id)?.and_then(Envelope::into_body) else { return Ok(None) };
-        Ok(if self.test(&body)? { Some((DocumentId::parse(id)?, body)) } else { None })
+        let mut only = None;
+        self.visit_id(stage, id, &mut |found, _| {
+            only = Some(found);
+            Ok(true)
+        })?;
+        Ok(only)
     }
 
     /// Charges for a document that was read from the store, and returns whether it matches.

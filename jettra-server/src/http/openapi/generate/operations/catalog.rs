@@ -9,7 +9,7 @@ use crate::http::openapi::generate::requests::CreateIndexRequest;
 use crate::http::openapi::generate::responses::TailResponse;
 use crate::http::openapi::generate::schemas::Document;
 use crate::http::request_bodies::{
-    CreateCollectionRequest, CreateDatabaseRequest, RenameCollectionRequest, RenameDatabaseRequest,
+    CreateCollectionRequest, CreateDatabaseRequest, DatabaseOptions, RenameCollectionRequest, RenameDatabaseRequest,
 };
 
 pub fn operations() -> Vec<Operation> {
@@ -26,6 +26,13 @@ pub fn operations() -> Vec<Operation> {
         operation("POST /api/dbs/rename", "renameDatabase", "Rename a database")
             .body::<RenameDatabaseRequest>(json!({"oldName": "drafts", "newName": "archive"}))
             .returns::<StatusAnswer>(json!({"status": "renamed"}))
+            .statuses(&[404]),
+        operation("GET /api/dbs/options", "getDatabaseOptions", "Get the defaults of a database for new collections")
+            .returns::<DatabaseOptions>(json!({"insertionOrder": false}))
+            .statuses(&[404]),
+        operation("PUT /api/dbs/options", "setDatabaseOptions", "Set the defaults of a database for new collections")
+            .body::<DatabaseOptions>(json!({"insertionOrder": false}))
+            .returns::<StatusAnswer>(json!({"status": "altered"}))
             .statuses(&[404]),
         operation("GET /api/dbs/{db}/cols", "listCollections", "List the collections of a database")
             .describe("Only administrators see names that start with `_`.")
@@ -45,7 +52,7 @@ pub fn operations() -> Vec<Operation> {
         operation("GET /api/cols/options", "listCollectionOptions", "List collections and views with their options")
             .returns::<Vec<CollectionInfo>>(json!([{"name": "log", "type": "collection", "options": {"capped": true, "size": 4096}}])),
         operation("POST /api/cols/options", "createCollectionWithOptions", "Create a view, or a collection with options")
-            .describe("The body has the options of MongoDB's `create`. Fails with `conflict` if the name exists with others.")
+            .describe("The body has the options of MongoDB's `create`, and `insertionOrder`. Fails with `conflict` if the name exists with others.")
             .parameter(name("col", "log", "The collection."))
             .body::<Document>(json!({"capped": true, "size": 4096}))
             .returns::<StatusAnswer>(json!({"status": "created"}))

@@ -58,7 +58,10 @@ pub fn start(
     budget: &Budget,
 ) -> Result<(Arc<Reader>, Items<Hit>, Access)> {
     scan.filter.test.check_search()?;
-    let reader = Reader::new(source, &Scan { sort: scan.filter.order(scan.sort.clone())?, ..scan.clone() }, budget)?;
+    let mut sort = scan.filter.order(scan.sort.clone())?;
+    sort.uses_insertion = scan.sort.uses_insertion;
+
+    let reader = Reader::new(source, &Scan { sort, ..scan.clone() }, budget)?;
     let Candidates { ranked, is_ordered, path, checks } = match &search.form {
         SearchForm::Text(query) => text::candidates(&reader, search, query)?,
         SearchForm::Near(near) => nearest::candidates(&reader, near)?,
@@ -81,7 +84,7 @@ pub fn start(
 
 impl Checks {
     fn verify(&self, (mut hit, rank): Ranked, needs_metadata: bool) -> Result<Option<Hit>> {
-        if self.reader.is_passed(&hit.id) {
+        if self.reader.is_passed(hit.position, &hit.id) {
             return Ok(None);
         }
         let matcher = match &self.ranker {
@@ -136,7 +139,7 @@ fn other_conditions(filter: &Filter) -> Filter {
     Filter::new(Test::All(others.cloned().collect()), filter.model())
 }
 
-/// Whether the order is by `meta` and then by ascending id.
+/// Whether the order is by `meta` and then by the ascending tiebreaker.
 fn is_by(sort: &Sort, meta: Meta) -> bool {
     sort.parts.first().and_then(Meta::of_sort) == Some(meta)
         && sort.parts.get(1).is_none_or(|part| sort.is_id(part) && !part.is_descending)

@@ -20,6 +20,7 @@ use crate::query::optimize::access::{Access, IndexOrder, Ties};
 use crate::query::optimize::candidates::Planner;
 use crate::query::optimize::special_path::{cell_keys, unordered};
 use crate::query::source::{Entry, Index};
+use crate::state::InsertPosition;
 use crate::storage::Order;
 
 /// A cell with this many entries is split. It is the size of the store's first read.
@@ -101,17 +102,17 @@ fn choose_index<'a>(reader: &'a Reader, near: &'a Near) -> Result<(&'a Index, Gr
     })
 }
 
-/// At the same distance, cells come first, so that ties are returned by id.
+/// At the same distance, cells come first, so that ties are returned in the order of the tiebreaker.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 enum Item {
     /// A cell, and its first code that has not been read.
     Cell(Cell, u64),
-    Document(String),
+    Document(Option<InsertPosition>, String),
 }
 
 impl Item {
     fn memory(&self) -> usize {
-        ITEM_BYTES + if let Item::Document(id) = self { id.len() } else { 0 }
+        ITEM_BYTES + if let Item::Document(_, id) = self { id.len() } else { 0 }
     }
 }
 
@@ -138,9 +139,9 @@ impl Nearest {
             match item {
                 Item::Cell(cell, from) if bits == 0 && cell.level() < self.dense_levels => self.split(cell, from)?,
                 Item::Cell(cell, from) => self.read(cell, from)?,
-                Item::Document(id) => {
+                Item::Document(position, id) => {
                     if self.is_first(&id)? && distance >= self.near.min_distance {
-                        return Ok(Some((Hit { id, ..Hit::default() }, Some(distance))));
+                        return Ok(Some((Hit { id, position, ..Hit::default() }, Some(distance))));
                     }
                 }
             }
@@ -184,9 +185,10 @@ impl Nearest {
         self.add(self.near.least_distance(rect), Item::Cell(cell, from.max(first)))
     }
 
-    fn add_point(&mut self, Entry { key, id }: Entry) -> Result<()> {
+    fn add_point(&mut self, Entry { key, position, id }: Entry) -> Result<()> {
         self.reader.count_key()?;
-        self.near.distance(GeoIndex::decode(&key).1).map_or(Ok(()), |distance| self.add(distance, Item::Document(id)))
+        let item = Item::Document(position.filter(|_| self.reader.scan.sort.uses_insertion), id);
+        self.near.distance(GeoIndex::decode(&key).1).map_or(Ok(()), |distance| self.add(distance, item))
     }
 
     fn add(&mut self, distance: f64, item: Item) -> Result<()> {

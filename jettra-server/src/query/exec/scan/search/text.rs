@@ -54,25 +54,27 @@ pub(super) fn candidates(reader: &Arc<Reader>, search: &Search, query: &TextQuer
         found = by_score(reader, found, scan.end().filter(|_| is_exact))?;
     }
     Ok(Candidates {
-        ranked: Box::new(found.map(|posting| posting.map(|(id, score)| (Hit { id, ..Hit::default() }, Some(score))))),
+        ranked: Box::new(found.map(|posting| posting.map(Posting::into_ranked))),
         is_ordered: is_by_score || reader.id_order() == Some(Order::Ascending),
         path: Access::Index(Arc::new(access)),
         checks: Checks { reader: reader.clone(), residual, ranker: Ranker::Text(matcher) },
     })
 }
 
-/// Sorts by descending score. The sort is stable, so ties stay in id order.
+/// Sorts by descending score. The sort is stable, so ties without a position stay in id order.
 fn by_score(reader: &Reader, postings: Items<Posting>, limit: Option<usize>) -> Result<Items<Posting>> {
     let mut sorter = Sorter::new(reader.memory(), limit);
+    let mut rank = Vec::new();
     for posting in postings {
-        let (id, score) = posting?;
-        // Positive floats sort as their bits do.
-        sorter.push(&(!score.to_bits()).to_be_bytes(), id.as_bytes())?;
+        let posting = posting?;
+        rank.clear();
+        posting.push_rank(&mut rank);
+        sorter.push(&rank, posting.id.as_bytes())?;
     }
+
     Ok(Box::new(sorter.finish()?.map(|record| {
         let record = record?;
-        let score = f64::from_bits(!postings::score_bits(record.key()));
-        Ok((String::from_utf8_lossy(record.payload()).into_owned(), score))
+        Ok(Posting::of_rank(record.payload(), record.key()))
     })))
 }
 

@@ -1,29 +1,25 @@
-//! Brings the documents of capped collections from the order of their ids into insertion order.
+//! Brings documents from the order of their ids into insertion order.
 
 use std::sync::Arc;
 
 use crate::document::{CollectionName, DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
 use crate::query::memory::{Budget, Consumer, Pool, Sorter, pack, unpack};
+use crate::state::InsertPosition;
 
 /// Sorts documents, on disk if necessary.
-pub(super) struct CappedDocuments(Sorter);
+pub(super) struct OrderedDocuments(Sorter);
 
-impl CappedDocuments {
+impl OrderedDocuments {
     pub fn new(pool: &Arc<Pool>) -> Self {
         let budget = Budget::new(pool, || Ok(()));
-        CappedDocuments(Sorter::new(budget.reservation(Consumer::Named("restoring a capped collection")), None))
+        OrderedDocuments(Sorter::new(budget.reservation(Consumer::Named("restoring insertion order")), None))
     }
 
-    pub fn add(
-        &mut self,
-        col: &CollectionName,
-        (created, ordinal): (u64, u32),
-        document: &IdentifiedDocument,
-    ) -> Result<()> {
+    pub fn add(&mut self, col: &CollectionName, inserted: InsertPosition, document: &IdentifiedDocument) -> Result<()> {
         let mut payload = Vec::new();
         pack(&mut payload, col.as_str().as_bytes());
-        let key = [&payload[..], &created.to_be_bytes(), &ordinal.to_be_bytes()].concat();
+        let key = [&payload[..], &inserted.to_bytes()].concat();
         pack(&mut payload, document.id.as_str().as_bytes());
         pack(&mut payload, &document.json);
         self.0.push(&key, &payload)
