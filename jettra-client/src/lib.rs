@@ -105,6 +105,8 @@ mod exchange;
 #[cfg(all(feature = "bson", feature = "http"))]
 pub mod extended;
 #[cfg(feature = "http")]
+mod identities;
+#[cfg(feature = "http")]
 mod options;
 #[cfg(feature = "http")]
 mod request;
@@ -146,9 +148,11 @@ pub use document::{Document, DocumentBody};
 #[cfg(feature = "http")]
 pub use error::{Error, Result};
 #[cfg(feature = "http")]
+pub use identities::Identities;
+#[cfg(feature = "http")]
 pub use options::{
-    Consistency, EventOptions, IndexOptions, MembershipOptions, QueryOptions, ReadOptions, Restore, WatchOptions,
-    WriteOptions,
+    Archive, Consistency, EventOptions, IndexOptions, MembershipOptions, QueryOptions, ReadOptions, Restore,
+    WatchOptions, WriteOptions,
 };
 #[cfg(feature = "http")]
 pub use spec::{

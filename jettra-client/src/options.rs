@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::identities::Identities;
 use crate::wire::Position;
 
 /// The methods that set one option each, all alike: an option that may be absent, a text, a switch, or a value.
@@ -277,6 +278,7 @@ pub struct Restore {
     pub(crate) at: Option<String>,
     pub(crate) without_ttl: bool,
     pub(crate) skip: Vec<String>,
+    pub(crate) identities: Option<Identities>,
 }
 
 impl Restore {
@@ -296,6 +298,8 @@ impl Restore {
         at = Text;
         /// Leaves out TTL indexes, so that documents that have expired since the backup are kept.
         without_ttl = true;
+        /// The keys of an encrypted backup or archive.
+        identities = Some(Identities);
     }
 
     /// Restores this collection without its documents. Call it once for each collection.
@@ -310,6 +314,30 @@ impl Restore {
         let more = [("from", &self.from), ("col", &self.collection), ("as", &self.named), ("at", &self.at)];
         let more = more.into_iter().filter_map(|(name, value)| Some((name, value.as_deref()?)));
         std::iter::once(("db", self.database.as_str())).chain(more)
+    }
+}
+
+/// The archive of a continuous backup, as the source of a [restore](crate::JettraClient::restore_from_archive).
+#[derive(Debug, Clone, Default)]
+pub struct Archive {
+    pub(crate) folder: Option<String>,
+    pub(crate) cluster: Option<String>,
+    pub(crate) timeline: Option<String>,
+}
+
+impl Archive {
+    /// The archive that the cluster's own schedule writes.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    setters! {
+        /// Reads `s3://bucket/folder`, or the directory with this absolute path on the node, instead.
+        folder = Text;
+        /// Selects one of several clusters in the folder.
+        cluster = Text;
+        /// Selects a timeline of a cluster that has forked.
+        timeline = Text;
     }
 }
 

@@ -9,6 +9,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::Method;
 
 use crate::error::{Error, Result};
+use crate::identities::Identities;
 use crate::options::{Condition, ReadOptions, WriteOptions};
 use crate::retry::Safety;
 
@@ -38,6 +39,7 @@ pub(crate) struct Request {
     pub(crate) source: Option<Source>,
     /// From which byte of a file on.
     pub(crate) from: u64,
+    pub(crate) identities: Option<Identities>,
     /// How the file that is sent, or else the one that is asked for, is packed.
     pub(crate) encoding: Option<String>,
     /// The URL of the node to try first.
@@ -89,6 +91,7 @@ impl Request {
             streams: false,
             source: None,
             from: 0,
+            identities: None,
             encoding: None,
             preferred_url: None,
         }

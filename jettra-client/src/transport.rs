@@ -157,6 +157,9 @@ fn build(request: &Request, way: &Way<'_>) -> reqwest::RequestBuilder {
     if let Some(encoding) = &request.encoding {
         builder = builder.header(if request.source.is_some() { CONTENT_ENCODING } else { ACCEPT_ENCODING }, encoding);
     }
+    if let Some(identities) = &request.identities {
+        builder = builder.header("X-Jettra-Identities", identities.0.clone());
+    }
     if request.from > 0 {
         builder = builder.header(RANGE, format!("bytes={}-", request.from));
     }

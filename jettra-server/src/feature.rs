@@ -80,6 +80,8 @@ pub const DBREF_UPDATES: u64 = 9;
 
 /// From this level on, a `bson` database accepts every collection name that MongoDB accepts.
 pub const BSON_NAMES: u64 = 9;
+/// From this level on, a `bson` database may itself have the names that MongoDB accepts.
+pub const BSON_DATABASE_NAMES: u64 = 10;
 /// From this level on, the key of an `_id` in a `bson` database may exceed 512 bytes.
 pub const LONG_IDS: u64 = 9;
 /// From this level on, every member understands the cluster times of drivers that contain the wall clock.
@@ -99,6 +101,8 @@ pub const VERIFIED_RESTORES: u64 = 8;
 pub const CONTINUOUS_BACKUP: u64 = 9;
 /// From this level on, each redo record contains the hash of its predecessor, and an event can start a new timeline.
 pub const ARCHIVE_CHAIN: u64 = 10;
+/// From this level on, there is the setting `backupRecipients`. An older member would upload unencrypted files.
+pub const ENCRYPTED_BACKUPS: u64 = 10;
 /// From this level on, dropping a collection leaves a record for point-in-time restores.
 pub const DROP_RECORDS: u64 = 9;
 

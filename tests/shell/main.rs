@@ -10,6 +10,7 @@ mod backup_schedule;
 mod bench;
 mod cluster;
 mod demo;
+mod encrypted_backups;
 mod files;
 mod queries;
 mod query_requests;

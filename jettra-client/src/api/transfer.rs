@@ -15,14 +15,15 @@ use serde_json::json;
 
 use crate::client::JettraClient;
 use crate::error::{Error, Result};
+use crate::identities::Identities;
 use crate::import::ImportReport;
-use crate::options::{ReadOptions, Restore};
+use crate::options::{Archive, ReadOptions, Restore};
 use crate::request::{Request, Source, place};
 use crate::retry::Safety;
 use crate::spec::{ExportOptions, ImportOptions};
 use crate::wire::{
     BackupFile, BackupMade, BackupPolicy, BackupReport, BackupSchedule, BackupScheduleChange, BackupStatus,
-    BackupVerified, Imported, RestoreReport, Restored,
+    BackupVerification, BackupVerified, Imported, RestoreReport, Restored,
 };
 
 /// How long a file may take.
@@ -310,7 +311,20 @@ impl JettraClient {
     /// # Errors
     /// As [`restore`](JettraClient::restore).
     pub async fn restore_with_report(&self, file: &str, wanted: &Restore) -> Result<RestoreReport> {
-        let mut body = json!({ "file": file });
+        self.request_restore(json!({ "file": file }), wanted).await
+    }
+
+    /// Restores a database or a collection from the archive of a continuous backup, as of [`Restore::at`] or its end.
+    ///
+    /// # Errors
+    /// As [`restore`](JettraClient::restore); `bad_request` if the archive does not cover the restore point.
+    pub async fn restore_from_archive(&self, archive: &Archive, wanted: &Restore) -> Result<RestoreReport> {
+        let folder = archive.folder.as_ref().map_or(json!(true), |folder| json!(folder));
+        let body = json!({ "archive": folder, "cluster": archive.cluster, "timeline": archive.timeline });
+        self.request_restore(body, wanted).await
+    }
+
+    async fn request_restore(&self, mut body: serde_json::Value, wanted: &Restore) -> Result<RestoreReport> {
         for (name, value) in wanted.parameters() {
             body[name] = value.into();
         }
@@ -320,7 +334,9 @@ impl JettraClient {
         if !wanted.skip.is_empty() {
             body["skip"] = json!(wanted.skip);
         }
-        self.call_json(Request::post("/api/restore", Safety::Once).json(&body).patient(LONG)).await
+
+        let request = Request::post("/api/restore", Safety::Once).json(&body).patient(LONG);
+        self.call_json(Request { identities: wanted.identities.clone(), ..request }).await
     }
 
     /// How many documents there are already of each restore that is under way.
@@ -357,6 +373,7 @@ impl JettraClient {
     ) -> Result<RestoreReport> {
         readable(path.as_ref())?;
         let mut request = Request::post("/api/restore/upload", Safety::Once).patient(LONG);
+        request.identities.clone_from(&wanted.identities);
         for (name, value) in wanted.parameters().chain(wanted.without_ttl.then_some(("ttl", "false"))) {
             request = request.param(name, value);
         }
@@ -371,7 +388,17 @@ impl JettraClient {
     /// # Errors
     /// Code `not_found` where no node has it, `conflict` where it is damaged.
     pub async fn verify_backup(&self, file: &str) -> Result<BackupVerified> {
-        let request = Request::post("/api/backup/verify", Safety::Idempotent).param("file", file);
+        Ok(self.verify_backup_with(file, None).await?.verified)
+    }
+
+    /// Like [`verify_backup`](JettraClient::verify_backup), but also checks the content of an encrypted backup, or warns
+    /// that it could not.
+    ///
+    /// # Errors
+    /// As [`verify_backup`](JettraClient::verify_backup); `bad_request` for the wrong keys.
+    pub async fn verify_backup_with(&self, file: &str, identities: Option<&Identities>) -> Result<BackupVerification> {
+        let mut request = Request::post("/api/backup/verify", Safety::Idempotent).param("file", file);
+        request.identities = identities.cloned();
         self.call_json(request.patient(LONG)).await
     }
 

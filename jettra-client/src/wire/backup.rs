@@ -31,6 +31,19 @@ pub struct BackupVerified {
     pub rev: u64,
 }
 
+/// A backup that passed verification.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema), schemars(rename = "BackupVerified"))]
+#[non_exhaustive]
+pub struct BackupVerification {
+    /// The content of the backup.
+    #[serde(flatten)]
+    pub verified: BackupVerified,
+    /// Present if the backup is encrypted and no key was given, so that only its checksum was verified.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+}
+
 /// A backup file on a node.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]

@@ -29,7 +29,7 @@ pub use activity::{
 };
 pub use backup::{
     BackupFile, BackupMade, BackupPolicy, BackupReport, BackupSchedule, BackupScheduleChange, BackupStatus,
-    BackupVerified, LastBackup, Restored,
+    BackupVerification, BackupVerified, LastBackup, Restored,
 };
 pub use cluster::{
     ChangePlan, ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, MachineMetrics, NodeView,

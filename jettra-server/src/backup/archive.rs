@@ -8,6 +8,8 @@
 //! segment  u8 format, zstd((u32 length, record)*), BLAKE3 of the name and the preceding bytes
 //! ```
 //!
+//! In format 2, the compressed records are encrypted with age. The checksum covers the ciphertext, so it needs no key.
+//!
 //! All replicas produce the same records. Segments may therefore overlap, and nodes write them without a lock.
 //! The hash in a name covers the history, so a copy of the cluster cannot overwrite a segment with different records.
 
@@ -20,10 +22,12 @@ use super::file::moment;
 use super::outage::Retries;
 use super::repository::Repository;
 use crate::state::{Fingerprint, Redo};
+use crate::sys::age_key::{Identities, MAX_HEADER_BYTES, Recipients};
 
 /// The name of an archive's folder, without its tag.
 pub const ARCHIVE: &str = "_archive_";
 const FORMAT: u8 = 1;
+const ENCRYPTED_FORMAT: u8 = 2;
 const HEAD: &str = "head.json";
 const MAX_HEAD_BYTES: u64 = 1 << 10;
 /// A segment takes no further record after this many bytes.
@@ -69,6 +73,8 @@ pub enum ReadError {
     Unavailable(String),
     /// It is missing or corrupt.
     Lost(String),
+    /// Its checksum is correct, but it is encrypted for other keys.
+    Locked(String),
 }
 
 /// A file with the records of consecutive revisions.
@@ -106,21 +112,29 @@ impl Segment {
         blake3::Hasher::new().update(self.name().as_bytes()).update(content).finalize().into()
     }
 
-    fn encode(&self, records: &[Redo]) -> io::Result<Bytes> {
-        let mut compressed = zstd::Encoder::new(vec![FORMAT], 1)?;
+    fn encode(&self, records: &[Redo], recipients: &Recipients) -> io::Result<Bytes> {
+        let format = if recipients.is_empty() { FORMAT } else { ENCRYPTED_FORMAT };
+        let mut compressed = zstd::Encoder::new(recipients.writer(vec![format])?, 1)?;
         for record in records {
             compressed.write_all(&(record.bytes.len() as u32).to_be_bytes())?;
             compressed.write_all(&record.bytes)?;
         }
-        let mut file = compressed.finish()?;
+        let mut file = compressed.finish()?.finish()?;
         file.extend(self.checksum(&file));
         Ok(file.into())
     }
 
-    fn decode(&self, file: &[u8]) -> io::Result<Vec<Redo>> {
+    /// Returns `None` if the segment is encrypted for other keys.
+    fn decode(&self, file: &[u8], identities: &Identities) -> io::Result<Option<Vec<Redo>>> {
         let verified = file.split_last_chunk().filter(|(content, hash)| self.checksum(content) == **hash);
         let (content, _) = verified.ok_or_else(|| io::Error::other("checksum mismatch"))?;
-        let content = content.strip_prefix(&[FORMAT]).ok_or_else(|| io::Error::other("unknown format"))?;
+        let content: Option<Box<dyn Read + '_>> = match content {
+            [FORMAT, plain @ ..] => Some(Box::new(plain)),
+            [ENCRYPTED_FORMAT, encrypted @ ..] => identities.reader(encrypted)?,
+            _ => return Err(io::Error::other("unknown format")),
+        };
+        let Some(content) = content else { return Ok(None) };
+
         let mut input = zstd::Decoder::new(content)?.take(MAX_SEGMENT_BYTES);
         let read = |rev| {
             let (mut length, mut bytes) = ([0; 4], Vec::new());
@@ -131,7 +145,7 @@ impl Segment {
             }
             Ok(Redo { rev, bytes: bytes.into() })
         };
-        (self.first..=self.end.rev).map(read).collect()
+        (self.first..=self.end.rev).map(read).collect::<io::Result<_>>().map(Some)
     }
 }
 
@@ -148,11 +162,13 @@ pub fn unbroken_since(segments: &[Segment], end: u64) -> u64 {
 #[derive(Clone)]
 pub struct Archive {
     pub folder: Repository,
+    /// The keys for reading encrypted segments.
+    pub identities: Identities,
 }
 
 impl Archive {
     pub fn new(repository: &Repository, tag: &str) -> Archive {
-        Archive { folder: repository.subfolder(&format!("{ARCHIVE}{tag}")) }
+        Archive { folder: repository.subfolder(&format!("{ARCHIVE}{tag}")), identities: Identities::default() }
     }
 
     /// The recorded end of the archive, or `None` if that record is missing or corrupt.
@@ -170,13 +186,13 @@ impl Archive {
     }
 
     /// Stores consecutive records that lead to `end`, if there are any. The caller moves the head afterwards.
-    pub async fn store(&self, records: Vec<Redo>, end: Point) -> Result<(), String> {
+    pub async fn store(&self, records: Vec<Redo>, end: Point, recipients: Recipients) -> Result<(), String> {
         let (Some(first), Some(last)) = (records.first().cloned(), records.last().cloned()) else { return Ok(()) };
         debug_assert_eq!(last.rev, end.rev);
 
         let encode = move || {
             let segment = Segment { first: first.rev, end, link: first.link(), hash: last.hash(), bytes: 0 };
-            segment.encode(&records).map(|file| (segment.name(), file))
+            segment.encode(&records, &recipients).map(|file| (segment.name(), file))
         };
         let encoded = tokio::task::spawn_blocking(encode).await;
         let (name, file) = encoded.map_err(io::Error::other).flatten().map_err(|e| e.to_string())?;
@@ -188,10 +204,19 @@ impl Archive {
         let name = segment.name();
         let lost = |how: &str| ReadError::Lost(format!("the segment {}/{name} is {how}", self.folder));
 
-        let file = retries.run(|| self.folder.read(&name, 0..segment.bytes.clamp(1, MAX_SEGMENT_BYTES))).await;
+        // Since the listing, a replica may have stored the same records with a longer encryption header.
+        let bytes = segment.bytes.min(MAX_SEGMENT_BYTES) + MAX_HEADER_BYTES;
+        let file = retries.run(|| self.folder.read(&name, 0..bytes)).await;
         let file = file.map_err(ReadError::Unavailable)?.ok_or_else(|| lost("missing"))?;
-        let records = tokio::task::spawn_blocking(move || segment.decode(&file)).await;
-        records.map_err(io::Error::other).flatten().map_err(|e| lost(&format!("corrupt: {e}")))
+
+        let identities = self.identities.clone();
+        let records = tokio::task::spawn_blocking(move || segment.decode(&file, &identities)).await;
+        let records = records.map_err(io::Error::other).flatten().map_err(|e| lost(&format!("corrupt: {e}")))?;
+        records.ok_or_else(|| {
+            let advice = self.identities.advice();
+            let time = moment(segment.end.time);
+            ReadError::Locked(format!("the segment {}/{name} of {time} is encrypted, and {advice}", self.folder))
+        })
     }
 }
 
@@ -205,16 +230,22 @@ mod tests {
     }
 
     #[test]
+    #[expect(deprecated, reason = "most existing age keys are X25519")]
     fn any_change_to_a_segment_or_its_name_is_detected() {
         let records = [5, 6].map(|rev| Redo { rev, bytes: vec![rev as u8; 20].into() });
         let own = segment((5, 6));
-        let file = own.encode(&records).unwrap();
-        assert_eq!(Segment::parse(&own.name(), 0).unwrap().decode(&file).unwrap(), records);
-        assert!(segment((6, 7)).decode(&file).is_err());
-        for at in 0..file.len() {
-            let mut changed = file.to_vec();
-            changed[at] ^= 1;
-            assert!(own.decode(&changed).is_err() && own.decode(&file[..at]).is_err(), "{at}");
+        let public_key = age::x25519::Identity::generate().to_public().to_string();
+        let no_keys = &Identities::default();
+
+        for (keys, expected) in [("", Some(records.to_vec())), (public_key.as_str(), None)] {
+            let file = own.encode(&records, &Recipients::parse(keys).unwrap()).unwrap();
+            assert_eq!(Segment::parse(&own.name(), 0).unwrap().decode(&file, no_keys).unwrap(), expected);
+            assert!(segment((6, 7)).decode(&file, no_keys).is_err());
+            for at in 0..file.len() {
+                let mut changed = file.to_vec();
+                changed[at] ^= 1;
+                assert!(own.decode(&changed, no_keys).is_err() && own.decode(&file[..at], no_keys).is_err(), "{at}");
+            }
         }
     }
 

@@ -55,7 +55,8 @@ impl Selector<'_> {
         let Some(rev) = overlapping.map(|other| other.end.rev.min(segment.end.rev)).max() else { return false };
         match (self.record(&[segment], rev).await, self.record(own, rev).await) {
             (Some(record), Some(own)) => record != own,
-            _ => false,
+            // Without the key of an encrypted archive, only the names can be compared.
+            _ => own.iter().any(|other| other.end.rev == segment.end.rev && other.hash != segment.hash),
         }
     }
 

@@ -1,31 +1,32 @@
-//! A backup's file.
+//! The format of a backup file, and its reader.
 
 use std::fs::File;
-use std::io::{BufReader, BufWriter, Read, Seek, SeekFrom, Write};
+use std::io::{BufReader, Read, Seek, SeekFrom};
+use std::ops::ControlFlow;
 use std::path::Path;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use zip::write::SimpleFileOptions;
-use zip::{CompressionMethod, ZipArchive, ZipWriter};
+use zip::ZipArchive;
 
-use super::output::SyncingWriter;
-use super::users;
-use crate::document::DatabaseName;
 use crate::document::date::Moment;
-use crate::state::{Expander, Halt, Past, Pin, Saved, State, Tally, When};
-use crate::storage::records::{MAX_CHUNK_BYTES, RecordReader, RecordWriter};
+use crate::state::{Expander, Halt, Past, Saved, Tally, When};
+use crate::storage::records::{MAX_CHUNK_BYTES, RecordReader};
+use crate::sys::age_key::Identities;
 
 /// Version of this format.
-const FORMAT: u32 = 1;
+pub(super) const FORMAT: u32 = 1;
+pub(super) const ENCRYPTED_FORMAT: u32 = 2;
 /// The names in the ZIP.
-const RECORDS: &str = "backup.jettra";
-const MANIFEST: &str = "manifest.json";
+pub(super) const RECORDS: &str = "backup.jettra";
+pub(super) const ENCRYPTED_RECORDS: &str = "backup.jettra.age";
+pub(super) const ENCRYPTED_COLLECTIONS: &str = "collections.json.age";
+pub(super) const MANIFEST: &str = "manifest.json";
 /// More than the stored text of any document. It limits the memory that a small compressed file can claim.
 const MAX_RECORD_BYTES: u64 = 512 << 20;
 /// Bytes of the comment: a hash in hexadecimal digits.
-const HASH: usize = 64;
-const USERS: &str = "users.age";
+pub(super) const HASH: usize = 64;
+pub(super) const USERS: &str = "users.age";
 /// Bytes that the manifest may have, and the users.
 const MANIFEST_LIMIT: u64 = 64 << 20;
 
@@ -62,7 +63,10 @@ pub struct Manifest {
     pub feature_level: u64,
     /// How many documents there are.
     pub documents: u64,
-    /// The collections that had documents.
+    /// Short forms of the public keys for which it is encrypted.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub recipients: Vec<String>,
+    /// The collections that had documents. An encrypted backup lists them only after [`Backup::unlock`].
     pub collections: Vec<Collection>,
 }
 
@@ -82,121 +86,24 @@ pub struct Collection {
 }
 
 /// What went wrong, for people.
-type Result<T, E = String> = std::result::Result<T, E>;
+pub(super) type Result<T, E = String> = std::result::Result<T, E>;
 
-fn failed(path: &Path) -> impl Fn(std::io::Error) -> String + '_ {
+pub(super) fn failed(path: &Path) -> impl Fn(std::io::Error) -> String + '_ {
     move |e| format!("{}: {e}", path.display())
 }
 
-fn zip_failed(path: &Path) -> impl Fn(zip::result::ZipError) -> String + '_ {
+pub(super) fn zip_failed(path: &Path) -> impl Fn(zip::result::ZipError) -> String + '_ {
     move |e| match e {
         zip::result::ZipError::Io(e) if e.kind() == std::io::ErrorKind::Other => failed(path)(e),
         e => format!("{} is not a complete ZIP file: {e}", path.display()),
     }
 }
 
-/// The progress of [`write`].
-#[derive(Debug, Clone, Copy)]
-pub struct Progress {
-    pub records: u64,
-    pub expected_records: u64,
-    /// The bytes that are written next.
-    pub next_bytes: usize,
-}
-
-/// Writes a backup of the database `db`, or of all, to `path`, and syncs it. `go_on` is called between its steps.
-/// Also returns the hash that the file ends with. Blocks.
-///
-/// # Errors
-/// I/O errors, and what `go_on` says.
-pub fn write(
-    path: &Path,
-    state: &State,
-    cluster: &str,
-    db: Option<&DatabaseName>,
-    mut go_on: impl FnMut(Progress) -> Result<()>,
-) -> Result<(Manifest, String)> {
-    let failed = failed(path);
-    let mut file = File::options().create(true).truncate(true).read(true).write(true).open(path).map_err(&failed)?;
-    let mut zip = ZipWriter::new(BufWriter::with_capacity(1 << 20, SyncingWriter::new(&file)));
-    let options = SimpleFileOptions::default().compression_method(CompressionMethod::Stored).large_file(true);
-    zip.start_file(RECORDS, options).map_err(zip_failed(path))?;
-    let mut packed = zstd::Encoder::new(&mut zip, 1).map_err(&failed)?;
-    let mut records = RecordWriter::default();
-    let mut emit = |chunk: &[u8]| {
-        let head = [chunk.len() as u32, crc_fast::crc32_iso_hdlc(chunk)].map(u32::to_be_bytes);
-        packed.write_all(head.as_flattened()).and_then(|()| packed.write_all(chunk)).map_err(&failed)
-    };
-
-    let pin = state.pin_without_changes();
-    let export = state.backup(&pin, db).map_err(|e| e.to_string())?;
-    let expected_records = export.expected_records();
-    let mut go_on = |records, next_bytes| go_on(Progress { records, expected_records, next_bytes });
-    for (record, count) in export.zip(1..) {
-        records
-            .push(&record.map_err(|e| e.to_string())?, |chunk| go_on(count, chunk.len()).and_then(|()| emit(chunk)))?;
-    }
-    let count = records.count;
-    records.flush(|chunk| go_on(count, chunk.len()).and_then(|()| emit(chunk)))?;
-    packed.write_all(&[0; 4]).and_then(|()| packed.write_all(&records.count.to_be_bytes())).map_err(&failed)?;
-    packed.finish().map_err(&failed)?;
-
-    let mut manifest = manifest(state, &pin, cluster, db);
-    let key = &state.settings().backup_users;
-    if db.is_none() {
-        manifest.since = state.remembers_since(&pin).map_err(|e| e.to_string())?;
-    }
-    if db.is_none() && !key.is_empty() {
-        let (users, count) = state.users_for_backup(&pin).map_err(|e| e.to_string())?;
-        zip.start_file(USERS, options.large_file(false)).map_err(zip_failed(path))?;
-        zip.write_all(&users::seal(&users, key)?).map_err(&failed)?;
-        manifest.users = Some(count);
-    }
-    drop(pin);
-
-    zip.start_file(MANIFEST, options.large_file(false)).map_err(zip_failed(path))?;
-    let json = serde_json::to_vec_pretty(&manifest).map_err(|e| e.to_string())?;
-    zip.write_all(&json).map_err(&failed)?;
-    zip.set_comment("0".repeat(HASH)).map_err(zip_failed(path))?;
-    zip.finish().map_err(zip_failed(path))?.into_inner().map_err(|e| failed(e.into_error()))?;
-
-    let hash = hash(&mut file, || go_on(count, 0).map_err(std::io::Error::other)).map_err(&failed)?;
-    let sealed = file.seek(SeekFrom::End(-(HASH as i64))).and_then(|_| file.write_all(hash.as_bytes()));
-    sealed.and_then(|()| file.sync_all()).map_err(&failed)?;
-    Ok((manifest, hash))
-}
-
-fn manifest(state: &State, pin: &Pin, cluster: &str, db: Option<&DatabaseName>) -> Manifest {
-    let collections: Vec<Collection> = state
-        .held(pin, db)
-        .into_iter()
-        .map(|held| Collection {
-            db: held.db,
-            col: held.col,
-            documents: held.stats.count,
-            bytes: held.stats.bytes,
-            digest: format!("{:032x}", held.stats.digest),
-        })
-        .collect();
-    Manifest {
-        format: FORMAT,
-        version: env!("CARGO_PKG_VERSION").to_owned(),
-        cluster: cluster.to_owned(),
-        database: db.map(|db| db.to_string()),
-        rev: pin.rev(),
-        time: pin.time_ms(),
-        users: None,
-        since: None,
-        continuous: db.is_none() && state.settings().is_backup_continuous(),
-        chain: Some(pin.chain().hash).filter(|hash| db.is_none() && *hash != 0),
-        feature_level: state.feature_level(),
-        documents: collections.iter().map(|collection| collection.documents).sum(),
-        collections,
-    }
-}
-
 /// The hash of a file but for its last bytes, where it stands itself.
-fn hash(file: &mut (impl Read + Seek), mut go_on: impl FnMut() -> std::io::Result<()>) -> std::io::Result<String> {
+pub(super) fn hash(
+    file: &mut (impl Read + Seek),
+    mut go_on: impl FnMut() -> std::io::Result<()>,
+) -> std::io::Result<String> {
     let length = file.seek(SeekFrom::End(0))?.saturating_sub(HASH as u64);
     file.seek(SeekFrom::Start(0))?;
     let mut hasher = blake3::Hasher::new();
@@ -212,6 +119,17 @@ fn hash(file: &mut (impl Read + Seek), mut go_on: impl FnMut() -> std::io::Resul
 }
 
 impl Manifest {
+    pub fn is_encrypted(&self) -> bool {
+        self.format == ENCRYPTED_FORMAT
+    }
+
+    pub fn ends_before(&self, when: When) -> bool {
+        match when {
+            When::Rev(rev) => rev > self.rev,
+            When::Time(ms) => ms > self.time,
+        }
+    }
+
     /// Reads the manifest of a backup without verifying the file. Blocks.
     ///
     /// # Errors
@@ -239,6 +157,7 @@ pub struct Backup {
     pub manifest: Manifest,
     zip: ZipArchive<BufReader<Box<dyn Input>>>,
     path: std::path::PathBuf,
+    identities: Identities,
 }
 
 /// A file that is a ZIP, but no backup of this product.
@@ -272,12 +191,49 @@ impl Backup {
             ));
         }
         let manifest = Manifest::read(&mut zip, path)?;
-        if manifest.format != FORMAT {
+        if manifest.format != FORMAT && !manifest.is_encrypted() {
             let format = manifest.format;
-            return Err(format!("{} has format {format}, but this version reads format {FORMAT}", path.display()));
+            return Err(format!(
+                "{} has format {format}, but this version reads formats up to {ENCRYPTED_FORMAT}",
+                path.display()
+            ));
         }
         crate::feature::check(manifest.feature_level, &path.display().to_string())?;
-        Ok(Backup { manifest, zip, path: path.to_owned() })
+        Ok(Backup { manifest, zip, path: path.to_owned(), identities: Identities::default() })
+    }
+
+    /// Provides the keys for later reads. An unencrypted backup needs none. Blocks.
+    ///
+    /// # Errors
+    /// Corruption, or no key decrypts the backup.
+    pub fn unlock(&mut self, identities: &Identities) -> Result<()> {
+        self.identities = identities.clone();
+        if self.manifest.is_encrypted() {
+            let list = serde_json::from_reader(BufReader::new(self.entry(ENCRYPTED_COLLECTIONS)?.take(MANIFEST_LIMIT)));
+            self.manifest.collections = list.map_err(|e| format!("{} is corrupt: {e}", self.path.display()))?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::unlock`] for a check that also works without keys. Returns whether the records are readable.
+    pub fn unlock_if_given(&mut self, identities: &Identities) -> Result<bool> {
+        if identities.is_empty() {
+            return Ok(!self.manifest.is_encrypted());
+        }
+        self.unlock(identities).map(|()| true)
+    }
+
+    /// The content of a file in the ZIP, which is decrypted if the backup is encrypted.
+    fn entry(&mut self, name: &str) -> Result<Box<dyn Read + '_>> {
+        let file = self.zip.by_name(name).map_err(zip_failed(&self.path))?;
+        if !self.manifest.is_encrypted() {
+            return Ok(Box::new(file));
+        }
+
+        self.identities.reader(file).map_err(failed(&self.path))?.ok_or_else(|| {
+            let keys = self.manifest.recipients.join(", ");
+            format!("{} is encrypted for {keys}, and {}", self.path.display(), self.identities.advice())
+        })
     }
 
     /// Its users, opened by the key in the file at `key`; `None` where it holds none.
@@ -288,17 +244,22 @@ impl Backup {
         if self.manifest.users.is_none() {
             return Ok(None);
         }
-        let mut sealed = Vec::new();
+
         let file = self.zip.by_name(USERS).map_err(zip_failed(&self.path))?;
-        file.take(MANIFEST_LIMIT).read_to_end(&mut sealed).map_err(failed(&self.path))?;
-        users::open(&sealed, key).map(Some)
+        let Some(decrypted) = Identities::read(&[key.to_owned()])?.reader(file).map_err(failed(&self.path))? else {
+            return Err(format!("the key in {} does not decrypt the users of this backup", key.display()));
+        };
+
+        let mut users = Vec::new();
+        decrypted.take(MANIFEST_LIMIT).read_to_end(&mut users).map_err(failed(&self.path))?;
+        Ok(Some(users))
     }
 
-    /// Hands each record to `take`, once the checksum of its chunk holds.
-    fn read(&mut self, mut take: impl FnMut(Bytes, Bytes) -> Result<()>) -> Result<()> {
+    /// Passes the stored records to `take` until it breaks. Only the checksums of their chunks are verified.
+    pub(super) fn read(&mut self, mut take: impl FnMut(Bytes, Bytes) -> Result<ControlFlow<()>>) -> Result<()> {
         let path = self.path.clone();
         let failed = failed(&path);
-        let records = self.zip.by_name(RECORDS).map_err(zip_failed(&path))?;
+        let records = self.entry(if self.manifest.is_encrypted() { ENCRYPTED_RECORDS } else { RECORDS })?;
         let mut records = zstd::Decoder::new(records).map_err(&failed)?;
         let damaged = |what: &str| format!("{} is corrupt: {what}", path.display());
         let mut reader = RecordReader::new(MAX_RECORD_BYTES);
@@ -320,7 +281,9 @@ impl Backup {
             }
             reader.push(&chunk);
             while let Some((key, value)) = reader.pop().map_err(|why| damaged(&why))? {
-                take(key, value)?;
+                if take(key, value)?.is_break() {
+                    return Ok(());
+                }
             }
         }
     }
@@ -351,7 +314,7 @@ impl Backup {
         self.read(|key, value| {
             let value = expander.expand(&key, value).map_err(|e| e.to_string())?;
             tally.count(&key, &value).and_then(|()| Saved::check(&key, &value)).map_err(|e| e.to_string())?;
-            take(key, value)
+            take(key, value).map(ControlFlow::Continue)
         })?;
         tally.check().map_err(|e| e.to_string())
     }
@@ -362,14 +325,11 @@ impl Backup {
     /// Why it does not, and what helps.
     pub fn reaches(&self, when: When) -> Result<()> {
         let Manifest { rev, time, since, database, .. } = &self.manifest;
-        let is_later = match when {
-            When::Rev(at) => at > *rev,
-            When::Time(ms) => ms > *time,
-        };
         let why = match since {
-            _ if is_later => {
+            _ if self.manifest.ends_before(when) => {
                 format!(
-                    "the backup ends at revision {rev} ({}): use a backup created after the restore point",
+                    "the backup ends at revision {rev} ({}): use a backup created after the restore point, or the \
+                     archive of a continuous backup",
                     moment(*time)
                 )
             }

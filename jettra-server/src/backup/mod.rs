@@ -3,8 +3,11 @@
 //! It is a ZIP, so that old clients and people can look into it:
 //!
 //! - `backup.jettra`: the records of a snapshot, in chunks with a checksum each, packed with zstd
-//! - `users.age`: the users, where that is asked for: see [`users`]
+//! - `users.age`: the users, encrypted for the key in `backupUsers`, if that is set
 //! - `manifest.json`: what it is: cluster, revision, and of each collection its count, bytes and digest
+//!
+//! An encrypted backup (format 2) has `backup.jettra.age` instead of the first, and moves the manifest's list of
+//! collections to `collections.json.age`.
 //!
 //! Its comment is a BLAKE3 hash of all that stands before: a byte that differs anywhere is found.
 //!
@@ -19,13 +22,16 @@
 //! - [`timeline`], [`chain`]: keep the histories of a cluster and its copies apart
 //! - [`outage`]: the retries of a restore
 //! - [`space`], [`status`]: the disk reserve; the last observations of the repository
-//! - [`file`]: writing and reading such a file; `output`: syncing it as it grows
+//! - [`file`], `write`: reading and writing such a file; `output`: syncing it as it grows
 //! - [`shelf`]: the backups that a node has, and the one that it is writing
-//! - [`users`]: sealed for whoever holds a key
+//! - [`source`], [`clusters`], [`start`]: the folder, the timeline and the full backup that a restore reads
+//! - [`extract`]: rebuilds some collections from the archive
 
 pub mod archive;
 pub mod bucket;
 pub mod chain;
+pub mod clusters;
+pub mod extract;
 pub mod file;
 pub mod names;
 pub mod outage;
@@ -34,7 +40,9 @@ pub mod recovery;
 pub mod repository;
 pub mod retention;
 pub mod shelf;
+pub mod source;
 pub mod space;
+pub mod start;
 pub mod status;
 pub mod timeline;
-pub mod users;
+mod write;

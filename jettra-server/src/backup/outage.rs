@@ -1,10 +1,8 @@
-//! Retries the requests of an offline restore through an outage of the bucket.
+//! Retries the requests of a restore through an outage of the bucket.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
-
-use crate::sys::stdio::complain;
 
 const FIRST_PAUSE: Duration = Duration::from_millis(250);
 const MAX_PAUSE: Duration = Duration::from_secs(5);
@@ -31,14 +29,15 @@ pub struct Retries {
     limit: Duration,
     /// Whether a request has reached the limit. Later ones are not retried, so that the waits do not add up.
     is_exhausted: Arc<AtomicBool>,
+    warn: Option<fn(&str)>,
 }
 
 impl Retries {
-    pub fn new(limit: Duration) -> Retries {
-        Retries { limit, is_exhausted: Arc::default() }
+    pub fn new(limit: Duration, warn: fn(&str)) -> Retries {
+        Retries { limit, is_exhausted: Arc::default(), warn: Some(warn) }
     }
 
-    /// Repeats `request` while it fails because of an outage, and reports that on standard error.
+    /// Repeats `request` while it fails because of an outage, and warns once.
     pub async fn run<T, F: Future<Output = Result<T, String>>>(&self, request: impl Fn() -> F) -> Result<T, String> {
         let mut first_failure = None;
         let mut pause = FIRST_PAUSE;
@@ -53,9 +52,11 @@ impl Retries {
                 self.is_exhausted.store(true, Ordering::Relaxed);
                 return Err(error);
             }
-            if pause == FIRST_PAUSE {
+            if pause == FIRST_PAUSE
+                && let Some(warn) = self.warn
+            {
                 let limit = humantime::format_duration(self.limit);
-                complain(format_args!("jettra-server: retrying for up to {limit}: {error}"));
+                warn(&format!("retrying for up to {limit}: {error}"));
             }
             tokio::time::sleep(pause.min(left)).await;
             pause = MAX_PAUSE.min(2 * pause);

@@ -12,6 +12,7 @@ use super::names::{SCHEDULED, tag_in};
 use super::outage::{Retries, unavailable};
 use super::repository::{CONCURRENCY, Repository};
 use crate::state::{Redo, When};
+use crate::sys::age_key::Identities;
 
 /// A full backup in a repository.
 #[derive(Clone)]
@@ -40,6 +41,8 @@ pub struct Progress {
     pub segments: u64,
     /// The number of applied records that have no link to their predecessor.
     pub unchained: u64,
+    /// The number of encrypted segments of which only the checksum and the name were checked.
+    pub locked: u64,
 }
 
 /// The files of one timeline in a repository.
@@ -52,6 +55,8 @@ pub struct Inventory {
     retries: Retries,
     head: Option<Head>,
     segments: Vec<Segment>,
+    /// Whether [`Self::roll_forward`] passes over the segments that it cannot decrypt. Only for a verification.
+    pub skips_locked: bool,
 }
 
 /// The names and sizes of one cluster's full backups.
@@ -108,7 +113,12 @@ impl Inventory {
         let archive = Archive::new(repository, tag);
         let head = retries.run(|| archive.head()).await.map_err(|error| unavailable(&error))?;
         let segments = retries.run(|| archive.segments()).await?;
-        Ok(Inventory { bases, unreadable, archive, retries: retries.clone(), head, segments })
+        Ok(Inventory { bases, unreadable, archive, retries: retries.clone(), head, segments, skips_locked: false })
+    }
+
+    /// Provides the keys for encrypted segments.
+    pub fn unlock(&mut self, identities: &Identities) {
+        self.archive.identities = identities.clone();
     }
 
     /// The segments for a recovery from `base` to `when`, or `None` if `base` is from another history.
@@ -129,6 +139,30 @@ impl Inventory {
             Some(record) if record.hash() != base.hash || record.time_ms() != base.point.time => None,
             _ => Some(selection),
         }
+    }
+
+    /// Fails if no segment with the last revision that a recovery reads can be decrypted.
+    pub async fn check_last_key(&self, base: &Base, segments: &[Segment], when: Option<When>) -> Result<(), String> {
+        let last = match when {
+            Some(When::Rev(rev)) => Some(rev),
+            Some(when) if base.point.reaches(when) => None,
+            _ => {
+                let ends = || segments.iter().map(|segment| segment.end);
+                let reaching = ends().filter(|end| when.is_some_and(|when| end.reaches(when))).min();
+                reaching.or_else(|| ends().max()).map(|end| end.rev)
+            }
+        };
+        let Some(last) = last.filter(|last| *last > base.point.rev) else { return Ok(()) };
+
+        let mut result = Ok(());
+        for segment in segments.iter().filter(|segment| segment.contains(last)) {
+            match self.archive.read(*segment, &self.retries).await {
+                Err(ReadError::Locked(error)) => result = Err(error),
+                // The recovery itself reports other failures.
+                _ => return Ok(()),
+            }
+        }
+        result
     }
 
     /// Whether the archive extends to the newest readable backup, so that an older backup can serve as well.
@@ -175,7 +209,7 @@ impl Inventory {
         };
         let mut downloads = futures_util::stream::iter(segments.iter().copied()).map(download).buffered(CONCURRENCY);
 
-        let mut progress = Progress { reached: base.point, hash: base.hash, segments: 0, unchained: 0 };
+        let mut progress = Progress { reached: base.point, hash: base.hash, segments: 0, unchained: 0, locked: 0 };
         let mut failures = Vec::new();
         for segment in segments {
             if segment.first > progress.reached.rev + 1 || when == Some(When::Rev(progress.reached.rev)) {
@@ -189,6 +223,9 @@ impl Inventory {
                         return Ok(progress);
                     }
                 }
+                Err(ReadError::Locked(_)) if self.skips_locked => {
+                    progress.skip(segment).map_err(|why| stopped(&why, progress.reached))?;
+                }
                 // An overlapping segment may replace an unreadable one.
                 Err(error) => failures.push((segment.end, error)),
             }
@@ -199,6 +236,7 @@ impl Inventory {
         for (_, failure) in failures.into_iter().filter(|(end, _)| *end > progress.reached) {
             match failure {
                 ReadError::Unavailable(error) => return Err(unavailable(&error)),
+                ReadError::Locked(error) => return Err(error),
                 ReadError::Lost(error) => why = error,
             }
         }
@@ -225,6 +263,21 @@ impl Inventory {
 }
 
 impl Progress {
+    /// Passes over an encrypted segment, whose name has both ends of its part of the hash chain.
+    fn skip(&mut self, segment: &Segment) -> Result<(), String> {
+        if segment.first == self.reached.rev + 1 && segment.link != self.hash {
+            return Err(foreign(segment));
+        }
+
+        self.segments += 1;
+        self.locked += 1;
+        if segment.end > self.reached {
+            self.reached = segment.end;
+            self.hash = segment.hash;
+        }
+        Ok(())
+    }
+
     /// Applies the new records of a segment, and breaks at the first one after `when`.
     fn advance(
         &mut self,
@@ -238,7 +291,7 @@ impl Progress {
         for record in records.iter().filter(|record| record.rev > after) {
             debug_assert_eq!(record.rev, self.reached.rev + 1);
             if record.link() != self.hash {
-                return Err(format!("the segment {} continues another history of the cluster", segment.name()));
+                return Err(foreign(segment));
             }
             let next = Point { rev: record.rev, time: record.time_ms() };
             if when.is_some_and(|when| next.is_after(when)) {
@@ -255,6 +308,10 @@ impl Progress {
     }
 }
 
+fn foreign(segment: &Segment) -> String {
+    format!("the segment {} continues another history of the cluster", segment.name())
+}
+
 fn stopped(why: &str, reached: Point) -> String {
     format!("{why}: the last restorable time is {reached}; restore it with --at {}", reached.rev)
 }
@@ -264,6 +321,7 @@ fn stopped(why: &str, reached: Point) -> String {
 mod tests {
     use super::*;
     use crate::state::Fingerprint;
+    use crate::sys::age_key::Recipients;
 
     fn base_at(rev: u64, hash: u64) -> Base {
         Base { name: String::new(), bytes: 0, point: Point { rev, time: 10 * rev }, hash, is_continuous: true }
@@ -289,7 +347,7 @@ mod tests {
         let histories = [history(1), history(2)];
         for (n, first, last) in [(0, 1, 3), (0, 4, 4), (0, 4, 5), (0, 6, 7), (1, 4, 5), (1, 6, 8), (1, 9, 9)] {
             let end = base_at(last as u64, 0).point;
-            runtime.block_on(archive.store(histories[n][first..=last].to_vec(), end)).unwrap();
+            runtime.block_on(archive.store(histories[n][first..=last].to_vec(), end, Recipients::default())).unwrap();
         }
 
         for (own, other, last) in [(&histories[0], &histories[1], 7), (&histories[1], &histories[0], 9)] {
@@ -323,7 +381,10 @@ mod tests {
         let inventory = runtime.block_on(async {
             for (first, last) in [(1, 3), (4, 5), (4, 6), (7, 9_u64)] {
                 let records = (first..=last).map(|rev| Redo { rev, bytes: (10 * rev).to_be_bytes().to_vec().into() });
-                archive.store(records.collect(), Point { rev: last, time: 10 * last + 5 }).await.unwrap();
+                archive
+                    .store(records.collect(), Point { rev: last, time: 10 * last + 5 }, Recipients::default())
+                    .await
+                    .unwrap();
             }
             archive.set_head(Head { rev: 9, time: 500, fingerprint: Fingerprint::default() }).await.unwrap();
             let names = archive.folder.list("").await.unwrap().into_keys();

@@ -10,10 +10,10 @@ use jettra_client::wire::{BackupMade, ErrorCode};
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
-use super::file;
 use super::names::SCHEDULED;
 use super::space::Space;
 use super::status::Observed;
+use super::write::{self, Progress};
 use crate::document::DatabaseName;
 use crate::document::date::Moment;
 use crate::document::names::shown;
@@ -36,7 +36,9 @@ pub struct Shelf {
     /// What the names of this node's unfinished files end with: others may write into the same folder.
     unfinished: String,
     turn: Arc<Semaphore>,
-    scheduler: Arc<Scheduler>,
+    /// Admits one restore from an archive at a time.
+    pub(super) scratch_turn: Semaphore,
+    pub(super) scheduler: Arc<Scheduler>,
     /// What is being written, and how many records there are so far.
     under_way: Mutex<Option<String>>,
     records: AtomicU64,
@@ -52,6 +54,8 @@ impl Shelf {
                 std::fs::remove_file(file.path()).ok();
             }
         }
+        std::fs::remove_dir_all(space.scratch_dir()).ok();
+
         let (under_way, records) = (Mutex::default(), AtomicU64::new(0));
         Arc::new(Shelf {
             space,
@@ -59,6 +63,7 @@ impl Shelf {
             dir,
             unfinished,
             turn: Arc::new(Semaphore::new(1)),
+            scratch_turn: Semaphore::new(1),
             scheduler,
             under_way,
             records,
@@ -168,6 +173,8 @@ impl Shelf {
         };
         let stem: String =
             stem.chars().map(|c| if c.is_ascii_alphanumeric() || "_-.".contains(c) { c } else { '_' }).collect();
+        // Retention would delete the backup of a database whose name makes it look like a scheduled one.
+        let stem = if db.is_some() && stem.starts_with(SCHEDULED) { format!("db{stem}") } else { stem };
         let mut names = (1..).map(|n| if n == 1 { format!("{stem}.zip") } else { format!("{stem}_{n}.zip") });
         let name = names.find(|name| !self.dir.join(name).exists()).unwrap_or_default();
         let (path, part) = (self.dir.join(&name), self.unfinished(&name));
@@ -183,7 +190,7 @@ impl Shelf {
             let job = shelf.scheduler.start(JobKind::Backup, &file);
             let mut rested = Instant::now();
             let mut code = ErrorCode::Internal;
-            let go_on = |progress: file::Progress| {
+            let go_on = |progress: Progress| {
                 if progress.next_bytes > 0
                     && let Err(full) = shelf.space.check(progress.next_bytes as u64)
                 {
@@ -202,7 +209,7 @@ impl Shelf {
                     Ok(())
                 }
             };
-            let written = file::write(&part, &state, &cluster, db.as_ref(), go_on);
+            let written = write::write(&part, &state, &cluster, db.as_ref(), go_on);
             let written = written.map_err(|why| Error::new(code, why)).and_then(|(manifest, digest)| {
                 let replaced = crate::sys::files::replace(&part, &path).and_then(|()| std::fs::metadata(&path));
                 let bytes = replaced.map_err(|e| failed(&path, &e))?.len();

@@ -48,6 +48,18 @@ impl Space {
         Err(io::Error::new(io::ErrorKind::StorageFull, message))
     }
 
+    /// Where a restore from an archive keeps decrypted documents. Unlike the backup directory, it is private.
+    pub fn scratch_dir(&self) -> PathBuf {
+        self.data_dir.join("archive-restore")
+    }
+
+    /// Whether `bytes` more fit into [`Self::scratch_dir`], with the margin of [`Self::reserved`].
+    pub fn fits_scratch(&self, bytes: u64) -> bool {
+        let reserve = (self.reserve)();
+        let needed = reserve.saturating_add(reserve / 2).saturating_add(bytes);
+        disk_space(&self.data_dir).is_none_or(|(total, free)| total == 0 || free >= needed)
+    }
+
     /// Copies to a file in the backup directory for as long as there is space. Blocks.
     ///
     /// # Errors

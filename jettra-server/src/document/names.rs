@@ -22,6 +22,8 @@ pub const MAX_DOCUMENT_ID: usize = 512;
 pub const MAX_BSON_ID: usize = 2_048;
 /// Bytes in the longest collection name that only a `bson` database accepts, as in MongoDB.
 pub const MAX_BSON_NAME_BYTES: usize = 255;
+/// Bytes in the longest name that only a `bson` database can have, as in MongoDB.
+const MAX_BSON_DATABASE_BYTES: usize = 63;
 /// The collections that every new database has.
 pub const STANDARD_COLLECTIONS: [&str; 3] = ["_engine", "_info", "_rules"];
 /// The database in which the system keeps what it knows.
@@ -113,7 +115,7 @@ macro_rules! text_type {
 
 names! {
     /// The name of a database: 1 to 120 letters, digits, marks, `_`, `.`, `-` and blanks inside, of any script, in
-    /// normal form C, in 360 bytes at most; not starting with `.`.
+    /// normal form C, in 360 bytes at most; not starting with `.`. A `bson` database may also have a name of MongoDB.
     DatabaseName: check_database;
     /// The name of a collection in either value model: like that of a database, or any that MongoDB accepts.
     CollectionName: check_collection;
@@ -127,9 +129,27 @@ impl DatabaseName {
         self.as_str() == SYSTEM_DATABASE
     }
 
-    /// `invalid_name` where a user may not create a database of this name.
+    /// `invalid_name` if a user cannot create a `json` database of this name.
     pub fn check_creatable(&self) -> Result<()> {
-        if self.as_str().starts_with('_') {
+        self.check_creatable_in(ValueModel::Json)
+    }
+
+    /// `invalid_name` if a user cannot create a database of this name and model.
+    pub(crate) fn check_creatable_in(&self, model: ValueModel) -> Result<()> {
+        if model.is_json() {
+            check_name("database", self.as_str())?;
+        }
+        self.check_prefix(model)
+    }
+
+    /// Whether only a `bson` database can have this name.
+    pub(crate) fn needs_bson(&self) -> bool {
+        !self.is_system() && self.check_creatable().is_err()
+    }
+
+    /// The part of [`Self::check_creatable_in`] that `apply` repeats, because it does not depend on Unicode's tables.
+    pub(crate) fn check_prefix(&self, model: ValueModel) -> Result<()> {
+        if self.0.starts_with('_') && (model.is_json() || self.is_system() || !is_mongodb_database(&self.0)) {
             return Err(reserved("database", self.as_str()));
         }
         Ok(())
@@ -290,8 +310,14 @@ fn check_node(name: &str) -> Result<()> {
     )))
 }
 
+/// Whether MongoDB accepts a database name, except for `*`, which stands for all databases in a user's roles.
+fn is_mongodb_database(name: &str) -> bool {
+    let is_forbidden = |byte| matches!(byte, b'/' | b'\\' | b'.' | b' ' | b'"' | b'$' | 0);
+    (1..=MAX_BSON_DATABASE_BYTES).contains(&name.len()) && name != "*" && !name.bytes().any(is_forbidden)
+}
+
 fn check_database(name: &str) -> Result<()> {
-    check_name("database", name)
+    if is_mongodb_database(name) { Ok(()) } else { check_name("database", name) }
 }
 
 fn check_collection(name: &str) -> Result<()> {

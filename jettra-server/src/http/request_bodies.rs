@@ -231,8 +231,17 @@ pub struct RenameCollectionRequest {
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RestoreRequest {
-    /// The file name of the backup.
-    pub file: String,
+    /// The file name of the backup. Either this or `archive` is required.
+    pub file: Option<String>,
+    /// `true` for the archive of this cluster's schedule, or `s3://bucket/folder`, or a directory on the node.
+    #[cfg_attr(test, schemars(with = "Option<Either<bool, String>>"))]
+    pub archive: Option<Value>,
+    /// The cluster in `archive`. The default is this one, or else the only one in a named folder.
+    pub cluster: Option<String>,
+    /// The timeline in `archive`, if that cluster has forked.
+    pub timeline: Option<String>,
+    /// The private keys of an encrypted backup: the text of key files, or keys separated by commas.
+    pub identities: Option<String>,
     /// The database to replace, or the one that receives `col`.
     #[serde(alias = "database")]
     pub db: String,
@@ -244,7 +253,7 @@ pub struct RestoreRequest {
     /// The new name of `col`.
     #[serde(rename = "as")]
     pub name: Option<String>,
-    /// Restore the state at this revision or RFC 3339 time. This needs a backup of all databases.
+    /// Restore the state at this revision or time (UTC by default). This needs a full backup or an archive.
     #[cfg_attr(test, schemars(with = "Option<Either<u64, String>>"))]
     pub at: Option<Value>,
     /// If `false`, omit TTL indexes, so that expired documents are kept.

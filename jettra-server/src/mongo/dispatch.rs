@@ -94,6 +94,17 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
     body.finish()
 }
 
+/// Runs a command whose caller renders the reply or the error.
+pub async fn run_unframed(
+    server: &Server,
+    client: &Client,
+    message: &Message<'_>,
+    fields: &Fields<'_>,
+) -> Result<Reply> {
+    let mut progress = Progress { command: "unknown", recovery: Recovery::None, transaction: None };
+    run(server, client, message, fields, &mut progress).await
+}
+
 async fn run(
     server: &Server,
     client: &Client,

@@ -129,13 +129,10 @@ impl Cause {
     pub fn of(error: &Error) -> Cause {
         let named = error.fault_id().and_then(|id| Cause::ALL.iter().find(|cause| id == cause.id));
         let located = || {
-            error.fault_id().and_then(expression_codes::find).map(|code| {
-                Cause::ALL.iter().find(|cause| cause.code == code).copied().unwrap_or(Cause {
-                    id: "",
-                    code,
-                    name: LOCATION,
-                })
-            })
+            error
+                .fault_id()
+                .and_then(expression_codes::find)
+                .map(|code| Cause::with_code(code).unwrap_or(Cause { id: "", code, name: LOCATION }))
         };
         named.copied().or_else(located).unwrap_or(match error.code() {
             _ if KeyRejection::of(error) == Some(KeyRejection::Superseded) => Cause::TRANSACTION_TOO_OLD,
@@ -160,6 +157,10 @@ impl Cause {
             ErrorCode::StorageFull => Cause::OUT_OF_DISK,
             _ => Cause::INTERNAL,
         })
+    }
+
+    pub fn with_code(code: i32) -> Option<Cause> {
+        Cause::ALL.iter().find(|cause| cause.code == code).copied()
     }
 
     pub fn name(self) -> &'static str {

@@ -71,6 +71,7 @@ impl<'a> Fields<'a> {
             }
             // They tune MongoDB's storage engines.
             RawBsonRef::Document(_) if matches!(name, "storageEngine" | "indexOptionDefaults") => true,
+            RawBsonRef::Int32(_) | RawBsonRef::Double(_) if name == "flags" => owner == "create",
             RawBsonRef::Document(empty) if empty.is_empty() => matches!(name, "min" | "max" | "customData" | "filter"),
             RawBsonRef::Array(empty) if empty.is_empty() => name == "authenticationRestrictions",
             RawBsonRef::Boolean(false) => matches!(
@@ -82,6 +83,8 @@ impl<'a> Fields<'a> {
                     | "commitmentStatus"
                     | "lock"
                     | "stayTemp"
+                    | "temp"
+                    | "recordPreImages"
                     | "includeBuildUUIDs"
                     | "snapshot"
                     | "rawData"

@@ -42,6 +42,7 @@ pub const SETTINGS: &[(&str, &str)] = &[
     ("backupRemoveUploaded", "1 deletes a scheduled backup from its node once it is in the bucket"),
     ("backupTo", "Bucket that receives copies of scheduled backups, as `s3://bucket/folder`"),
     ("backupUsers", "Public key for which full backups include the encrypted users"),
+    ("backupRecipients", "Public age keys, separated by commas, for which backups and the archive are encrypted"),
     (
         "scramVerifiers",
         "1 stores [SCRAM verifiers](../operate/security.md#mongodb-clients); a node with `MongoPort` sets it at startup",
@@ -62,6 +63,7 @@ pub fn all_settings() -> Map<String, Value> {
         backup_remove_uploaded: 1,
         backup_to,
         backup_users,
+        backup_recipients: "set".to_owned(),
         scram_verifiers: 1,
         ..Settings::default()
     };

@@ -159,6 +159,8 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Total size of the CSV column names", Bytes(Private("formats/table/mod.rs", "MAX_HEADER_BYTES"))),
         ("Concurrent backups per node", Count(Reported("backups"))),
         ("Size of an S3 response, other than file contents", Bytes(Private("sys/s3/transport.rs", "MAX_RESPONSE_BYTES"))),
+        ("Public keys in `backupRecipients`", Count(Private("sys/age_key.rs", "MAX_RECIPIENTS"))),
+        ("Private keys of one restore", Count(Private("sys/age_key.rs", "MAX_IDENTITIES"))),
         ("Files in one S3 folder", Count(Private("backup/bucket.rs", "MAX_LISTED_NAMES"))),
         ("Versions listed for one document", Count(Private("state/read/documents.rs", "MAX_LISTED_VERSIONS"))),
         ("Documents written since the target of a point-in-time restore", Count(Private("state/read/past.rs", "MAX_CHANGED_DOCUMENTS"))),

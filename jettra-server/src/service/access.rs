@@ -65,7 +65,8 @@ pub fn check_change(
             "_system is read-only: change the cluster with POST /api/cluster/register and the other cluster routes",
         ));
     }
-    db.check_creatable()
+    // The name is checked against the actual model when the write is proposed.
+    db.check_creatable_in(ValueModel::Bson)
 }
 
 /// Checks that the user may drop a collection or change its indexes.

@@ -13,7 +13,7 @@ use tempfile::TempPath;
 
 use super::access::{ADMINISTER, BACKUP, CHANGE_SCHEMA, Grant, INSPECT, LIST_BACKUPS, RESTORE};
 use super::context::Context;
-use super::restore::{self, RestoreOptions, Restored};
+use super::restore::{self, ArchiveChoice, Origin, RestoreOptions, Restored};
 use super::shared::{Service, blocking, internal};
 use super::stream::{Output, Sink, StreamError};
 use crate::backup::bucket::Bucket;
@@ -24,6 +24,7 @@ use crate::cluster::{Call, Consistency};
 use crate::document::DatabaseName;
 use crate::error::{Error, Result};
 use crate::formats::compressed;
+use crate::sys::age_key::Identities;
 use crate::sys::supervise::{DropGuard, Waiting};
 
 /// How long an operation on a backup file waits for the leader before it continues without one.
@@ -32,7 +33,7 @@ const LEADER_WAIT: Duration = Duration::from_secs(1);
 /// Writes a backup of one database, or of everything, on this node.
 pub async fn create(service: &Service, context: &Context, db: Option<DatabaseName>) -> Result<BackupMade> {
     context.principal.require(BACKUP)?;
-    if db.as_ref().is_some_and(|db| db.as_str().starts_with('_')) {
+    if db.as_ref().is_some_and(DatabaseName::is_system) {
         return Err(Error::bad_request("db: system databases are included only in a full backup: leave db out"));
     }
     let cluster = &service.cluster;
@@ -148,14 +149,16 @@ impl LocalBackup {
         Ok(service.stream(crate::limits::SCAN_TURN, copy).await?.1)
     }
 
-    /// Reads the whole file and checks its checksums and digests.
+    /// Reads the whole file and checks its checksums, and its digests unless it is encrypted and no key is given.
     ///
     /// # Errors
-    /// `conflict` if it is corrupt.
-    pub async fn verify(self) -> Result<Manifest> {
+    /// `conflict` if it is corrupt; `bad_request` for the wrong keys.
+    pub async fn verify(self, identities: Identities) -> Result<Manifest> {
         blocking(move || {
             let mut backup = Backup::open(self.path()).map_err(Error::conflict)?;
-            backup.verify().map_err(Error::conflict)?;
+            if backup.unlock_if_given(&identities).map_err(Error::bad_request)? {
+                backup.verify().map_err(Error::conflict)?;
+            }
             Ok(backup.manifest)
         })
         .await
@@ -172,20 +175,42 @@ impl LocalBackup {
     /// Restores a database or a collection from the file.
     pub async fn restore(self, service: &Arc<Service>, context: &Context, options: RestoreOptions) -> Result<Restored> {
         context.principal.require(RESTORE)?;
-        // An upload may have used all of the request's time.
-        let call = Call { deadline: Instant::now() + service.config.request_timeout, ..context.call.clone() };
-        service.cluster.ready_to_read(&call, Consistency::Linearizable, None).await?;
-        let (_waiting, is_cancelled) = Waiting::new();
-        let (service, call, key) = (service.clone(), context.call.clone(), context.key()?);
-        blocking(move || {
-            let (steps, name) = (Call { is_step: true, ..call.clone() }, options.to_string());
-            let options = RestoreOptions { key, ..options };
-            let restored = restore::restore(&service, &steps, self.path(), &options, is_cancelled);
-            service.cluster.audit(&call, ("restore_db", name), &restored);
-            restored
-        })
-        .await
+        run_restore(service, context, Origin::File(self.path.clone()), options).await
     }
+}
+
+/// Restores a database or a collection from an archive.
+pub async fn restore_archive(
+    service: &Arc<Service>,
+    context: &Context,
+    choice: ArchiveChoice,
+    options: RestoreOptions,
+) -> Result<Restored> {
+    // The node reads with its own credentials, so only an administrator may point it at the data of other clusters.
+    let is_own = choice.folder.is_none() && choice.cluster.is_none() && choice.timeline.is_none();
+    context.principal.require(if is_own { RESTORE } else { ADMINISTER })?;
+    run_restore(service, context, Origin::Archive(choice), options).await
+}
+
+async fn run_restore(
+    service: &Arc<Service>,
+    context: &Context,
+    origin: Origin,
+    options: RestoreOptions,
+) -> Result<Restored> {
+    // An upload may have used all of the request's time.
+    let call = Call { deadline: Instant::now() + service.config.request_timeout, ..context.call.clone() };
+    service.cluster.ready_to_read(&call, Consistency::Linearizable, None).await?;
+    let (_waiting, is_cancelled) = Waiting::new();
+    let (service, call, key) = (service.clone(), context.call.clone(), context.key()?);
+    blocking(move || {
+        let (steps, name) = (Call { is_step: true, ..call.clone() }, options.to_string());
+        let options = RestoreOptions { key, ..options };
+        let restored = restore::restore(&service, &steps, &origin, &options, is_cancelled);
+        service.cluster.audit(&call, ("restore_db", name), &restored);
+        restored
+    })
+    .await
 }
 
 /// Whether an earlier attempt of a restore request has completed.

@@ -49,7 +49,7 @@ pub async fn create_database(
     model: Option<ValueModel>,
 ) -> Result<u64> {
     context.principal.check(CREATE_DATABASE, name.as_str())?;
-    name.check_creatable()?;
+    name.check_creatable_in(model.unwrap_or_default())?;
     let op = Op::CreateDatabase { name: name.clone(), engine, model: model.unwrap_or_default() };
     let index = change(service, context, op).await?;
     match service.cluster.state()?.value_model(&name) {
@@ -81,7 +81,7 @@ pub async fn ensure_database(service: &Service, context: &Context, db: &Database
     if !context.principal.can(CREATE_DATABASE, db.as_str()) {
         return Err(Error::forbidden(format!("database {db} does not exist, and only an administrator can create it")));
     }
-    db.check_creatable()?;
+    db.check_creatable_in(model)?;
     let context = Context { idempotency_key: Ok(None), ..context.clone() };
     change(service, &context, Op::CreateDatabase { name: db.clone(), engine: None, model }).boxed().await?;
     service.check_models(&context)?;
@@ -153,7 +153,7 @@ pub async fn rename_database(
     to: DatabaseName,
 ) -> Result<u64> {
     context.principal.require(ADMINISTER)?;
-    to.check_creatable()?;
+    to.check_creatable_in(ValueModel::Bson)?;
     change(service, context, Op::RenameDatabase { from, to, replaces: false }).await
 }
 

@@ -4,7 +4,7 @@ use super::access;
 use super::catalog;
 use super::context::Context;
 use super::shared::Service;
-use crate::document::DatabaseName;
+use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::Op;
 
@@ -28,6 +28,6 @@ pub async fn set_insertion_order(
     insertion_order: Option<bool>,
 ) -> Result<u64> {
     context.principal.check(access::CHANGE_SCHEMA, db.as_str())?;
-    db.check_creatable()?;
+    db.check_creatable_in(ValueModel::Bson)?;
     catalog::change(service, context, Op::AlterDatabase { name: db, insertion_order }).await
 }

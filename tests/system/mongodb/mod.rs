@@ -8,6 +8,7 @@
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
 //! - `replica_set`: discovery and failover; `names`: collection names; `unique`: duplicate keys
+//! - `dumps`: the commands and database names of a whole-server restore
 //! - `users`: the user commands; `roles`: roles on both ports; `counters`: statistics
 //! - `validation`: the concurrent writes that a transaction tolerates
 //! - `leases`: transactions under contention
@@ -30,6 +31,7 @@ mod background_jobs;
 mod bulk_writes;
 mod counters;
 mod cursors;
+mod dumps;
 mod explain;
 mod framing;
 mod idle_streams;

@@ -3,6 +3,7 @@
 mod all_corrupt;
 pub mod archive_forks;
 pub mod archive_recovery;
+mod archive_restore;
 mod backup;
 mod bad_blocks;
 mod bucket_faults;
@@ -10,6 +11,7 @@ pub mod continuous;
 mod corruption;
 mod disaster_recovery;
 mod disk_space;
+mod encryption;
 mod history;
 mod past_definitions;
 mod restart;

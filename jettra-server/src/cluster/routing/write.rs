@@ -19,7 +19,7 @@ use crate::cluster::local::clock::ClusterClock;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::local::write_throttle::MIN_DELAYED_BYTES;
-use crate::document::ValueModel;
+use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::planted::{self, Bug};
@@ -134,7 +134,7 @@ impl Writer {
 
     /// Proposes `command` on the leader and waits until it is applied there, without an audit entry.
     pub async fn commit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
-        if command.op.check_names(&|_| ValueModel::Json).is_err() {
+        if command.op.check_names(&|_| ValueModel::Json).is_err() || !command.op.bson_database_names().is_empty() {
             self.check_bson_names(call, &command.op).boxed().await?;
         }
         self.check_feature_level(call, command.op.feature_level()).await?;
@@ -210,18 +210,22 @@ impl Writer {
         Ok(done.map(|committed| Committed { waited, ..committed }))
     }
 
-    /// Checks an operation with a collection name that only a `bson` database accepts.
+    /// Checks an operation with a name that only a `bson` database accepts.
     async fn check_bson_names(&self, call: &Call, op: &Op) -> Result<()> {
         let check = || {
             let state = self.local.state()?;
-            op.check_names(&|db| state.value_model(db).unwrap_or(call.models.default_model()))
+            let model = |db: &DatabaseName| state.value_model(db).unwrap_or(call.models.default_model());
+            op.check_database_names(&model).and_then(|()| op.check_names(&model))
         };
         if check().is_err() {
             // This node's catalog may be old.
             self.reads.ready_to_read(call, Consistency::Linearizable, None).await?;
             check()?;
         }
-        self.check_feature_level(call, feature::BSON_NAMES).await
+
+        let level =
+            if op.bson_database_names().is_empty() { feature::BSON_NAMES } else { feature::BSON_DATABASE_NAMES };
+        self.check_feature_level(call, level).await
     }
 
     /// Refuses what a member of the cluster's feature level could not read. The level only rises, so what this node's

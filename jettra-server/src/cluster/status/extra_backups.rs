@@ -3,7 +3,7 @@
 use jettra_client::wire::{ClusterEvent, EventKind};
 
 use super::alarms::{ARCHIVE_GAP, BACKUP_MISSING};
-use crate::state::{BACKUP_CONTINUOUS, BACKUP_TO};
+use crate::state::{BACKUP_CONTINUOUS, BACKUP_TO, Settings};
 
 /// The shortest and the longest pause before an extra backup, as divisors of the schedule's interval.
 const FIRST_PAUSE_DIVISOR: u64 = 64;
@@ -13,6 +13,12 @@ const LAST_PAUSE_DIVISOR: u64 = 4;
 pub fn starts_archive(event: &ClusterEvent) -> bool {
     let changed = event.details.get("changed").filter(|_| event.kind == EventKind::Settings);
     changed.is_some_and(|changed| changed.get(BACKUP_CONTINUOUS).or(changed.get(BACKUP_TO)).is_some())
+}
+
+/// Whether an event changes the keys of the backups. After a new full backup, a restore needs only the new keys.
+pub fn changes_recipients(event: &ClusterEvent) -> bool {
+    let changed = event.details.get("changed").filter(|_| event.kind == EventKind::Settings);
+    changed.is_some_and(|changed| changed.get(Settings::BACKUP_RECIPIENTS).is_some())
 }
 
 /// Whether an event reports a loss that only a new full backup repairs.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use jettra_client::wire::{ClusterEvent, EventKind};
 use serde_json::Value;
 
-use crate::state::{BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_TO, NewEvent};
+use crate::state::{BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_TO, NewEvent, Settings};
 
 /// The number of scheduled backups to keep if a request does not name it.
 pub const DEFAULT_KEEP: u64 = 28;
@@ -24,6 +24,7 @@ pub enum Reduction {
     BackupsOff,
     CopiesOff,
     ArchiveOff,
+    EncryptionOff,
     /// A request lowered `keep` to its default by omitting it.
     KeepReset {
         former: u64,
@@ -36,6 +37,7 @@ impl std::fmt::Display for Reduction {
             Reduction::BackupsOff => f.write_str("scheduled backups were turned off"),
             Reduction::CopiesOff => f.write_str("copying backups to the bucket was turned off"),
             Reduction::ArchiveOff => f.write_str("the archive of the continuous backup was turned off"),
+            Reduction::EncryptionOff => f.write_str("the encryption of backups was turned off"),
             Reduction::KeepReset { former } => write!(
                 f,
                 "keep was omitted and fell from {former} to {DEFAULT_KEEP}, which deletes backups after 7 days or once \
@@ -75,6 +77,7 @@ pub fn reductions(events: &[ClusterEvent], now_ms: u64) -> BTreeMap<Reduction, u
             (BACKUP_EVERY, Reduction::BackupsOff),
             (BACKUP_TO, Reduction::CopiesOff),
             (BACKUP_CONTINUOUS, Reduction::ArchiveOff),
+            (Settings::BACKUP_RECIPIENTS, Reduction::EncryptionOff),
         ] {
             let Some(value) = changed.get(setting) else { continue };
             if value == 0 || value == "" {

@@ -26,6 +26,7 @@ use crate::cluster::status::alarms::{ARCHIVE_GAP, open_alarms};
 use crate::cluster::status::events::recent_events;
 use crate::raft::{Consensus, ServerState};
 use crate::state::{Backlog, Fingerprint, Halt, Redo, Settings};
+use crate::sys::age_key::Recipients;
 use crate::sys::supervise::contain;
 
 const INTERVAL: Duration = Duration::from_secs(2);
@@ -245,7 +246,9 @@ impl Archiver {
             check_space(cx, &records).await?;
         }
 
-        archive.store(records, end.point()).await?;
+        // These settings are at least as new as the records, so no write after a change of keys uses the old ones.
+        let recipients = Recipients::parse(&consensus.state().settings().backup_recipients)?;
+        archive.store(records, end.point(), recipients).await?;
         archive.set_head(end).await?;
         self.head = Some(end);
         if let Some(gap_end) = gap_end {

@@ -151,12 +151,21 @@ async fn upload(
 ) -> Result<bool, String> {
     for (name, size) in not_uploaded(cx, consensus, local, copies).into_iter().rev() {
         let Some(view) = local.confirm(cx, consensus).await else { return Ok(false) };
-        if not_uploaded(cx, consensus, &view, copies).contains_key(&name) {
+        if not_uploaded(cx, consensus, &view, copies).contains_key(&name) && may_upload(cx, &view, &name, size).await? {
             bucket.upload(&cx.backups.path(&name).map_err(|e| e.to_string())?).await?;
             copies.insert(name, size);
         }
     }
     Ok(true)
+}
+
+/// While encryption is on, the unencrypted backups from earlier stay on their node.
+async fn may_upload(cx: &TaskContext, view: &BackupView, name: &str, size: u64) -> Result<bool, String> {
+    if view.settings.backup_recipients.is_empty() {
+        return Ok(true);
+    }
+    let directory = Repository::Directory(cx.backups.space.backup_dir.clone());
+    Ok(directory.manifest(name, size).await?.is_encrypted())
 }
 
 /// The names and sizes of this node's backups that the bucket lacks and would retain.

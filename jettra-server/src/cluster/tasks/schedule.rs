@@ -11,7 +11,9 @@ use crate::backup::names::{SCHEDULED, cluster_tag, tag_in};
 use crate::backup::repository::Repository;
 use crate::backup::timeline::Timeline;
 use crate::cluster::status::events::recent_events;
-use crate::cluster::status::extra_backups::{interruptions, interrupts_archive, pause_ms, starts_archive};
+use crate::cluster::status::extra_backups::{
+    changes_recipients, interruptions, interrupts_archive, pause_ms, starts_archive,
+};
 use crate::cluster::status::schedule_changes::reductions;
 use crate::cluster::status::view::MembershipView;
 use crate::error::Result;
@@ -73,9 +75,13 @@ pub(super) fn base_requested_at(events: &[ClusterEvent]) -> u64 {
     events.iter().rfind(|event| starts_archive(event) || interrupts_archive(event)).map_or(0, |event| event.rev)
 }
 
-/// The time from the last backup to the next. It is shorter than scheduled if the continuous backup needs a new base.
+/// The time from the last backup to the next. It is shorter than scheduled if the continuous backup needs a new base,
+/// or if the keys have changed.
 fn interval_ms(settings: &Settings, events: &[ClusterEvent], last: &Logged, now_ms: u64) -> u64 {
     let every = settings.backup_every_ms;
+    if events.iter().any(|event| event.rev > last.rev && changes_recipients(event)) {
+        return 0;
+    }
     if settings.is_backup_continuous() && last.rev < base_requested_at(events) {
         return pause_ms(interruptions(events, every, now_ms), every);
     }

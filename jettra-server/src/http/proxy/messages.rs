@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use crate::service::relay::Caller;
 
 /// The request headers that are forwarded.
-pub(super) const REQUEST_HEADERS: [&str; 5] =
-    ["if-match", "if-none-match", "idempotency-key", "jettra-session", "range"];
+pub(super) const REQUEST_HEADERS: [&str; 6] =
+    ["if-match", "if-none-match", "idempotency-key", "jettra-session", "range", "x-jettra-identities"];
 /// The response headers that are returned.
 pub(super) const RESPONSE_HEADERS: [&str; 7] = [
     "etag",

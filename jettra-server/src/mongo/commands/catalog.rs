@@ -7,6 +7,7 @@ use super::arguments::Parser;
 use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
 use crate::document::json::compact;
+use crate::document::names::SYSTEM_DATABASE;
 use crate::document::options::{CHANGES, NAMES};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
@@ -148,7 +149,7 @@ pub async fn list_collections(request: &Request<'_>) -> Result<Reply> {
 pub async fn list_databases(request: &Request<'_>) -> Result<Reply> {
     let (databases, _) = catalog::databases(request.service, &request.context).await?;
     let (mut entries, mut total, is_name_only) = (Vec::new(), 0, request.fields.is_set("nameOnly")?);
-    for name in databases.iter().map(|database| &database.name).filter(|name| !name.starts_with('_')) {
+    for name in databases.iter().map(|database| &database.name).filter(|name| *name != SYSTEM_DATABASE) {
         if is_name_only {
             entries.push(json!({ "name": name }));
             continue;

@@ -87,13 +87,15 @@ pub async fn host_info(request: &Request<'_>) -> Result<Reply> {
 
 pub async fn get_parameter(request: &Request<'_>) -> Result<Reply> {
     let wants_all = request.fields.first().is_some_and(|(_, selector)| selector.as_str() == Some("*"));
-    if !wants_all && request.fields.get("featureCompatibilityVersion").is_none() {
-        return Err(fail(
-            Cause::INVALID_OPTIONS,
-            "no option found to get: the only parameter is featureCompatibilityVersion",
-        ));
+    let parameters = [("featureCompatibilityVersion", json!({ "version": "7.0" })), ("authSchemaVersion", json!(5))];
+
+    let wanted: Value =
+        parameters.into_iter().filter(|(name, _)| wants_all || request.fields.get(name).is_some()).collect();
+    if wanted == json!({}) {
+        let message = "no option found to get: the parameters are featureCompatibilityVersion and authSchemaVersion";
+        return Err(fail(Cause::INVALID_OPTIONS, message));
     }
-    Reply::of(&json!({ "featureCompatibilityVersion": { "version": "7.0" } }))
+    Reply::of(&wanted)
 }
 
 pub async fn get_log(request: &Request<'_>) -> Result<Reply> {

@@ -164,7 +164,8 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let wanted = specifications
         .into_iter()
         .map(|index| {
-            let fields = Fields::of(index)?;
+            let index = super::dumps::upgrade_index(index, request.fields.is_set("ignoreUnknownIndexOptions")?)?;
+            let fields = Fields::of(&index)?;
             check_options(&fields, request.fields.is_set("ignoreUnknownIndexOptions")?)?;
             definition(&fields, model, &default)
         })

@@ -5,6 +5,7 @@ mod arguments;
 mod catalog;
 mod change_stream;
 mod diagnostics;
+mod dumps;
 mod explain;
 mod handshake;
 mod hint;
@@ -108,6 +109,11 @@ commands! {
         "Starts the builds in order. If the documents violate one index, the others may remain";
     "dropIndexes", Other, indexes::drop, ["index"], "";
     "listIndexes", Other, indexes::list, ["cursor"], "";
+    "applyOps", Other, dumps::apply_ops, ["bypassDocumentValidation"],
+        "For `mongorestore --oplogReplay`. It is neither atomic nor isolated from other writers";
+    "_mergeAuthzCollections", Other, dumps::merge_users, ["tempUsersCollection", "tempRolesCollection", "drop", "db"],
+        "For `mongorestore`. It changes no user, and fails unless the collections are empty";
+    "dbHash", Other, dumps::db_hash, ["collections"], "Equals MongoDB's for the same data. Each collection is read at its own revision";
     "dbStats", Other, statistics::database, ["scale", "freeStorage"], "Sizes are those of the stored JSON";
     "collStats", Other, statistics::collection, ["scale", "verbose"], "";
     "dataSize", Other, statistics::data_size, ["estimate"], "For a whole collection";
@@ -144,7 +150,7 @@ commands! {
     "getCmdLineOpts", Other, diagnostics::command_line, [], "Only the address, data directory and replica set";
     "getDefaultRWConcern", Other, diagnostics::default_concerns, ["inMemory"], "";
     "hostInfo", Other, handshake::host_info, [], "Only the name, architecture and cores";
-    "getParameter", Other, handshake::get_parameter, ["featureCompatibilityVersion"], "";
+    "getParameter", Other, handshake::get_parameter, ["featureCompatibilityVersion", "authSchemaVersion"], "";
     "getLog", Other, handshake::get_log, [], "Only `startupWarnings`, of which there are none";
 }
 

@@ -44,6 +44,10 @@ async fn target(request: &Request<'_>, may_insert: bool) -> Result<(Namespace, P
 
 pub async fn insert(request: &Request<'_>) -> Result<Reply> {
     let documents = request.documents("documents")?;
+    if let Some(rejection) = super::dumps::reject_users(request, &documents)? {
+        return Ok(rejection);
+    }
+
     let (namespace, parser) = target(request, true).await?;
     let parse = |n: usize| {
         let mut json = decode::to_json(RawBsonRef::Document(documents[n]), Target::data(parser.model))?;

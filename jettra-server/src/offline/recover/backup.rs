@@ -6,20 +6,22 @@ use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use comfy_table::Table;
+use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::source::Source;
-use super::start::{Recovery, Target};
 use super::switch::NAMES;
 use super::verify::{self, VerifyArgs};
 use super::{NewCluster, begin_in};
 use crate::backup::file::{Backup, Manifest, moment};
 use crate::backup::recovery::Progress;
+use crate::backup::source::Source;
+use crate::backup::start::{Recovery, Target};
 use crate::backup::timeline::Timeline;
 use crate::cluster::identity::Identity;
 use crate::raft::Position;
 use crate::service::restore::parse_point_in_time;
 use crate::state::{Importer, Replay, State, When};
 use crate::storage::{Options, Store};
+use crate::sys::age_key::{self, Identities};
 use crate::sys::plural::count_of;
 
 /// Where a state is restored, in the data directory that it is for.
@@ -38,7 +40,7 @@ const CACHE_BYTES: usize = 64 << 20;
 pub enum BackupTask {
     /// Read a complete backup and verify its checksums
     Verify(VerifyArgs),
-    /// Create a key pair that encrypts the users in backups; set backupUsers to the public key
+    /// Create a key pair that encrypts backups; set backupRecipients or backupUsers to the public key
     Key {
         /// The new private key file; the public key is written to FILE.pub
         #[arg(value_name = "FILE")]
@@ -61,7 +63,25 @@ pub enum BackupTask {
         /// A backup file, or a directory or s3://bucket/folder with scheduled backups
         #[arg(value_name = "FILE")]
         file: PathBuf,
+        #[command(flatten)]
+        keys: KeyArgs,
     },
+}
+
+/// The keys of encrypted backups.
+#[derive(Debug, Clone, Default, Args)]
+pub struct KeyArgs {
+    /// A file with private keys that decrypt the backups; repeat it for the keys from before a rotation
+    #[arg(long, value_name = "FILE")]
+    identity: Vec<PathBuf>,
+}
+
+pub(super) fn open_source(location: &Path, retry_for: Duration, keys: &KeyArgs) -> Result<Source, String> {
+    Source::open(location, retry_for, Identities::read(&keys.identity)?, warn)
+}
+
+fn warn(message: &str) {
+    crate::sys::stdio::complain(format_args!("jettra-server: {message}"));
 }
 
 /// How a command waits for a bucket.
@@ -78,7 +98,7 @@ pub struct RestoreArgs {
     /// A backup of all databases, or a directory or s3://bucket/folder with scheduled backups
     #[arg(value_name = "FILE")]
     pub file: PathBuf,
-    /// Restore a folder as of this RFC 3339 time or revision [default: the latest]
+    /// Restore a folder as of this revision or time, which is UTC unless it has an offset [default: the latest]
     #[arg(long, value_name = "TIME")]
     pub at: Option<String>,
     /// The cluster to restore, if the folder contains several; see `jettra-server backup inspect`
@@ -89,6 +109,8 @@ pub struct RestoreArgs {
     pub timeline: Option<Timeline>,
     #[command(flatten)]
     pub retry: RetryArgs,
+    #[command(flatten)]
+    pub keys: KeyArgs,
     /// The new node's data directory; it must be empty or not exist
     #[arg(long, value_name = "DIR")]
     pub data_dir: PathBuf,
@@ -108,10 +130,9 @@ pub fn run(task: &BackupTask) -> u8 {
     done(match task {
         BackupTask::Verify(args) => verify::run(args),
         BackupTask::Key { file } => make_key(file),
-        BackupTask::Inspect { file } => inspect(file),
-        BackupTask::Remove { folder, cluster, timeline } => {
-            Source::open(folder, Duration::ZERO).and_then(|source| source.remove(cluster, *timeline))
-        }
+        BackupTask::Inspect { file, keys } => inspect(file, keys),
+        BackupTask::Remove { folder, cluster, timeline } => open_source(folder, Duration::ZERO, &KeyArgs::default())
+            .and_then(|source| source.remove(cluster, *timeline)),
     })
 }
 
@@ -124,31 +145,33 @@ fn done(result: Result<(), String>) -> u8 {
     match result {
         Ok(()) => 0,
         Err(why) => {
-            crate::sys::stdio::complain(format_args!("jettra-server: {why}"));
+            warn(&why);
             2
         }
     }
 }
 
-fn inspect(file: &Path) -> Result<(), String> {
-    let source = Source::open(file, Duration::ZERO)?;
-    let Some(backup) = source.single_backup()? else { return source.inspect() };
-    show(&backup.manifest);
+fn inspect(file: &Path, keys: &KeyArgs) -> Result<(), String> {
+    let source = open_source(file, Duration::ZERO, keys)?;
+    let Some(mut backup) = source.single_backup()? else { return source.inspect() };
+    let is_readable = backup.unlock_if_given(&source.identities)?;
+    show(&backup.manifest, is_readable);
     Ok(())
 }
 
 fn make_key(file: &Path) -> Result<(), String> {
-    let public = crate::backup::users::make_key(file).map_err(|e| format!("{}: {e}", file.display()))?;
+    let public = age_key::generate(file).map_err(|e| format!("{}: {e}", file.display()))?;
+    let public = crate::sys::fatal::shell_word(&public.display().to_string());
     crate::sys::stdio::say!(
         "{} contains the private key: store it separately from the backups\nnext: include the users in full \
-         backups: jettra-shell -c \"cluster settings backupUsers=$(cat {})\"",
+         backups: jettra-shell -c \"cluster settings backupUsers=$(cat {public})\"",
         file.display(),
-        crate::sys::fatal::shell_word(&public.display().to_string())
     );
+    warn(&format!("to encrypt backups: jettra-shell -c \"cluster settings backupRecipients=$(cat {public})\""));
     Ok(())
 }
 
-fn show(manifest: &Manifest) {
+fn show(manifest: &Manifest, is_readable: bool) {
     crate::sys::stdio::say!(
         "{} of cluster {} at revision {} ({})",
         manifest.database.as_ref().map_or_else(|| "all databases".to_owned(), |name| format!("database {name}")),
@@ -156,6 +179,14 @@ fn show(manifest: &Manifest) {
         manifest.rev,
         moment(manifest.time)
     );
+    if manifest.is_encrypted() {
+        crate::sys::stdio::say!("encrypted for {}", manifest.recipients.join(", "));
+    }
+    if !is_readable {
+        warn("pass --identity FILE to list the collections");
+        return;
+    }
+
     let mut table = Table::new();
     table.load_style(comfy_table::presets::UTF8_FULL_CONDENSED);
     table.set_header(["database", "collection", "documents", "bytes"]);
@@ -214,10 +245,8 @@ fn starting_point<'a>(
 
     let cluster = source.select_cluster(args.cluster.as_deref())?;
     let timeline = cluster.select(source, args.timeline)?;
-    let inventory = source.inventory(&timeline.tag(&cluster.tag), when)?;
     let target = Target { cluster: &cluster, timeline, skips_foreign: args.timeline.is_some(), when };
-    let (backup, recovery) = Recovery::start(source, inventory, &target)?;
-    recovery.check_skipped()?;
+    let (backup, recovery) = Recovery::for_restore(source, &target)?;
     Ok((backup, Some(recovery)))
 }
 
@@ -269,16 +298,19 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     let dir = &args.data_dir;
     check_is_empty(dir)?;
     let when = args.at.as_deref().map(parse_point_in_time).transpose().map_err(|e| format!("--{}", e.message()))?;
-    let source = Source::open(&args.file, args.retry.retry_for)?;
+    let source = open_source(&args.file, args.retry.retry_for, &args.keys)?;
     let (mut backup, recovery) = starting_point(&source, args, when)?;
     if let Some(name) = &backup.manifest.database {
         return Err(format!(
             "{} contains only the database {name}: restore it into a running cluster: curl -X POST \
-             'http://<node>/api/restore/upload?db={name}' --data-binary @{}",
+             'http://<node>/api/restore/upload?db={}' --data-binary @{}",
             args.file.display(),
+            utf8_percent_encode(name, NON_ALPHANUMERIC),
             crate::sys::fatal::shell_word(&args.file.display().to_string())
         ));
     }
+
+    backup.unlock(&source.identities)?;
     let users = match &args.users_key {
         Some(key) => {
             let none = || format!("{} contains no users: omit --users-key", args.file.display());
@@ -286,6 +318,10 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
         }
         None => None,
     };
+    if let Some(recovery) = &recovery {
+        recovery.check_last_key()?;
+    }
+
     let workshop = create_workshop(dir)?;
     let failed = |e: std::io::Error| format!("{}: {e}", workshop.display());
     let (state, _) = load(&workshop, &mut backup, recovery.as_ref())?;

@@ -4,16 +4,13 @@
 //! - `plan`: what each directory holds, and which one is the best
 //! - `apply`: makes one directory that of a new cluster with one member
 //! - [`backup`]: `jettra-server backup` and `jettra-server restore`: a backup is looked into, and becomes a new cluster
-//! - `source`: the file, directory or bucket that they read
-//! - `timelines`: the choice among its clusters and timelines; `start`: the choice of a full backup
+//! - `timelines`: shows and removes the clusters in a folder
 //! - `verify`: `jettra-server backup verify`
 //! - `switch`: how the new content takes the old one's place, in steps that a crash may interrupt
 
 mod apply;
 pub mod backup;
 mod plan;
-mod source;
-mod start;
 mod switch;
 mod timelines;
 mod verify;

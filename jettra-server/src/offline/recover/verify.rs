@@ -6,15 +6,16 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::backup::{RetryArgs, load};
-use super::source::Source;
-use super::start::{Recovery, Target};
+use super::backup::{KeyArgs, RetryArgs, load, open_source};
 use crate::backup::file::{Backup, Manifest};
 use crate::backup::recovery::Progress;
+use crate::backup::source::Source;
+use crate::backup::start::{Recovery, Target};
 use crate::sys::plural::count_of;
 use crate::sys::stdio::{complain, say};
 
 const REPLAYED: &str = "  checked: a restore into a scratch directory, and the digests of its result";
+const NOT_DECRYPTED: &str = "  not checked: the encrypted content, and whether your key decrypts it; pass --identity";
 
 /// What to verify, and how thoroughly.
 #[derive(Debug, Clone, Args)]
@@ -30,6 +31,8 @@ pub struct VerifyArgs {
     scratch_dir: Option<PathBuf>,
     #[command(flatten)]
     retry: RetryArgs,
+    #[command(flatten)]
+    keys: KeyArgs,
 }
 
 impl VerifyArgs {
@@ -39,9 +42,9 @@ impl VerifyArgs {
 }
 
 pub(super) fn run(args: &VerifyArgs) -> Result<(), String> {
-    let source = Source::open(&args.file, args.retry.retry_for)?;
+    let source = open_source(&args.file, args.retry.retry_for, &args.keys)?;
     if let Some(mut backup) = source.single_backup()? {
-        return verify_file(args, &mut backup);
+        return verify_file(args, &source, &mut backup);
     }
 
     for cluster in source.clusters()? {
@@ -56,10 +59,13 @@ pub(super) fn run(args: &VerifyArgs) -> Result<(), String> {
     Ok(())
 }
 
-fn verify_file(args: &VerifyArgs, backup: &mut Backup) -> Result<(), String> {
+fn verify_file(args: &VerifyArgs, source: &Source, backup: &mut Backup) -> Result<(), String> {
     let file = args.file.display();
+    let is_readable = backup.unlock_if_given(&source.identities)?;
     if !args.replay {
-        backup.verify()?;
+        if is_readable {
+            backup.verify()?;
+        }
     } else if let Some(name) = &backup.manifest.database {
         return Err(format!("--replay needs a backup of all databases, but {file} contains only {name}"));
     } else {
@@ -68,7 +74,11 @@ fn verify_file(args: &VerifyArgs, backup: &mut Backup) -> Result<(), String> {
 
     let Manifest { documents, rev, .. } = backup.manifest;
     say!("{file} is intact: {} at revision {rev}", count_of(documents, "document"));
-    complain(format_args!("  checked: its checksums and digests"));
+    if is_readable {
+        complain(format_args!("  checked: its checksums and digests"));
+    } else {
+        complain(format_args!("  checked: its checksum\n{NOT_DECRYPTED}"));
+    }
     if args.replay {
         complain(format_args!("{REPLAYED}"));
     }
@@ -77,7 +87,8 @@ fn verify_file(args: &VerifyArgs, backup: &mut Backup) -> Result<(), String> {
 
 fn verify_timeline(args: &VerifyArgs, source: &Source, target: &Target<'_>) -> Result<(), String> {
     let label = target.cluster.label(target.timeline);
-    let inventory = source.inventory(&target.timeline.tag(&target.cluster.tag), None)?;
+    let mut inventory = source.inventory(&target.timeline.tag(&target.cluster.tag), None)?;
+    inventory.skips_locked = !args.replay && source.identities.is_empty();
     if inventory.bases.is_empty() && inventory.unreadable.is_empty() {
         return Err(format!(
             "{label} has no full backup: wait for it, or if no node writes that timeline, delete it with jettra-server \
@@ -89,19 +100,29 @@ fn verify_timeline(args: &VerifyArgs, source: &Source, target: &Target<'_>) -> R
     if let Some(newer) = recovery.skipped().next() {
         return Err(newer.error.clone());
     }
+
+    let is_readable = backup.unlock_if_given(&source.identities)?;
     let replayed = if args.replay { replay(&args.scratch(), &mut backup, Some(&recovery))? } else { None };
     let progress = match replayed {
         Some(progress) => progress,
-        None => backup.verify().and_then(|()| recovery.roll_forward(|_| Ok(())))?,
+        None if is_readable => backup.verify().and_then(|()| recovery.roll_forward(|_| Ok(())))?,
+        None => recovery.roll_forward(|_| Ok(()))?,
     };
 
     say!("{label} is intact from {} to {}", recovery.base.point, progress.reached);
-    report(&recovery, &progress, args.replay);
+    if is_readable && progress.locked == 0 {
+        report_content(&recovery, &progress);
+    } else {
+        let segments = count_of(progress.segments, "segment");
+        complain(format_args!("  checked: the checksums of {} and {segments}, and their order", recovery.base.name));
+        complain(format_args!("{NOT_DECRYPTED}"));
+    }
+    report_rest(&recovery, &progress, args.replay);
     Ok(())
 }
 
-/// Prints the checks that were made and those that were not.
-fn report(recovery: &Recovery<'_>, progress: &Progress, is_replayed: bool) {
+/// Prints the checks of a verification that could read all records.
+fn report_content(recovery: &Recovery<'_>, progress: &Progress) {
     let chained = progress.reached.rev - recovery.base.point.rev - progress.unchained;
     complain(format_args!("  checked: the checksums and digests of {}", recovery.base.name));
     complain(format_args!(
@@ -109,7 +130,10 @@ fn report(recovery: &Recovery<'_>, progress: &Progress, is_replayed: bool) {
         count_of(progress.segments, "segment"),
         count_of(chained, "revision")
     ));
+}
 
+/// Prints the further checks that were made and those that were not.
+fn report_rest(recovery: &Recovery<'_>, progress: &Progress, is_replayed: bool) {
     if is_replayed {
         complain(format_args!("{REPLAYED}"));
     } else {

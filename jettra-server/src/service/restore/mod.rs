@@ -3,10 +3,12 @@
 //!
 //! - `options`: the options and the result of a restore
 //! - `mod`: reads a JettraDB backup; `legacy`: reads a JettraDBVM backup; `window`: reads the recovery window
+//! - `archive`: reads the archive of a continuous backup
 //! - `catalog`: the collections and definitions to restore
 //! - `target`: where either is written; `expected`: what must be there at the end; `cleanup`: what failed restores leave
 //! - `ordered`: insertion order; `progress`: the restores that are running
 
+mod archive;
 mod catalog;
 mod cleanup;
 mod expected;
@@ -18,12 +20,13 @@ mod target;
 mod window;
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use bytes::Bytes;
 
+pub use self::archive::ArchiveChoice;
 use self::catalog::{MAX_NAMES, SourceCatalog};
 pub use self::cleanup::clean_up_periodically;
 pub(super) use self::cleanup::new_staging_name;
@@ -40,14 +43,32 @@ use crate::legacy::walk::OldBackup;
 use crate::service::shared::Service;
 use crate::state::{InsertPosition, Past, RULES, Saved, State, Wanted, When};
 
-/// Restores what is wished of the backup at `path`. Blocks.
+/// The place from which a restore reads.
+pub(super) enum Origin {
+    File(PathBuf),
+    Archive(ArchiveChoice),
+}
+
+/// One restore. All methods block.
+struct Job<'a> {
+    service: &'a Arc<Service>,
+    call: &'a Call,
+    options: &'a RestoreOptions,
+    is_cancelled: Arc<AtomicBool>,
+}
+
+/// Receives the keys and values of a backup's records.
+type RecordSink<'a> = &'a mut dyn FnMut(Bytes, Bytes) -> Result<(), String>;
+
+/// Restores a database or a collection. Blocks.
 ///
 /// # Errors
-/// Damage as `bad_request`; `not_found` where the backup does not hold it; `conflict` where there is a collection of the name.
+/// `bad_request` for corruption or a missing key; `not_found` if the origin lacks the data; `conflict` if the collection
+/// exists.
 pub(super) fn restore(
     service: &Arc<Service>,
     call: &Call,
-    path: &Path,
+    origin: &Origin,
     options: &RestoreOptions,
     is_cancelled: Arc<AtomicBool>,
 ) -> Result<Restored> {
@@ -59,74 +80,112 @@ pub(super) fn restore(
             return Err(Error::conflict(message));
         }
     }
-    if let Some(old) = OldBackup::open(path).map_err(Error::bad_request)? {
-        if options.at.is_some() {
-            return Err(Error::bad_request("at: a JettraDBVM backup does not support point-in-time restore"));
-        }
-        if !options.skip.is_empty() {
-            return Err(Error::bad_request(
-                "skip: not supported for a JettraDBVM backup: select a collection with col",
-            ));
-        }
-        return legacy::restore(service, call, old, options, is_cancelled);
-    }
-    let mut backup = Backup::open(path).map_err(Error::bad_request)?;
-    let held = backup.manifest.database.clone();
-    let from = options.from.clone().or_else(|| held.clone()).unwrap_or_else(|| options.db.to_string());
-    if let Some(held) = held.filter(|held| *held != from) {
-        // Its catalog names all databases, also those whose documents are not there.
-        let message = format!("the backup contains no database {}; it contains {held}", shown(&from));
-        return Err(Error::not_found(message));
-    }
-    let mut catalog = SourceCatalog::default();
-    let mut past = match options.at {
-        Some(when) => {
-            let (past, at_point) = earlier(&mut backup, when, options, &from)?;
-            catalog = at_point;
-            Some(past)
-        }
-        None => None,
-    };
-    let mut target: Option<Target> = None;
-    // The hash of the file holds. If its digests do not, what was written has no name yet, and goes again.
-    let read = backup.read_verified(|key, value| {
-        let shown = match &mut past {
-            Some(past) => past.show(key, value).map_err(|e| e.to_string())?,
-            None => Some((key, value)),
-        };
-        let Some((key, value)) = shown else { return Ok(()) };
-        let saved = Saved::of(&key, &value).map_err(|e| e.to_string())?;
-        let is_document = matches!(saved, Saved::Document { .. });
-        if is_document && target.is_none() {
-            // The catalog stands before all documents.
-            target = Some(catalog.begin(service, call, options, &from, is_cancelled.clone()).map_err(in_text)?);
-        }
-        match (saved, &mut target) {
-            (Saved::Document { collection, id, body, inserted }, Some(target)) => {
-                let Some(col) = catalog.copied.get(&collection) else { return Ok(()) };
-                save(target, col, &id, body, inserted).map_err(in_text)
-            }
-            (saved, _) => {
-                catalog.take(saved, &from);
-                Ok(())
-            }
-        }
-    });
-    let target = match (read, target) {
-        (Ok(()), Some(target)) => target,
-        (Ok(()), None) => catalog.begin(service, call, options, &from, is_cancelled)?,
-        (Err(why), target) => {
-            target.into_iter().for_each(Target::give_up);
-            return Err(out_of_text(why));
-        }
-    };
 
-    let mut restored = catalog.finish(target)?;
-    let state = service.cluster.state()?;
-    if state.cluster_id().is_some_and(|id| id == backup.manifest.cluster) {
-        catalog.report_access(&state, options, &mut restored);
+    let job = Job { service, call, options, is_cancelled };
+    match origin {
+        Origin::File(path) => job.restore_file(path),
+        Origin::Archive(choice) => job.restore_archive(choice),
     }
-    Ok(restored)
+}
+
+impl Job<'_> {
+    fn restore_file(&self, path: &Path) -> Result<Restored> {
+        let options = self.options;
+        if let Some(old) = OldBackup::open(path).map_err(Error::bad_request)? {
+            if options.at.is_some() {
+                return Err(Error::bad_request("at: a JettraDBVM backup does not support point-in-time restore"));
+            }
+            if !options.skip.is_empty() {
+                return Err(Error::bad_request(
+                    "skip: not supported for a JettraDBVM backup: select a collection with col",
+                ));
+            }
+            return legacy::restore(self.service, self.call, old, options, self.is_cancelled.clone());
+        }
+
+        let backup = Backup::open(path).map_err(Error::bad_request)?;
+        let is_continued = backup.manifest.continuous && self.is_own(&backup.manifest.cluster)?;
+        if is_continued && options.at.is_some_and(|when| backup.manifest.ends_before(when)) {
+            return self.restore_archive(&ArchiveChoice::default());
+        }
+        self.restore_backup(backup)
+    }
+
+    fn is_own(&self, cluster: &str) -> Result<bool> {
+        Ok(self.service.cluster.state()?.cluster_id().is_some_and(|id| id == cluster))
+    }
+
+    fn restore_backup(&self, mut backup: Backup) -> Result<Restored> {
+        let options = self.options;
+        backup.unlock(&options.identities).map_err(Error::bad_request)?;
+
+        let held = backup.manifest.database.clone();
+        let from = options.from.clone().or_else(|| held.clone()).unwrap_or_else(|| options.db.to_string());
+        if let Some(held) = held.filter(|held| *held != from) {
+            // Its catalog names all databases, also those whose documents are not there.
+            let message = format!("the backup contains no database {}; it contains {held}", shown(&from));
+            return Err(Error::not_found(message));
+        }
+
+        let cluster = backup.manifest.cluster.clone();
+        let Some(when) = options.at else {
+            return self.copy(SourceCatalog::default(), &from, &cluster, |take| backup.read_verified(take));
+        };
+        let (mut past, catalog) = earlier(&mut backup, when, options, &from)?;
+        self.copy(catalog, &from, &cluster, |take| {
+            backup.read_verified(|key, value| match past.show(key, value).map_err(|e| e.to_string())? {
+                Some((key, value)) => take(key, value),
+                None => Ok(()),
+            })
+        })
+    }
+
+    /// Restores the database `from` of `cluster` from the records that `read` supplies. If that fails, even at its end,
+    /// the staging area is dropped.
+    fn copy(
+        &self,
+        mut catalog: SourceCatalog,
+        from: &str,
+        cluster: &str,
+        read: impl FnOnce(RecordSink<'_>) -> Result<(), String>,
+    ) -> Result<Restored> {
+        let begin = |catalog: &mut SourceCatalog| {
+            catalog.begin(self.service, self.call, self.options, from, self.is_cancelled.clone())
+        };
+
+        let mut target: Option<Target> = None;
+        let read = read(&mut |key, value| {
+            let saved = Saved::of(&key, &value).map_err(|e| e.to_string())?;
+            if matches!(saved, Saved::Document { .. }) && target.is_none() {
+                // The catalog precedes all documents.
+                target = Some(begin(&mut catalog).map_err(in_text)?);
+            }
+            match (saved, &mut target) {
+                (Saved::Document { collection, id, body, inserted }, Some(target)) => {
+                    let Some(col) = catalog.copied.get(&collection) else { return Ok(()) };
+                    save(target, col, &id, body, inserted).map_err(in_text)
+                }
+                (saved, _) => {
+                    catalog.take(saved, from);
+                    Ok(())
+                }
+            }
+        });
+        let target = match (read, target) {
+            (Ok(()), Some(target)) => target,
+            (Ok(()), None) => begin(&mut catalog)?,
+            (Err(why), target) => {
+                target.into_iter().for_each(Target::give_up);
+                return Err(out_of_text(why));
+            }
+        };
+
+        let mut restored = catalog.finish(target)?;
+        if self.is_own(cluster)? {
+            catalog.report_access(&self.service.cluster.state()?, self.options, &mut restored);
+        }
+        Ok(restored)
+    }
 }
 
 /// Whether a restored collection cannot get this name. Every database has `_rules`, so it is free while it is empty.

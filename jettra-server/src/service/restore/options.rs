@@ -5,9 +5,10 @@ use std::collections::BTreeSet;
 use crate::auth::{ALL_DATABASES, Permission, Principal};
 use crate::document::date::Moment;
 use crate::document::names::shown;
-use crate::document::{CollectionName, DatabaseName};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{RequestKey, When};
+use crate::sys::age_key::Identities;
 
 /// What was restored.
 #[derive(Debug, Default)]
@@ -48,6 +49,8 @@ pub struct RestoreOptions {
     pub collection: Option<(CollectionName, CollectionName)>,
     /// A moment before the backup was made, as it is to be shown.
     pub at: Option<When>,
+    /// The keys of an encrypted backup.
+    pub identities: Identities,
     /// Whether TTL indexes are restored.
     pub keeps_ttl: bool,
     /// The collections whose documents are omitted.
@@ -78,7 +81,7 @@ impl RestoreOptions {
         at: Option<&str>,
         keeps_ttl: Option<bool>,
     ) -> Result<Self> {
-        db.check_creatable()?;
+        db.check_creatable_in(ValueModel::Bson)?;
         let collection = match (collection, rename_to) {
             (Some(collection), name) => {
                 let name = CollectionName::parse(name.unwrap_or(collection))?;
@@ -93,6 +96,7 @@ impl RestoreOptions {
             from,
             collection,
             at,
+            identities: Identities::default(),
             keeps_ttl: keeps_ttl.unwrap_or(true),
             skip: BTreeSet::new(),
             only_new: false,
@@ -125,10 +129,37 @@ impl RestoreOptions {
     }
 }
 
-/// Parses a revision or an RFC 3339 time.
+/// Parses a revision or a time.
 pub fn parse_point_in_time(text: &str) -> Result<When> {
-    let time = || Some(When::Time(u64::try_from(Moment::parse(text)?.ms()).ok()?));
+    let time = || Some(When::Time(u64::try_from(parse_time(text)?.ms()).ok()?));
     text.parse().ok().map(When::Rev).or_else(time).ok_or_else(|| {
         Error::bad_request(format!("at: {} is neither a revision nor a time such as 2026-12-17T21:44:00Z", shown(text)))
     })
+}
+
+/// Parses RFC 3339 and the forms that the shell and the web UI print. Without an offset, the time is UTC.
+fn parse_time(text: &str) -> Option<Moment> {
+    let (to_minute, rest) = text.split_at_checked("2026-12-17 21:44".len())?;
+    let zone = rest.trim_start_matches(|c: char| c.is_ascii_digit() || c == ':' || c == '.');
+    let seconds = if zone.len() == rest.len() { ":00" } else { &rest[..rest.len() - zone.len()] };
+
+    let zone = zone.trim_start();
+    let offset = zone.strip_prefix("UTC").unwrap_or(zone);
+    Moment::parse(&format!("{to_minute}{seconds}{}", if offset.is_empty() { "Z" } else { offset }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_time_may_omit_its_seconds_and_its_zone() {
+        let parse = |time: &str| parse_point_in_time(&format!("2026-12-17{time}")).ok();
+        for time in ["T21:44:00Z", " 21:44:00", " 21:44", "T21:44:00.000", " 21:44:00 UTC", " 22:44:00 +01:00"] {
+            assert_eq!(parse(time), Some(When::Time(1_797_543_840_000)), "{time}");
+        }
+        for time in ["", " 21", " 21:44:00 CET", " 09:44 PM", " 21:445", " 21:4é"] {
+            assert_eq!(parse(time), None, "{time}");
+        }
+    }
 }

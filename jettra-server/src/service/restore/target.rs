@@ -110,6 +110,8 @@ impl Target {
         model: ValueModel,
         is_cancelled: Arc<AtomicBool>,
     ) -> Result<Target> {
+        options.db.check_creatable_in(model)?;
+
         // Documents may predate the validator of their collection.
         let call = Call { models: AssumedModels::with_default(model), bypasses_validation: true, ..call };
         let name = cleanup::new_staging_name(service.cluster.consensus()?.id());

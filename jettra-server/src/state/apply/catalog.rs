@@ -2,7 +2,10 @@
 
 use std::sync::Arc;
 
-use super::namespaces::{check_new_name, collection_doc, collection_for_writing, database_doc, new_database, save_doc};
+use super::namespaces::{
+    check_database, check_database_name, check_new_name, collection_doc, collection_for_writing, database_doc,
+    new_database, save_doc,
+};
 use super::{history, indexes, journal, rules, users, window_lock};
 use crate::document::ValueModel;
 use crate::document::{CollectionName, DatabaseName};
@@ -26,7 +29,7 @@ pub(super) fn create_database(
     engine: Option<&str>,
     model: ValueModel,
 ) -> Result<Answer> {
-    name.check_creatable()?;
+    check_database(stage, name)?;
     if stage.core.catalog.database(name.as_str()).is_some() {
         return Ok(UNCHANGED);
     }
@@ -39,7 +42,7 @@ pub(super) fn alter_database(
     name: &DatabaseName,
     insertion_order: Option<bool>,
 ) -> Result<Answer> {
-    name.check_creatable()?;
+    check_database(stage, name)?;
     let Some(old) = stage.core.catalog.database(name.as_str()) else {
         return Err(Error::not_found(format!("there is no database {name}: create it first")).into());
     };
@@ -55,7 +58,7 @@ pub(super) fn alter_database(
 }
 
 pub(super) fn delete_database(stage: &mut Stage<'_>, name: &DatabaseName) -> Result<Answer> {
-    name.check_creatable()?;
+    check_database(stage, name)?;
     let Some(id) = stage.core.catalog.database(name.as_str()).map(|database| database.id) else { return Ok(UNCHANGED) };
     drop_database(stage, name)?;
     users::revoke_database(stage, name.as_str(), id)?;
@@ -84,8 +87,8 @@ pub(super) fn rename_database(
     to: &DatabaseName,
     replaces: bool,
 ) -> Result<Answer> {
-    from.check_creatable()?;
-    to.check_creatable()?;
+    check_database(stage, from)?;
+    check_database_name(stage, to, stage.core.catalog.model(from.as_str()).unwrap_or_default())?;
     let is_restored = replaces && from != to && stage.core.catalog.database(from.as_str()).is_some();
     if is_restored {
         // Users keep their access to the replaced database.
@@ -145,7 +148,7 @@ pub(super) fn create_collection(stage: &mut Stage<'_>, db: &DatabaseName, name: 
 }
 
 pub(super) fn delete_collection(stage: &mut Stage<'_>, db: &DatabaseName, name: &CollectionName) -> Result<Answer> {
-    db.check_creatable()?;
+    check_database(stage, db)?;
     rules::check_drop(stage, db.as_str(), name.as_str(), None)?;
     match Arc::make_mut(&mut stage.core.catalog).remove_collection(db.as_str(), name.as_str()) {
         Some(collection) => {

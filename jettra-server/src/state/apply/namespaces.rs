@@ -56,9 +56,20 @@ pub(super) fn create_without_options(
     }
 }
 
+/// Rejects a reserved name for a database of this model.
+pub(super) fn check_database_name(stage: &Stage<'_>, name: &DatabaseName, model: ValueModel) -> Result<()> {
+    let has_bson_names = stage.core.feature_level >= feature::BSON_DATABASE_NAMES;
+    Ok(name.check_prefix(if has_bson_names { model } else { ValueModel::Json })?)
+}
+
+/// Rejects a database that clients cannot change. The proposer has checked the name against the database's model.
+pub(super) fn check_database(stage: &Stage<'_>, db: &DatabaseName) -> Result<()> {
+    check_database_name(stage, db, ValueModel::Bson)
+}
+
 /// Rejects a name that a new collection of `db` cannot have.
 pub(super) fn check_new_name(stage: &Stage<'_>, db: &DatabaseName, name: &CollectionName) -> Result<()> {
-    db.check_creatable()?;
+    check_database(stage, db)?;
     let model = stage.core.catalog.model(db.as_str()).unwrap_or(stage.default_model);
     Ok(name.check_prefix(if stage.core.feature_level < feature::BSON_NAMES { ValueModel::Json } else { model })?)
 }
@@ -69,6 +80,7 @@ pub(super) fn new_database(
     engine: Option<&str>,
     model: ValueModel,
 ) -> Result<u64> {
+    check_database_name(stage, name, model)?;
     let limit = restore_limits::max_databases(stage);
     if stage.core.catalog.database_count() >= limit as usize {
         return Err(limit_reached(stage, limit, "databases", "maxDatabases").into());

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::namespaces::{create_without_options, next_id, save_doc};
+use super::namespaces::{check_database, create_without_options, next_id, save_doc};
 use super::{catalog, index_changes, rules, size_limits, window_lock};
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, json};
@@ -17,7 +17,7 @@ type Names<'a> = (&'a DatabaseName, &'a CollectionName);
 
 pub(super) fn run(stage: &mut Stage<'_>, names: Names<'_>, action: &CollectionAction) -> Result<Answer> {
     let (db, name) = names;
-    db.check_creatable()?;
+    check_database(stage, db)?;
     if name.is_reserved() {
         return Err(Error::invalid_name(format!("{name} is reserved: it has no options and cannot be replaced")).into());
     }

@@ -160,6 +160,9 @@ impl Op {
             Op::SetSettings(changes) if changes.contains_key(Settings::SCRUB_INTERVAL) => {
                 return feature::SCRUB_INTERVAL;
             }
+            Op::SetSettings(changes) if changes.contains_key(Settings::BACKUP_RECIPIENTS) => {
+                return feature::ENCRYPTED_BACKUPS;
+            }
             Op::Collection { .. } => return feature::COLLECTION_OPTIONS,
             Op::SetSettings(changes)
                 if [BACKUP_CONTINUOUS, BACKUP_BACKLOG, BACKUP_REMOVE_UPLOADED]

@@ -94,6 +94,9 @@ pub struct Settings {
     /// The public key with which full backups encrypt the users; empty to omit the users.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub backup_users: String,
+    /// The public keys for which backups and archive segments are encrypted; empty for no encryption.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub backup_recipients: String,
     /// 1 if the cluster stores a SCRAM verifier beside each password hash, for clients of MongoDB's protocol.
     #[serde(skip_serializing_if = "is_zero")]
     pub scram_verifiers: u64,
@@ -137,6 +140,7 @@ impl Default for Settings {
             backup_remove_uploaded: 0,
             backup_to: String::new(),
             backup_users: String::new(),
+            backup_recipients: String::new(),
             scram_verifiers: 0,
         }
     }
@@ -193,6 +197,7 @@ const BACKUP_USERS: &str = "backupUsers";
 /// Longer values are truncated in events and audit entries.
 const MAX_REPORTED_CHARS: usize = 100;
 const MAX_BUCKET_URL_BYTES: usize = 1_000;
+const MAX_RECIPIENTS_BYTES: usize = 64 << 10;
 const MIN_BACKUP_INTERVAL_MS: u64 = 10_000;
 
 impl Settings {
@@ -202,6 +207,10 @@ impl Settings {
     /// `bad_request` for an unknown name or an invalid value.
     pub fn check(changes: &Map<String, Value>) -> Result<()> {
         for (name, value) in changes {
+            if name == Self::BACKUP_RECIPIENTS {
+                check_recipients(value).map_err(|why| Error::bad_request(format!("{name}: {why}")))?;
+                continue;
+            }
             if name == BACKUP_TO {
                 check_bucket_url(value)?;
                 continue;
@@ -293,6 +302,9 @@ impl Settings {
         changes
     }
 
+    /// The name of [`Self::backup_recipients`].
+    pub const BACKUP_RECIPIENTS: &str = "backupRecipients";
+
     /// Whether changes are archived. That requires scheduled backups, from which a restore starts.
     pub fn is_backup_continuous(&self) -> bool {
         self.backup_continuous == 1 && self.backup_every_ms > 0
@@ -328,10 +340,22 @@ fn check_bucket_url(place: &Value) -> Result<()> {
 fn check_key(key: &Value) -> Result<()> {
     let why = match key.as_str() {
         Some("") => return Ok(()),
-        Some(key) => age_key::recipient(key).err(),
+        Some(key) => age_key::check_post_quantum(key).err(),
         None => Some("expected a public key, or \"\" to omit users from backups".to_owned()),
     };
-    why.map_or(Ok(()), |why| Err(Error::bad_request(format!("{BACKUP_USERS}: {}: {why}", shown(&key.to_string())))))
+    why.map_or(Ok(()), |why| Err(Error::bad_request(format!("{BACKUP_USERS}: {why}"))))
+}
+
+/// Accepts public keys that can encrypt together, or an empty string.
+fn check_recipients(keys: &Value) -> std::result::Result<(), String> {
+    let Some(keys) = keys.as_str().filter(|keys| keys.len() <= MAX_RECIPIENTS_BYTES) else {
+        return Err("expected a string of public keys separated by commas, or \"\" for no encryption".to_owned());
+    };
+    // The parser would skip one in a comment.
+    if age_key::has_private_key(keys) {
+        return Err("the value contains a private key, which must not be stored: use the public key".to_owned());
+    }
+    age_key::Recipients::parse(keys)?.encrypt(&[]).map(drop).map_err(|e| e.to_string())
 }
 
 #[cfg(test)]

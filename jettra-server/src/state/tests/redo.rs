@@ -232,3 +232,33 @@ fn a_backup_and_a_replay_keep_insertion_order() {
     insertion_order::check(&copy);
     insertion_order::check(&restored(&replica.state));
 }
+
+#[test]
+fn a_replay_of_one_collection_stores_nothing_of_the_others() {
+    let change = |replica: &mut Replica, round: u32| {
+        replica.save("db", "wanted", "a", &json!({ "n": round }).to_string());
+        replica.save("db", "c", "unwanted", &json!({ "n": round }).to_string())
+    };
+    let mut replica = recording();
+    replica.run(index(r#"{"field":"n"}"#)).unwrap();
+    change(&mut replica, 1);
+    let rev = change(&mut replica, 2);
+
+    let id = replica.state.view().core.catalog.collection("db", "wanted").unwrap();
+    let wanted = crate::state::Wanted { collections: [id].into() };
+    let store = Arc::new(Store::in_memory());
+    let mut importer = Importer::new(store.clone()).unwrap();
+    let records = replica.state.backup(&replica.state.pin(), None).unwrap().map(Result::unwrap);
+    records.filter(|(key, _)| wanted.needs(key)).for_each(|(key, value)| importer.put(key, value).unwrap());
+    importer.finish().unwrap();
+
+    change(&mut replica, 3);
+    let copy = State::open(store.clone()).unwrap();
+    let mut replay = Replay::new(&copy);
+    backlog(&replica, rev).iter().for_each(|redo| replay.apply_to(redo, &wanted).unwrap());
+    replay.finish().unwrap();
+
+    assert_eq!(copy.view().stats.get(id), replica.state.view().stats.get(id));
+    let mut stored = store.scan(std::ops::Bound::Unbounded, std::ops::Bound::Unbounded).map(Result::unwrap);
+    assert!(stored.all(|(key, _)| !String::from_utf8_lossy(&key).contains("unwanted")));
+}

@@ -11,7 +11,7 @@ use crate::state::model::{
     CatalogDoc, Effect, EffectKind, FEATURE_DOC, Halt, Note, Redo, SETTINGS_DOC, SettingsDoc, Stats, checksum,
     options_of_doc, parse_id, system,
 };
-use crate::state::read::Saved;
+use crate::state::read::{Saved, Wanted};
 use crate::state::stage::Stage;
 use crate::state::view::{Core, View};
 use crate::storage::keys::{self, CollectionId};
@@ -40,17 +40,27 @@ impl<'a> Replay<'a> {
 
     /// Applies the record of the next revision, and verifies the digests that it states.
     pub fn apply(&mut self, redo: &Redo) -> Result<(), Halt> {
-        let effects = redo.effects()?;
-        self.state.staged(|stage| stage_record(stage, redo, &effects))?;
+        self.apply_effects(redo, &redo.effects()?)
+    }
+
+    /// Like [`Self::apply`] for a state that has only the records which `wanted` [needs](Wanted::needs).
+    pub fn apply_to(&mut self, redo: &Redo, wanted: &Wanted) -> Result<(), Halt> {
+        let mut effects = redo.effects()?;
+        effects.retain(|effect| effect.kind == EffectKind::SetWindow || wanted.includes(effect.target));
+        self.apply_effects(redo, &effects)
+    }
+
+    fn apply_effects(&mut self, redo: &Redo, effects: &[Effect]) -> Result<(), Halt> {
+        self.state.staged(|stage| stage_record(stage, redo, effects))?;
         effects.iter().for_each(|effect| self.track(effect));
         self.outdated_bytes = self.outdated_bytes.map(|bytes| bytes + redo.bytes.len() as u64);
 
         let interval = MIN_RELOAD_BYTES.max(RELOAD_FACTOR * self.state.view().stats.get(system::CATALOG).bytes);
         let raises_level = effects.iter().any(|effect| effect.target == system::SETTINGS && effect.id == FEATURE_DOC);
         // A target that this revision has both written and released matches its digest only after the release.
-        if raises_level || self.outdated_bytes >= Some(interval) || self.check(redo.rev, &effects).is_err() {
+        if raises_level || self.outdated_bytes >= Some(interval) || self.check(redo.rev, effects).is_err() {
             self.reload_catalog()?;
-            self.check(redo.rev, &effects)?;
+            self.check(redo.rev, effects)?;
         }
 
         if self.state.owes() {
@@ -118,6 +128,23 @@ impl<'a> Replay<'a> {
         })?;
         *self = Replay::new(self.state);
         Ok(())
+    }
+}
+
+impl Wanted {
+    /// Whether a replay of only these collections needs a record of a full backup. It needs no index entries.
+    pub fn needs(&self, key: &[u8]) -> bool {
+        match key.first().copied() {
+            Some(keys::META) => true,
+            Some(keys::STATS | keys::CURRENT | keys::HISTORY) => {
+                keys::collection(key).is_some_and(|id| self.includes(id))
+            }
+            _ => false,
+        }
+    }
+
+    fn includes(&self, collection: CollectionId) -> bool {
+        system::is_system(collection) || self.collections.contains(&collection)
     }
 }
 

@@ -46,7 +46,9 @@ fn parse<'a>(arguments: &[&'a str]) -> Option<(Undo, Vec<&'a str>)> {
 }
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
-    let (undo, skip) = parse(arguments).ok_or(Failure::Usage(COMMAND.usage))?;
+    let words = super::options::join_time(arguments);
+    let words: Vec<&str> = words.iter().map(String::as_str).collect();
+    let (undo, skip) = parse(&words).ok_or(Failure::Usage(COMMAND.usage))?;
     let client = &shell.client;
     let documents = async || client.restoring().await.ok()?.first().copied().map(Progress::Count);
     let report = with_progress("documents", client.undo_with_report(&undo, &skip), documents).await?;

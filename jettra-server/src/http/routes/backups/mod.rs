@@ -11,10 +11,9 @@ use serde_json::{Value, json};
 
 use self::peers::Location;
 use self::range::ByteRange;
-use crate::backup::file::Manifest;
 use crate::backup::shelf::by_time;
 use crate::document::DatabaseName;
-use crate::error::Result;
+use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
@@ -23,8 +22,9 @@ use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::http::upload::Upload;
 use crate::service::access::{ADMINISTER, BACKUP, CHANGE_SCHEMA, LIST_BACKUPS, RESTORE};
-use crate::service::restore::{RestoreOptions, Restored};
+use crate::service::restore::{ArchiveChoice, RestoreOptions, Restored};
 use crate::service::{self, backups};
+use crate::sys::age_key::Identities;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(POST "/api/backup", Access::Role(BACKUP), Plain, ["db?"], create),
@@ -86,8 +86,14 @@ async fn download(app: &Arc<App>, request: &Request) -> Result<Response> {
 async fn verify(app: &Arc<App>, request: &Request) -> Result<Response> {
     match peers::locate_or_fetch(&app.service, request, request.query.required("file")?).await? {
         Location::Local(backup) => {
-            let Manifest { documents, rev, .. } = backup.verify().await?;
-            Response::json(&json!({ "status": "verified", "documents": documents, "rev": rev }))
+            let identities = private_keys(request, None)?;
+            let manifest = backup.verify(identities.clone()).await?;
+
+            let mut body = json!({ "status": "verified", "documents": manifest.documents, "rev": manifest.rev });
+            if manifest.is_encrypted() && identities.is_empty() {
+                body["warning"] = "the backup is encrypted: without its key, only the checksum was verified".into();
+            }
+            Response::json(&body)
         }
         Location::Remote(member) => peers::forward(&app.service, &member, request).await,
     }
@@ -103,18 +109,53 @@ async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
 }
 
 async fn restore(app: &Arc<App>, request: &Request) -> Result<Response> {
-    let RestoreRequest { file, db, from, col, name, at, ttl, skip } = request.json()?;
+    let RestoreRequest { file, archive, cluster, timeline, identities, db, from, col, name, at, ttl, skip } =
+        request.json()?;
     let at = at.map(|at| at.as_str().map_or_else(|| at.to_string(), str::to_owned));
     let collection = (col.as_deref(), name.as_deref());
     let options = RestoreOptions::parse(DatabaseName::parse(&db)?, from, collection, at.as_deref(), ttl)?;
-    let options = options.skipping(skip.unwrap_or_default())?.limited_to(&request.context.principal)?;
+    let mut options = options.skipping(skip.unwrap_or_default())?.limited_to(&request.context.principal)?;
+    options.identities = private_keys(request, identities.as_deref())?;
     if backups::was_restored(&app.service, &request.context).await? {
         return Response::status_only("restored");
     }
+
+    let file = match (file, archive_choice(archive, cluster, timeline)?) {
+        (Some(file), None) => file,
+        (None, Some(choice)) => {
+            return restored(None, backups::restore_archive(&app.service, &request.context, choice, options).await?);
+        }
+        _ => return Err(Error::bad_request("the body needs either the field `file` or the field `archive`")),
+    };
     match peers::locate_or_fetch(&app.service, request, &file).await? {
         Location::Local(backup) => restored(None, backup.restore(&app.service, &request.context, options).await?),
         Location::Remote(member) => peers::forward(&app.service, &member, request).await,
     }
+}
+
+fn archive_choice(
+    archive: Option<Value>,
+    cluster: Option<String>,
+    timeline: Option<String>,
+) -> Result<Option<ArchiveChoice>> {
+    let folder = match archive {
+        Some(Value::Bool(true)) => None,
+        Some(Value::String(folder)) => Some(folder),
+        None | Some(Value::Bool(false)) if cluster.is_none() && timeline.is_none() => return Ok(None),
+        None => return Err(Error::bad_request("cluster and timeline apply only to an archive")),
+        _ => return Err(Error::bad_request("archive: expected true, \"s3://bucket/folder\" or a directory")),
+    };
+    let timeline = timeline.map(|text| text.parse().map_err(|why| Error::bad_request(format!("timeline: {why}"))));
+    Ok(Some(ArchiveChoice { folder, cluster, timeline: timeline.transpose()? }))
+}
+
+/// The keys in the header and in a field of the body. They are never a parameter, because URLs are logged.
+fn private_keys(request: &Request, field: Option<&str>) -> Result<Identities> {
+    let mut identities = Identities::default();
+    for text in request.header("x-jettra-identities")?.into_iter().chain(field) {
+        identities.add(text).map_err(|why| Error::bad_request(format!("identities: {why}")))?;
+    }
+    Ok(identities)
 }
 
 async fn undo(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -136,8 +177,9 @@ async fn upload(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (from, collection) = (query.get("from").map(str::to_owned), (query.get("col"), query.get("as")));
     let ttl = query.parsed("ttl", "true or false")?;
     let options = RestoreOptions::parse(query.database()?, from, collection, query.get("at"), ttl)?;
-    let options =
+    let mut options =
         options.skipping(query.get("skip").unwrap_or_default().split_terminator(',').map(str::to_owned).collect())?;
+    options.identities = private_keys(request, None)?;
     let (compression, file) =
         (request.header("content-encoding")?.unwrap_or_default().to_owned(), Upload::of(request)?);
     let (name, result) = backups::restore_upload(&app.service, &request.context, options, compression, file).await?;

@@ -1,7 +1,9 @@
 //! Imports, exports and backups.
 
 use jettra_client::import::ImportReport;
-use jettra_client::wire::{BackupMade, BackupPolicy, BackupReport, BackupScheduleChange, BackupVerified, StatusAnswer};
+use jettra_client::wire::{
+    BackupMade, BackupPolicy, BackupReport, BackupScheduleChange, BackupVerification, StatusAnswer,
+};
 use serde_json::{Value, json};
 
 use crate::http::openapi::generate::operation::{Content, Operation, operation};
@@ -74,6 +76,8 @@ fn schedule() -> Value {
 
 pub fn backups() -> Vec<Operation> {
     let restored = json!({"status": "restored", "documents": 4, "versions": "left out"});
+    let identities =
+        || text("X-Jettra-Identities", "", "The private keys of an encrypted backup, separated by commas.").in_header();
     vec![
         operation("POST /api/backup", "createBackup", "Write a backup on this node")
             .parameter(name("db", "shop", "The database to back up. By default, all databases."))
@@ -94,7 +98,8 @@ pub fn backups() -> Vec<Operation> {
             .statuses(&[206, 404, 416]),
         operation("POST /api/backup/verify", "verifyBackup", "Verify the checksums of a backup")
             .describe("A corrupt backup fails with `conflict`.")
-            .returns::<BackupVerified>(json!({"status": "verified", "documents": 4, "rev": 818}))
+            .parameter(identities())
+            .returns::<BackupVerification>(json!({"status": "verified", "documents": 4, "rev": 818}))
             .statuses(&[404, 409]),
         operation("GET /api/backup/schedule", "getBackupSchedule", "Get the backup schedule")
             .returns::<BackupReport>(schedule()),
@@ -106,13 +111,16 @@ pub fn backups() -> Vec<Operation> {
             .describe("Omitted fields keep their values.")
             .body::<BackupScheduleChange>(json!({"keep": 28}))
             .returns::<BackupReport>(schedule()),
-        operation("POST /api/restore", "restoreBackup", "Restore a database or a collection from a backup")
-            .describe(
-                "A restored database replaces the existing one atomically. A restored collection must not exist yet.",
-            )
-            .body::<RestoreRequest>(json!({"file": BACKUP_FILE, "db": "shop_copy", "from": "shop"}))
-            .returns::<RestoreResponse>(restored.clone())
-            .statuses(&[404, 422]),
+        operation(
+            "POST /api/restore",
+            "restoreBackup",
+            "Restore a database or a collection from a backup or an archive",
+        )
+        .describe("A restored database replaces the existing one atomically. A restored collection must not exist yet.")
+        .parameter(identities())
+        .body::<RestoreRequest>(json!({"file": BACKUP_FILE, "db": "shop_copy", "from": "shop"}))
+        .returns::<RestoreResponse>(restored.clone())
+        .statuses(&[404, 422]),
         operation("POST /api/undo", "undo", "Restore a database or a collection from the recovery window")
             .describe("The copy gets a new name. Only an administrator can restore from a dropped database.")
             .body::<UndoRequest>(json!({"db": "shop", "col": "users", "at": "10m", "as": "users_before"}))
@@ -121,6 +129,7 @@ pub fn backups() -> Vec<Operation> {
         operation("GET /api/restore", "listRestores", "List the restores and undos in progress")
             .returns::<Vec<RestoreProgress>>(json!([{"documents": 120_000}])),
         operation("POST /api/restore/upload", "uploadAndRestoreBackup", "Upload a backup and restore from it")
+            .parameter(identities())
             .parameter(name("db", "shop_copy", "The database to replace, or the one that receives `col`."))
             .parameter(name("from", "shop", "The database's name in the backup, if it differs from `db`."))
             .parameter(name("col", "users", "Restore only this collection."))

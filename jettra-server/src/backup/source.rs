@@ -1,28 +1,38 @@
-//! The source of `jettra-server restore`: one backup, or the scheduled backups and the archive in a bucket or directory.
+//! The source of a restore: one backup, or the scheduled backups and the archive in a bucket or directory.
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use tokio::runtime::Runtime;
 
-use crate::backup::bucket::Bucket;
-use crate::backup::file::Backup;
-use crate::backup::outage::Retries;
-use crate::backup::recovery::Inventory;
-use crate::backup::repository::Repository;
+use super::bucket::Bucket;
+use super::file::Backup;
+use super::outage::Retries;
+use super::recovery::Inventory;
+use super::repository::Repository;
 use crate::state::When;
+use crate::sys::age_key::Identities;
 
 /// A folder in a bucket or a directory, or one file in it. All methods block.
-pub(super) struct Source {
+pub struct Source {
     pub runtime: Runtime,
     pub repository: Repository,
     retries: Retries,
     pub file: Option<PathBuf>,
+    /// The keys for encrypted segments.
+    pub identities: Identities,
+    /// Reports a retry or a skipped file.
+    pub warn: fn(&str),
 }
 
 impl Source {
     /// A request is retried for up to `retry_for` during an outage of the bucket.
-    pub fn open(location: &Path, retry_for: Duration) -> Result<Source, String> {
+    pub fn open(
+        location: &Path,
+        retry_for: Duration,
+        identities: Identities,
+        warn: fn(&str),
+    ) -> Result<Source, String> {
         let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
         let runtime = runtime.map_err(|e| format!("cannot start threads: {e}: raise the process limit (ulimit -u)"))?;
         let (repository, file) = match location.to_str().filter(|location| location.starts_with("s3://")) {
@@ -35,7 +45,7 @@ impl Source {
             None if location.is_dir() => (Repository::Directory(location.to_owned()), None),
             None => (Repository::Directory(PathBuf::new()), Some(location.to_owned())),
         };
-        Ok(Source { runtime, repository, retries: Retries::new(retry_for), file })
+        Ok(Source { runtime, repository, retries: Retries::new(retry_for, warn), file, identities, warn })
     }
 
     /// Opens the one backup that the source names, if it is not a folder.
@@ -71,6 +81,8 @@ impl Source {
     }
 
     pub fn inventory(&self, tag: &str, when: Option<When>) -> Result<Inventory, String> {
-        self.runtime.block_on(Inventory::read(&self.repository, tag, when, &self.retries))
+        let mut inventory = self.runtime.block_on(Inventory::read(&self.repository, tag, when, &self.retries))?;
+        inventory.unlock(&self.identities);
+        Ok(inventory)
     }
 }

@@ -1,18 +1,17 @@
 //! Chooses the full backup from which a recovery starts, and follows the archive from there.
 
+use super::archive::Segment;
+use super::clusters::StoredCluster;
+use super::file::Backup;
+use super::outage::{is_outage, unavailable};
+use super::recovery::{Base, Inventory, Progress, Unreadable};
+use super::shelf::{stamp, time_in};
 use super::source::Source;
-use super::timelines::StoredCluster;
-use crate::backup::archive::Segment;
-use crate::backup::file::Backup;
-use crate::backup::outage::{is_outage, unavailable};
-use crate::backup::recovery::{Base, Inventory, Progress, Unreadable};
-use crate::backup::shelf::{stamp, time_in};
-use crate::backup::timeline::Timeline;
+use super::timeline::Timeline;
 use crate::state::{Redo, When};
-use crate::sys::stdio::complain;
 
 /// The state to recover.
-pub(super) struct Target<'a> {
+pub struct Target<'a> {
     pub cluster: &'a StoredCluster,
     pub timeline: Timeline,
     /// Whether the user knows of a fork, so that the files of another history may be skipped.
@@ -22,7 +21,7 @@ pub(super) struct Target<'a> {
 }
 
 /// The way from a full backup to a [`Target`].
-pub(super) struct Recovery<'a> {
+pub struct Recovery<'a> {
     source: &'a Source,
     pub inventory: Inventory,
     pub base: Base,
@@ -31,7 +30,7 @@ pub(super) struct Recovery<'a> {
 }
 
 impl Target<'_> {
-    fn skip_foreign(&self, file: &str) -> Result<(), String> {
+    fn skip_foreign(&self, source: &Source, file: &str) -> Result<(), String> {
         let problem = format!("{file} is not part of the history that leads to the end of the archive");
         if !self.skips_foreign {
             return Err(format!(
@@ -40,12 +39,20 @@ impl Target<'_> {
                 self.timeline
             ));
         }
-        complain(format_args!("jettra-server: skipping a file: {problem}"));
+        (source.warn)(&format!("skipping a file: {problem}"));
         Ok(())
     }
 }
 
 impl<'a> Recovery<'a> {
+    /// Like [`Self::start`], but fails if the result of a restore would be older than requested.
+    pub fn for_restore(source: &'a Source, target: &Target<'_>) -> Result<(Backup, Self), String> {
+        let inventory = source.inventory(&target.timeline.tag(&target.cluster.tag), target.when)?;
+        let (backup, recovery) = Recovery::start(source, inventory, target)?;
+        recovery.check_skipped()?;
+        Ok((backup, recovery))
+    }
+
     /// Opens the newest readable full backup that is not after the target.
     pub fn start(source: &'a Source, mut inventory: Inventory, target: &Target<'_>) -> Result<(Backup, Self), String> {
         let when = target.when;
@@ -54,11 +61,11 @@ impl<'a> Recovery<'a> {
 
         for base in inventory.bases.clone().into_iter().rev().filter(|base| !is_late(base)) {
             let Some(selection) = source.runtime.block_on(inventory.select(&base, when, left_at)) else {
-                target.skip_foreign(&base.name)?;
+                target.skip_foreign(source, &base.name)?;
                 inventory.bases.retain(|other| other.name != base.name);
                 continue;
             };
-            selection.foreign.iter().try_for_each(|segment| target.skip_foreign(&segment.name()))?;
+            selection.foreign.iter().try_for_each(|segment| target.skip_foreign(source, &segment.name()))?;
 
             match source.fetch(&base.name, base.bytes) {
                 Ok(backup) => return Ok((backup, Recovery { source, inventory, base, segments: selection.own, when })),
@@ -69,7 +76,7 @@ impl<'a> Recovery<'a> {
         if let Some(file) = inventory.unreadable.iter().find(|file| is_outage(&file.error)) {
             return Err(unavailable(&file.error));
         }
-        inventory.unreadable.iter().for_each(report_skipped);
+        report_skipped(source, &inventory);
         let later = inventory.bases.iter().find(|base| is_late(base));
         let hint = later.map_or_else(String::new, |base| format!(": the first restorable time is {}", base.point));
         Err(format!("{} has no intact full backup from before the restore point{hint}", source.repository))
@@ -84,7 +91,7 @@ impl<'a> Recovery<'a> {
     }
 
     /// Reports the unreadable backups, and fails if the archive cannot make up for a newer one.
-    pub fn check_skipped(&self) -> Result<(), String> {
+    fn check_skipped(&self) -> Result<(), String> {
         if self.when.is_none()
             && !self.inventory.is_archived()
             && let Some(Unreadable { error, .. }) = self.skipped().next()
@@ -92,8 +99,13 @@ impl<'a> Recovery<'a> {
             let lost = || format!("{error}; to restore another backup, name its file");
             return Err(if is_outage(error) { unavailable(error) } else { lost() });
         }
-        self.inventory.unreadable.iter().for_each(report_skipped);
+        report_skipped(self.source, &self.inventory);
         Ok(())
+    }
+
+    /// Fails early if the key for the end of the recovery is missing, as after a rotation.
+    pub fn check_last_key(&self) -> Result<(), String> {
+        self.source.runtime.block_on(self.inventory.check_last_key(&self.base, &self.segments, self.when))
     }
 
     /// See [`Inventory::roll_forward`].
@@ -113,6 +125,8 @@ impl<'a> Recovery<'a> {
     }
 }
 
-fn report_skipped(file: &Unreadable) {
-    complain(format_args!("jettra-server: skipping a backup: {}", file.error));
+fn report_skipped(source: &Source, inventory: &Inventory) {
+    for file in &inventory.unreadable {
+        (source.warn)(&format!("skipping a backup: {}", file.error));
+    }
 }

@@ -1,0 +1,74 @@
+//! `dbHash`: the MD5 of each collection's BSON in the order of `_id`, and the MD5 of these in the order of the names.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bson::rawdoc;
+use md5::{Digest as _, Md5};
+use serde_json::json;
+
+use super::nested::{batch, extended, run};
+use crate::error::Result;
+use crate::mongo::decode::invalid;
+use crate::mongo::failure::{Cause, fail};
+use crate::mongo::frame::MAX_DOCUMENTS;
+use crate::mongo::request::{Reply, Request};
+use crate::service::access;
+
+/// The collection in which MongoDB stores the definitions of views.
+pub const VIEWS: &str = "system.views";
+
+pub async fn db_hash(request: &Request<'_>) -> Result<Reply> {
+    let started = std::time::Instant::now();
+    let db = request.database()?;
+    access::check_read(&request.context.principal, &db)?;
+
+    let named = request.fields.array("collections", MAX_DOCUMENTS)?.unwrap_or_default();
+    let named: Option<BTreeSet<&str>> = named.into_iter().map(|name| name.as_str()).collect();
+    let named = named.ok_or_else(|| fail(Cause::TYPE_MISMATCH, "collections must contain only strings"))?;
+    let is_wanted = |name: &str| named.is_empty() || named.contains(name);
+
+    let listing = run(request, db.as_str(), rawdoc! { "listCollections": 1 }).await?;
+    let mut hashers = BTreeMap::<&str, Md5>::new();
+    let mut capped = Vec::new();
+    for collection in batch(&listing)?.1 {
+        let name = collection.get_str("name").map_err(invalid)?;
+        let options = collection.get_document("options").map_err(invalid)?;
+        let is_view = options.get_str("viewOn").is_ok();
+
+        if is_view && is_wanted(VIEWS) {
+            let definition = extended(rawdoc! { "_id": format!("{db}.{name}") }, options, &[])?;
+            hashers.entry(VIEWS).or_default().update(definition.as_bytes());
+        } else if !is_view && is_wanted(name) {
+            hash_documents(request, db.as_str(), name, hashers.entry(name).or_default()).await?;
+            capped.extend(options.get_bool("capped").unwrap_or(false).then_some(name));
+        }
+    }
+
+    let hashes: BTreeMap<&str, String> = hashers.into_iter().map(|(name, hasher)| (name, hex(hasher))).collect();
+    let total = hashes.values().fold(Md5::new(), |total, hash| total.chain_update(hash));
+    Reply::of(&json!({
+        "host": request.service.cluster.name(),
+        "collections": hashes,
+        "capped": capped,
+        "md5": hex(total),
+        "timeMillis": started.elapsed().as_millis() as u64,
+    }))
+}
+
+async fn hash_documents(request: &Request<'_>, db: &str, collection: &str, hasher: &mut Md5) -> Result<()> {
+    let mut command = rawdoc! { "find": collection, "sort": { "_id": 1 } };
+    loop {
+        let reply = run(request, db, command).await?;
+        let (cursor, documents) = batch(&reply)?;
+        documents.iter().for_each(|document| hasher.update(document.as_bytes()));
+
+        if cursor == 0 {
+            return Ok(());
+        }
+        command = rawdoc! { "getMore": cursor, "collection": collection };
+    }
+}
+
+fn hex(hasher: Md5) -> String {
+    format!("{:032x}", u128::from_be_bytes(hasher.finalize().into()))
+}
