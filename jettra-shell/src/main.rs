@@ -7,6 +7,7 @@
 //! | module | contents |
 //! |---|---|
 //! | `cli` | the command line |
+//! | `migrate` | `jettra-shell migrate`, with the Cargo feature `migrate` |
 //! | `bench` | `jettra-shell bench`, the load generator |
 //! | `terminal`, `script` | the two sources of statements: an interactive terminal; arguments, files and pipes |
 //! | `dispatch` | runs a statement, and tracks whether it fails a transaction |
@@ -26,6 +27,8 @@ mod commands;
 mod config;
 mod dispatch;
 mod failure;
+#[cfg(feature = "migrate")]
+mod migrate;
 mod output;
 mod parse;
 mod script;
@@ -58,6 +61,11 @@ fn main() -> ExitCode {
         Ok(cli) => cli.with_short_f_resolved(),
         Err(told) => return tell(&told),
     };
+    if let Some(Task::Migrate(options)) = &cli.task
+        && let Some(warning) = hide_password::restart_migration(options)
+    {
+        output::note(&warning);
+    }
     let format = cli.format();
     match run(cli) {
         Ok(code) => code.into(),
@@ -71,6 +79,11 @@ fn main() -> ExitCode {
 
 /// Prints what was asked for instead of a run (help, the version), or what is wrong with the arguments.
 fn tell(told: &clap::Error) -> ExitCode {
+    // The message may quote a misplaced connection string.
+    if told.use_stderr() && text::has_credentials(&told.to_string()) {
+        output::print_progress(text::without_credentials(&told.to_string()).trim_end());
+        return u8::try_from(told.exit_code()).unwrap_or(1).into();
+    }
     match told.print().and_then(|()| std::io::stdout().flush()).map_err(Failure::Output) {
         Ok(()) => u8::try_from(told.exit_code()).unwrap_or(1).into(),
         Err(failure) if failure.is_hang_up() => HUNG_UP.into(),
@@ -88,6 +101,15 @@ fn run(mut cli: Cli) -> Result<u8, Failure> {
             // One thread: the load is to take as little as it can from the nodes beside it.
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             return runtime.block_on(bench::run(&options)).map(|succeeded| u8::from(!succeeded));
+        }
+        #[cfg(feature = "migrate")]
+        Some(Task::Migrate(options)) => return migrate::run(&options),
+        #[cfg(not(feature = "migrate"))]
+        Some(Task::Migrate(_)) => {
+            let install = "cargo install --locked --path jettra-shell --features migrate";
+            return Err(Failure::Message(format!(
+                "this build lacks migrate; in JettraDB's repository, run: {install}"
+            )));
         }
         Some(Task::Completions { shell }) => {
             let mut text = Vec::new();

@@ -12,6 +12,7 @@ mod cluster;
 mod demo;
 mod encrypted_backups;
 mod files;
+mod migrate;
 mod queries;
 mod query_requests;
 mod reference;

@@ -26,9 +26,12 @@ fn output_of(arguments: &[&str]) -> String {
 
 fn generated() -> String {
     let mut page = String::new();
-    for (title, arguments) in
-        [("Options", &["-h"][..]), ("Options of `import`", &["import", "-h"]), ("Options of `bench`", &["bench", "-h"])]
-    {
+    for (title, arguments) in [
+        ("Options", &["-h"][..]),
+        ("Options of `import`", &["import", "-h"]),
+        ("Options of `migrate`", &["migrate", "-h"]),
+        ("Options of `bench`", &["bench", "-h"]),
+    ] {
         let help = output_of(arguments);
         let lines: Vec<&str> = help.lines().map(str::trim_end).collect();
         writeln!(page, "\n## {title}\n\n```text\n{}\n```", lines.join("\n")).unwrap();

@@ -9,6 +9,8 @@ use std::process::Command;
 use clap::ArgMatches;
 use clap::parser::ValueSource;
 
+use crate::config::migration::{MigrateOptions, SOURCE_VARIABLE, TARGET_VARIABLE};
+
 /// Where the password goes.
 const VARIABLE: &str = "JETTRA_PASSWORD";
 /// What holds a password, as clap knows it.
@@ -28,21 +30,53 @@ pub fn is_on_command_line(matches: &ArgMatches) -> bool {
 /// Starts the program anew without the password among its arguments. Returns, with what to tell, only if that
 /// cannot be done.
 pub fn restart() -> String {
-    let because = match std::env::current_exe() {
-        Ok(program) => {
-            let mut given = std::env::args_os();
-            let name = given.next().unwrap_or_else(|| program.clone().into());
-            let (arguments, password) = without_password(given);
-            let mut command = Command::new(program);
-            command.args(arguments).env(VARIABLE, password.unwrap_or_default());
-            replace(command, &name)
-        }
-        Err(error) => error.to_string(),
-    };
+    let (arguments, password) = without_password(std::env::args_os().skip(1));
+    let because = restart_with(&arguments, &[(VARIABLE, password.unwrap_or_default())]);
     format!(
         "the password on the command line is visible to other users of this machine ({because}); \
          use --password-file or {VARIABLE}, or give only -u to be prompted"
     )
+}
+
+/// Like [`restart`], for the connection strings of `migrate`. Returns `None` if no argument has credentials.
+pub fn restart_migration(options: &MigrateOptions) -> Option<String> {
+    let mut arguments: Vec<OsString> = std::env::args_os().skip(1).collect();
+    let mut variables = Vec::new();
+    for (variable, uri) in [(TARGET_VARIABLE, &options.to), (SOURCE_VARIABLE, &options.source)] {
+        let Some(uri) = uri.as_deref().filter(|uri| uri.contains('@')) else { continue };
+        let spellings = match variable {
+            TARGET_VARIABLE => vec![vec!["--to".into(), uri.into()], vec![format!("--to={uri}").into()]],
+            _ => vec![vec![OsString::from(uri)]],
+        };
+        for words in spellings {
+            if let Some(at) = arguments.windows(words.len()).position(|given| given == words) {
+                arguments.drain(at..at + words.len());
+                variables.push((variable, uri.into()));
+            }
+        }
+    }
+    if variables.is_empty() {
+        return None;
+    }
+
+    let because = restart_with(&arguments, &variables);
+    Some(format!(
+        "the connection strings are visible to other users of this machine ({because}); \
+         use {SOURCE_VARIABLE} and {TARGET_VARIABLE}"
+    ))
+}
+
+/// Replaces this process. Returns the reason if that fails.
+fn restart_with(arguments: &[OsString], variables: &[(&str, OsString)]) -> String {
+    let program = match std::env::current_exe() {
+        Ok(program) => program,
+        Err(error) => return error.to_string(),
+    };
+    let name = std::env::args_os().next().unwrap_or_else(|| program.clone().into());
+
+    let mut command = Command::new(program);
+    command.args(arguments).envs(variables.iter().cloned());
+    replace(command, &name)
 }
 
 #[cfg(unix)]

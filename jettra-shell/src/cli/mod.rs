@@ -10,6 +10,7 @@ use clap::{Parser, Subcommand, ValueEnum};
 use jettra_client::wire::FEATURE_LEVEL;
 
 use crate::bench::BenchOptions;
+use crate::config::migration::MigrateOptions;
 use crate::config::{Connections, DEFAULT_URL, Password, TlsFiles};
 use crate::failure::Failure;
 use crate::output::Format;
@@ -113,6 +114,8 @@ pub enum Task {
         /// Copy only this database
         database: Option<String>,
     },
+    /// Move the databases of a running MongoDB, or of another JettraDB cluster
+    Migrate(Box<MigrateOptions>),
     /// Benchmark a cluster's write and read performance
     Bench(Box<BenchOptions>),
 }

@@ -1,6 +1,7 @@
 //! Connection settings, from the command line and from `config.toml`.
 
 mod connections;
+pub mod migration;
 mod options;
 
 pub use connections::{Connections, EXAMPLE};

@@ -33,6 +33,10 @@ struct Copied {
 /// Copies the databases of the server at `url`, or one of them, with their indexes and rules. It may be a server of
 /// JettraDBVM: only what that knows is asked for.
 pub async fn run(shell: &Shell, url: &str, only: Option<&str>) -> Result<Report, Failure> {
+    if url.starts_with("mongodb://") || url.starts_with("mongodb+srv://") {
+        return Err(Failure::Message("to copy from MongoDB, run: jettra-shell migrate <SOURCE> --to <TARGET>".into()));
+    }
+
     let named = Connections::read()?.find(Some(url))?.cloned().unwrap_or_default();
     let from = if named.url.is_empty() { url } else { &named.url };
     let tls = match named.url.is_empty() {

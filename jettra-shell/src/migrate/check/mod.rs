@@ -1,0 +1,190 @@
+//! Lists everything that cannot move. It only reads, on both sides.
+
+mod definitions;
+mod documents;
+mod users;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use mongodb::bson::{Bson, doc};
+
+use self::documents::Limits;
+use super::catalog::{self, Catalog, Definition};
+use super::changes::Changes;
+use super::context::Context;
+use super::document::Id;
+use super::endpoint::{Endpoint, Product};
+use super::error::{Error, Result, code, ignoring};
+use super::journal::Saved;
+use super::scan::{self, Order, Scan};
+use super::scope::Namespace;
+use super::screen::{Meter, counted};
+
+pub const EXISTS: &str = "already exists in the target; --overwrite replaces it";
+const HINT: &str = "change the source, or leave parts out with --exclude or --exclude-index";
+/// The ids that are shown for each problem of a collection.
+const MAX_EXAMPLES: usize = 5;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Depth {
+    Definitions,
+    /// Also reads every document.
+    Documents,
+}
+
+/// Prints the report, and fails if it has a problem. `saved` names the collections that the migration has created.
+pub async fn run(context: &Context<'_>, saved: Option<&Saved>, depth: Depth) -> Result<()> {
+    let screen = context.screen;
+    let catalog = source_catalog(context).await?;
+    let databases: BTreeSet<&str> = catalog.keys().map(|namespace| namespace.db.as_str()).collect();
+    screen.say("check", summary(&catalog, databases.len()));
+
+    let mut count = 0;
+    let mut report = |subject: &str, problems: Vec<String>| {
+        count += problems.len() as u64;
+        problems.iter().for_each(|problem| screen.say("problem", format!("{subject}: {problem}")));
+    };
+    for db in databases {
+        report(db, database_problems(context, db).await?);
+    }
+
+    let existing = catalog::read(&context.target, &context.scope).await?;
+    let meter = Meter::new(screen, "check", catalog::total_size(&context.source, catalog.keys()).await?.bytes);
+    for (namespace, definition) in &catalog {
+        let mut problems = definitions::problems(&context.target, namespace, definition).await?;
+        if existing.contains_key(namespace) && !saved.is_some_and(|saved| saved.records.contains_key(namespace)) {
+            if context.options.overwrite {
+                screen.say("warning", format!("{namespace} will be replaced in the target"));
+            } else {
+                problems.push(EXISTS.to_owned());
+            }
+        }
+        if depth == Depth::Documents && !definition.is_view() && !definition.options.contains_key("timeseries") {
+            problems.extend(document_problems(context, namespace, definition, &meter).await?);
+        }
+        report(&namespace.to_string(), problems);
+    }
+
+    if depth == Depth::Documents {
+        meter.finish("read");
+        users::list(context).await?;
+        warn(context).await?;
+    }
+    if count > 0 {
+        return Err(Error::new(format!("found {}, and wrote nothing", counted(count, "problem"))).with_hint(HINT));
+    }
+
+    check_streams(context).await?;
+    screen.say("check", "found no problems");
+    Ok(())
+}
+
+/// Reads the source's catalog. Fails if a selected database is empty, which is probably a misspelling.
+pub async fn source_catalog(context: &Context<'_>) -> Result<Catalog> {
+    let catalog = catalog::read(&context.source, &context.scope).await?;
+    if let Some(db) = context.scope.databases.iter().find(|db| !catalog.keys().any(|name| name.db == **db)) {
+        return Err(Error::new(format!("the source has no database {db} with collections that this user can read")));
+    }
+    if catalog.is_empty() {
+        return Err(Error::new("the source has no collections that this user can read"));
+    }
+    Ok(catalog)
+}
+
+/// Checks a definition that may have changed since the report.
+pub async fn require_movable(context: &Context<'_>, namespace: &Namespace, definition: &Definition) -> Result<()> {
+    let mut problems = database_problems(context, &namespace.db).await?;
+    problems.extend(definitions::problems(&context.target, namespace, definition).await?);
+    if problems.is_empty() { Ok(()) } else { Err(Error::new(problems.join("; ")).about(namespace).with_hint(HINT)) }
+}
+
+fn summary(catalog: &Catalog, databases: usize) -> String {
+    let views = catalog.values().filter(|definition| definition.is_view()).count();
+    let indexes = catalog.values().map(|definition| definition.indexes.len()).sum();
+    let counts = [(databases, "database"), (catalog.len() - views, "collection"), (views, "view"), (indexes, "index")];
+    counts.map(|(count, noun)| counted(count as u64, noun)).join(", ")
+}
+
+async fn database_problems(context: &Context<'_>, db: &str) -> Result<Vec<String>> {
+    let problem = if matches!(db, "_system" | "*") {
+        "the database name is reserved"
+    } else if is_json(&context.source, db).await {
+        "a json database cannot move this way; use a backup or import --from-url"
+    } else if is_json(&context.target, db).await {
+        "the target has a json database of this name, which would lose types; drop or rename it"
+    } else {
+        return Ok(Vec::new());
+    };
+    Ok(vec![problem.to_owned()])
+}
+
+/// MongoDB's protocol does not show the value model, but a `json` database rejects a query for a type that it lacks.
+async fn is_json(endpoint: &Endpoint<'_>, db: &str) -> bool {
+    let query = doc! { "count": "probe", "query": { "_id": Bson::MinKey } };
+    endpoint.product == Product::JettraDb
+        && endpoint.run(db, query).await.is_err_and(|error| error.has_code(code::BAD_VALUE))
+}
+
+async fn check_streams(context: &Context<'_>) -> Result<()> {
+    for endpoint in [&context.source, &context.target].into_iter().filter(|side| side.product != Product::Standalone) {
+        let Err(error) = Changes::start(endpoint, &context.scope).await else { continue };
+        let error = error.about("cannot follow changes");
+        return Err(match context.scope.databases.len() {
+            1 => error,
+            _ => error.with_hint("a single --db needs neither the role readAnyDatabase nor JettraDB 0.4"),
+        });
+    }
+    Ok(())
+}
+
+async fn document_problems(
+    context: &Context<'_>,
+    namespace: &Namespace,
+    definition: &Definition,
+    meter: &Meter<'_>,
+) -> Result<Vec<String>> {
+    let limits = Limits::new(definition, context.target.max_document_bytes);
+    let mut found = BTreeMap::<_, (u64, Vec<String>)>::new();
+    let mut scan = Scan::new(&context.source, namespace, Order::Id { after: None }).await?;
+    while let Some(batch) = scan.next().await.map_err(|error| error.about(namespace))? {
+        let documents = scan::documents(&batch)?;
+        for document in &documents {
+            for fault in limits.faults(document) {
+                let (count, examples) = found.entry(fault).or_default();
+                *count += 1;
+                if examples.len() < MAX_EXAMPLES {
+                    examples.push(Id::of(document).map_or_else(|error| error.to_string(), |id| id.to_string()));
+                }
+            }
+        }
+        meter.add(namespace, documents.len(), scan::total_bytes(&documents));
+    }
+
+    let lines = found.into_iter().map(|(fault, (count, examples))| {
+        let more = if count > MAX_EXAMPLES as u64 { ", …" } else { "" };
+        format!("{} with {fault}: {}{more}", counted(count, "document"), examples.join(", "))
+    });
+    Ok(lines.collect())
+}
+
+async fn warn(context: &Context<'_>) -> Result<()> {
+    let screen = context.screen;
+    if context.scope.databases.is_empty() {
+        let command = doc! { "listCollections": 1, "nameOnly": true, "authorizedCollections": true };
+        let listed = ignoring(code::UNAUTHORIZED, context.source.list("admin", command).await)?;
+        let names = listed.iter().flatten().filter_map(|entry| entry.get_str("name").ok());
+        for name in names.filter(|name| !name.starts_with("system.")) {
+            screen.say("warning", format!("admin.{name} does not move, because its database is internal"));
+        }
+    }
+
+    if !context.is_live() {
+        screen.say("warning", "a standalone source has no change stream: stop its writers for the");
+        screen.say("", "whole copy, or first convert it to a replica set of one member");
+    }
+    if context.options.insertion_order.is_none() && context.source.product != Product::JettraDb {
+        screen.say("order", "without a sort, MongoDB returns documents as inserted, JettraDB by _id;");
+        screen.say("", "--insertion-order keeps MongoDB's order, at some cost for each write");
+    }
+    Ok(())
+}

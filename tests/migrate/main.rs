@@ -1,0 +1,9 @@
+//! `jettra-shell migrate` from one JettraDB node to another. `live/` has the tests that need MongoDB.
+#![allow(clippy::unwrap_used, clippy::expect_used)]
+
+#[path = "../common/mod.rs"]
+mod common;
+
+mod harness;
+mod safety;
+mod transfer;
