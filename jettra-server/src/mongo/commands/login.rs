@@ -77,5 +77,12 @@ pub async fn status(request: &Request<'_>) -> Result<Reply> {
         Some(user) => super::roles::describe(&user.roles),
         None => Vec::new(),
     };
-    Reply::of(&json!({ "authInfo": { "authenticatedUsers": users, "authenticatedUserRoles": roles } }))
+    let mut reply = json!({ "authInfo": { "authenticatedUsers": users, "authenticatedUserRoles": roles } });
+
+    // `jettra-shell migrate` must not take two nodes of one cluster for a source and a target.
+    let cluster = request.service.cluster.state().ok().and_then(|state| state.cluster_id());
+    if let Some(id) = cluster.filter(|_| principal.is_some()) {
+        reply["jettradbCluster"] = id.into();
+    }
+    Reply::of(&reply)
 }
