@@ -64,6 +64,10 @@ impl Failure {
 impl std::fmt::Display for Failure {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let said = match self {
+            // The client's own message names an option that the shell does not have.
+            Failure::Client(Error::AnswerTooLarge { limit, written: false }) => format!(
+                "the node sent more than {limit} bytes in one response; add a limit, use export, or upgrade the node"
+            ),
             Failure::Client(error) => error.to_string(),
             Failure::Usage(usage) => format!("usage: {usage}"),
             Failure::NotFound(said) | Failure::Message(said) => said.clone(),

@@ -10,10 +10,13 @@
 //! | `migrate` | `jettra-shell migrate`, with the Cargo feature `migrate` |
 //! | `bench` | `jettra-shell bench`, the load generator |
 //! | `terminal`, `script` | the two sources of statements: an interactive terminal; arguments, files and pipes |
+//! | `repeat` | runs a statement at intervals |
 //! | `dispatch` | runs a statement, and tracks whether it fails a transaction |
 //! | `parse` | splits input into statements and words |
 //! | `commands` | the command table, with one file per command: usage, help, completion and implementation |
 //! | `shell` | the session state: the client, the current database and the transaction |
+//! | `cursor` | the result of a query, in pages or as a stream |
+//! | `language` | the structure and the words of SQL and mongosh text, for completion and suggestions |
 //! | `config` | connection options and `config.toml` |
 //! | `output` | results as tables, JSON or CSV; errors, notes and progress |
 //! | `failure` | the error type and its exit codes |
@@ -25,12 +28,15 @@ mod bench;
 mod cli;
 mod commands;
 mod config;
+mod cursor;
 mod dispatch;
 mod failure;
+mod language;
 #[cfg(feature = "migrate")]
 mod migrate;
 mod output;
 mod parse;
+mod repeat;
 mod script;
 mod shell;
 mod terminal;

@@ -5,9 +5,10 @@ use std::io::{self, BufRead, BufReader, Seek};
 use std::path::Path;
 
 use crate::failure::Failure;
-use crate::output::{self, Report};
+use crate::output::{self, pager};
 use crate::parse::{Reader, Statement};
-use crate::shell::Shell;
+use crate::repeat;
+use crate::shell::{Request, Shell};
 use crate::text::encoding::Decoder;
 
 /// The maximum length of a statement, in bytes: larger than any document a node takes.
@@ -102,7 +103,7 @@ impl Script<'_> {
             if self.is_stopped() {
                 break;
             }
-            self.code = first(self.code, step(self.shell, statement).await?);
+            self.code = first(self.code, step(self.shell, statement, self.keep_going).await?);
         }
         Ok(())
     }
@@ -125,23 +126,48 @@ pub fn first(code: u8, next: u8) -> u8 {
 }
 
 /// Runs one statement and prints what comes of it. Returns the exit code that it stands for.
-async fn step(shell: &mut Shell, statement: &Statement) -> Result<u8, Failure> {
-    let format = shell.settings.format;
+///
+/// # Errors
+/// If the output cannot be written.
+pub async fn step(shell: &mut Shell, statement: &Statement, keep_going: bool) -> Result<u8, Failure> {
+    let was_timing = shell.settings.timing;
     let began = std::time::Instant::now();
-    let result = match shell.run(statement).await {
-        Ok(report) => output::print(&report, format).map(|()| u8::from(matches!(report, Report::Problem(..)))),
-        Err(failure) => Err(failure),
+    let report = shell.run(statement).await;
+    let elapsed = began.elapsed();
+
+    let format = shell.settings.format.unwrap_or_default();
+    let request = shell.request.take();
+    let is_timed = was_timing && shell.settings.timing && request.is_none();
+    let result = match (report, request) {
+        (Err(failure), _) => Err(failure),
+        (_, Some(Request::Source(path))) => source(shell, &path, keep_going).await,
+        (_, Some(Request::Repeat(repetition))) => repeat::run(shell, &repetition).await,
+        (Ok(report), None) if shell.is_at_prompt() => pager::show(&report, format).map(|()| 0),
+        (Ok(report), None) => output::print(&report, format).map(|()| report.exit_code()),
     };
-    if shell.settings.timing {
-        output::print_timing(began.elapsed());
+
+    shell.notes.drain(..).for_each(|note| output::note(&note));
+    if is_timed {
+        output::print_timing(elapsed);
     }
     match result {
         // Nobody is left to tell of what comes next.
         Err(Failure::Output(error)) => Err(Failure::Output(error)),
         Err(failure) => {
-            output::print_error(&failure, format.unwrap_or_default());
+            output::print_error(&failure, format);
             Ok(failure.exit_code())
         }
         Ok(code) => Ok(code),
     }
+}
+
+/// Runs a file in the current session.
+async fn source(shell: &mut Shell, path: &Path, keep_going: bool) -> Result<u8, Failure> {
+    shell.source_depth += 1;
+    let result = Box::pin(run_file(shell, path, keep_going)).await;
+    shell.source_depth -= 1;
+
+    // A script must not commit a transaction that lacks the statements of an unreadable file.
+    shell.is_transaction_failed |= result.is_err() && shell.transaction.is_some() && !shell.is_at_prompt();
+    result
 }

@@ -1,12 +1,14 @@
 //! The state of a shell session, which commands read and change.
 
 use std::io::IsTerminal;
+use std::path::PathBuf;
 use std::time::Duration;
 
-use jettra_client::{JettraClient, ReadOptions, Tls, Transaction, ValueModel};
+use jettra_client::{JettraClient, ReadOptions, RowStream, Tls, Transaction, ValueModel};
 
+use crate::cursor::Cursor;
 use crate::failure::Failure;
-use crate::output::{Format, Header};
+use crate::output::{Format, Header, Layout, Report, RowKind, RowStyle};
 use crate::text;
 
 /// What the shell begins with.
@@ -20,6 +22,8 @@ pub struct Settings {
     pub tls: Tls,
     /// How results are printed, where that was said.
     pub format: Option<Format>,
+    /// The layout that was requested by name. [`Shell::layout`] gives the effective one.
+    pub layout: Option<Layout>,
     /// Whether the terminal is to have colours.
     pub has_colors: bool,
     /// Whether to tell how long each command took.
@@ -28,6 +32,24 @@ pub struct Settings {
     pub timeout: Duration,
     /// The same for queries, at which the cluster may work for long.
     pub query_timeout: Duration,
+}
+
+/// Statements that a command wants to have run after it returns.
+pub enum Request {
+    /// The statements of a file.
+    Source(PathBuf),
+    /// One statement, at intervals.
+    Repeat(Repetition),
+}
+
+/// The arguments of `repeat`.
+pub struct Repetition {
+    /// The words of the statement.
+    pub words: Vec<String>,
+    /// The time from the start of one run to the start of the next.
+    pub interval: Duration,
+    /// The number of runs; `None` repeats until Ctrl-C.
+    pub count: Option<u64>,
 }
 
 /// The state between commands.
@@ -52,6 +74,18 @@ pub struct Shell {
     pub is_transaction_failed: bool,
     /// The database whose collections were listed last, and these collections.
     pub listed_collections: (String, Vec<String>),
+    /// The rest of the last result, for `it`.
+    pub cursor: Option<Cursor>,
+    /// Notes to print after the current result, where they do not scroll away.
+    pub notes: Vec<String>,
+    /// The request of the command that has just run.
+    pub request: Option<Request>,
+    /// Whether `edit` has just run.
+    pub wants_editor: bool,
+    /// The number of files that `source` is running.
+    pub source_depth: usize,
+    /// The words of the last statement, for `repeat`.
+    pub previous: Vec<String>,
 }
 
 impl Shell {
@@ -73,7 +107,70 @@ impl Shell {
             conflicted: None,
             is_transaction_failed: false,
             listed_collections: Default::default(),
+            cursor: None,
+            notes: Vec::new(),
+            request: None,
+            wants_editor: false,
+            source_depth: 0,
+            previous: Vec::new(),
         })
+    }
+
+    /// Whether a person typed the current statement.
+    pub fn is_at_prompt(&self) -> bool {
+        self.is_interactive && self.source_depth == 0
+    }
+
+    /// The layout for a person, or `None` if the output must stay as scripts know it.
+    pub fn layout(&self) -> Option<Layout> {
+        self.settings.layout.or(match self.settings.format {
+            None if self.is_interactive => Some(Layout::Automatic),
+            Some(Format::Table) if self.is_interactive => Some(Layout::Table),
+            _ => None,
+        })
+    }
+
+    /// Whether to spend requests on suggestions for a person.
+    pub fn gives_advice(&self) -> bool {
+        self.is_interactive || self.settings.layout.is_some()
+    }
+
+    /// Returns the first page of a result at the prompt, and otherwise prints the whole result.
+    ///
+    /// # Errors
+    /// If the result is broken off, or cannot be written.
+    pub async fn list(&mut self, rows: RowStream, kind: RowKind) -> Result<Report, Failure> {
+        // At the prompt, the format can change between pages.
+        let is_typed = if self.is_at_prompt() { self.is_bson().await } else { self.shows_constructors().await };
+        let mut cursor = Cursor::new(rows, RowStyle { kind, is_typed });
+        if self.is_at_prompt() {
+            return self.show_page(cursor).await;
+        }
+
+        let printed = match self.layout() {
+            Some(layout) => cursor.print_pages(layout).await,
+            None => cursor.print_stream(self.settings.format).await,
+        };
+        cursor.close().await;
+        printed.map(|()| Report::Nothing)
+    }
+
+    /// Returns the next page of a result, and keeps the rest for `it`.
+    ///
+    /// # Errors
+    /// If the result is broken off.
+    pub async fn show_page(&mut self, mut cursor: Cursor) -> Result<Report, Failure> {
+        self.cursor = None;
+        let page = cursor.next_page(self.settings.format.unwrap_or_default(), self.layout()).await?;
+        self.cursor = cursor.has_more().then_some(cursor);
+        Ok(page)
+    }
+
+    /// Ends the query that `it` would continue.
+    pub async fn close_cursor(&mut self) {
+        if let Some(cursor) = self.cursor.take() {
+            cursor.close().await;
+        }
     }
 
     /// Asks a person whether to go on. Scripts are not asked, and who said `--yes` is not.
@@ -84,6 +181,7 @@ impl Shell {
         if !self.is_interactive || self.is_confirmed {
             return Ok(());
         }
+        let question = text::plain_lines(question);
         let asked = rustyline::DefaultEditor::new().and_then(|mut line| line.readline(&format!("{question} [y/N] ")));
         let is_yes = asked.is_ok_and(|answer| matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"));
         if is_yes { Ok(()) } else { Err(Failure::Message("cancelled; nothing was changed".into())) }
@@ -140,7 +238,12 @@ impl Shell {
     pub async fn shows_constructors(&self) -> bool {
         let is_for_people =
             self.settings.format.map_or_else(|| std::io::stdout().is_terminal(), |format| format == Format::Table);
-        let Some(database) = self.database.as_deref().filter(|_| is_for_people) else { return false };
+        is_for_people && self.is_bson().await
+    }
+
+    /// Whether the current database is known to have the `bson` model.
+    pub async fn is_bson(&self) -> bool {
+        let Some(database) = self.database.as_deref() else { return false };
         // JSON is correct in either model, so a failure here must not cost the result.
         matches!(self.outside().database(database).model().await, Ok(Some(ValueModel::Bson)))
     }

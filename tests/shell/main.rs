@@ -1,4 +1,4 @@
-//! Tests of the `jettra-shell` program. `cluster`, `queries`, `routes` and `statements` use real nodes; the others use in-memory nodes.
+//! Tests of the `jettra-shell` program. Those that use `common` have real nodes; the others have in-memory nodes.
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
 #[path = "../common/mod.rs"]
@@ -9,10 +9,14 @@ mod recorded;
 mod backup_schedule;
 mod bench;
 mod cluster;
+mod completion;
 mod demo;
 mod encrypted_backups;
+mod examples;
 mod files;
 mod migrate;
+mod person;
+mod presentation;
 mod queries;
 mod query_requests;
 mod reference;
@@ -20,6 +24,7 @@ mod replay;
 mod routes;
 mod script;
 mod statements;
+mod streaming;
 mod terminal;
 mod type_loss;
 mod typed;

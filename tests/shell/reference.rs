@@ -16,6 +16,7 @@ struct Entry {
     usage: String,
     help: String,
     aliases: Vec<String>,
+    group: String,
 }
 
 fn output_of(arguments: &[&str]) -> String {
@@ -38,9 +39,14 @@ fn generated() -> String {
     }
     let node = FakeNode::start().unwrap();
     let entries: Vec<Entry> =
-        serde_json::from_str(&output_of(&[&node.url(), "--format", "json", "-c", "help"])).unwrap();
-    page += "\n## Commands\n\n| Command | Description |\n|---|---|\n";
-    for Entry { usage, help, aliases } in entries {
+        serde_json::from_str(&output_of(&[&node.url(), "--format", "json", "-c", "help --all"])).unwrap();
+    page += "\n## Commands\n";
+    let mut current_group = String::new();
+    for Entry { usage, help, aliases, group } in entries {
+        if group != current_group {
+            writeln!(page, "\n### `help {group}`\n\n| Command | Description |\n|---|---|").unwrap();
+            current_group = group;
+        }
         let also = if aliases.is_empty() { String::new() } else { format!("; also `{}`", aliases.join("`, `")) };
         let help = help.replace('|', "\\|").replace('<', "&lt;").replace('*', "\\*");
         writeln!(page, "| `{}` | {help}{also} |", usage.replace('|', "\\|")).unwrap();

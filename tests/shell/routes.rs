@@ -16,6 +16,8 @@ const EXEMPT: &[&str] = &[
     "/ui/",
     // The client discovers the members by itself.
     "/api/federated/config",
+    // Only long results use it, as those in `streaming.rs` do.
+    "/api/cursor",
     // Other names of routes that have a command.
     "/api/explain",
     "/api/federated/raft/",
@@ -34,7 +36,7 @@ create col log {capped: true, size: 4096}; alter col c {validator: {}}; show opt
 create index c n; show indexes c; show usage; drop index c n; check rules
 insert c {_id: 'a'}; update c a {n: 1}; patch c a {n: 2}; get c a; insert c [{_id: 'b', name: 'Ada'}]
 history c a; show version c a 1_1; revert c a 1_1; delete c a
-find c; find c {n: Long('1')}; SELECT * FROM c;
+find c; find c {n: Long('1')}; SELECT * FROM c; describe c
 count c {name: 'ADA'} --collation {locale: 'en', strength: 2}
 aggregate c [{$match: {name: 'ADA'}}, {$count: 'collated'}] --collation {locale: 'en', strength: 2}
 batch {"operations": [{"op": "delete", "db": "shop", "col": "c", "id": "a"}]}

@@ -1,69 +1,10 @@
 //! The shell as a person uses it: at a terminal.
 #![cfg(unix)]
 
-use std::process::Command;
-use std::time::Duration;
-
-use expectrl::session::OsSession;
-use expectrl::{ControlCode, Eof, Expect, Session};
+use expectrl::{ControlCode, Eof, Expect};
 use jettra_client::testing::{FakeCluster, FakeNode};
 
-/// Long enough for a machine that does much else; no test waits it out.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// A shell at a terminal of its own, with a history file of its own.
-struct Person {
-    session: OsSession,
-    directory: tempfile::TempDir,
-    _default_node: FakeNode,
-}
-
-impl Person {
-    fn sits_down(arguments: &[&str]) -> Person {
-        Person::sits_down_at(tempfile::tempdir().unwrap(), arguments)
-    }
-
-    /// The same with these variables.
-    fn with(arguments: &[&str], variables: &[(&str, &str)]) -> Person {
-        Person::begins(tempfile::tempdir().unwrap(), arguments, variables)
-    }
-
-    fn sits_down_at(directory: tempfile::TempDir, arguments: &[&str]) -> Person {
-        Person::begins(directory, arguments, &[])
-    }
-
-    fn begins(directory: tempfile::TempDir, arguments: &[&str], variables: &[(&str, &str)]) -> Person {
-        // Without a URL the shell must not reach a real node on the default port.
-        let (default_node, config) = (FakeNode::start().unwrap(), directory.path().join("config.toml"));
-        let connection = format!("connection = 'test'\n[connections.test]\nurl = '{}'\n", default_node.url());
-        std::fs::write(&config, connection).unwrap();
-        let mut command = Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
-        command.args(arguments).env("TERM", "xterm").env("JETTRA_HISTORY", directory.path().join("state/history"));
-        command.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").env_remove("NO_COLOR");
-        command.env_remove("JETTRA_URL").env("JETTRA_SHELL_CONFIG", &config);
-        command.envs(variables.iter().copied());
-        let mut session = Session::spawn(command).unwrap();
-        session.set_expect_timeout(Some(PATIENCE));
-        Person { session, directory, _default_node: default_node }
-    }
-
-    fn types(&mut self, text: &str) {
-        self.session.send(text).unwrap();
-    }
-
-    /// Waits until this is on the screen, and takes note of what came before.
-    fn sees(&mut self, text: &str) -> String {
-        let seen = self.session.expect(text).unwrap_or_else(|error| panic!("{text:?} was not seen: {error}"));
-        String::from_utf8_lossy(seen.before()).into_owned()
-    }
-
-    /// Presses Ctrl-D. The prompt must have been seen: before it is there, the terminal keeps that key for itself.
-    fn leaves(mut self) -> tempfile::TempDir {
-        self.session.send(ControlCode::EndOfTransmission).unwrap();
-        self.session.expect(Eof).unwrap();
-        self.directory
-    }
-}
+use crate::person::{PATIENCE, Person};
 
 #[test]
 fn connecting_and_listing_the_nodes() {
@@ -111,7 +52,7 @@ fn results_follow_the_width_of_the_terminal() {
     person.sees("jettra> ");
     person.types("use shop; insert c {_id: 'ada', note: 'an analytical engine of brass'}\r");
     person.sees("Saved ada");
-    for (columns, shown) in [(100, "│ ada ┆"), (30, "── 1 ──"), (100, "│ ada ┆")] {
+    for (columns, shown) in [(100, "of brass │"), (30, "… │"), (100, "of brass │")] {
         person.session.get_process_mut().set_window_size(columns, 24).unwrap();
         person.types("SELECT * FROM c\r");
         person.sees(shown);
@@ -205,7 +146,7 @@ fn a_byte_that_is_no_text_does_not_end_the_shell() {
     person.sees("not UTF-8");
     person.sees("jettra> ");
     person.types("use a\r");
-    person.sees("jettra:a> ");
+    person.sees("jettra node1:a> ");
     person.leaves();
 }
 
@@ -335,7 +276,7 @@ fn what_is_longer_than_the_terminal_goes_through_the_pager() {
     person.types("help exit\r");
     let short = person.sees("jettra> ");
     assert!(!short.contains("paged: "), "{short}");
-    person.types("help\r");
+    person.types("help --all\r");
     person.sees("paged: ");
     person.sees("jettra> ");
     person.leaves();

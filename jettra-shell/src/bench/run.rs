@@ -38,7 +38,7 @@ pub async fn run(options: &BenchOptions) -> Result<bool, Failure> {
             client.delete_collection(&target.database, &target.collection).await?;
         }
         let (report, failed) = ran?;
-        output::print(&report, Some(options.format))?;
+        output::print(&report, options.format)?;
         return Ok(failed == 0);
     }
     let prepared = if options.again.is_some() { Ok(()) } else { prepare(&http, &target).await };
@@ -52,7 +52,7 @@ pub async fn run(options: &BenchOptions) -> Result<bool, Failure> {
         false => client.delete_collection(&target.database, &target.collection).await,
     };
     let rows = measured?;
-    output::print(&result(options, &target, &rows), Some(options.format))?;
+    output::print(&result(options, &target, &rows), options.format)?;
     for row in rows.iter().filter(|row| row.tally.errors > 0) {
         let example = row.tally.example.as_deref().unwrap_or_default();
         output::note(&format!("{} with {}: {example}", row.operation, counted(row.clients as u64, "client")));

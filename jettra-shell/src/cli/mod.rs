@@ -13,7 +13,7 @@ use crate::bench::BenchOptions;
 use crate::config::migration::MigrateOptions;
 use crate::config::{Connections, DEFAULT_URL, Password, TlsFiles};
 use crate::failure::Failure;
-use crate::output::Format;
+use crate::output::{Format, FormatName};
 use crate::shell::{Settings, credentials};
 
 /// What the program's end tells.
@@ -66,9 +66,9 @@ pub struct Cli {
     #[command(flatten)]
     tls: TlsFiles,
 
-    /// Output format [default: table; ndjson for documents if the output is not a terminal]
+    /// Output format [default: pretty at the prompt; otherwise table, or ndjson for documents if the output is not a terminal]
     #[arg(long, value_enum, overrides_with = "format")]
-    format: Option<Format>,
+    format: Option<FormatName>,
 
     /// Disable colours and history hints, like NO_COLOR
     #[arg(long)]
@@ -126,7 +126,7 @@ impl Cli {
     pub fn with_short_f_resolved(mut self) -> Self {
         let Some(path) = self.file_or_format.take() else { return self };
         let is_file = path.metadata().is_ok_and(|found| !found.is_dir());
-        match path.to_str().and_then(|name| Format::from_str(name, false).ok()) {
+        match path.to_str().and_then(|name| FormatName::from_str(name, false).ok()) {
             Some(format) if !is_file => self.format = self.format.or(Some(format)),
             _ => self.file = Some(path),
         }
@@ -142,7 +142,7 @@ impl Cli {
     pub fn format(&self) -> Format {
         match &self.task {
             Some(Task::Bench(options)) => options.format,
-            _ => self.format.unwrap_or_default(),
+            _ => self.format.map(FormatName::format).unwrap_or_default(),
         }
     }
 
@@ -169,7 +169,8 @@ impl Cli {
             credentials: credentials(self.user.as_deref().or(named.user.as_deref()), password)?,
             tls: self.tls.clone().or(TlsFiles::new(named.cacert, named.cert, named.key)).read()?,
             timing: self.timing,
-            format: self.format,
+            format: self.format.map(FormatName::format),
+            layout: self.format.and_then(FormatName::layout),
             has_colors: !self.no_color && std::env::var_os("NO_COLOR").is_none_or(|set| set.is_empty()),
             timeout: timeout(5.0),
             query_timeout: timeout(30.0),

@@ -31,6 +31,12 @@ impl Command {
         std::iter::once(self.name).chain(self.aliases.iter().copied())
     }
 
+    /// The kind of the argument at a position.
+    pub fn argument(&self, position: usize) -> Argument {
+        let repeated = self.arguments.last().filter(|last| matches!(last, Argument::OneOf(_) | Argument::Command));
+        *self.arguments.get(position).or(repeated).unwrap_or(&Argument::Any)
+    }
+
     /// Whether anything may follow its name.
     pub fn takes_arguments(&self) -> bool {
         self.usage != self.name
@@ -60,6 +66,8 @@ pub enum Argument {
     Node,
     /// The name of a command.
     Command,
+    /// The path of a local file.
+    File,
     /// Anything.
     Any,
     /// One of these words, here and at every later place.
@@ -86,7 +94,9 @@ pub fn is_reserved(collection: &str) -> bool {
 /// A name that may stand in the prompt. What else is to be said of it, the cluster says.
 pub fn checked_name(name: &str) -> Result<&str, Failure> {
     let fits = |c: char| c.is_alphanumeric() || matches!(c, ' ' | '_' | '.' | '-');
-    if name.trim().is_empty() || !name.chars().all(fits) {
+    // A `bson` database may have any name that MongoDB accepts.
+    let suits_mongodb = !name.contains(['/', '\\', '.', '"', '$', ' ', '\0']);
+    if name.trim().is_empty() || !(suits_mongodb || name.chars().all(fits)) {
         return Err(Failure::Message(format!("invalid name {name:?}; use letters, digits, spaces, '_', '.' and '-'")));
     }
     Ok(name)

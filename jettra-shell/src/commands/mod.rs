@@ -1,4 +1,5 @@
-//! The table of commands. To add a command, write its file in one of the folders and add a line to [`TABLE`].
+//! The table of commands. To add a command, write its file in one of the folders and add a line to [`TABLE`] and one to
+//! `help/examples.txt`.
 
 mod activity;
 mod backup;
@@ -17,7 +18,10 @@ mod users;
 
 pub use command::{Argument, Command};
 pub use documents::id::constructor_len;
+pub use files::expand_home;
+pub use help::group_names;
 use jettra_client::nearest;
+pub use query::fields::sample_paths;
 
 use crate::text;
 
@@ -56,6 +60,7 @@ pub const TABLE: &[Command] = &[
     schema::show_dbs::COMMAND,
     session::use_db::COMMAND,
     schema::show_collections::COMMAND,
+    schema::describe::COMMAND,
     schema::create_db::COMMAND,
     schema::create_col::COMMAND,
     schema::alter_col::COMMAND,
@@ -79,6 +84,7 @@ pub const TABLE: &[Command] = &[
     query::explain::COMMAND,
     query::aggregate::COMMAND,
     query::sql::COMMAND,
+    query::it::COMMAND,
     documents::get::COMMAND,
     query::count::COMMAND,
     documents::update::COMMAND,
@@ -110,6 +116,11 @@ pub const TABLE: &[Command] = &[
     retention::purge_history::COMMAND,
     documents::watch::COMMAND,
     documents::tail::COMMAND,
+    session::format::COMMAND,
+    session::timing::COMMAND,
+    session::source::COMMAND,
+    session::edit::COMMAND,
+    session::repeat::COMMAND,
     session::clear::COMMAND,
     help::COMMAND,
     session::exit::COMMAND,

@@ -1,10 +1,13 @@
 //! CSV output.
 
-use std::io::{self, IsTerminal};
+use std::io::{self, IsTerminal, Write};
 
 use jettra_client::spreadsheet;
 
+use super::fields::{self, Columns};
 use super::format::Format;
+use super::spool::Spool;
+use crate::failure::Failure;
 use crate::text;
 
 /// A string as a CSV cell that neither a spreadsheet nor a terminal will act on. [`Format::CsvRaw`] leaves it unchanged,
@@ -12,7 +15,7 @@ use crate::text;
 pub fn text_cell(string: &str, format: Format) -> String {
     let is_raw = format == Format::CsvRaw;
     let cell = if is_raw { string.into() } else { spreadsheet::escape(string) };
-    if cell.bytes().all(|byte| matches!(byte, b' '..=b'~')) {
+    if text::is_printable_ascii(&cell) || text::plain(&cell) == cell {
         return cell.into_owned();
     }
     if io::stdout().is_terminal() {
@@ -24,6 +27,41 @@ pub fn text_cell(string: &str, format: Format) -> String {
         if is_kept { escaped.push(c) } else { escaped.extend(c.escape_default()) }
     }
     escaped
+}
+
+/// Writes rows with a column for each field, or with the single column `value` unless all rows are objects.
+pub fn write(out: &mut impl Write, rows: &Spool, format: Format) -> Result<(), Failure> {
+    let mut columns = Columns::default();
+    let mut are_objects = true;
+    rows.for_each(|row| {
+        are_objects = are_objects && columns.cells(row).is_some();
+        Ok(())
+    })?;
+    if are_objects && columns.names().is_empty() {
+        return writeln!(out).map_err(Failure::Output);
+    }
+
+    let cell = |json: Option<&str>| match json {
+        None | Some("null") => String::new(),
+        Some(json) => fields::string(json).map_or_else(|| text::compact(json), |text| text_cell(&text, format)),
+    };
+    let mut writer = csv::Writer::from_writer(out);
+    if are_objects {
+        writer.write_record(columns.names().iter().map(|name| text_cell(name, format))).map_err(failed)?;
+        rows.for_each(|row| writer.write_record(columns.cells(row).into_iter().flatten().map(cell)).map_err(failed))?;
+    } else {
+        writer.write_record(["value"]).map_err(failed)?;
+        rows.for_each(|row| writer.write_record([text::compact(row)]).map_err(failed))?;
+    }
+    writer.flush().map_err(Failure::Output)
+}
+
+/// Keeps the kind of an I/O error, since a closed pipe has its own exit code.
+fn failed(error: csv::Error) -> Failure {
+    match error.kind() {
+        csv::ErrorKind::Io(cause) => Failure::Output(io::Error::new(cause.kind(), error)),
+        _ => Failure::Output(error.into()),
+    }
 }
 
 /// Comma-separated values, without the end of the last line.

@@ -1,6 +1,6 @@
 //! Errors, notes and progress lines, which are printed on standard error.
 
-use std::io::{self, Write};
+use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use jettra_client::Error;
@@ -32,8 +32,7 @@ pub fn print_error(failure: &Failure, format: Format) {
             json!({ "error": error }).to_string()
         }
     };
-    // Nobody is left to tell that this failed.
-    writeln!(io::stderr(), "{text}").unwrap_or_default();
+    print_progress(&text);
 }
 
 /// Tells something beside the result, on the standard error.
@@ -43,7 +42,7 @@ pub fn note(said: &str) {
 
 /// Tells what is wrong with something, and that itself on a line of its own.
 pub fn note_with_excerpt(said: &str, what: &str) {
-    writeln!(io::stderr(), "note: {said}{what}").unwrap_or_default();
+    print_progress(&format!("note: {said}{what}"));
 }
 
 /// Tells how long a command took, on the standard error.
@@ -53,5 +52,7 @@ pub fn print_timing(time: Duration) {
 
 /// Tells what is being done, on the standard error.
 pub fn print_progress(said: &str) {
+    let said = if io::stderr().is_terminal() { &text::plain_lines(said) } else { said };
+    // There is nowhere to report that this failed.
     writeln!(io::stderr(), "{said}").unwrap_or_default();
 }

@@ -1,14 +1,25 @@
 //! Everything that the shell prints: results on standard output; errors, notes and progress on standard error.
+//!
+//! Query results have two presentations. Scripts depend on every byte that [`RowWriter`] writes. [`pretty`] is for
+//! people, and may change in any release.
 
 mod csv;
+mod fields;
 mod format;
+mod frame;
 mod messages;
+pub mod pager;
+pub mod pretty;
 pub mod progress;
 mod report;
+mod row_writer;
 mod rows;
+mod spool;
 mod table;
 
-pub use format::{Format, Header};
+pub use format::{Format, FormatName, Header, Layout};
 pub use messages::{note, note_with_excerpt, print_error, print_progress, print_timing};
 pub use report::{Report, print, print_in_place, print_line, render, written_at};
+pub use row_writer::{RowKind, RowStyle, RowWriter};
+pub use spool::Spool;
 pub use table::table;

@@ -86,7 +86,7 @@ pub async fn with_progress<T>(
     if let Ok(soon) = tokio::time::timeout(SOON, &mut call).await {
         return Ok(soon?);
     }
-    let bar = bar(COUNT).with_message(what);
+    let bar = bar(COUNT).with_message(crate::text::plain(&what));
     loop {
         tokio::select! {
             done = &mut call => return Ok(done?),

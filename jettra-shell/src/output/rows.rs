@@ -1,140 +1,122 @@
-//! Rows of a query: a table where they suit one.
+//! Query results in the `table` format of scripts. No value is truncated.
 
-use std::collections::{HashMap, HashSet};
+use std::io::Write;
 
-use comfy_table::{CellAlignment, ContentArrangement, Table, presets};
-use jettra_client::Document;
-use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
-use serde_json::value::RawValue;
-
-use super::csv::{text_cell, values};
-use super::format::Format;
-use super::table::{fits, upright};
+use super::fields::{self, Columns};
+use super::frame::{Frame, Slot, output_width};
+use super::row_writer::{RowKind, RowStyle};
+use super::spool::Spool;
+use super::table::upright;
+use crate::failure::Failure;
 use crate::text::{self, counted};
 
-/// The width of output that is not a terminal, or whose terminal does not report one.
-const WIDTH: u16 = 240;
+/// Converts a JSON value to text without control characters.
+type Cell = fn(&str) -> String;
 
-/// Rows for people: a table of objects, or one line per field if that is too wide. Other values get one line each.
-pub fn drawn(rows: &[Document]) -> String {
-    let body =
-        objects(rows, cell).unwrap_or_else(|| rows.iter().map(|row| text::compact(row.as_str()) + "\n").collect());
-    format!("{body}({})", counted(rows.len() as u64, "row"))
+/// Writes a table of objects, or one line per field if that is too wide. The documents of a `json` database, and values
+/// other than objects, get one line each.
+pub fn write(out: &mut impl Write, rows: &Spool, style: RowStyle) -> Result<(), Failure> {
+    let mut are_objects = true;
+    rows.for_each(|row| {
+        // A wrapped value is an object only in JSON.
+        are_objects &= row.starts_with('{') && !(style.is_typed && row.starts_with("{\"$"));
+        Ok(())
+    })?;
+
+    let are_documents = are_objects && style.kind == RowKind::Documents;
+    let cell: Cell = if style.is_typed { typed_cell } else { cell };
+    let has_columns = are_objects && (style.is_typed || !are_documents);
+    let table = if has_columns { Table::measure(rows, cell)? } else { None };
+    match table {
+        Some(table) => table.write(out, rows, cell)?,
+        None if style.is_typed => rows.for_each(|row| line(out, &typed(row)))?,
+        None => rows.for_each(|row| line(out, &text::compact(row)))?,
+    }
+    line(out, &format!("({})", counted(rows.count(), if are_documents { "document" } else { "row" })))
 }
 
-/// Like [`drawn`], with the values of a `bson` database as mongosh text. `noun` names a row in the count.
-pub fn drawn_typed(rows: &[Document], noun: &str) -> String {
-    // A wrapped value is an object only in JSON.
-    let has_wrapper = rows.iter().any(|row| row.as_str().starts_with("{\"$"));
-    let (table, noun) = if has_wrapper { (None, "row") } else { (objects(rows, typed_cell), noun) };
-    let body = table.unwrap_or_else(|| rows.iter().map(|row| typed(row.as_str()) + "\n").collect());
-    format!("{body}({})", counted(rows.len() as u64, noun))
+/// Writes a line.
+pub fn line(out: &mut impl Write, text: &str) -> Result<(), Failure> {
+    writeln!(out, "{text}").map_err(Failure::Output)
 }
 
-/// The lines of a table; `None` unless the rows are objects with fields.
-fn objects(rows: &[Document], cell: fn(&RawValue) -> String) -> Option<String> {
-    let width = usize::from(Table::new().width().filter(|width| *width > 0).unwrap_or(WIDTH));
-    let (names, cells) = fields(rows).filter(|(names, _)| !names.is_empty())?;
-    // Drawing pads every row to the full width, so a table that cannot fit is not drawn.
-    let is_wide =
-        3 * names.len() > width || cells.iter().flat_map(HashMap::values).any(|value| value.get().len() > 4 * width);
-    let drawn =
-        (!is_wide).then(|| table(&names, &cells, cell)).filter(|table| fits(table, width)).unwrap_or_else(|| {
-            upright(&names, cells.iter().map(|row| names.iter().map(|name| row.get(name).map(|value| cell(value)))))
-        });
-    Some(drawn + "\n")
+#[derive(Default)]
+struct Table {
+    columns: Columns,
+    frame: Frame,
+    /// Whether some line has more characters than the output has columns.
+    is_too_wide: bool,
+    /// The most by which the characters of a line exceed its width, because of combining marks.
+    excess: usize,
 }
 
-/// The fields of an object in their order, with their values as they are written: numbers may be of any size.
-struct Fields(Vec<(String, Box<RawValue>)>);
-
-impl<'de> Deserialize<'de> for Fields {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        struct Members;
-        impl<'de> Visitor<'de> for Members {
-            type Value = Fields;
-
-            fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-                f.write_str("an object")
+impl Table {
+    /// `None` if the rows have no fields, or if their names are not valid Unicode.
+    fn measure(rows: &Spool, cell: Cell) -> Result<Option<Table>, Failure> {
+        let width = output_width();
+        let mut table = Table::default();
+        let mut is_readable = true;
+        rows.for_each(|row| {
+            match table.columns.cells(row) {
+                Some(_) if table.is_too_wide => {}
+                Some(values) => table.measure_row(&values, cell, width),
+                None => is_readable = false,
             }
+            Ok(())
+        })?;
 
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<Fields, A::Error> {
-                let mut fields = Vec::new();
-                while let Some(field) = map.next_entry()? {
-                    fields.push(field);
-                }
-                Ok(Fields(fields))
+        let names = table.names();
+        table.widen(&names, width);
+        Ok((is_readable && !names.is_empty()).then_some(table))
+    }
+
+    fn measure_row(&mut self, values: &[Option<&str>], cell: Cell, width: usize) {
+        self.widen(&values.iter().map(|json| json.map(cell).unwrap_or_default()).collect::<Vec<_>>(), width);
+        for (slot, json) in self.frame.0.iter_mut().zip(values) {
+            let Some(json) = json else { continue };
+            self.is_too_wide |= json.len() > 4 * width;
+            slot.is_right_aligned &=
+                json.starts_with("{\"$number") || json.starts_with(|c| matches!(c, '-' | 'n' | '0'..='9'));
+        }
+    }
+
+    fn widen(&mut self, cells: &[String], width: usize) {
+        self.frame.0.resize(cells.len(), Slot { width: 1, is_right_aligned: true });
+        for (slot, cell) in self.frame.0.iter_mut().zip(cells) {
+            slot.width = slot.width.max(text::width(cell));
+        }
+
+        let characters: usize = cells.iter().map(|cell| cell.chars().count()).sum();
+        self.excess = self.excess.max(characters.saturating_sub(cells.iter().map(|cell| text::width(cell)).sum()));
+        self.is_too_wide |= self.frame.width() + self.excess > width;
+    }
+
+    fn names(&self) -> Vec<String> {
+        self.columns.names().iter().map(|name| text::plain(name)).collect()
+    }
+
+    fn write(mut self, out: &mut impl Write, rows: &Spool, cell: Cell) -> Result<(), Failure> {
+        let names = self.names();
+        if !self.is_too_wide {
+            line(out, &[self.frame.top(), self.frame.row(&names), self.frame.below_header()].join("\n"))?;
+        }
+
+        let mut number = 0;
+        rows.for_each(|row| {
+            number += 1;
+            let cells = self.columns.cells(row).into_iter().flatten().map(|json| json.map(cell));
+            match self.is_too_wide {
+                true => line(out, &upright(number, &names, cells)),
+                false => line(out, &self.frame.row(cells.map(Option::unwrap_or_default))),
             }
-        }
-        deserializer.deserialize_map(Members)
+        })?;
+        if self.is_too_wide { Ok(()) } else { line(out, &self.frame.bottom()) }
     }
-}
-
-/// What a row holds, by field.
-type Cells = HashMap<String, Box<RawValue>>;
-
-/// The names of all fields, in their order, and of each row what they hold; none where a row is no object.
-fn fields(rows: &[Document]) -> Option<(Vec<String>, Vec<Cells>)> {
-    let mut names: Vec<String> = Vec::new();
-    let mut known: HashSet<String> = HashSet::new();
-    let mut cells: Vec<Cells> = Vec::new();
-    for row in rows {
-        let Fields(fields) = serde_json::from_str(row.as_str()).ok()?;
-        for (name, _) in &fields {
-            if !known.contains(name) {
-                known.insert(name.clone());
-                names.push(name.clone());
-            }
-        }
-        cells.push(fields.into_iter().collect());
-    }
-    Some((names, cells))
-}
-
-/// Rows as comma-separated values.
-pub fn separated(rows: &[Document], format: Format) -> String {
-    let Some((names, cells)) = fields(rows) else {
-        return values(vec!["value".to_owned()], rows.iter().map(|row| vec![text::compact(row.as_str())]).collect());
-    };
-    let value = |value: &RawValue| match value.get() {
-        "null" => String::new(),
-        text => {
-            serde_json::from_str::<String>(text).map_or_else(|_| text::compact(text), |text| text_cell(&text, format))
-        }
-    };
-    let row =
-        |row: &Cells| names.iter().map(|name| row.get(name).map_or_else(String::new, |cell| value(cell))).collect();
-    let rows = cells.iter().map(row).collect();
-    values(names.iter().map(|name| text_cell(name, format)).collect(), rows)
-}
-
-fn table(names: &[String], cells: &[Cells], cell: fn(&RawValue) -> String) -> String {
-    let mut table = Table::new();
-    table.load_style(presets::UTF8_FULL_CONDENSED).set_content_arrangement(ContentArrangement::Disabled);
-    table.set_header(names.iter().map(|name| text::plain(name)));
-    for row in cells {
-        table.add_row(names.iter().map(|name| row.get(name).map_or_else(String::new, |value| cell(value))));
-    }
-    for (place, name) in names.iter().enumerate() {
-        let is_number = |row: &Cells| {
-            row.get(name).is_none_or(|value| {
-                value.get().starts_with("{\"$number")
-                    || value.get().starts_with(|c: char| c == '-' || c == 'n' || c.is_ascii_digit())
-            })
-        };
-        if cells.iter().all(is_number)
-            && let Some(column) = table.column_mut(place)
-        {
-            column.set_cell_alignment(CellAlignment::Right);
-        }
-    }
-    table.to_string()
 }
 
 /// A string without its quotes; everything else as it is written.
-fn cell(value: &RawValue) -> String {
-    let string = serde_json::from_str::<String>(value.get());
-    string.map_or_else(|_| text::compact(value.get()), |string| text::plain(&string))
+fn cell(json: &str) -> String {
+    fields::string(json).map_or_else(|| text::compact(json), |string| text::plain(&string))
 }
 
 fn typed(json: &str) -> String {
@@ -142,8 +124,8 @@ fn typed(json: &str) -> String {
 }
 
 /// A value as mongosh text. A string loses its quotes only if it cannot be mistaken for another value.
-fn typed_cell(value: &RawValue) -> String {
-    let text = typed(value.get());
+fn typed_cell(json: &str) -> String {
+    let text = typed(json);
     let bare = text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).filter(|inner| {
         inner.starts_with(char::is_alphabetic)
             && !inner.ends_with([' ', ')'])
@@ -157,14 +139,14 @@ fn typed_cell(value: &RawValue) -> String {
 mod tests {
     use super::*;
 
-    fn rows(json: &[&str]) -> Vec<Document> {
-        json.iter().map(|row| row.parse().unwrap()).collect()
+    fn drawn(rows: &[&str]) -> String {
+        let style = RowStyle { kind: RowKind::Select, is_typed: false };
+        style.render(rows.iter().copied(), crate::output::Format::Table).unwrap()
     }
 
     #[test]
     fn plain_rows_are_a_table_and_keep_their_numbers() {
-        let drawn =
-            drawn(&rows(&[r#"{"name":"Ada","sum":30.50}"#, r#"{"name":null,"sum":9007199254740993,"x":"\u001b"}"#]));
+        let drawn = drawn(&[r#"{"name":"Ada","sum":30.50}"#, r#"{"name":null,"sum":9007199254740993,"x":"\u001b"}"#]);
         let lines: Vec<&str> = drawn.lines().collect();
         assert_eq!(lines[1], "│ name ┆              sum ┆ x      │");
         assert_eq!(lines[3], "│ Ada  ┆            30.50 ┆        │");
@@ -174,14 +156,14 @@ mod tests {
 
     #[test]
     fn other_rows_are_a_line_each() {
-        assert_eq!(drawn(&rows(&["1.50", "\"a\""])), "1.50\n\"a\"\n(2 rows)");
+        assert_eq!(drawn(&["1.50", "\"a\""]), "1.50\n\"a\"\n(2 rows)");
         assert_eq!(drawn(&[]), "(0 rows)");
     }
 
     #[test]
     fn rows_wider_than_the_terminal_stand_upright() {
         let wide = "x".repeat(500);
-        let drawn = drawn(&rows(&[&format!("{{\"name\":\"{wide}\",\"n\":1.50}}"), r#"{"n":2}"#]));
+        let drawn = drawn(&[&format!("{{\"name\":\"{wide}\",\"n\":1.50}}"), r#"{"n":2}"#]);
         assert_eq!(drawn, format!("── 1 ──\nname  {wide}\nn     1.50\n── 2 ──\nn     2\n(2 rows)"));
     }
 }

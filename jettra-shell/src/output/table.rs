@@ -31,24 +31,27 @@ fn table_within(width: usize, header: &[&str], rows: &[Vec<String>]) -> String {
     if fits(&bare, width) || rows.is_empty() {
         return bare;
     }
-    upright(header, rows.iter().map(|row| row.iter().map(|cell| Some(text::plain(cell)))))
+    let record =
+        |(number, row): (u64, &Vec<String>)| upright(number, header, row.iter().map(|cell| Some(text::plain(cell))));
+    (1..).zip(rows).map(record).collect::<Vec<_>>().join("\n")
 }
 
 /// Whether no line is longer than so many columns.
-pub fn fits(drawn: &str, width: usize) -> bool {
-    drawn.lines().all(|line| line.chars().count() <= width)
+fn fits(drawn: &str, width: usize) -> bool {
+    drawn.lines().all(|line| text::width(line) <= width)
 }
 
-/// Rows one below the other, with a line for each of the cells that they have.
-pub fn upright(names: &[impl AsRef<str>], rows: impl Iterator<Item = impl Iterator<Item = Option<String>>>) -> String {
-    let names: Vec<String> = names.iter().map(|name| text::plain(name.as_ref())).collect();
-    let widest = names.iter().map(|name| name.chars().count()).max().unwrap_or_default();
-    let mut lines = Vec::new();
-    for (place, row) in rows.enumerate() {
-        lines.push(format!("── {} ──", place + 1));
-        lines.extend(names.iter().zip(row).filter_map(|(name, cell)| Some(format!("{name:widest$}  {}", cell?))));
+/// A numbered row, with a line for each of the cells that it has.
+pub fn upright(number: u64, names: &[impl AsRef<str>], cells: impl Iterator<Item = Option<String>>) -> String {
+    let widest = names.iter().map(|name| name.as_ref().chars().count()).max().unwrap_or_default();
+    let mut record = format!("── {number} ──");
+    for (name, cell) in names.iter().map(AsRef::as_ref).zip(cells) {
+        let Some(cell) = cell else { continue };
+        record.extend(["\n", name]);
+        record.extend(std::iter::repeat_n(' ', widest + 2 - name.chars().count()));
+        record.push_str(&cell);
     }
-    lines.join("\n")
+    record
 }
 
 #[cfg(test)]

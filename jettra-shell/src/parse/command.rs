@@ -61,7 +61,8 @@ impl CommandScan {
         if self.json.is_some() {
             self.push(rest.to_owned(), text.len(), Kind::Json);
         } else if rest.starts_with(['\'', '"']) {
-            self.push(rest[1..].to_owned(), text.len(), Kind::Quoted);
+            let closed = quoted(&format!("{rest}{}", &rest[..1]));
+            self.push(closed.map_or_else(|| rest[1..].to_owned(), |(word, _)| word), text.len(), Kind::Quoted);
         }
         self.words
     }

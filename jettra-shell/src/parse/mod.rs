@@ -10,6 +10,7 @@
 //! |---|---|
 //! | `reader` | which statements of the input are complete |
 //! | `command` | the words of a shell command |
+//! | `repeat_prefix` | where the statement after `repeat` starts |
 //! | `query_start` | whether a statement is a query or a shell command |
 //! | `query_state` | whether a query could end after its tokens so far |
 //! | `query_end` | where a query ends |
@@ -19,9 +20,11 @@ mod query_end;
 mod query_start;
 mod query_state;
 mod reader;
+mod repeat_prefix;
 mod statement;
 #[cfg(test)]
 mod tests;
 
-pub use reader::{Inside, Reader, Tail, inside, read, tail};
+pub use reader::{Inside, Reader, inside, read, tail};
+pub use repeat_prefix::without_repeat;
 pub use statement::{Kind, Statement, Word};

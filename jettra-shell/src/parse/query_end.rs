@@ -13,6 +13,8 @@ use crate::commands::{self, TABLE};
 const YES: &str = "--yes";
 /// Commands that are never taken for names, so that they run without waiting for the next line of a pipe.
 const TRANSACTION_WORDS: [&str; 3] = ["begin", "commit", "rollback"];
+/// Commands that are newer than scripts which use these words as aliases. Wherever such an alias is valid, it wins.
+const ALIAS_WORDS: [&str; 7] = ["describe", "edit", "format", "it", "repeat", "source", "timing"];
 /// Words that follow a field in a condition.
 const PREDICATES: [&str; 8] = ["is", "in", "not", "like", "ilike", "between", "and", "or"];
 /// Words that follow the alias of a collection.
@@ -121,6 +123,9 @@ impl QueryScan {
         let second = pieces.next()?;
         let has_clause = starts_clause(alias, &second, pieces, next, is_final)?;
         let is_alone = second.is_end() || second.is_on_new_line;
+        if first.is_any(&ALIAS_WORDS) && (is_alone || has_clause) {
+            return Ok(Reading::Continuation);
+        }
         Ok(match (is_command, is_alone, has_clause) {
             (_, true, true) | (false, false, _) => Reading::Continuation,
             (true, false, true) => Reading::Ambiguous,
@@ -159,7 +164,8 @@ fn starts_clause(
 /// Whether a word is a mistyped command of one word, such as `comit`.
 fn resembles_command(word: &Piece) -> bool {
     let names = TABLE.iter().filter(|command| !command.takes_arguments()).map(|command| command.name);
-    !word.is_any(&CLAUSES) && nearest(&word.text, names.filter(|name| !name.contains(' '))).is_some()
+    !word.is_any(&CLAUSES)
+        && nearest(&word.text, names.filter(|name| !name.contains(' ') && !ALIAS_WORDS.contains(name))).is_some()
 }
 
 /// Whether a query contains `name.`.

@@ -115,6 +115,7 @@ fn is_query(first: &Piece, mut rest: Pieces<'_>) -> Result<bool, NeedsMoreInput>
         "delete" => Ok(rest.next()?.text == "from" && !rest.next()?.is_json()),
         "update" => is_sql_update(rest),
         "create" | "drop" => is_sql_definition(rest),
+        word if word.starts_with("rs.") => Ok(first.start == 0),
         word => Ok(word.starts_with("db.")),
     }
 }

@@ -5,6 +5,7 @@ use jettra_client::syntax;
 use super::command::CommandScan;
 use super::query_end::QueryScan;
 use super::query_start::{NeedsMoreInput, query_start};
+use super::repeat_prefix;
 use super::statement::{Kind, Statement, Stop, Word};
 
 /// An input taken apart.
@@ -61,17 +62,17 @@ pub fn inside(input: &str) -> Option<Inside> {
     read(input).inside
 }
 
-/// The end of an input, or nothing where completion makes no sense: inside of quotes or JSON.
+/// The end of an input, or nothing where completion makes no sense: inside a comment, a query or JSON.
 pub fn tail(input: &str) -> Option<Tail> {
     let mut read = read(input);
-    if read.open.is_some() || read.inside.is_some() {
+    if read.open == Some("/*") || read.inside.is_some() {
         return None;
     }
     let mut words = if read.unfinished { read.statements.pop().unwrap_or_default() } else { Vec::new() };
     let under_cursor = words.pop_if(|word| word.end == input.len());
     let before = words.into_iter().map(|word| word.text).collect();
     match under_cursor {
-        Some(word) if word.kind != Kind::Plain => None,
+        Some(word) if word.kind != Kind::Plain && read.open.is_none() => None,
         Some(word) => Some(Tail { before, word: word.text, start: word.start }),
         None => Some(Tail { before, word: String::new(), start: input.len() }),
     }
@@ -86,6 +87,8 @@ pub struct Reader {
     /// Where the current statement starts in `buffer`.
     start: usize,
     scan: Option<Scan>,
+    /// `repeat` and its options, if they precede the current statement.
+    prefix: Statement,
     /// The statements that have ended and were not taken yet.
     whole: Vec<Statement>,
 }
@@ -151,6 +154,14 @@ impl Reader {
                 return (self.start < limit).then_some("/*");
             }
             let text = &self.buffer[self.start..limit];
+            if self.scan.is_none()
+                && let Some((words, length)) = repeat_prefix::split(text)
+            {
+                let words = self.placed(words);
+                self.prefix.extend(words);
+                self.start += length;
+                continue;
+            }
             let mut scan = match self.scan.take() {
                 Some(scan) => scan,
                 None => match query_start(text, is_final) {
@@ -189,16 +200,23 @@ impl Reader {
     /// Ends the current statement at the offset `end` in the buffer.
     fn finish(&mut self, scan: Scan, end: usize) {
         let text = &self.buffer[self.start..end];
-        let mut words = match scan {
+        let words = match scan {
             Scan::Command(command) => command.finish(text),
             Scan::Query(query) => query_words(query, text),
         };
+        let mut statement = std::mem::take(&mut self.prefix);
+        statement.extend(self.placed(words));
+        self.whole.push(statement);
+        self.start = end;
+    }
+
+    /// Converts offsets in the current statement to offsets in the input.
+    fn placed(&self, mut words: Statement) -> Statement {
         for word in &mut words {
             word.start += self.dropped + self.start;
             word.end += self.dropped + self.start;
         }
-        self.whole.push(words);
-        self.start = end;
+        words
     }
 }
 

@@ -117,7 +117,7 @@ fn the_tail_is_what_is_completed() {
     assert_eq!(tail_of("use db; show "), Some((strings(&["show"]), String::new(), 13)));
     assert_eq!(tail_of("use db;"), Some((strings(&[]), String::new(), 7)));
     assert_eq!(tail_of("insert é {\"a"), None);
-    assert_eq!(tail_of("get 'a"), None);
+    assert_eq!(tail_of("get 'a"), Some((strings(&["get"]), "a".into(), 4)));
     assert_eq!(tail_of("select a"), None);
     let inside_of = |input: &str| inside(input).map(|inside| (inside.before, inside.text));
     assert_eq!(inside_of("find users {\"$g"), Some((strings(&["find", "users"]), "{\"$g".into())));

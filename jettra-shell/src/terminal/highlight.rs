@@ -2,8 +2,8 @@
 
 use jettra_client::syntax::{self, Language};
 
-use super::vocabulary::KEYWORDS;
-use crate::commands;
+use crate::commands::{self, Argument};
+use crate::language::{self, sql, vocabulary};
 use crate::parse::{self, Kind};
 
 /// What is longer is shown as it is: it is painted anew at each key.
@@ -15,6 +15,9 @@ const STRING: &str = "32";
 const NUMBER: &str = "33";
 const OPERATOR: &str = "35";
 const FIELD: &str = "36";
+const FUNCTION: &str = "34";
+const ALIAS: &str = "3";
+const FILE: &str = "4";
 
 /// An input with its colours. Nothing else of it changes.
 pub fn highlighted(input: &str) -> String {
@@ -25,13 +28,17 @@ pub fn highlighted(input: &str) -> String {
     let mut at = 0;
     for statement in parse::read(input).statements {
         let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
-        let named = commands::find(&words).map_or(0, |(_, arguments)| words.len() - arguments.len());
+        let found = commands::find(parse::without_repeat(&words)).or_else(|| commands::find(&words));
+        let named = found.map_or(0, |(_, arguments)| words.len() - arguments.len());
         for (place, word) in statement.iter().enumerate() {
             let (start, end) = word.place();
             // The word `sql` may not have been typed.
             let (Some(before), Some(text)) = (input.get(at..start), input.get(start..end)) else { continue };
             out.push_str(before);
+            let is_file =
+                place >= named && found.is_some_and(|(command, _)| command.argument(place - named) == Argument::File);
             match word.kind() {
+                _ if is_file => colour(&mut out, text, Some(FILE)),
                 Kind::Json => tokens(&mut out, text, false),
                 Kind::Text => tokens(&mut out, text, true),
                 Kind::Quoted => colour(&mut out, text, Some(STRING)),
@@ -55,21 +62,28 @@ fn colour(out: &mut String, text: &str, colour: Option<&str>) {
 /// Paints JSON, or a text of a query language.
 fn tokens(out: &mut String, text: &str, is_query: bool) {
     let language = if is_query { Language::of(text) } else { Language::JavaScript };
+    let is_sql = language == Language::Sql;
+    let aliases = if is_sql { sql::aliases(&language::tokens(text, language)) } else { Vec::new() };
     for token in syntax::tokens(text, language) {
         // A field may be a path: `address.city: …`.
         let path = text[token.end()..].trim_start_matches(|c: char| c.is_alphanumeric() || matches!(c, '_' | '.'));
         let is_field = path.trim_start().starts_with(':');
-        let is_keyword =
-            || is_query && language == Language::Sql && KEYWORDS.split(' ').any(|keyword| token.is(keyword));
         let painted = match token.kind {
             syntax::Kind::Space | syntax::Kind::Symbol => None,
             syntax::Kind::Comment | syntax::Kind::MisplacedComment => Some(COMMENT),
             syntax::Kind::Word if token.text.starts_with('$') => Some(OPERATOR),
+            _ if !is_sql && token.text.trim_start_matches(['"', '\'']).starts_with('$') => {
+                Some(if is_field { OPERATOR } else { FIELD })
+            }
+            _ if is_sql && token.text.starts_with('`') => Some(FIELD),
             _ if is_field => Some(FIELD),
             syntax::Kind::Quoted | syntax::Kind::Regex => Some(STRING),
             _ if token.text.starts_with(|c: char| c.is_ascii_digit()) => Some(NUMBER),
             _ if matches!(token.text, "true" | "false" | "null") => Some(NUMBER),
-            _ => is_keyword().then_some(COMMAND),
+            _ if is_sql && text[..token.start].ends_with('.') => Some(FIELD),
+            _ if is_sql && vocabulary::is_keyword(token.text) => Some(COMMAND),
+            _ if text[token.end()..].starts_with('(') => Some(FUNCTION),
+            _ => aliases.iter().any(|alias| alias == token.text).then_some(ALIAS),
         };
         colour(out, token.text, painted);
     }
@@ -105,7 +119,10 @@ mod tests {
             parts("select name from users -- all\nwhere a = 'b"),
             ["1 select", "1 from", "2 -- all", "1 where", "32 'b"]
         );
-        assert_eq!(parts("db.users.find({$or: [{é: 1"), ["35 $or", "36 é", "33 1"]);
+        assert_eq!(parts("db.users.find({$or: [{é: 1"), ["34 find", "35 $or", "36 é", "33 1"]);
+        assert_eq!(parts("select max(o.n) from c o"), ["1 select", "34 max", "3 o", "36 n", "1 from", "3 o"]);
+        assert_eq!(parts("repeat import a.csv c"), ["1 repeat", "1 import", "4 a.csv"]);
+        assert_eq!(parts("aggregate c [{'$unwind': '$a'}]"), ["1 aggregate", "35 '$unwind'", "36 '$a'"]);
         assert_eq!(parts("explain select 1"), ["1 explain", "1 select", "33 1"]);
     }
 

@@ -17,10 +17,11 @@ pub fn is_worth_keeping(typed: &str) -> bool {
 
 fn tells_password(statement: &Statement) -> bool {
     let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
+    let words = parse::without_repeat(&words);
     let is_password = |word: &&str| word.to_lowercase().starts_with("password=");
     // It asks for them.
     let says_passwords = matches!(words[..], [first, second, _, ..] if first.eq_ignore_ascii_case("change") && second.eq_ignore_ascii_case("password"));
-    begins_like_login(&words)
+    begins_like_login(words)
         || says_passwords
         || words.iter().any(is_password)
         || statement.iter().any(|word| is_user_and_host(word) || is_telling_text(word))

@@ -1,10 +1,9 @@
-//! The interactive shell: prompt, completion, highlighting, history and pager.
+//! The interactive shell: prompt, completion, highlighting and history.
 
 mod completion;
+mod helper;
 mod highlight;
 mod history;
-mod pager;
 mod repl;
-mod vocabulary;
 
 pub use repl::{at_terminal, run};

@@ -3,24 +3,22 @@
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
 use std::task::Poll;
-use std::time::Instant;
 
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
 use rustyline::{CompletionType, Config, Editor};
 use tokio::runtime::Runtime;
 
-use super::completion::LineHelper;
+use super::helper::LineHelper;
 use super::history;
-use super::pager;
+use crate::commands;
 use crate::failure::Failure;
+use crate::language::inspect;
 use crate::output;
 use crate::parse::{self, Statement};
+use crate::script;
 use crate::shell::Shell;
 use crate::text;
-
-/// What opens an editor with the line before.
-const EDIT: &str = r"\e";
 
 /// How many lines the history keeps.
 const HISTORY: usize = 1000;
@@ -58,30 +56,34 @@ pub fn run(runtime: &Runtime, mut shell: Shell, connect: bool) -> Result<(), Fai
     let mut asked = NodeStatus::default();
     while !shell.finished {
         asked.follow(&shell);
-        match editor.readline(&prompt(&shell, &asked)) {
+        if let Some(helper) = editor.helper_mut() {
+            helper.follow(shell.outside(), shell.database.as_deref());
+        }
+
+        let input = if std::mem::take(&mut shell.wants_editor) {
+            match edited(&before) {
+                Ok(text) => Ok(text),
+                Err(failure) => {
+                    output::print_error(&failure, shell.settings.format.unwrap_or_default());
+                    continue;
+                }
+            }
+        } else {
+            editor.readline(&prompt(&shell, &asked))
+        };
+        match input {
             Ok(typed) => {
-                let typed = match typed.trim() {
-                    EDIT => match edited(&before) {
-                        Ok(text) => text,
-                        Err(failure) => {
-                            output::print_error(&failure, shell.settings.format.unwrap_or_default());
-                            continue;
-                        }
-                    },
-                    _ => typed,
-                };
-                before.clone_from(&typed);
                 if history::is_worth_keeping(&typed) {
                     editor.add_history_entry(typed.trim()).map_err(broken)?;
                     keep(&mut editor, history.as_deref());
                 }
                 line(runtime, &mut shell, &typed)?;
-                if let Some(helper) = editor.helper_mut() {
-                    helper.follow(&shell.client, shell.database.as_deref());
+                if !shell.wants_editor && !matches!(typed.trim(), "" | "it") {
+                    before = typed;
                 }
             }
-            // Ctrl-C leaves the line, Ctrl-D the shell.
-            Err(ReadlineError::Interrupted) => {}
+            // Ctrl-C leaves the line and the unfinished result, Ctrl-D the shell.
+            Err(ReadlineError::Interrupted) => runtime.block_on(shell.close_cursor()),
             Err(ReadlineError::Eof) => break,
             Err(error) if is_not_text(&error) => {
                 forget_typed_ahead();
@@ -90,6 +92,7 @@ pub fn run(runtime: &Runtime, mut shell: Shell, connect: bool) -> Result<(), Fai
             Err(error) => return Err(broken(error)),
         }
     }
+    runtime.block_on(shell.close_cursor());
     Ok(())
 }
 
@@ -147,36 +150,45 @@ fn line(runtime: &Runtime, shell: &mut Shell, typed: &str) -> Result<(), Failure
 /// Runs one statement until it is done or Ctrl-C is pressed. Returns whether it succeeded.
 fn step(runtime: &Runtime, shell: &mut Shell, statement: &Statement) -> Result<bool, Failure> {
     let format = shell.settings.format.unwrap_or_default();
-    let began = Instant::now();
     let result = runtime.block_on(async {
         let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
-        // NodeStatus once before the command begins: from then on Ctrl-C ends the command and not the program.
+        // Polled once before the command begins: from then on Ctrl-C ends the command and not the program.
         if std::future::poll_fn(|context| Poll::Ready(interrupted.as_mut().poll(context).is_ready())).await {
             return Err(Failure::Message("cancelled".into()));
         }
         tokio::select! {
             // First, since a command may take Ctrl-C for its own end.
             biased;
-            result = shell.run(statement) => result,
+            result = script::step(shell, statement, false) => result,
             interrupted = &mut interrupted => {
                 interrupted?;
-                Err(Failure::Message("cancelled; a write in progress may still have been applied".into()))
+                let caveat = if is_query(statement) { "" } else { "; a write in progress may still have been applied" };
+                Err(Failure::Message(format!("cancelled{caveat}")))
             }
         }
     });
-    if shell.settings.timing {
-        output::print_timing(began.elapsed());
-    }
+
+    // A file that was cancelled has run only a part of its transaction.
+    let was_in_file = std::mem::take(&mut shell.source_depth) > 0;
+    shell.is_transaction_failed |= was_in_file && shell.transaction.is_some();
     match result {
-        Ok(report) => {
-            pager::show(&report, format)?;
-            Ok(true)
-        }
+        Ok(code) => Ok(code == 0),
         Err(Failure::Output(error)) => Err(Failure::Output(error)),
         Err(failure) => {
+            runtime.block_on(shell.close_cursor());
             output::print_error(&failure, format);
             Ok(false)
         }
+    }
+}
+
+/// Whether a statement certainly writes nothing.
+fn is_query(statement: &Statement) -> bool {
+    let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
+    match commands::find(&words).map(|(command, arguments)| (command.name, arguments)) {
+        Some(("sql", [query])) => inspect::first_word(query) == "select" || inspect::methods(query).contains(&"find"),
+        Some((name, _)) => matches!(name, "find" | "count" | "it" | "describe" | "explain"),
+        None => false,
     }
 }
 
@@ -215,7 +227,7 @@ fn prompt(shell: &Shell, asked: &NodeStatus) -> String {
         Some(node) if shell.database.is_some() => format!(" {}", text::plain(node)),
         _ => String::new(),
     };
-    let database = shell.database.as_ref().map(|database| format!(":{database}")).unwrap_or_default();
+    let database = shell.database.as_ref().map(|database| format!(":{}", text::plain(database))).unwrap_or_default();
     let within = match shell.transaction {
         _ if shell.is_transaction_failed => " (failed transaction)",
         Some(_) => " (transaction)",

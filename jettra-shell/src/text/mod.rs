@@ -7,8 +7,11 @@ pub mod caret;
 pub mod encoding;
 pub mod mongosh;
 pub mod time;
+mod width;
 
 use std::fmt::Write;
+
+pub use width::{truncated, width};
 
 /// Characters that move the cursor, colour, or turn the direction of text.
 fn drives_terminal(c: char) -> bool {
@@ -18,11 +21,30 @@ fn drives_terminal(c: char) -> bool {
 
 /// A name or message with control characters written out.
 pub fn plain(text: &str) -> String {
+    if is_printable_ascii(text) {
+        return text.to_owned();
+    }
+
     let mut plain = String::with_capacity(text.len());
     for c in text.chars() {
         if drives_terminal(c) { plain.extend(c.escape_default()) } else { plain.push(c) }
     }
     plain
+}
+
+/// Like [`plain`], but line feeds stay.
+pub fn plain_lines(text: &str) -> String {
+    text.split('\n').map(plain).collect::<Vec<_>>().join("\n")
+}
+
+/// Whether a text has only ASCII characters from the space to the tilde.
+pub fn is_printable_ascii(text: &str) -> bool {
+    text.bytes().all(|byte| matches!(byte, b' '..=b'~'))
+}
+
+/// Whether a name has the form that needs no quotes in mongosh and SQL.
+pub fn is_identifier(name: &str) -> bool {
+    name.starts_with(|c: char| c.is_alphabetic() || c == '_') && name.chars().all(|c| c.is_alphanumeric() || c == '_')
 }
 
 /// Words on lines of up to `width` characters, all but the first of them indented by `indent` blanks.
@@ -83,7 +105,24 @@ pub fn without_credentials(text: &str) -> String {
 /// A JSON text on one line: blanks between its parts left out, control characters in its strings escaped.
 /// It means the same JSON.
 pub fn compact(json: &str) -> String {
-    layout(json, None)
+    if is_compact(json) { json.to_owned() } else { layout(json, None) }
+}
+
+/// Whether [`compact`] has nothing to change, which is usual and much cheaper to check than to rewrite.
+fn is_compact(json: &str) -> bool {
+    let mut is_in_string = false;
+    let mut bytes = json.bytes().enumerate();
+    while let Some((at, byte)) = bytes.next() {
+        match byte {
+            b'"' => is_in_string = !is_in_string,
+            b'\\' => drop(bytes.next()),
+            b' ' if !is_in_string => return false,
+            ..b' ' | 0x7f => return false,
+            0xc0.. if json[at..].starts_with(drives_terminal) => return false,
+            _ => {}
+        }
+    }
+    true
 }
 
 /// A JSON text indented by two blanks, with control characters escaped. It means the same JSON, with
@@ -171,6 +210,14 @@ mod tests {
             "no \"http://…@host:1/x\", https://…@b, http://c/ and d@e"
         );
         assert!(!has_credentials("http://host \"a@b\""));
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn the_shortcut_of_compact_changes_nothing(text in "[a \"\\\\é\n\u{7f}\u{9b}\u{202e}]{0,4}", gap in "[ \n]?") {
+            let json = format!("[{},{gap}1]", serde_json::Value::from(text));
+            proptest::prop_assert_eq!(compact(&json), layout(&json, None));
+        }
     }
 
     #[test]

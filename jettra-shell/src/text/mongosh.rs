@@ -29,7 +29,7 @@ pub fn with_constructors(json: &str) -> String {
 }
 
 /// The constructor for the wrapped value that a text starts with, and the length of that value.
-fn wrapper(json: &str) -> Option<(String, usize)> {
+pub fn wrapper(json: &str) -> Option<(String, usize)> {
     json.strip_prefix('{')?.trim_start().strip_prefix("\"$")?;
     let mut values = serde_json::Deserializer::from_str(json).into_iter::<Value>();
     let value = values.next()?.ok()?;

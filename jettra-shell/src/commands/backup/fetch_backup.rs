@@ -7,7 +7,7 @@ use jettra_client::Error;
 use jettra_client::wire::ErrorCode;
 use serde_json::json;
 
-use crate::commands::command::{Command, exactly};
+use crate::commands::command::{Argument, Command, exactly};
 use crate::commands::files::{copy_access, expand_home, file_error};
 use crate::failure::Failure;
 use crate::output::progress::transferred;
@@ -24,7 +24,7 @@ pub const COMMAND: Command = Command {
     aliases: &[],
     usage: "fetch backup <file> <path>",
     help: "download a backup to this machine; an interrupted download is resumed",
-    arguments: &[],
+    arguments: &[Argument::Any, Argument::File],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 

@@ -21,7 +21,7 @@ pub const COMMAND: Command = Command {
     usage: "export <col> <file> [format=json|ndjson|csv] [filter={…}] [sort=…] [fields=…] [typed=true] [raw=true]",
     help: "export a collection to a local file, or to standard output if the file is -; the extension gives the \
            format, and typed=true writes CSV that imports as the same documents",
-    arguments: &[Argument::Collection],
+    arguments: &[Argument::Collection, Argument::File],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 

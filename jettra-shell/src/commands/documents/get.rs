@@ -1,5 +1,7 @@
 //! `get <col> <id>`
 
+use jettra_client::{Error, ErrorCode};
+
 use crate::commands::command::{Argument, Command, exactly};
 use crate::failure::Failure;
 use crate::output::Report;
@@ -18,8 +20,18 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [collection, id] = exactly(arguments, &COMMAND)?;
     let resolved = super::id::resolve(shell, id).await?;
-    let document = shell.client.get_document(shell.database()?, collection, &resolved).await?;
+    let database = shell.database()?;
+    let document = shell.client.get_document(database, collection, &resolved).await;
+    // A failed read does not show that no document has the string as its id.
+    let is_absent = matches!(document, Ok(None) | Err(Error::Server { code: ErrorCode::BadRequest, .. }));
+    if is_absent
+        && let Some(object_id) = super::id::as_object_id(shell, id).await
+        && let Some(document) = shell.client.get_document(database, collection, &object_id).await?
+    {
+        return Ok(Report::Document(document));
+    }
+
     let missing =
         || Failure::NotFound(format!("{collection} has no document {id:?}; list them with: find {collection}"));
-    document.map(Report::Document).ok_or_else(missing)
+    document?.map(Report::Document).ok_or_else(missing)
 }

@@ -1,6 +1,6 @@
 //! Document ids as they are typed and shown.
 
-use jettra_client::ValueModel;
+use jettra_client::{Error, ErrorCode, ValueModel};
 use serde_json::json;
 
 use crate::commands::{relaxed, typed};
@@ -51,6 +51,35 @@ pub async fn resolve(shell: &Shell, id: &str) -> Result<String, Failure> {
         return Ok(extended);
     }
     shell.outside().parse_value(database, id).await.map_err(|error| Failure::in_text(error, id))
+}
+
+/// Like [`resolve`]. At the prompt, it also accepts an ObjectId as a table shows it.
+pub async fn resolve_in(shell: &Shell, collection: &str, id: &str) -> Result<String, Failure> {
+    // In a script, a write must not choose its document by what happens to exist.
+    if shell.is_at_prompt()
+        && let Some(object_id) = as_object_id(shell, id).await
+        && !has_existed(shell, collection, id).await?
+        && has_existed(shell, collection, &object_id).await?
+    {
+        return Ok(object_id);
+    }
+    resolve(shell, id).await
+}
+
+/// The ObjectId that 24 hexadecimal digits may stand for in a `bson` database.
+pub async fn as_object_id(shell: &Shell, id: &str) -> Option<String> {
+    let is_hex = id.len() == 24 && id.bytes().all(|byte| byte.is_ascii_hexdigit());
+    (is_hex && shell.is_bson().await).then(|| json!({"$oid": id}).to_string())
+}
+
+async fn has_existed(shell: &Shell, collection: &str, id: &str) -> Result<bool, Failure> {
+    let database = shell.database()?;
+    let exists = match shell.client.get_document(database, collection, id).await {
+        // Digits around an `e` read as a number, which may be out of range.
+        Err(Error::Server { code: ErrorCode::BadRequest, .. }) => return Ok(false),
+        document => document?.is_some(),
+    };
+    Ok(exists || shell.outside().versions(database, collection, id).await.is_ok_and(|versions| !versions.is_empty()))
 }
 
 /// An id for a message.

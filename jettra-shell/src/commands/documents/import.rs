@@ -24,7 +24,7 @@ pub const COMMAND: Command = Command {
             [arrays=true|false], or import --from-url <url> [db]",
     help: "import a local file into a collection (the extension gives the format, and other options are detected; \
            dry_run=true shows a preview), or copy the databases of another JettraDB or JettraDBVM server",
-    arguments: &[Argument::Any, Argument::Collection],
+    arguments: &[Argument::File, Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 

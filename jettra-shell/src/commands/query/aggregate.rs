@@ -1,11 +1,12 @@
 //! `aggregate <col> [pipeline] [--collation C]`
 
 use super::arguments::collated;
-use super::inspect;
 use crate::commands::command::{Argument, Command};
 use crate::commands::relaxed;
 use crate::failure::Failure;
-use crate::output::Report;
+use crate::language::inspect;
+use crate::language::mongosh::{self, Role};
+use crate::output::{Report, RowKind};
 use crate::shell::Shell;
 
 /// Runs a pipeline.
@@ -21,10 +22,11 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let (collection, pipeline) = collated(shell, arguments, COMMAND.usage)?;
     let pipeline = relaxed::checked("the pipeline", pipeline.unwrap_or("[]"))?;
-    let rows = collection.aggregate(&pipeline).await;
+    let rows = collection.stream_aggregate(&pipeline).await;
     let rows = rows.map_err(|error| Failure::in_text(error, &pipeline))?;
     let mut collections = inspect::collections(&pipeline);
     collections.push(collection.name().to_owned());
-    shell.note_missing(&collections, rows.is_empty()).await;
-    Ok(Report::Rows(rows))
+    shell.note_missing(&collections, rows.buffered().is_empty()).await;
+    shell.advise_on_fields(&collections, || mongosh::fields(&pipeline, Role::Stage)).await;
+    shell.list(rows, RowKind::Pipeline).await
 }

@@ -6,6 +6,7 @@ use super::arguments::collated;
 use crate::commands::command::{Argument, Command};
 use crate::commands::relaxed;
 use crate::failure::Failure;
+use crate::language::mongosh::{self, Role};
 use crate::output::Report;
 use crate::shell::Shell;
 use crate::text::counted;
@@ -27,5 +28,6 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if count == 0 {
         shell.note_missing(&[collection.name()], true).await;
     }
+    shell.advise_on_fields(&[collection.name()], || mongosh::fields(&filter, Role::Filter)).await;
     Ok(Report::Message(counted(count, "document"), json!({"count": count})))
 }

@@ -4,9 +4,9 @@ use jettra_client::wire::{Candidate, Explanation, PlanReport};
 use serde_json::{Value, json};
 
 use super::arguments::{OPTIONS, Query};
-use super::inspect;
 use crate::commands::command::{Argument, Command};
 use crate::failure::Failure;
+use crate::language::inspect;
 use crate::output::{Report, table};
 use crate::shell::Shell;
 use crate::text::{self, counted};

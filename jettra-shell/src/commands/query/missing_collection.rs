@@ -9,13 +9,35 @@ use crate::output;
 use crate::shell::Shell;
 
 /// A notice is not worth a longer wait.
-const TIMEOUT: Duration = Duration::from_secs(2);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Shell {
     /// Prints a notice for each of these collections that does not exist. Unless the query found nothing (`is_empty`), collections
     /// that existed at the last check are not checked again.
     pub async fn note_missing(&mut self, names: &[impl AsRef<str>], is_empty: bool) {
-        let Some(database) = self.database.clone().filter(|name| name != "_system") else { return };
+        self.missing_collections(names, is_empty).await.iter().for_each(|notice| output::note(notice));
+    }
+
+    /// Tells a person if a database does not exist.
+    pub async fn advise_on_database(&mut self, database: &str) {
+        if !self.gives_advice() || database == "_system" {
+            return;
+        }
+        let Some(names) = databases(self.outside()).await else { return };
+        if names.iter().any(|name| name == database) {
+            return;
+        }
+
+        self.notes.push(match nearest_name(database, &names) {
+            Some(near) => format!("database {database:?} does not exist; did you mean {near:?}?"),
+            None => format!("database {database:?} does not exist yet, or you have no access to it"),
+        });
+    }
+
+    /// The notices that [`Shell::note_missing`] prints.
+    pub async fn missing_collections(&mut self, names: &[impl AsRef<str>], is_empty: bool) -> Vec<String> {
+        let mut notices = Vec::new();
+        let Some(database) = self.database.clone().filter(|name| name != "_system") else { return notices };
         // System collections appear only with their first document.
         let names: Vec<&str> =
             names.iter().map(AsRef::as_ref).filter(|name| !name.is_empty() && !is_reserved(name)).collect();
@@ -23,10 +45,12 @@ impl Shell {
         let is_known =
             |name: &&str| !is_empty && *listed_database == database && listed.iter().any(|known| known == name);
         if names.iter().all(is_known) {
-            return;
+            return notices;
         }
         let client = self.transaction.as_ref().map_or(&self.client, |(_, outside)| outside);
-        let Ok(Ok(existing)) = tokio::time::timeout(TIMEOUT, client.list_collections(&database)).await else { return };
+        let Ok(Ok(existing)) = tokio::time::timeout(TIMEOUT, client.list_collections(&database)).await else {
+            return notices;
+        };
         let other_database = if existing.is_empty() { intended_database(client, &database).await } else { None };
         for name in names.into_iter().filter(|name| !existing.iter().any(|known| known == name)) {
             let suggestion = match (nearest_name(name, &existing), &other_database) {
@@ -36,21 +60,25 @@ impl Shell {
                 (None, None) if self.transaction.is_some() => continue,
                 (None, None) => String::new(),
             };
-            output::note(&format!("collection {name:?} does not exist in {database}{suggestion}"));
+            notices.push(format!("collection {name:?} does not exist in {database}{suggestion}"));
         }
         self.listed_collections = (database, existing);
+        notices
     }
 }
 
 /// The nearest database, if this one does not exist.
 async fn intended_database(client: &JettraClient, database: &str) -> Option<String> {
+    nearest_name(database, &databases(client).await?).filter(|near| *near != database).cloned()
+}
+
+async fn databases(client: &JettraClient) -> Option<Vec<String>> {
     let databases = tokio::time::timeout(TIMEOUT, client.list_databases()).await.ok()?.ok()?;
-    let names: Vec<String> = databases.into_iter().map(|database| database.name).collect();
-    nearest_name(database, &names).filter(|near| *near != database).cloned()
+    Some(databases.into_iter().map(|database| database.name).collect())
 }
 
 /// The nearest name, ignoring case.
-fn nearest_name<'a>(name: &str, existing: &'a [String]) -> Option<&'a String> {
+pub(super) fn nearest_name<'a>(name: &str, existing: &'a [String]) -> Option<&'a String> {
     let lower: Vec<String> = existing.iter().map(|name| name.to_lowercase()).collect();
     let near = nearest(name, lower.iter().map(String::as_str))?;
     existing.iter().find(|name| name.to_lowercase() == near)

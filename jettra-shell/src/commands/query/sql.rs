@@ -1,15 +1,16 @@
 //! `sql <query>`, and the query alone
 
 use jettra_client::wire::{CommandAnswer, PlanReport};
-use jettra_client::{CommandOutput, Document};
+use jettra_client::{CommandOutput, Document, StatementOutput};
 use serde_json::{Value, json};
 
 use super::explain;
-use super::inspect;
 use crate::commands::command::{Command, exactly};
 use crate::commands::documents;
+use crate::commands::users::create_user::new_password;
 use crate::failure::Failure;
-use crate::output::{Report, note};
+use crate::language::{self, inspect};
+use crate::output::{Report, RowKind, note};
 use crate::shell::Shell;
 use crate::text::{self, counted};
 
@@ -28,21 +29,40 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if query.is_empty() {
         return Err(Failure::Usage(COMMAND.usage));
     }
+    let methods = inspect::methods(query);
+    if methods.last() == Some(&"help") {
+        return (crate::commands::help::COMMAND.run)(shell, &["mongosh"]).await;
+    }
     if let Some(warning) = inspect::warning(query) {
         shell.confirm(&format!("{warning} Continue?"))?;
     }
-    let output = shell.client.command_with(shell.database()?, query, &[], &shell.reading()).await;
+
+    let is_about_cluster = shell.database.is_none() && inspect::first_word(query) == "rs";
+    let database = if is_about_cluster { "admin" } else { shell.database()? };
+    let (text, passwords) = with_prompted_passwords(query)?;
+    let output = shell.client.stream_command(database, &text, &passwords, &shell.reading()).await;
     let output = output.map_err(|error| with_line_hint(Failure::in_text(error, query), query))?;
     if let Some(warning) = output.warning() {
         note(warning);
     }
 
-    let is_empty = matches!(output.as_str().trim(), "[]" | "null" | "0");
-    shell.note_missing(&inspect::collections(query), is_empty).await;
-    let methods = inspect::methods(query);
+    let is_empty = match &output {
+        StatementOutput::Rows(rows) => rows.buffered().is_empty(),
+        StatementOutput::Value(value) => matches!(value.as_str().trim(), "null" | "0"),
+    };
+    let collections = inspect::collections(query);
+    shell.note_missing(&collections, is_empty).await;
+    shell.advise_on_fields(&collections, || language::fields(query)).await;
+
+    let output = match output {
+        StatementOutput::Rows(rows) => return shell.list(rows, row_kind(query, &methods)).await,
+        StatementOutput::Value(value) => value,
+    };
     // A projected document could pass for a summary.
-    if methods.iter().any(|method| method.starts_with("findOne")) && !methods.contains(&"explain") {
-        return shown(&output, query);
+    if methods.iter().any(|method| method.starts_with("findOne") || *method == "findAndModify")
+        && !methods.contains(&"explain")
+    {
+        return shown(&output);
     }
     if let Some(answer) = output.answer() {
         let json = if methods.contains(&"bulkWrite") { output.parse()? } else { json!(answer) };
@@ -51,7 +71,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if let Ok(explanation) = output.parse::<PlanReport>() {
         return Ok(explain::report(&explanation));
     }
-    shown(&output, query)
+    shown(&output)
 }
 
 /// Explains a syntax error after a line break, where the user may have meant to start another command.
@@ -76,16 +96,27 @@ async fn said(shell: &Shell, answer: &CommandAnswer) -> String {
     }
 }
 
-/// Rows, documents, values, or one document or none.
-fn shown(output: &CommandOutput, query: &str) -> Result<Report, Failure> {
-    if !output.as_str().starts_with('[') {
-        let one: Option<Document> = output.parse()?;
-        return Ok(one.map_or_else(|| Report::Message("(no document)".into(), Value::Null), Report::Document));
+/// Asks for the value of each `passwordPrompt()`, and replaces the call with a parameter of the same length.
+fn with_prompted_passwords(query: &str) -> Result<(String, Vec<Value>), Failure> {
+    let mut text = query.to_owned();
+    let mut passwords = Vec::new();
+    for call in inspect::password_prompts(query) {
+        passwords.push(new_password("the user")?.into());
+        text.replace_range(call.clone(), &format!("?{}", " ".repeat(call.len() - 1)));
     }
-    let rows: Vec<Document> = output.parse()?;
-    let are_documents = rows.iter().all(|row| row.as_str().starts_with('{'));
-    // What SQL selects are columns; the other languages show documents.
-    let makes_rows = matches!(inspect::first_word(query).as_str(), "select" | "aggregate")
-        || inspect::methods(query).contains(&"aggregate");
-    Ok(if are_documents && !makes_rows { Report::Documents(rows) } else { Report::Rows(rows) })
+    Ok((text, passwords))
+}
+
+fn row_kind(query: &str, methods: &[&str]) -> RowKind {
+    match inspect::first_word(query).as_str() {
+        "select" => RowKind::Select,
+        word if word == "aggregate" || methods.contains(&"aggregate") => RowKind::Pipeline,
+        _ => RowKind::Documents,
+    }
+}
+
+/// One value, or none.
+fn shown(output: &CommandOutput) -> Result<Report, Failure> {
+    let one: Option<Document> = output.parse()?;
+    Ok(one.map_or_else(|| Report::Message("(no document)".into(), Value::Null), Report::Document))
 }

@@ -8,6 +8,7 @@ use crate::commands::command::{Argument, Command, checked_name, exactly};
 use crate::failure::Failure;
 use crate::output::{self, Report};
 use crate::shell::Shell;
+use crate::text;
 
 /// Creates a database.
 pub const COMMAND: Command = Command {
@@ -45,7 +46,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
              drivers, create a database with --model bson"
         ));
     }
-    Ok(Report::status(format!("Created database {name}"), "created"))
+    Ok(Report::status(format!("Created database {}", text::plain(name)), "created"))
 }
 
 fn value_model(name: &str) -> Result<ValueModel, Failure> {

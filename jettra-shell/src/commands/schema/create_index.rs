@@ -23,7 +23,7 @@ pub const COMMAND: Command = Command {
            each document that many seconds after the time in the field",
     arguments: &[
         Argument::Collection,
-        Argument::Any,
+        Argument::Field,
         Argument::OneOf(&["--expire", "--filter", "--name", "--sparse", "--unique"]),
     ],
     run: |shell, arguments| Box::pin(run(shell, arguments)),

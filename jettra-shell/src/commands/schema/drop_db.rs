@@ -23,5 +23,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if shell.database.as_deref() == Some(name) {
         shell.database = None;
     }
-    Ok(Report::status(format!("Deleted database {name}"), "deleted"))
+    Ok(Report::status(format!("Deleted database {}", text::plain(name)), "deleted"))
 }

@@ -5,6 +5,7 @@ pub mod check_rules;
 pub mod create_col;
 pub mod create_db;
 pub mod create_index;
+pub mod describe;
 pub mod drop_col;
 pub mod drop_db;
 pub mod drop_index;

@@ -4,6 +4,7 @@ use crate::commands::command::{Argument, Command, checked_name, exactly};
 use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
+use crate::text;
 
 /// Renames a database.
 pub const COMMAND: Command = Command {
@@ -21,5 +22,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if shell.database.as_deref() == Some(old) {
         shell.database = Some(new.to_owned());
     }
-    Ok(Report::status(format!("Renamed to {new}"), "renamed"))
+    Ok(Report::status(format!("Renamed to {}", text::plain(new)), "renamed"))
 }

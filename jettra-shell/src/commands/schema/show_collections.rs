@@ -1,16 +1,17 @@
 //! `show collections [db]`
 
+use indicatif::{HumanBytes, HumanCount};
 use serde_json::json;
 
-use crate::commands::command::{Argument, Command};
+use crate::commands::command::{Argument, Command, is_reserved};
 use crate::failure::Failure;
-use crate::output::Report;
+use crate::output::{Report, pretty};
 use crate::shell::Shell;
 
 /// Lists the collections.
 pub const COMMAND: Command = Command {
     name: "show collections",
-    aliases: &["show cols"],
+    aliases: &["show cols", "show tables"],
     usage: "show collections [db]",
     help: "list the collections of a database (default: the current one)",
     arguments: &[Argument::Database],
@@ -23,10 +24,43 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         [database] => database,
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
+    let database = &database.to_owned();
+    shell.advise_on_database(database).await;
+    if shell.layout().is_some()
+        && let Some(overview) = overview(shell, database).await
+    {
+        return Ok(overview);
+    }
+
     let collections = shell.client.list_collections(database).await?;
     Ok(Report::Table {
         header: &["Collection"],
         rows: collections.iter().map(|name| vec![name.clone()]).collect(),
         json: json!(collections),
     })
+}
+
+/// The user's collections with their kinds and sizes. `None` if the node does not report the kinds.
+async fn overview(shell: &Shell, database: &str) -> Option<Report> {
+    let client = shell.outside();
+    let (infos, storage) =
+        tokio::join!(client.list_collection_infos(database), client.get_history_report(Some(database)));
+    let usages = storage.map(|report| report.collections).unwrap_or_default();
+
+    let mut rows = Vec::new();
+    for info in infos.ok()? {
+        let usage = usages.iter().find(|usage| usage.col == info.name && usage.dropped_rev.is_none());
+        let usage = usage.filter(|_| info.kind != "view");
+        if is_reserved(&info.name) && usage.is_none_or(|usage| usage.documents == 0) {
+            continue;
+        }
+
+        let documents = usage.map(|usage| HumanCount(usage.documents).to_string()).unwrap_or_default();
+        let size = usage.map(|usage| HumanBytes(usage.document_bytes).to_string()).unwrap_or_default();
+        rows.push(vec![info.name, info.kind, documents, size]);
+    }
+    Some(Report::status(
+        pretty::listing(&["Collection", "Type", "Documents", "Size"], &["Documents", "Size"], &rows),
+        "ok",
+    ))
 }

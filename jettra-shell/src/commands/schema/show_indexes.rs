@@ -33,7 +33,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     Ok(Report::Message(said, json!(indexes)))
 }
 
-fn row(details: &IndexDetails) -> Vec<String> {
+/// The name, paths, kind, entries and state of an index.
+pub fn row(details: &IndexDetails) -> Vec<String> {
     let index = &details.index;
     let path = |(path, direction): &(String, i8)| match details.types.get(path) {
         Some(kind) => format!("{path} ({kind})"),

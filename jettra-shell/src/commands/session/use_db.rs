@@ -8,6 +8,7 @@ use crate::commands::command::{Argument, Command, checked_name, exactly};
 use crate::failure::Failure;
 use crate::output::{Format, Report};
 use crate::shell::Shell;
+use crate::text;
 
 /// Chooses the database.
 pub const COMMAND: Command = Command {
@@ -22,11 +23,13 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [database] = exactly(arguments, &COMMAND)?;
     shell.database = Some(checked_name(database)?.to_owned());
+    shell.advise_on_database(database).await;
+
     // A program that reads documents or rows would take it for the first one.
     if matches!(shell.settings.format, None | Some(Format::Ndjson | Format::Csv | Format::CsvRaw))
         && !std::io::stdout().is_terminal()
     {
         return Ok(Report::Nothing);
     }
-    Ok(Report::Message(format!("Using {database}"), json!({"status": "ok", "database": database})))
+    Ok(Report::Message(format!("Using {}", text::plain(database)), json!({"status": "ok", "database": database})))
 }

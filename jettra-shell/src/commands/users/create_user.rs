@@ -37,6 +37,6 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 }
 
 /// The password that a user is to have: from `JETTRA_NEW_PASSWORD`, or asked for.
-pub(super) fn new_password(name: &str) -> Result<String, Failure> {
+pub fn new_password(name: &str) -> Result<String, Failure> {
     std::env::var("JETTRA_NEW_PASSWORD").map_or_else(|_| new_password_for(name), Ok)
 }

@@ -1,10 +1,10 @@
 //! What a query does, judged by its tokens: comments and strings do not count.
 
+use std::ops::Range;
+
 use jettra_client::syntax::{self, Kind, Language, Token};
 
-fn tokens(query: &str, language: Language) -> Vec<Token<'_>> {
-    syntax::tokens(query, language).filter(|token| !token.is_blank()).collect()
-}
+use super::{name_of, tokens};
 
 /// The first word of a query, in lower case.
 pub fn first_word(query: &str) -> String {
@@ -17,6 +17,13 @@ pub fn methods(query: &str) -> Vec<&str> {
     let tokens = tokens(query, Language::of(query));
     let calls = tokens.windows(3).filter(|call| call[0].text == "." && call[2].text == "(");
     calls.map(|call| call[1].text).collect()
+}
+
+/// The positions of the calls of `passwordPrompt()`.
+pub fn password_prompts(query: &str) -> Vec<Range<usize>> {
+    let tokens = tokens(query, Language::of(query));
+    let calls = tokens.windows(3).filter(|call| call[0].text == "passwordPrompt" && call[1].is("(") && call[2].is(")"));
+    calls.map(|call| call[0].start..call[2].end()).collect()
 }
 
 /// A query up to its last token, so that more can be appended to it.
@@ -41,14 +48,19 @@ pub fn warning(query: &str) -> Option<&'static str> {
         actions.retain(|action| action.ends_with("One") || action.ends_with("Many"));
         actions.sort_unstable();
     }
+    let tokens = tokens(query, Language::of(query));
+    let command =
+        tokens.windows(4).find(|call| matches!(call[0].text, "runCommand" | "adminCommand") && call[1].is("("));
+    actions.extend(command.map(|call| unquoted(if call[2].is("{") { &call[3] } else { &call[2] })));
     actions.push(&verb);
     actions.into_iter().find_map(|action| match action {
-        "delete" | "drop" | "dropIndex" | "deleteMany" | "deleteOne" | "findOneAndDelete" | "remove" => {
-            Some("This statement deletes data.")
-        }
-        "update" | "updateMany" | "updateOne" | "replaceOne" | "findOneAndUpdate" | "findOneAndReplace" => {
-            Some("This statement modifies the documents that it matches.")
-        }
+        "delete" | "drop" | "dropIndex" | "dropIndexes" | "convertToCapped" | "deleteMany" | "deleteOne"
+        | "findOneAndDelete" | "remove" => Some("This statement deletes data."),
+        "update" | "findAndModify" | "updateMany" | "updateOne" | "replaceOne" | "findOneAndUpdate"
+        | "findOneAndReplace" => Some("This statement modifies the documents that it matches."),
+        "dropDatabase" => Some("This statement deletes the database and all its collections."),
+        "dropUser" | "dropAllUsers" | "dropAllUsersFromDatabase" => Some("This statement deletes users."),
+        "stepDown" | "replSetStepDown" => Some("This statement changes the leader."),
         "replace" => Some("This statement overwrites the documents that have the same ids."),
         _ => None,
     })
@@ -59,9 +71,17 @@ pub fn collections(query: &str) -> Vec<String> {
     let is_pipeline = query.starts_with('[');
     let language = if is_pipeline { Language::JavaScript } else { Language::of(query) };
     let tokens = tokens(query, language);
+    // The collections are those of another database.
+    if tokens.iter().any(|token| token.text == "getSiblingDB") {
+        return Vec::new();
+    }
+
     let mut names = match language {
         _ if is_pipeline => Vec::new(),
-        Language::JavaScript => receiver(&tokens).into_iter().collect(),
+        Language::JavaScript => {
+            let is_expected = |method: &str| !matches!(method, "drop" | "bulkWrite") && !method.starts_with("insert");
+            receiver(&tokens).filter(|(_, method)| is_expected(method)).map(|(name, _)| name).into_iter().collect()
+        }
         Language::Sql => sources(query, &tokens),
     };
     for (at, _) in tokens.iter().enumerate().filter(|(_, token)| unquoted(token) == "$lookup") {
@@ -73,16 +93,19 @@ pub fn collections(query: &str) -> Vec<String> {
     names
 }
 
-/// The collection whose method a mongosh query calls, unless the method creates or drops it.
-fn receiver(tokens: &[Token<'_>]) -> Option<String> {
+/// The collection whose method a mongosh query calls.
+pub fn receiver_name(query: &str) -> Option<String> {
+    receiver(&tokens(query, Language::JavaScript)).map(|(name, _)| name)
+}
+
+/// The collection and the first method of a mongosh query.
+fn receiver<'a>(tokens: &[Token<'a>]) -> Option<(String, &'a str)> {
     let is_call = |call: &[Token<'_>]| call[1].text == "(" && call[0].text != "getCollection";
     let method = tokens.windows(2).position(is_call)?;
-    if matches!(tokens[method].text, "drop" | "bulkWrite") || tokens[method].text.starts_with("insert") {
-        return None;
-    }
     let parts =
         tokens.get(1..method)?.iter().filter(|token| token.kind != Kind::Symbol && token.text != "getCollection");
-    Some(parts.map(unquoted).collect::<Vec<_>>().join("."))
+    let name = parts.map(|part| name_of(part, Language::JavaScript)).collect::<Vec<_>>().join(".");
+    Some((name, tokens[method].text))
 }
 
 /// The collections after `FROM`, `JOIN`, `UPDATE` and JQL's `IN`, outside of brackets.
@@ -131,8 +154,15 @@ mod tests {
 
     #[test]
     fn only_queries_that_destroy_data_have_a_warning() {
-        for query in ["/* a */ update c SET n = 0", "DELETE FROM c", "db.c./**/deleteMany /**/ ({})", "db.c.updateOne("]
-        {
+        for query in [
+            "/* a */ update c SET n = 0",
+            "DELETE FROM c",
+            "db.c./**/deleteMany /**/ ({})",
+            "db.c.updateOne(",
+            "db.dropDatabase()",
+            "db.runCommand({'drop': 'c'})",
+            "db.runCommand('dropDatabase')",
+        ] {
             assert!(warning(query).is_some(), "{query}");
         }
         for query in [

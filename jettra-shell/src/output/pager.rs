@@ -8,6 +8,7 @@ use console::Term;
 
 use crate::failure::Failure;
 use crate::output::{self, Format, Report};
+use crate::text;
 
 /// What `less` is told unless `LESS` is set: to leave at once what fits, to keep colours, and what was shown on the screen.
 const LESS: &str = "FRX";
@@ -17,10 +18,16 @@ const LESS: &str = "FRX";
 /// # Errors
 /// [`Failure::Output`] if the output is closed, or full.
 pub fn show(report: &Report, format: Format) -> Result<(), Failure> {
-    let Some(text) = output::render(report, format) else { return Ok(()) };
+    // A page has its own way to continue.
+    if matches!(report, Report::ClearScreen | Report::Page(_)) {
+        return output::print(report, format);
+    }
+
+    let Some(text) = output::render(report, format)? else { return Ok(()) };
+    let text = text::plain_lines(&text);
     let (rows, columns) = Term::stdout().size();
     let fits = lines(&text, usize::from(columns)) < usize::from(rows);
-    match if fits || matches!(report, Report::ClearScreen) { None } else { pager() } {
+    match if fits { None } else { pager() } {
         Some(mut pager) => {
             if let Some(mut input) = pager.stdin.take() {
                 // Who has seen enough reads no further.
@@ -36,7 +43,7 @@ pub fn show(report: &Report, format: Format) -> Result<(), Failure> {
 
 /// How many lines of the terminal a text takes.
 fn lines(text: &str, columns: usize) -> usize {
-    text.lines().map(|line| console::measure_text_width(line).div_ceil(columns.max(1)).max(1)).sum()
+    text.lines().map(|line| text::width(line).div_ceil(columns.max(1)).max(1)).sum()
 }
 
 /// The pager, if there is one.

@@ -1,0 +1,131 @@
+//! Lists the result of a query: a page at a time for a person, and as a stream for a script.
+
+use std::collections::VecDeque;
+use std::io::{self, BufWriter, IsTerminal, Stdout};
+
+use jettra_client::{Document, RowStream};
+
+use crate::failure::Failure;
+use crate::output::{self, Format, Layout, Report, RowKind, RowStyle, RowWriter, pretty};
+use crate::text::counted;
+
+/// The lines of the screen that a table's frame, its footer and the prompt take.
+const PAGE_MARGIN: usize = 8;
+const MIN_PAGE_ROWS: usize = 10;
+const MAX_PAGE_ROWS: usize = 50;
+/// A page ends early once its rows have this many bytes.
+const MAX_PAGE_BYTES: usize = 1 << 20;
+/// The rows of each table, if a script requests a layout.
+const SCRIPT_PAGE_ROWS: usize = 1000;
+const OUTPUT_BUFFER_BYTES: usize = 64 << 10;
+
+/// A writer to standard output. Without a format, a program gets NDJSON.
+pub fn stdout_writer(format: Option<Format>, style: RowStyle) -> RowWriter<BufWriter<Stdout>> {
+    let default = if io::stdout().is_terminal() { Format::Table } else { Format::Ndjson };
+    RowWriter::new(BufWriter::with_capacity(OUTPUT_BUFFER_BYTES, io::stdout()), format.unwrap_or(default), style)
+}
+
+/// The part of a result that has not been shown. Dropping it ends the query on the server.
+pub struct Cursor {
+    stream: RowStream,
+    style: RowStyle,
+    /// Rows that have been received but not shown.
+    pending: VecDeque<Document>,
+    /// The number of rows that have been shown.
+    position: u64,
+}
+
+impl Cursor {
+    pub fn new(stream: RowStream, style: RowStyle) -> Cursor {
+        Cursor { stream, style, pending: VecDeque::new(), position: 0 }
+    }
+
+    /// Whether rows may follow the last page.
+    pub fn has_more(&self) -> bool {
+        !self.pending.is_empty() || !self.stream.is_finished()
+    }
+
+    /// Ends the query, and waits for the server to confirm it.
+    pub async fn close(self) {
+        self.stream.close().await;
+    }
+
+    /// The rows that fill the next screen.
+    pub async fn next_page(&mut self, format: Format, layout: Option<Layout>) -> Result<Report, Failure> {
+        let height = usize::from(console::Term::stdout().size().0);
+        let first = self.position + 1;
+        let page = self.take(height.saturating_sub(PAGE_MARGIN).clamp(MIN_PAGE_ROWS, MAX_PAGE_ROWS)).await?;
+        let rows: Vec<&str> = page.iter().map(Document::as_str).collect();
+
+        let body = match layout {
+            Some(layout) => pretty::rows(&rows, self.style, layout, pretty::output_width()),
+            None => self.style.render(rows, format)?,
+        };
+        let footer = match layout {
+            _ if self.has_more() => format!("({}s {first} to {}; type \"it\" for more)", self.noun(), self.position),
+            Some(_) => format!("({})", counted(self.position, self.noun())),
+            None => String::new(),
+        };
+        let separator = if body.is_empty() || footer.is_empty() { "" } else { "\n" };
+        Ok(Report::Page(format!("{body}{separator}{footer}")))
+    }
+
+    /// Prints all rows in a layout for people.
+    pub async fn print_pages(&mut self, layout: Layout) -> Result<(), Failure> {
+        loop {
+            let page = self.take(SCRIPT_PAGE_ROWS).await?;
+            if page.is_empty() {
+                return output::print_line(&format!("({})", counted(self.position, self.noun())));
+            }
+            let rows: Vec<&str> = page.iter().map(Document::as_str).collect();
+            output::print_line(&pretty::rows(&rows, self.style, layout, pretty::output_width()))?;
+        }
+    }
+
+    /// Prints all rows in a format for scripts.
+    pub async fn print_stream(&mut self, format: Option<Format>) -> Result<(), Failure> {
+        debug_assert!(self.pending.is_empty());
+        let mut writer = stdout_writer(format, self.style);
+        loop {
+            match self.stream.next_batch().await {
+                Ok(Some(batch)) => {
+                    batch.iter().try_for_each(|row| writer.push(row.as_str()))?;
+                    writer.flush()?;
+                }
+                Ok(None) => return writer.finish(),
+                Err(error) => {
+                    writer.abort()?;
+                    return Err(incomplete(error));
+                }
+            }
+        }
+    }
+
+    async fn take(&mut self, max_rows: usize) -> Result<Vec<Document>, Failure> {
+        let mut page = Vec::new();
+        let mut bytes = 0;
+        while page.len() < max_rows && bytes < MAX_PAGE_BYTES {
+            if self.pending.is_empty() {
+                self.pending = self.stream.next_batch().await.map_err(incomplete)?.unwrap_or_default().into();
+            }
+            let Some(row) = self.pending.pop_front() else { break };
+            bytes += row.as_str().len();
+            page.push(row);
+        }
+
+        // `distinct` lists values that are not documents.
+        if page.iter().any(|row| !row.as_str().starts_with('{')) {
+            self.style.kind = RowKind::Pipeline;
+        }
+        self.position += page.len() as u64;
+        Ok(page)
+    }
+
+    fn noun(&self) -> &'static str {
+        if self.style.kind == RowKind::Documents { "document" } else { "row" }
+    }
+}
+
+fn incomplete(error: jettra_client::Error) -> Failure {
+    Failure::Located(Box::new(error.into()), "note: the result is incomplete".into())
+}

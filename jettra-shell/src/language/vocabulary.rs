@@ -1,0 +1,125 @@
+//! The words of the query languages, as space-separated lists. A test compares them with the reference pages.
+
+use super::mongosh::Role;
+
+const FILTERS: &str = "$and $expr $jsonSchema $nor $or $text";
+const CONDITIONS: &str = "$all $bitsAllClear $bitsAllSet $bitsAnyClear $bitsAnySet $elemMatch $eq $exists \
+    $geoIntersects $geoWithin $gt $gte $in $lt $lte $mod $ne $near $nearSphere $nin $not $options $regex $size $type \
+    $within";
+const UPDATES: &str = "$addToSet $bit $currentDate $inc $max $min $mul $pop $pull $pullAll $push $rename $set \
+    $setOnInsert $unset";
+const MODIFIERS: &str = "$each $position $slice $sort";
+const STAGES: &str = "$addFields $bucket $bucketAuto $count $documents $facet $geoNear $graphLookup $group $limit \
+    $lookup $match $merge $out $project $redact $replaceRoot $replaceWith $sample $set $skip $sort $sortByCount \
+    $unionWith $unset $unwind";
+const ACCUMULATORS: &str = "$addToSet $avg $bottom $bottomN $count $first $firstN $last $lastN $max $maxN \
+    $mergeObjects $min $minN $push $stdDevPop $stdDevSamp $sum $top $topN";
+const EXPRESSIONS: &str = "$abs $acos $acosh $add $allElementsTrue $and $anyElementTrue $arrayElemAt $arrayToObject \
+    $asin $asinh $atan $atan2 $atanh $avg $binarySize $bitAnd $bitNot $bitOr $bitXor $bsonSize $ceil $cmp $concat \
+    $concatArrays $cond $convert $cos $cosh $dateAdd $dateDiff $dateFromParts $dateFromString $dateSubtract \
+    $dateToParts $dateToString $dateTrunc $dayOfMonth $dayOfWeek $dayOfYear $degreesToRadians $divide $eq $exp \
+    $filter $first $firstN $floor $getField $gt $gte $hour $ifNull $in $indexOfArray $indexOfBytes $indexOfCP \
+    $isArray $isNumber $isoDayOfWeek $isoWeek $isoWeekYear $last $lastN $let $literal $ln $log $log10 $lt $lte \
+    $ltrim $map $max $maxN $mergeObjects $millisecond $min $minN $minute $mod $month $multiply $ne $not \
+    $objectToArray $or $pow $radiansToDegrees $rand $range $reduce $regexFind $regexFindAll $regexMatch $replaceAll \
+    $replaceOne $reverseArray $round $rtrim $second $setDifference $setEquals $setField $setIntersection \
+    $setIsSubset $setUnion $sin $sinh $size $slice $sortArray $split $sqrt $stdDevPop $stdDevSamp $strLenBytes \
+    $strLenCP $strcasecmp $substr $substrBytes $substrCP $subtract $sum $switch $tan $tanh $toBool $toDate \
+    $toDecimal $toDouble $toInt $toLong $toLower $toObjectId $toString $toUpper $trim $trunc $tsIncrement $tsSecond \
+    $type $unsetField $week $year $zip";
+
+pub const COLLECTION_METHODS: &str = "aggregate bulkWrite convertToCapped count countDocuments createIndex \
+    createIndexes dataSize deleteMany deleteOne distinct drop dropIndex dropIndexes ensureIndex \
+    estimatedDocumentCount explain find findAndModify findOne findOneAndDelete findOneAndReplace findOneAndUpdate \
+    getFullName getIndexSpecs getIndexes getIndices getName hideIndex insert insertMany insertOne isCapped \
+    latencyStats remove renameCollection replaceOne stats storageSize totalIndexSize totalSize unhideIndex \
+    updateMany updateOne validate";
+pub const DATABASE_METHODS: &str = "adminCommand aggregate changeUserPassword createCollection createUser createView \
+    currentOp dropAllUsers dropDatabase dropUser getCollection getCollectionInfos getCollectionNames getName \
+    getProfilingStatus getRole getRoles getSiblingDB getUser getUsers grantRolesToUser hello hostInfo isMaster \
+    killOp listCommands revokeRolesFromUser runCommand serverBuildInfo serverCmdLineOpts serverStatus stats \
+    updateUser version";
+pub const CURSOR_METHODS: &str = "allowDiskUse allowPartialResults batchSize collation comment count explain hint \
+    itcount limit maxTimeMS noCursorTimeout pretty projection readConcern readPref size skip sort toArray";
+pub const REPLICA_SET_METHODS: &str = "conf hello status stepDown";
+/// The constants and constructors of both value models.
+pub const LITERALS: &str = "Decimal128( Double( ISODate( Int32( Long( NumberDecimal( NumberInt( NumberLong( \
+    ObjectId( RegExp( UUID( false null true";
+
+pub const SQL_FUNCTIONS: &str = "ABS AVG CAST CEILING CHARACTER_LENGTH CHAR_LENGTH COALESCE CONCAT COUNT DATE \
+    DATETIME DAY EXTRACT FLOOR HOUR IFNULL JULIANDAY LCASE LENGTH LOWER LTRIM MAX MIN MINUTE MONTH NOW NULLIF \
+    REPLACE ROUND RTRIM SECOND STRFTIME SUBSTRING SUM TIME TRIM TRY_CAST UCASE UNIXEPOCH UPPER YEAR";
+/// The keywords that begin an expression.
+pub const SQL_OPERANDS: &str = "CASE CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP EXISTS FALSE NOT NULL TRUE";
+const SQL_KEYWORDS: &str = "AGGREGATE AND AS ASC BETWEEN BY CASE CREATE CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP \
+    DELETE DESC DISTINCT DOC DROP ELSE END ESCAPE EXISTS EXPLAIN FALSE FIND FROM GROUP HAVING ILIKE IN INDEX INNER \
+    INSERT INTO IS JOIN LEFT LIKE LIMIT NOT NULL NULLS OFFSET ON OR ORDER OUTER PIPELINE REPLACE RETURNING SELECT \
+    SET THEN TRUE UNIQUE UPDATE VALUES WHEN WHERE";
+/// Words of other SQL dialects, which the node's parser recognizes in order to reject them.
+const SQL_RESERVED: &str = "ALL ALTER ANALYZE ANY ARRAY CLUSTER CROSS DEFAULT DISTRIBUTE EXCEPT EXCLUDE FETCH FULL \
+    INTERSECT INTERVAL LATERAL LOCALTIME LOCALTIMESTAMP MERGE MINUS NATURAL RIGHT SOME SORT TABLE TOP TRUNCATE UNION \
+    UNNEST USING VIEW WINDOW WITH";
+
+/// Whether a word, in any case, is a keyword of SQL or JQL.
+pub fn is_keyword(word: &str) -> bool {
+    SQL_KEYWORDS.split(' ').any(|keyword| keyword.eq_ignore_ascii_case(word))
+}
+
+/// Whether a name needs quotes in SQL although it has the form of an identifier.
+pub fn is_reserved(word: &str) -> bool {
+    is_keyword(word) || SQL_RESERVED.split(' ').any(|keyword| keyword.eq_ignore_ascii_case(word))
+}
+
+/// The operators or options of an object. `owner` is the key or the method whose value the object is.
+pub fn keys(role: Role, owner: &str) -> &'static str {
+    match (role, owner) {
+        (Role::Filter, _) => FILTERS,
+        (Role::Condition | Role::Element, _) => CONDITIONS,
+        (Role::Update, _) => UPDATES,
+        (Role::Modifiers, _) => MODIFIERS,
+        (Role::Stage, _) => STAGES,
+        (Role::Group, "$group") => "_id",
+        (Role::Accumulator, _) => ACCUMULATORS,
+        (_, "$unwind") => "path includeArrayIndex preserveNullAndEmptyArrays",
+        (Role::Expression, _) => EXPRESSIONS,
+        (_, "$lookup") => "from localField foreignField as let pipeline",
+        (_, "$sample") => "size",
+        (_, "$text") => "$search",
+        (_, "collation") => "locale strength",
+        (_, "updateOne" | "updateMany") => "upsert arrayFilters collation hint",
+        (_, "findOneAndUpdate" | "findOneAndReplace") => "upsert sort projection returnDocument",
+        (Role::Options, "insertMany" | "bulkWrite") => "ordered",
+        (Role::Options, "createIndex") => "name unique sparse hidden expireAfterSeconds partialFilterExpression",
+        (_, "createUser") => "user pwd roles",
+        _ => "",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_method_and_operator_of_the_reference_is_completed() {
+        let read = |name| std::fs::read_to_string(format!("{}/../docs/reference/{name}", env!("CARGO_MANIFEST_DIR")));
+        let pages = read("query-language.md").unwrap() + &read("sql.md").unwrap();
+        let tables: [(&str, &[&str]); _] = [
+            ("methods", &[COLLECTION_METHODS, DATABASE_METHODS, REPLICA_SET_METHODS]),
+            ("cursor methods", &[CURSOR_METHODS]),
+            ("filters", &[FILTERS, CONDITIONS]),
+            ("updates", &[UPDATES, MODIFIERS]),
+            ("stages", &[STAGES]),
+            ("accumulators", &[ACCUMULATORS]),
+            ("expressions", &[EXPRESSIONS]),
+            ("aggregates", &[SQL_FUNCTIONS]),
+            ("functions", &[SQL_FUNCTIONS, SQL_OPERANDS]),
+        ];
+        for (table, lists) in tables {
+            let (_, rest) = pages.split_once(&format!("<!-- generated: {table} -->")).unwrap();
+            let rows = rest.split_once("<!-- end -->").unwrap().0.lines();
+            for name in rows.filter_map(|row| row.strip_prefix("| `")?.split('`').next()) {
+                assert!(lists.join(" ").split(' ').any(|word| word == name), "add {name}");
+            }
+        }
+    }
+}
