@@ -122,7 +122,13 @@ impl CommandScan {
             // `connect //host` lacks its scheme.
             "//" => is_complete && (is_separate || command.name != "connect"),
             // Its options cannot begin with `#`.
-            "#" if matches!(command.name, "create db" | "watch") => is_complete,
+            "#" if matches!(
+                command.name,
+                "create db" | "watch" | "show users" | "change password" | "verify backup"
+            ) =>
+            {
+                is_complete
+            }
             "#" => is_complete && (is_separate || !command.takes_optional_arguments()),
             _ => is_complete && is_separate,
         }

@@ -211,7 +211,8 @@ fn starts_command(text: &str, is_final: bool) -> Result<bool, NeedsMoreInput> {
         [] => true,
         // A comment must not hide that the next word continues the query.
         [next, ..] if is_plain_comment(next) && !first.is_any(&TRANSACTION_WORDS) && is_mid_query(pieces)? => false,
-        [first, ..] if !command.takes_arguments() => syntax::starts_comment(first),
+        // `users` is a likely alias, and its only argument is a flag.
+        [first, ..] if !command.takes_arguments() || command.name == "show users" => syntax::starts_comment(first),
         [first, ..] if first.starts_with(['=', '<', '>', '!', '(', '+', '*', '%', '|', ',']) => false,
         ["-" | "/", ..] => command.name == "import",
         [first, second, ..] if PREDICATES.iter().any(|word| word.eq_ignore_ascii_case(first)) => {

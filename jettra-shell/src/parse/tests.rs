@@ -280,3 +280,10 @@ proptest! {
         prop_assert_eq!(read_in_pieces(&input), read(&input).statements);
     }
 }
+
+#[test]
+fn a_new_option_does_not_turn_a_comment_into_an_argument() {
+    for command in ["show users", "change password", "verify backup a.zip"] {
+        assert_eq!(read(&format!("{command} #note")).statements, read(command).statements);
+    }
+}
