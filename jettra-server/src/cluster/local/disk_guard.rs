@@ -16,6 +16,7 @@ use super::write_throttle::WriteThrottle;
 use crate::backup::space::Space;
 use crate::error::{Error, Result};
 use crate::raft::{Consensus, ServerState};
+use crate::state::{Op, Settings};
 use crate::storage::Backlog;
 use crate::sys::clock::now_ms;
 
@@ -59,13 +60,18 @@ impl DiskGuard {
     }
 
     /// Applies [`Self::check_space`] if this node leads. A follower forwards the command whatever its own disk holds.
-    pub fn check_leader_space(&self, consensus: &Consensus, brings_in: bool) -> Result<()> {
-        self.check_space(brings_in)
+    pub fn check_leader_space(&self, consensus: &Consensus, op: &Op) -> Result<()> {
+        // Unlocking the recovery window may be the only way to free space.
+        if matches!(op, Op::SetSettings(changes) if changes.contains_key(Settings::WINDOW_LOCKED)) {
+            return Ok(());
+        }
+
+        self.check_space(op.brings_in())
             .or_else(|e| if consensus.standing().0 == ServerState::Leader { Err(e) } else { Ok(()) })
     }
 
     /// Refuses a client's command while the disk is nearly full; `brings_in` says whether it brings something in
-    /// ([`Op::brings_in`](crate::state::Op::brings_in)).
+    /// ([`Op::brings_in`]).
     ///
     /// # Errors
     /// `storage_full`, with the place and the bytes.
@@ -79,6 +85,10 @@ impl DiskGuard {
             return Ok(());
         }
         let next = match brings_in {
+            _ if self.local.state().is_ok_and(|state| state.settings().is_window_locked()) => {
+                "the recovery window is locked, so deletes and drops free nothing yet: free disk space, or have an \
+                 administrator set the cluster setting recoveryWindowLocked to 0; reads still work"
+            }
             true => {
                 "drop a collection, delete documents (set tombstoneMs to 0, or their data is retained), free \
                  disk space, or lower DiskReserveBytes; reads and deletes still work"

@@ -154,10 +154,9 @@ impl Writer {
         // A command with a key is applied once, whatever happens to its answers: so it may be sent again.
         let repeatable = command.is_idempotent();
         let raw = &unstamped;
-        let brings_in = command.op.brings_in();
         let here = move |consensus: Arc<Consensus>, limit: Duration| async move {
             if !own {
-                self.disk.check_leader_space(&consensus, brings_in)?;
+                self.disk.check_leader_space(&consensus, &command.op)?;
             }
             let limit = self.throttle(raw.len(), limit).await;
             let permit = self.gate.admit(&consensus, &command.op, call.lease).await;
@@ -288,7 +287,7 @@ impl Writer {
         let (command, _) = decoded.map_err(|e| Error::bad_request(format!("invalid forwarded command: {e}")))?;
         if who.principal != NODE_PRINCIPAL {
             check_forwarded_permission(&self.local, consensus, who.by.as_ref(), limit).await?;
-            self.disk.check_leader_space(consensus, command.op.brings_in())?;
+            self.disk.check_leader_space(consensus, &command.op)?;
         }
         // The sender may run a version that does not check.
         if consensus.state().needs_preflight(&command.op) {

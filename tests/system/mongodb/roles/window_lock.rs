@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{as_eva, create_user, roles};
-use crate::common::Node;
+use crate::common::{LIMIT, Node, eventually};
 
 const RETENTION: &str = "PUT /api/history/retention?db=shop&col=orders";
 const OUT: &str = r#"[{"$out":"orders"}]"#;
@@ -55,4 +55,33 @@ async fn the_lock_spares_administrators_and_ends_with_its_setting() {
 
     node.put("/api/cluster/settings", json!({ "recoveryWindowLocked": 0 })).await.ok();
     as_eva(&node, "POST /api/aggregate?db=shop&col=orders", OUT).await.ok();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_full_disk_names_the_lock_and_shortens_the_window_once_it_is_lifted() {
+    let (mut node, rev) = locked_shop().await;
+    for digit in ["1", "2"] {
+        node.post("/api/doc?db=shop&col=orders", json!({ "_id": "x", "text": digit.repeat(200_000) })).await.ok();
+    }
+    node.configure("DiskReserveBytes", 1_u64 << 50);
+    node.restart().await;
+
+    eventually(LIMIT, "the error of a write names the lock", async || {
+        let response = node.try_post("/api/doc?db=shop&col=orders", "{}").await?;
+        if response.status == 507 && response.body.contains("recoveryWindowLocked") {
+            Ok(())
+        } else {
+            Err(response.shown())
+        }
+    })
+    .await;
+    let oldest = async || node.get("/api/history").await.ok()["window"]["oldestRestorableRev"].as_u64().unwrap();
+    assert!(oldest().await <= rev);
+
+    node.put("/api/cluster/settings", json!({ "recoveryWindowLocked": 0 })).await.ok();
+    eventually(LIMIT, "the window is shortened", async || match oldest().await {
+        oldest if oldest > rev => Ok(()),
+        oldest => Err(format!("it starts at {oldest}")),
+    })
+    .await;
 }
