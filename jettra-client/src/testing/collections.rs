@@ -1,4 +1,6 @@
-//! Collection options, tailing and undo. Options are listed but not enforced.
+//! Collection options, descriptions, tailing and undo. Options are listed but not enforced.
+
+use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
@@ -18,6 +20,51 @@ pub(super) fn list(store: &Store, call: &Call) -> Reply {
         json!({"name": name, "type": kind, "options": options})
     };
     Reply::json(&store.collections(call.param("db")).into_iter().map(describe).collect())
+}
+
+/// `GET /api/describe`, with the top-level fields of all documents and their JSON types.
+pub(super) fn describe(store: &Store, call: &Call) -> Reply {
+    let (db, col, _) = call.place();
+    let Some(options) = store.options(db, col) else { return Reply::not_found("collection") };
+
+    let mut fields = BTreeMap::<String, BTreeMap<&str, u64>>::new();
+    for json in store.documents(db, col) {
+        for (name, value) in serde_json::from_str::<BTreeMap<String, Value>>(json).unwrap_or_default() {
+            *fields.entry(name).or_default().entry(type_name(&value)).or_default() += 1;
+        }
+    }
+
+    let field = |(name, types): (String, BTreeMap<&str, u64>)| {
+        let count: u64 = types.values().sum();
+        let types: Value = types.iter().map(|(name, count)| json!({"type": name, "count": count})).collect();
+        json!({"path": name, "name": name, "depth": 0, "count": count, "types": types})
+    };
+    let documents = store.documents(db, col).count();
+    let bytes: usize = store.documents(db, col).map(str::len).sum();
+    let indexes = store.indexes.iter().filter(|((in_db, in_col, _), _)| in_db == db && in_col == col);
+    Reply::json(&json!({
+        "name": col,
+        "type": "collection",
+        "model": if store.bson.contains(db) { "bson" } else { "json" },
+        "size": {"documents": documents, "dataBytes": bytes, "indexBytes": 0, "historyBytes": 0},
+        "sampled": documents,
+        "complete": true,
+        "fields": fields.into_iter().map(field).collect::<Value>(),
+        "fieldsTruncated": false,
+        "indexes": indexes.map(|(_, index)| index).collect::<Vec<_>>(),
+        "validator": options.get("validator"),
+    }))
+}
+
+fn type_name(value: &Value) -> &'static str {
+    match value {
+        Value::Null => "null",
+        Value::Bool(_) => "bool",
+        Value::Number(_) => "number",
+        Value::String(_) => "string",
+        Value::Array(_) => "array",
+        Value::Object(_) => "object",
+    }
 }
 
 /// `POST` and `PATCH /api/cols/options`.

@@ -56,6 +56,7 @@ fn read(store: &Store, place: usize, call: &Call) -> Reply {
         "/api/watch" => watch(store, call).unwrap_or_else(|error| error),
         "/api/dbs/options" => collections::database_options(store, call),
         "/api/cols/options" => collections::list(store, call),
+        "/api/describe" => collections::describe(store, call),
         "/api/tail" => collections::tail(store, call).unwrap_or_else(|error| error),
         "/api/versions" => {
             let names: Vec<String> = store.history(db, col, id).iter().map(|(rev, _)| version_name(*rev)).collect();

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::ops::Deref;
 
-use super::extended::{Typed, wrapper_kind};
+use super::extended::{BsonType, Typed, wrapper_kind};
 use super::json::{Fields, unquote};
 use super::model::ValueModel;
 use super::number;
@@ -84,6 +84,19 @@ impl<'a> Value<'a> {
     #[inline]
     pub(crate) fn wrapped_kind(self) -> Option<Kind> {
         if self.model.is_bson() && self.bytes.get(2) == Some(&b'$') { wrapper_kind(self.bytes) } else { None }
+    }
+
+    /// The name of the type, as `$type` returns it.
+    pub fn type_name(self) -> &'static str {
+        match self.kind() {
+            _ if self.model.is_bson() => BsonType::name_of(self),
+            Kind::Null => "null",
+            Kind::Number => "number",
+            Kind::String => "string",
+            Kind::Object => "object",
+            Kind::Array => "array",
+            _ => "bool",
+        }
     }
 
     /// Whether the value is null.

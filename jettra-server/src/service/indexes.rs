@@ -4,13 +4,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
 
 use super::access;
 use super::context::{Context, Namespace};
 use super::shared::Service;
 pub use super::ttl_report::ExpiryReport;
 use crate::cluster::Call;
-use crate::document::index_pattern::KeyPattern;
+use crate::document::index_pattern::{KeyPattern, KeyType};
 use crate::document::names::shown;
 use crate::document::{Collation, CollectionName, DatabaseName, IndexDefinition, ValueModel, date_literal};
 use crate::error::{Error, Result};
@@ -38,6 +39,54 @@ pub async fn list(service: &Service, context: &Context, (db, col): &Namespace) -
     let mut indexes = state.indexes(db, col);
     indexes.retain(|(index, _)| !index.definition.is_built_in());
     Ok(IndexList { indexes, documents: state.count(db, col), index })
+}
+
+/// Describes an index. The fields that JettraDBVM's clients read come first.
+pub fn describe(index: &Index, entries: u64, documents: u64) -> Value {
+    let definition = &index.definition;
+    let mut description = json!({
+        "field": definition.field(),
+        "unique": definition.unique,
+        "sequential": definition.sequential,
+        "name": definition.name,
+    });
+    let mut set = |name: &str, value: Value| description[name] = value;
+    let (state, progress, error) = match &index.state {
+        IndexState::Ready => ("ready", None, None),
+        IndexState::Building { looked_at, .. } => ("building", Some(*looked_at as f64 / documents.max(1) as f64), None),
+        IndexState::Failed { why, .. } => ("failed", None, Some(why.clone())),
+    };
+    set("state", state.into());
+    // Released clients read a direction for each key, so the types are listed separately.
+    let pattern = definition.declared_pattern().0;
+    let keys = pattern.iter().map(|key| json!([key.path, if key.kind == KeyType::Descending { -1 } else { 1 }]));
+    set("keys", keys.collect());
+    set("entries", entries.into());
+    if let Some(progress) = progress {
+        set("progress", ((progress.min(1.0) * 1_000.0).round() / 1_000.0).into());
+    }
+    if let Some(error) = error {
+        set("error", error.into());
+    }
+    if definition.sparse {
+        set("sparse", true.into());
+    }
+    if let Some(filter) = &definition.filter {
+        set("filter", serde_json::from_slice(&filter.to_json()).unwrap_or_else(|_| Value::Object(Map::new())));
+    }
+    if let Some(seconds) = definition.expire_after {
+        set("expireAfterSeconds", seconds.into());
+    }
+    let types = pattern.iter().filter(|key| !key.kind.is_direction());
+    let types: Map<_, _> = types.map(|key| (key.path.clone(), key.kind.name().into())).collect();
+    let options = definition.extended_options().into_iter();
+    let options = options.map(|(name, json)| (name.to_owned(), serde_json::from_slice(&json).unwrap_or_default()));
+    for (name, members) in [("types", types), ("options", options.collect())] {
+        if !members.is_empty() {
+            set(name, members.into());
+        }
+    }
+    description
 }
 
 /// The state of an index when the request to create it returns.

@@ -9,12 +9,14 @@
 //! - [`contention`]: the leases that updates and transactions take after a conflict
 //! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
+//! - [`describe`], [`integrity`]: the fields of a collection, and a scrub of it on request
 //! - [`options`], [`tail`], `output`: collection options, following a capped collection, and `$out` and `$merge`
 //! - [`import`], [`export`], [`backups`], [`restore`], [`undo`]: bulk data, written through `bulk_load`
 //! - `job`: the steps of a write that takes many commands; `update_parts`, `update_slices`: such an update
 //! - [`watch`], [`changes`]: the change feed, pushed and polled
 //! - [`users`], [`admin`], [`backup_schedule`], [`health`]: administration
 //! - [`activity`]: running operations, slow queries and index usage
+//! - [`sessions`]: identifies and selects the sessions of drivers
 //! - [`history`]: the size, retention and erasure of history
 //! - [`relay`]: operations of a transaction that another node owns
 //! - [`stream`], [`parsing`], [`response_budget`], [`quotas`], `query_pool`, `snapshots`: the resources that requests share
@@ -32,6 +34,7 @@ pub mod contention;
 mod context;
 pub mod cursors;
 pub mod database_options;
+pub mod describe;
 pub mod documents;
 pub mod execute;
 pub mod export;
@@ -39,6 +42,7 @@ pub mod health;
 pub mod history;
 pub mod import;
 pub mod indexes;
+pub mod integrity;
 mod job;
 pub mod limit_table;
 pub mod metric_table;
@@ -55,6 +59,7 @@ pub mod relay;
 pub mod response_budget;
 pub mod restore;
 mod rules;
+pub mod sessions;
 mod shared;
 mod snapshots;
 pub mod statements;

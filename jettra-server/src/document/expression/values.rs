@@ -5,7 +5,6 @@ use std::borrow::Cow;
 use super::arguments::{Arguments, Operator, Yields, integer, list, named, null, owned, text, truth};
 use super::{Evaluated, date_text, dates, is_true, numeric_text};
 use crate::document::decimal::{Decimal, Rounding};
-use crate::document::extended::BsonType;
 use crate::document::model::caused_by;
 use crate::document::number::{self as numbers, Number};
 use crate::document::numeric::Numeric;
@@ -21,7 +20,7 @@ pub(super) static OPERATORS: &[Operator] = &[
         1,
         1,
         "`missing`, `null`, `number`, `string`, `object`, `array` or `bool`; in a `bson` database, the name of the BSON type",
-        |args| text(args.value(0)?.as_deref().map_or("missing", |value| type_name(args.model().value(value)))),
+        |args| text(args.value(0)?.as_deref().map_or("missing", |value| args.model().value(value).type_name())),
     ),
     list("$isNumber", 1, 1, "Whether the value is a number", |args| is_of_kind(args, Kind::Number)),
     list("$isArray", 1, 1, "Whether the value is an array", |args| is_of_kind(args, Kind::Array)),
@@ -146,18 +145,6 @@ fn to_object_id<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Eva
         return Err(args.wrong("strings of 24 hex digits", Some(&value)));
     }
     text(&id.to_ascii_lowercase())
-}
-
-fn type_name(value: Value<'_>) -> &'static str {
-    match value.kind() {
-        _ if value.model().is_bson() => BsonType::name_of(value),
-        Kind::Null => "null",
-        Kind::Number => "number",
-        Kind::String => "string",
-        Kind::Object => "object",
-        Kind::Array => "array",
-        _ => "bool",
-    }
 }
 
 fn to_string<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Evaluated<'a>> {

@@ -1,4 +1,4 @@
-//! The options of collections, and the tail of a capped collection.
+//! The options and descriptions of collections, and the tail of a capped collection.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -14,13 +14,14 @@ use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{CHANGE_SCHEMA, READ};
-use crate::service::options;
+use crate::service::{describe, options};
 use crate::service::tail::{self, TailPosition};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/cols/options", Access::Role(READ), Read, ["db"], list),
     route!(POST "/api/cols/options", Access::Role(CHANGE_SCHEMA), Write, ["db", "col"], create, BodyKind::Data),
     route!(PATCH "/api/cols/options", Access::Role(CHANGE_SCHEMA), Write, ["db", "col"], alter, BodyKind::Data),
+    route!(GET "/api/describe", Access::Role(READ), Read, ["db", "col", "sample?"], describe),
     route!(GET "/api/tail", Access::Role(READ), Read, ["db", "col", "filter?", "limit?", "after?", "wait_ms?"], tail),
 ];
 
@@ -42,6 +43,12 @@ async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
 async fn alter(app: &Arc<App>, request: &Request) -> Result<Response> {
     let altered = options::alter(&app.service, &request.context, request.query.namespace()?, &request.body).await?;
     Ok(Response::status_only("altered")?.index(altered.index))
+}
+
+async fn describe(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let size = request.query.parsed("sample", "a number of documents")?;
+    let result = describe::describe(&app.service, &request.context, request.query.namespace()?, size).await?;
+    Response::query(result, |description| Response::json(&description))
 }
 
 #[derive(Serialize)]

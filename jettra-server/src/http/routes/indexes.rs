@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use serde_json::value::RawValue;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 
-use crate::document::index_pattern::KeyType;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::http::app::App;
@@ -17,7 +16,7 @@ use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{CHANGE_SCHEMA, READ};
 use crate::service::indexes::{self, IndexCreation, IndexList};
-use crate::state::{Index, IndexBy, IndexState};
+use crate::state::IndexBy;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/index", Access::Role(READ), Read, ["db", "col"], list),
@@ -28,56 +27,8 @@ pub(super) const ROUTES: &[Route] = &[
 async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
     let IndexList { indexes, documents, index } =
         indexes::list(&app.service, &request.context, &request.query.namespace()?).await?;
-    let described: Vec<Value> = indexes.iter().map(|(index, entries)| describe(index, *entries, documents)).collect();
+    let described: Vec<Value> = indexes.iter().map(|(index, entries)| indexes::describe(index, *entries, documents)).collect();
     Ok(Response::json(&described)?.index(index))
-}
-
-/// Describes an index. The fields that JettraDBVM's clients read come first.
-fn describe(index: &Index, entries: u64, documents: u64) -> Value {
-    let definition = &index.definition;
-    let mut description = json!({
-        "field": definition.field(),
-        "unique": definition.unique,
-        "sequential": definition.sequential,
-        "name": definition.name,
-    });
-    let mut set = |name: &str, value: Value| description[name] = value;
-    let (state, progress, error) = match &index.state {
-        IndexState::Ready => ("ready", None, None),
-        IndexState::Building { looked_at, .. } => ("building", Some(*looked_at as f64 / documents.max(1) as f64), None),
-        IndexState::Failed { why, .. } => ("failed", None, Some(why.clone())),
-    };
-    set("state", state.into());
-    // Released clients read a direction for each key, so the types are listed separately.
-    let pattern = definition.declared_pattern().0;
-    let keys = pattern.iter().map(|key| json!([key.path, if key.kind == KeyType::Descending { -1 } else { 1 }]));
-    set("keys", keys.collect());
-    set("entries", entries.into());
-    if let Some(progress) = progress {
-        set("progress", ((progress.min(1.0) * 1_000.0).round() / 1_000.0).into());
-    }
-    if let Some(error) = error {
-        set("error", error.into());
-    }
-    if definition.sparse {
-        set("sparse", true.into());
-    }
-    if let Some(filter) = &definition.filter {
-        set("filter", serde_json::from_slice(&filter.to_json()).unwrap_or_else(|_| Value::Object(Map::new())));
-    }
-    if let Some(seconds) = definition.expire_after {
-        set("expireAfterSeconds", seconds.into());
-    }
-    let types = pattern.iter().filter(|key| !key.kind.is_direction());
-    let types: Map<_, _> = types.map(|key| (key.path.clone(), key.kind.name().into())).collect();
-    let options = definition.extended_options().into_iter();
-    let options = options.map(|(name, json)| (name.to_owned(), serde_json::from_slice(&json).unwrap_or_default()));
-    for (name, members) in [("types", types), ("options", options.collect())] {
-        if !members.is_empty() {
-            set(name, members.into());
-        }
-    }
-    description
 }
 
 #[derive(Deserialize)]

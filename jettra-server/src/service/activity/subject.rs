@@ -25,6 +25,8 @@ pub enum Subject {
     Modify(CollectionName, Arc<dyn AsRef<Modification> + Send + Sync>),
     /// A further batch of the described query.
     GetMore(Arc<Description>),
+    /// An operation of the named kind on a whole collection.
+    Collection(&'static str, CollectionName),
     /// An operation of the named kind that has no query.
     Other(&'static str),
 }
@@ -83,6 +85,7 @@ impl Subject {
                 of_scan(if change.is_some() { "update" } else { "delete" }, &scan, shape)
             }
             Subject::GetMore(query) => Description { kind: "getMore", ..Description::clone(query) },
+            Subject::Collection(kind, name) => Description::new(kind, name.as_str(), String::new(), None),
             Subject::Other(kind) => Description::new(kind, "", String::new(), None),
         }
     }

@@ -1,6 +1,6 @@
 //! Databases, collections, indexes and rules.
 
-use jettra_client::wire::{CollectionInfo, DatabaseDetails, IndexDetails, IndexReport, RulesChecked, StatusAnswer};
+use jettra_client::wire::{CollectionDescription, CollectionInfo, DatabaseDetails, IndexDetails, IndexReport, RulesChecked, StatusAnswer};
 use serde_json::json;
 
 use crate::http::openapi::generate::operation::{Operation, operation};
@@ -62,6 +62,20 @@ pub fn operations() -> Vec<Operation> {
             .parameter(name("col", "log", "The collection."))
             .body::<Document>(json!({"cappedMax": 100}))
             .returns::<StatusAnswer>(json!({"status": "altered"}))
+            .statuses(&[404]),
+        operation("GET /api/describe", "describeCollection", "Describe the fields, indexes and size of a collection")
+            .describe("The fields come from a sample of the documents, or of the first rows of a view.")
+            .parameter(integer("sample", 100, "The size of the sample, from 1 to 10,000. The default is 1,000."))
+            .returns::<CollectionDescription>(json!({
+                "name": "users", "type": "collection", "model": "json",
+                "size": {"documents": 3, "dataBytes": 45, "indexBytes": 0, "historyBytes": 0},
+                "sampled": 3, "complete": true,
+                "fields": [
+                    {"path": "_id", "name": "_id", "depth": 0, "count": 3, "types": [{"type": "string", "count": 3}]},
+                ],
+                "fieldsTruncated": false, "indexes": [],
+            }))
+            .headers(&["X-Jettra-Rev"])
             .statuses(&[404]),
         operation("GET /api/tail", "tailCollection", "Read the next inserts of a capped collection")
             .describe("Fails with `compacted` if documents after the position were evicted.")
