@@ -190,10 +190,25 @@ impl ImportOptions {
         Self::json().set("format", "ndjson")
     }
 
+    /// Imports each feature of a GeoJSON `FeatureCollection`. Any other GeoJSON object becomes one document.
+    pub fn geojson() -> Self {
+        Self::json().set("format", "geojson")
+    }
+
     /// Imports one document per row of a CSV file.
     pub fn csv(layout: CsvOptions) -> Self {
         let options = Self { parameters: layout.parameters }.set("format", "csv");
         if layout.types.is_empty() { options } else { options.set("types", &layout.types.join(",")) }
+    }
+
+    /// Imports the elements of the array at a dotted path, such as `data.items`, instead of the JSON object around it.
+    pub fn records(self, path: &str) -> Self {
+        self.set("records", path)
+    }
+
+    /// Generates the `_id` of a document that has none, instead of taking it from the field `id`.
+    pub fn generate_ids(self) -> Self {
+        self.set("key", "none")
     }
 
     /// Sets what happens to a document whose `_id` exists.

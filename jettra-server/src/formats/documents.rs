@@ -22,6 +22,9 @@ pub struct Detected {
     encoding: String,
     #[serde(flatten)]
     table: Option<TableSummary>,
+    /// Whether the documents come from a selected array, and keep their own ids.
+    #[serde(skip)]
+    pub has_keyed_records: bool,
 }
 
 impl Detected {
@@ -53,7 +56,7 @@ impl<'r> Documents<'r> {
         let is_empty = text.is_complete() && text.prefix().trim_ascii().is_empty();
         let reader = match options.format {
             Format::Csv => Reader::Table(Box::new(TableReader::open(text, options, limits, model)?)),
-            format => Reader::Json(Box::new(JsonReader::new(text, format, limits, model))),
+            _ => Reader::Json(Box::new(JsonReader::new(text, options, limits, model))),
         };
         Ok(Documents { reader, has_ended: false, is_empty })
     }
@@ -67,10 +70,12 @@ impl<'r> Documents<'r> {
         let mut warnings: Vec<String> = text.warning().into_iter().collect();
         match &self.reader {
             _ if self.is_empty => warnings.push("the file is empty".to_owned()),
-            Reader::Json(reader) => warnings.extend(reader.converter.warning()),
+            Reader::Json(reader) => warnings.extend(reader.warnings()),
             Reader::Table(reader) => warnings.extend(reader.warnings()),
         }
-        (Detected { format: format.names().0, encoding: text.encoding_name(), table }, warnings)
+
+        let has_keyed_records = matches!(&self.reader, Reader::Json(reader) if reader.has_keyed_records());
+        (Detected { format: format.names().0, encoding: text.encoding_name(), table, has_keyed_records }, warnings)
     }
 }
 

@@ -6,11 +6,16 @@ use std::io::BufRead as _;
 use super::convert::{Converter, may_need_conversion};
 use super::encoding::Text;
 use super::entry::{Entry, Limits, invalid_at};
+use super::options::{ImportOptions, Key};
+use super::wrapper::{self, Selection};
 use super::{Format, extended};
 use crate::document::json::compact;
 use crate::document::names::shown;
 use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
+
+/// The array of a GeoJSON `FeatureCollection` (RFC 7946, section 3.3).
+const FEATURES: &str = "features";
 
 /// Reads JSON values: the elements of an array, a sequence of values, or one value per line.
 pub(super) struct JsonReader<'r> {
@@ -24,14 +29,23 @@ pub(super) struct JsonReader<'r> {
     /// Whether a comma must precede the next element of the array.
     is_due: bool,
     by_line: bool,
+    /// The array that contains the documents, if objects wrap them.
+    selection: Option<Selection>,
+    is_first: bool,
+    /// The remedy if the only document so far seems to wrap the real ones.
+    wrapper_advice: Option<String>,
+    needs_fresh_ids: bool,
     pub converter: Converter,
 }
 
 impl<'r> JsonReader<'r> {
-    pub fn new(text: Text<'r>, format: Format, limits: Limits<'r>, model: ValueModel) -> Self {
+    pub fn new(text: Text<'r>, options: &ImportOptions, limits: Limits<'r>, model: ValueModel) -> Self {
         let prefix = text.prefix();
         let line_end = if !prefix.contains(&b'\n') && prefix.contains(&b'\r') { b'\r' } else { b'\n' };
-        let by_line = format == Format::Lines && !is_array_of_objects(prefix) && !is_indented(prefix);
+
+        let has_features = options.is_geojson && wrapper::has_array(prefix, FEATURES);
+        let selection = options.records.as_deref().or(has_features.then_some(FEATURES)).map(Selection::new);
+        let by_line = options.format == Format::Lines && selection.is_none() && !is_array_of_objects(prefix) && !is_indented(prefix);
         JsonReader {
             text,
             limits,
@@ -40,6 +54,7 @@ impl<'r> JsonReader<'r> {
             is_array: None,
             is_due: false,
             by_line,
+selection, is_first: true, wrapper_advice: None, needs_fresh_ids: options.key == Some(Key::Generated),
             converter: Converter::new(model),
         }
     }
@@ -51,19 +66,50 @@ impl<'r> JsonReader<'r> {
 
     pub fn next_entry(&mut self) -> Result<Option<Entry>> {
         let entry = if self.by_line { self.next_line()? } else { self.next_value()? };
-        Ok(entry.map(|entry| self.converter.convert(entry)))
+        let Some(entry) = entry else { return Ok(None) };
+
+        let mut entry = self.converter.convert(entry);
+        entry.needs_fresh_id = self.needs_fresh_ids;
+        self.wrapper_advice = entry.json.as_ref().ok().and_then(|json| self.advice_for(json));
+        self.is_first = false;
+        Ok(Some(entry))
     }
 
-    fn check_length(&self, line: u64, bytes: usize) -> Result<()> {
-        let max = self.limits.max_document_bytes;
-        if bytes > max {
-            return Err(Error::too_large(format!("the document in line {line} has more than {max} bytes")));
+    pub fn warnings(&self) -> impl Iterator<Item = String> {
+        let wrapper = self.wrapper_advice.as_ref().map(|advice| format!("the file was read as one document; {advice}"));
+        wrapper.into_iter().chain(self.converter.warning())
+    }
+
+    /// Whether the documents come from a selected array, and keep their own ids.
+    pub fn has_keyed_records(&self) -> bool {
+        self.selection.is_some() && !self.needs_fresh_ids
+    }
+
+    /// The remedy if `json` begins the file and wraps an array of records.
+    fn advice_for(&self, json: &[u8]) -> Option<String> {
+        if !self.is_first || self.is_array == Some(true) {
+            return None;
         }
-        self.limits.charge(bytes)
+
+        let path = wrapper::likely_records(json).filter(|path| !path.is_empty() && !path.contains(char::is_control))?;
+        Some(format!("to import each element of its array {} as a document, set records={path}", shown(&path)))
+    }
+
+    fn check_length(&self, line: u64, json: &[u8]) -> Result<()> {
+        let max = self.limits.max_document_bytes;
+        if json.len() > max {
+            let advice = self.advice_for(json).map(|advice| format!("; {advice}")).unwrap_or_default();
+            return Err(Error::too_large(format!("the document in line {line} has more than {max} bytes{advice}")));
+        }
+        self.limits.charge(json.len())
     }
 
     fn next_value(&mut self) -> Result<Option<Entry>> {
         loop {
+            if self.is_array != Some(true) {
+                self.skip_to_records()?;
+            }
+
             let Some(first) = self.peek()? else {
                 if self.is_array == Some(true) {
                     return Err(invalid_at(self.line, format!("line {}: the array is not closed", self.line)));
@@ -100,6 +146,28 @@ impl<'r> JsonReader<'r> {
                 }
             }
         }
+    }
+
+    /// If an array is selected, skips to its next occurrence or to the end of the file.
+    fn skip_to_records(&mut self) -> Result<()> {
+        while let Some(selection) = &mut self.selection {
+            let line = self.line;
+            let invalid = |problem: &str| invalid_at(line, format!("line {line}: {problem}"));
+            match self.text.fill()?.first().copied() {
+                None if selection.is_in_object() => return Err(invalid("the object around the records is not closed")),
+                None => break,
+                Some(b'/') if !selection.is_in_string() => self.skip_comment()?,
+                Some(byte) => {
+                    let is_found = selection.feed(byte).map_err(|problem| invalid(&problem))?;
+                    self.skip(byte);
+                    if is_found {
+                        self.is_array = Some(true);
+                        break;
+                    }
+                }
+            }
+        }
+        Ok(())
     }
 
     fn peek(&mut self) -> Result<Option<u8>> {
@@ -182,7 +250,7 @@ impl<'r> JsonReader<'r> {
             self.line += text.iter().filter(|byte| **byte == self.line_end).count() as u64;
             json.extend_from_slice(text);
             self.text.consume(taken);
-            self.check_length(line, json.len())?;
+            self.check_length(line, &json)?;
             if end == Some(0) && json.is_empty() {
                 let wrong = self.peek()?.map_or(' ', char::from);
                 let message = format!("line {line}: unexpected {}", shown(&wrong.to_string()));
@@ -201,7 +269,7 @@ impl<'r> JsonReader<'r> {
             let read = self.text.fill()?.read_until(self.line_end, &mut json).unwrap_or(0);
             self.text.consume(read);
             let (line, has_ended) = (self.line, json.last() == Some(&self.line_end));
-            self.check_length(line, json.len() - usize::from(has_ended))?;
+            self.check_length(line, &json[..json.len() - usize::from(has_ended)])?;
             if read > 0 && !has_ended {
                 continue;
             }

@@ -4,7 +4,7 @@
 //! - `entry`: the entries that readers yield, and their memory limits
 //! - `options`: the settings that override detection
 //! - `encoding`: detects the character encoding and converts to UTF-8
-//! - `json`: splits JSON and NDJSON into documents
+//! - `json`: splits JSON and NDJSON into documents; `wrapper`: finds them in an enclosing object
 //! - `convert`: adapts those documents to the value model, and locates syntax errors
 //! - `table`: CSV
 //! - `extended`: MongoDB's Extended JSON; `mongo_json`: its older version, and shell text
@@ -22,6 +22,7 @@ pub mod options;
 pub mod table;
 #[cfg(test)]
 mod tests;
+mod wrapper;
 
 use crate::document::names::shown;
 use crate::error::{Error, Result};

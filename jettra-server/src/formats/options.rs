@@ -8,7 +8,7 @@ use crate::document::ValueModel;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 
-/// The parameters that apply only to CSV.
+/// The parameters that apply only to CSV, except for `key=none`.
 const CSV_ONLY: [&str; 11] =
     ["types", "delimiter", "decimal", "header", "key", "nest", "arrays", "trim", "typed", "raw", "detect"];
 /// The defaults with `detect=false`, which reads a file as release 0.1.0 did.
@@ -42,6 +42,10 @@ pub(super) enum Key {
 #[derive(Debug, Clone)]
 pub struct ImportOptions {
     pub(super) format: Format,
+    /// Whether the features are the documents, if the file is a `FeatureCollection`.
+    pub(super) is_geojson: bool,
+    /// The dotted path of the array that contains the documents.
+    pub(super) records: Option<String>,
     pub(super) encoding: Option<&'static Encoding>,
     pub(super) delimiter: Option<u8>,
     pub(super) decimal: Option<Decimal>,
@@ -68,11 +72,19 @@ impl ImportOptions {
     /// # Errors
     /// `bad_request`, naming the parameter and its valid values.
     pub fn parse<'p>(parameter: impl Fn(&str) -> Option<&'p str>, model: ValueModel) -> Result<Self> {
-        let format = Format::parse(parameter("format").unwrap_or("json"))?;
+        let format = parameter("format").unwrap_or("json");
+        let is_geojson = format.eq_ignore_ascii_case("geojson");
+        let format = if is_geojson { Format::Json } else { Format::parse(format)? };
+
         let given = |name: &str| parameter(name).filter(|value| !value.is_empty());
-        if let Some(name) = CSV_ONLY.iter().find(|name| format != Format::Csv && given(name).is_some()) {
+        let needs_csv = |name: &str| given(name).is_some_and(|value| name != "key" || value != "none");
+        if let Some(name) = CSV_ONLY.iter().find(|name| format != Format::Csv && needs_csv(name)) {
             return Err(Error::bad_request(format!("{name}: this parameter applies only to format=csv")));
         }
+        if format == Format::Csv && given("records").is_some() {
+            return Err(Error::bad_request("records: this parameter does not apply to format=csv"));
+        }
+
         let detect =
             parsed("detect", given("detect"), "true or false", |value| value.parse::<bool>().ok())?.unwrap_or(true);
         let defaults: &[(&str, &'p str)] = if detect { &[] } else { &WITHOUT_DETECTION };
@@ -84,6 +96,7 @@ impl ImportOptions {
 
         Ok(ImportOptions {
             format,
+is_geojson, records: given("records").map(str::to_owned),
             encoding: parsed("encoding", given("encoding"), "an encoding such as utf-8 or windows-1252", |label| {
                 Encoding::for_label_no_replacement(label.as_bytes())
             })?,

@@ -96,6 +96,13 @@ fn id_warnings(report: &Report, detected: &Detected) -> Vec<String> {
             report.replaced
         ));
     }
+    if report.replaced > 0 && detected.has_keyed_records {
+        warnings.push(format!(
+            "{} of the records had an id that was already in use; key=none makes every record without an _id a new \
+             document",
+            report.replaced
+        ));
+    }
     if report.trial.is_some() && report.count > MAX_DRY_RUN_IDS as u64 {
         warnings.push(format!("a dry run recognizes repeats only of the first {MAX_DRY_RUN_IDS} ids in the file"));
     }

@@ -14,14 +14,15 @@ use crate::text::{self, counted};
 
 /// Other extensions of files that are imported as CSV. The node explains how to convert a workbook.
 const TABLE_EXTENSIONS: [&str; 7] = [".tsv", ".tsv.gz", ".tsv.zst", ".tab", ".xlsx", ".xls", ".ods"];
+const GEOJSON_EXTENSIONS: [&str; 3] = [".geojson", ".geojson.gz", ".geojson.zst"];
 
 /// Writes the documents of a file.
 pub const COMMAND: Command = Command {
     name: "import",
     aliases: &[],
-    usage: "import <file> <col> [format=json|ndjson|csv] [mode=upsert|insert|merge] [on_error=stop|skip] [dry_run=true] \
-            [encoding=…] [delimiter=…] [decimal=point|comma] [header=<line>|none] [types=a:number,…] [key=<column>|none] \
-            [arrays=true|false], or import --from-url <url> [db]",
+    usage: "import <file> <col> [format=json|ndjson|csv|geojson] [mode=upsert|insert|merge] [on_error=stop|skip] \
+            [dry_run=true] [encoding=…] [delimiter=…] [decimal=point|comma] [header=<line>|none] [types=a:number,…] \
+            [key=<column>|none] [arrays=true|false] [records=<path>], or import --from-url <url> [db]",
     help: "import a local file into a collection (the extension gives the format, and other options are detected; \
            dry_run=true shows a preview), or copy the databases of another JettraDB or JettraDBVM server",
     arguments: &[Argument::File, Argument::Collection],
@@ -42,9 +43,11 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         ));
     }
     let mut parameters = named(more, COMMAND.usage)?;
-    let is_table = TABLE_EXTENSIONS.iter().any(|extension| path.to_ascii_lowercase().ends_with(extension));
-    if is_table && !parameters.iter().any(|(name, _)| *name == "format") {
-        parameters.push(("format", "csv"));
+    for (format, extensions) in [("csv", &TABLE_EXTENSIONS[..]), ("geojson", &GEOJSON_EXTENSIONS[..])] {
+        let has_extension = extensions.iter().any(|extension| path.to_ascii_lowercase().ends_with(extension));
+        if has_extension && !parameters.iter().any(|(name, _)| *name == "format") {
+            parameters.push(("format", format));
+        }
     }
     let parameters = with_endings(parameters, path)?;
     let length = std::fs::metadata(path).map_err(|error| file_error(path, &error))?.len();

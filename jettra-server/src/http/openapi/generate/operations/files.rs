@@ -55,6 +55,7 @@ pub fn transfers() -> Vec<Operation> {
             ))
             .parameter(text("key", "_id", "CSV: the column that provides the `_id`, or `none` for generated ids."))
             .parameter(flag("nest", true, "CSV: whether dots in column names create nested fields."))
+            .parameter(text("records", "data.items", "JSON: the path of the array that contains the documents."))
             .parameter(flag("arrays", true, "CSV: whether columns such as `tags.0` and `tags.1` form an array."))
             .parameter(flag("trim", false, "CSV: whether spaces around cells are removed."))
             .parameter(flag("typed", false, "CSV: whether the header declares column types, as in a typed export."))
