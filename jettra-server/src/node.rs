@@ -112,6 +112,8 @@ pub(crate) async fn run_until(
         cluster.keep("the probe server", futures_util::FutureExt::map(probes, drop));
     }
     let slots = ConnectionSlots::new(config.max_connections, config.max_connections_per_address);
+    let counted = slots.clone();
+    cluster.samples.traffic.count_connections_with(move || counted.clients());
     let acceptor = |listener| Acceptor::new(listener, slots.clone(), config.send_timeout);
     let http = http::serve(app, acceptor(listener), stop_serving.clone().cancelled_owned(), limits::REQUESTS_FINISH);
     let mongo = mongo_listener

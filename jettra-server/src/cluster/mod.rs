@@ -41,6 +41,7 @@ pub use self::routing::messages::Forward;
 pub use self::status::events::EventQuery;
 pub use self::status::samples::Samples;
 pub use self::status::schedule_changes;
+pub use self::status::traffic::NodeTraffic;
 pub use self::tasks::digests::DigestRequest;
 
 use std::sync::Arc;

@@ -55,6 +55,11 @@ impl ConnectionSlots {
         Arc::new(ConnectionSlots { most, most_of_one, inner: Mutex::default(), freed: Notify::new() })
     }
 
+    /// The number of connections, without those of other nodes.
+    pub fn clients(&self) -> usize {
+        self.inner.lock().all.values().filter(|connection| connection.shown() != AuthLevel::Node).count()
+    }
+
     /// Returns when one more may come.
     pub async fn room(&self) {
         loop {

@@ -20,7 +20,7 @@
 //!
 //! # Layout
 //!
-//! - `consensus`: the interface for the rest of the node; `commits`: commit statistics
+//! - `consensus`: the interface for the rest of the node
 //! - `log`, `log_storage`, `types`: the log on disk, and openraft's traits and types for it
 //! - `store`, `machine`: the state on disk, and openraft's state machine over it; `prefetch`: its parallel reads
 //! - `network`, [`incoming`], `wire`: outgoing calls, incoming calls and their encoding
@@ -37,7 +37,6 @@ mod appends;
 mod apply_backlog;
 mod batch_limit;
 mod candidates;
-mod commits;
 mod consensus;
 mod contact;
 pub mod fetch;

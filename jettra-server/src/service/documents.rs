@@ -148,6 +148,7 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
 
 /// Reads a document of a collection or a view. That of a view has revision 0.
 pub async fn get(service: &Service, context: &Context, namespace: Namespace, id: DocumentId) -> Result<Lookup> {
+    let _timer = service.cluster.samples.traffic.time_read();
     let found = get_stored(service, context, namespace.clone(), id.clone()).await?;
     if found.document.is_some() || relay::owner(service, context).is_some() {
         return Ok(found);

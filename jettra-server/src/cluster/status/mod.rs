@@ -3,7 +3,7 @@
 //! - `view`: the membership view, on which all decisions and all output are based
 //! - `render`: the responses of `/api/cluster` and `/api/federated`; `machines`: the members' host metrics
 //! - `report`: each node's health report, for the doctor
-//! - `samples`: the last 15 minutes of throughput, latency and lag
+//! - `samples`: the last 15 minutes of throughput, latency and lag; `traffic`: each member's reads and connections
 //! - `events`: the cluster event log; `alarms`: the alarms in it
 //! - `schedule_changes`, `extra_backups`: reductions of the backup schedule and interruptions of the archive in it
 //! - `audit`: the audit log
@@ -17,6 +17,7 @@ pub mod machines;
 pub mod render;
 pub mod report;
 pub mod samples;
+pub mod traffic;
 pub mod schedule_changes;
 pub mod type_losses;
 pub mod view;

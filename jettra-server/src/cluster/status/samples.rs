@@ -8,6 +8,8 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
+use super::traffic::{NodeTraffic, Percentiles, Traffic};
+
 /// Samples that are kept: 15 minutes.
 const KEPT: usize = 450;
 
@@ -20,18 +22,12 @@ pub struct Sample {
     /// Committed commands a second; a bulk load or a batch is one command.
     pub writes_per_second: f64,
     /// How long commands took from the proposal until they were applied on the leader; null where there were none.
-    pub commit_ms: Option<CommitMs>,
+    pub commit_ms: Option<Percentiles>,
     /// Log entries that each other member is behind, by `NodeID`.
     pub lag: BTreeMap<String, u64>,
-}
-
-/// Times in milliseconds that half of the commands, and 99 of 100, did not exceed.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub struct CommitMs {
-    /// Half of them.
-    pub p50: f64,
-    /// 99 of 100.
-    pub p99: f64,
+    /// The reads and connections of the members that report them, by `NodeID`.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub nodes: BTreeMap<String, NodeTraffic>,
 }
 
 /// The samples of a node. Clones share them.
@@ -42,11 +38,12 @@ pub struct Samples {
     kept: Arc<Mutex<VecDeque<Arc<Sample>>>>,
     /// The time of the newest sample.
     newest: watch::Sender<u64>,
+    pub traffic: Arc<Traffic>,
 }
 
 impl Default for Samples {
     fn default() -> Self {
-        Samples { born: Instant::now(), kept: Arc::default(), newest: watch::Sender::new(0) }
+        Samples { born: Instant::now(), kept: Arc::default(), newest: watch::Sender::new(0), traffic: Arc::default() }
     }
 }
 
@@ -93,7 +90,7 @@ mod tests {
     use super::*;
 
     fn sample(time: u64) -> Sample {
-        Sample { time, writes_per_second: 0.0, commit_ms: None, lag: BTreeMap::new() }
+        Sample { time, writes_per_second: 0.0, commit_ms: None, lag: BTreeMap::new(), nodes: BTreeMap::new() }
     }
 
     #[test]
@@ -110,7 +107,7 @@ mod tests {
     fn a_sample_has_the_fields_of_the_contract() {
         let one = Sample {
             writes_per_second: 12.5,
-            commit_ms: Some(CommitMs { p50: 1.25, p99: 7.0 }),
+            commit_ms: Some(Percentiles { p50: 1.25, p99: 7.0 }),
             lag: BTreeMap::from([("node2".to_owned(), 3)]),
             ..sample(9)
         };

@@ -10,7 +10,8 @@ use serde_json::json;
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use crate::cluster::membership::leadership::transfer_if_skewed;
-use crate::cluster::status::samples::{CommitMs, Sample};
+use crate::cluster::status::samples::Sample;
+use crate::cluster::status::traffic::{NodeTraffic, Percentiles, per_second};
 use crate::cluster::status::view::lag;
 use crate::raft::{Consensus, Envelope, Picture};
 
@@ -40,23 +41,27 @@ impl PeriodicTask for Sampler {
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         let taken = consensus.commits().take();
-        let passed = std::mem::replace(&mut self.last, Instant::now()).elapsed().as_secs_f64();
+        let passed = std::mem::replace(&mut self.last, Instant::now()).elapsed();
+let traffic = cx.samples.traffic.take(passed);
         let picture = consensus.picture();
         // One that no majority follows leads nobody, and the plots show a gap.
         if picture.believed == Some(picture.id) {
             transfer_if_skewed(&cx.clock, &cx.local, consensus, &picture).await;
-            let ms = |d: Duration| (d.as_secs_f64() * 1e5).round() / 100.0;
+
+            cx.samples.traffic.report(picture.id, traffic);
+            let members = consensus.state().members().into_iter();
             let sample = Sample {
                 time: cx.clock.time_ms().max(cx.samples.newest() + 1),
-                writes_per_second: if passed > 0.1 { (taken.count as f64 / passed * 10.0).round() / 10.0 } else { 0.0 },
-                commit_ms: taken.p50_p99.map(|(p50, p99)| CommitMs { p50: ms(p50), p99: ms(p99) }),
+                writes_per_second: per_second(taken.count, passed),
+commit_ms: Percentiles::of(taken),
                 lag: lags(consensus, &picture),
+nodes: members.filter_map(|doc| Some((doc.id, cx.samples.traffic.of(doc.raft_id)?))).collect(),
             };
             cx.samples.keep(vec![sample]);
             return;
         }
         cx.clock.refresh(&picture);
-        if let Some(fresh) = ask(cx, consensus, &picture).await {
+        if let Some(fresh) = ask(cx, consensus, &picture, traffic).await {
             cx.samples.keep(fresh);
         }
     }
@@ -78,7 +83,7 @@ pub struct SamplesResponse<S> {
 }
 
 /// The leader's samples that this node lacks; what it tells of the clocks is noted.
-async fn ask(cx: &TaskContext, consensus: &Consensus, picture: &Picture) -> Option<Vec<Sample>> {
+async fn ask(cx: &TaskContext, consensus: &Consensus, picture: &Picture, traffic: NodeTraffic) -> Option<Vec<Sample>> {
     let (id, member) =
         picture.believed.filter(|id| *id != picture.id).and_then(|id| Some((id, picture.member(id)?)))?;
     let peer = cx.local.peers.member(id, &member.url);
@@ -86,7 +91,7 @@ async fn ask(cx: &TaskContext, consensus: &Consensus, picture: &Picture) -> Opti
         cluster: consensus.cluster().to_owned(),
         from: consensus.id(),
         to: id,
-        body: json!({"after": cx.samples.newest(), "clock": crate::sys::clock::now_ms()}),
+        body: json!({"after": cx.samples.newest(), "clock": crate::sys::clock::now_ms(), "traffic": traffic}),
     };
     let asked = Instant::now();
     match peer.call_json::<SamplesResponse<Sample>>("/raft/rpc/samples", &call, ASK).await {

@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use super::joining::Nothing;
 use super::{Caller, between_members, json_bytes};
-use crate::cluster::DigestRequest;
+use crate::cluster::{DigestRequest, NodeTraffic};
 use crate::error::Result;
 use crate::http::app::App;
 use crate::service::activity::node;
@@ -20,6 +20,8 @@ struct After {
     /// The caller's clock.
     #[serde(default)]
     clock: u64,
+    /// The caller's reads and connections. Older versions neither send nor read them.
+    traffic: Option<NodeTraffic>,
 }
 
 /// `machine`: figures of the machine.
@@ -55,6 +57,10 @@ pub(super) async fn doctor(app: &Arc<App>, caller: Caller, body: Bytes) -> Resul
 /// `samples`: what the cluster did of late.
 pub(super) async fn samples(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let (_, call) = between_members::<After>(app, caller.member()?, &body)?;
+    if let Some(traffic) = call.body.traffic {
+        app.service.cluster.samples.traffic.report(call.from, traffic);
+    }
+
     if call.body.clock == 0 {
         return json_bytes(&app.service.cluster.samples.after(call.body.after));
     }

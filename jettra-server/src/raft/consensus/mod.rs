@@ -24,7 +24,7 @@ pub use self::picture::{Picture, Replication};
 pub use self::propose::{Committed, NotLeader};
 use self::upkeep::LogKeeper;
 use super::candidates::Candidates;
-use super::commits::Commits;
+use crate::sys::latencies::Latencies;
 use super::contact::Contact;
 use super::followers::Followers;
 use super::lease::lease;
@@ -73,7 +73,7 @@ pub struct Consensus {
     in_flight: Arc<Semaphore>,
     /// The bytes of `in_flight` that one command takes at most.
     max_charged: usize,
-    commits: Arc<Commits>,
+    commits: Arc<Latencies>,
     election_min: Duration,
     election_max: Duration,
     /// See [`lease`].
@@ -203,7 +203,7 @@ impl Consensus {
     }
 
     /// Statistics of the commands that this node committed as the leader.
-    pub fn commits(&self) -> &Commits {
+    pub fn commits(&self) -> &Latencies {
         &self.commits
     }
 

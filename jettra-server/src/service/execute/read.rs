@@ -45,6 +45,7 @@ pub(super) async fn execute(
     operation: Operation<'_>,
     delivery: Delivery<'_>,
 ) -> Result<Outcome> {
+    let _timer = service.cluster.samples.traffic.time_read();
     let query = if let Operation::Explain(explained) = &operation { explained } else { &operation };
     let collection = match query {
         Operation::Find(find) => &*find.scan.collection,

@@ -1,4 +1,4 @@
-//! A histogram of commit latencies, which is reset when it is read.
+//! A histogram of latencies, which is reset when it is read.
 
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
@@ -8,27 +8,27 @@ const STEPS: f64 = 8.0;
 /// From a microsecond to two minutes.
 const BUCKETS: usize = 27 * 8;
 
-/// Commands committed on this node while it leads, by the time they took.
+/// Operations, by the time they took.
 #[derive(Debug)]
-pub struct Commits([AtomicU32; BUCKETS]);
+pub struct Latencies([AtomicU32; BUCKETS]);
 
-/// The commits since the last call of [`Commits::take`].
+/// The latencies since the last call of [`Latencies::take`].
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct CommitSummary {
-    /// Commands.
+pub struct LatencySummary {
+    /// The number of operations.
     pub count: u64,
-    /// The median and the 99th percentile, if there were commands.
+    /// The median and the 99th percentile, if there were operations.
     pub p50_p99: Option<(Duration, Duration)>,
 }
 
-impl Default for Commits {
+impl Default for Latencies {
     fn default() -> Self {
-        Commits([const { AtomicU32::new(0) }; BUCKETS])
+        Latencies([const { AtomicU32::new(0) }; BUCKETS])
     }
 }
 
-impl Commits {
-    /// Counts one command, from its proposal until it was applied here.
+impl Latencies {
+    /// Counts one operation.
     pub fn record(&self, took: Duration) {
         let microseconds = (took.as_secs_f64() * 1e6).max(1.0);
         let bucket = (microseconds.log2() * STEPS) as usize;
@@ -36,7 +36,7 @@ impl Commits {
     }
 
     /// What was counted since the last call.
-    pub fn take(&self) -> CommitSummary {
+    pub fn take(&self) -> LatencySummary {
         let counts: Vec<u64> = self.0.iter().map(|n| n.swap(0, Ordering::Relaxed).into()).collect();
         let count = counts.iter().sum();
         let at = |share: f64| {
@@ -50,7 +50,7 @@ impl Commits {
             Some(Duration::from_secs_f64(middle.exp2() / 1e6))
         };
         let p50_p99 = if count == 0 { None } else { at(0.5).zip(at(0.99)) };
-        CommitSummary { count, p50_p99 }
+        LatencySummary { count, p50_p99 }
     }
 }
 
@@ -62,19 +62,19 @@ mod tests {
 
     #[test]
     fn percentiles_are_near_and_a_look_empties_it() {
-        let commits = Commits::default();
-        assert_eq!(commits.take(), CommitSummary { count: 0, p50_p99: None });
+        let latencies = Latencies::default();
+        assert_eq!(latencies.take(), LatencySummary { count: 0, p50_p99: None });
         for ms in 1..=1000 {
-            commits.record(Duration::from_millis(ms));
+            latencies.record(Duration::from_millis(ms));
         }
-        let taken = commits.take();
+        let taken = latencies.take();
         let (p50, p99) = taken.p50_p99.unwrap();
         assert_eq!(taken.count, 1000);
         assert!((0.46..0.54).contains(&p50.as_secs_f64()), "{p50:?}");
         assert!((0.92..1.06).contains(&p99.as_secs_f64()), "{p99:?}");
-        assert_eq!(commits.take().count, 0);
-        commits.record(Duration::ZERO);
-        commits.record(Duration::from_secs(100_000));
-        assert_eq!(commits.take().count, 2);
+        assert_eq!(latencies.take().count, 0);
+        latencies.record(Duration::ZERO);
+        latencies.record(Duration::from_secs(100_000));
+        assert_eq!(latencies.take().count, 2);
     }
 }
