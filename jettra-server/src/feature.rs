@@ -137,6 +137,8 @@ pub const BACKUP_DELTAS: u64 = 10;
 pub const SIZED_STEPS: u64 = 10;
 /// From this level on, members report their background jobs to each other.
 pub const JOB_REPORTS: u64 = 10;
+/// From this level on, a node asks the other members to kill sessions.
+pub const SESSION_KILLS: u64 = 10;
 /// From this level on, a restore may exceed the limits on documents, databases and collections.
 pub const RESTORE_LIMITS: u64 = 10;
 /// From this level on, the errors for too many databases, collections or indexes have a fault id and name their setting.

@@ -11,7 +11,7 @@ use super::keys::{self, Key};
 use super::timings::Timings;
 use super::types::is_loopback;
 use super::values::{FileText, Flags, Values};
-use super::{Config, ConfigError, Loaded, LogFormat, NodeUrl, Secret};
+use super::{MongoVersion, Config, ConfigError, Loaded, LogFormat, NodeUrl, Secret};
 use crate::storage::EngineKind;
 use crate::sys::fd_limit;
 
@@ -73,6 +73,7 @@ pub(super) fn defaults() -> Config {
         mongo_port: None,
         mongo_replica_set: None,
         mongo_advertise: None,
+mongo_version: MongoVersion::default(),
         probe_port: None,
         data_dir: PathBuf::from("data"),
         backup_dir: None,
@@ -138,6 +139,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         mongo_port,
         mongo_replica_set,
         mongo_advertise,
+mongo_version: mongo_version(values)?,
         probe_port: Some(values.number(keys::PROBE_PORT, 0)?).filter(|port| *port > 0),
         data_dir: path(values, keys::DATA_DIR, "a directory, such as data or /var/lib/jettra")?
             .unwrap_or(default.data_dir),
@@ -189,6 +191,11 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         advertise_url,
         max_body_bytes,
     })
+}
+
+fn mongo_version(values: &Values) -> Result<MongoVersion, ConfigError> {
+    let Some(text) = values.text(keys::MONGO_VERSION)? else { return Ok(MongoVersion::default()) };
+    MongoVersion::parse(&text).ok_or_else(|| values.wrong(keys::MONGO_VERSION, "a version such as 8.0 or 8.0.4"))
 }
 
 /// The name of the replica set, and this member's address.

@@ -8,7 +8,7 @@
 //! - `build`: from merged values to a checked [`Config`]
 //! - `file`: which `config.json` counts, and the only code here that touches files and environment
 //! - `old_keys`: those of the product that this one replaces
-//! - `types`: [`NodeName`], [`NodeUrl`], [`Secret`]
+//! - `types`: [`NodeName`], [`NodeUrl`], [`Secret`]; `mongo_version`: [`MongoVersion`]
 //!
 //! A flag counts more than the environment, the environment more than the file, the file more than
 //! the default. Only `file` has effects: [`Config::resolve`] is a function of its arguments.
@@ -16,6 +16,7 @@
 mod build;
 mod file;
 mod keys;
+mod mongo_version;
 mod old_keys;
 #[cfg(test)]
 mod tests;
@@ -32,6 +33,7 @@ use serde::{Serialize, Serializer};
 
 pub use crate::storage::EngineKind;
 pub use keys::{KEYS, Key, Kind};
+pub use mongo_version::MongoVersion;
 pub use types::{NodeName, NodeUrl, PASSWORD_BYTES, Secret};
 pub use values::{FileText, Flags, Source};
 
@@ -52,6 +54,8 @@ pub struct Config {
     pub mongo_replica_set: Option<String>,
     /// The `host:port` that drivers discover, if the node is a member of a replica set.
     pub mongo_advertise: Option<String>,
+    /// The version that the MongoDB port reports.
+    pub mongo_version: MongoVersion,
     /// An additional port without TLS, for probes that have no client certificate.
     pub probe_port: Option<u16>,
     /// Where everything is kept. Absolute once loaded by [`Config::load`].

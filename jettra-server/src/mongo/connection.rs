@@ -33,8 +33,7 @@ pub async fn serve(
     id: i64,
     stop: CancellationToken,
 ) {
-    server.counters.accepted.add(1);
-    let _open = server.counters.connections.enter();
+    let _open = server.counters.open(id, slot.connection().clone());
     let connection = slot.connection().clone();
     let wire = Wire::new(stream, connection.clone(), server.service.config.send_timeout);
     let client = Client { id, origin: Origin::direct(FarEnd::new(peer, local)), connection, login: Mutex::default() };

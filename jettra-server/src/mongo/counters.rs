@@ -3,9 +3,12 @@
 use std::collections::{BTreeMap, HashMap};
 use std::hash::BuildHasher;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+
+use crate::net::connection::Connection;
 
 /// With more collections, the latencies of all start again at zero.
 const MAX_COLLECTIONS: usize = 10_000;
@@ -57,6 +60,40 @@ pub struct Latency {
     pub histogram: BTreeMap<u64, u64>,
 }
 
+/// A number of commands, and their total duration.
+#[derive(Clone, Copy, Default)]
+pub struct Total {
+    pub count: u64,
+    pub micros: u64,
+}
+
+impl Latency {
+    pub fn total(&self) -> Total {
+        Total { count: self.histogram.values().sum(), micros: self.micros }
+    }
+}
+
+/// The successful commands on one collection.
+#[derive(Clone, Default)]
+pub struct Usage {
+    /// By [`Class`].
+    pub latencies: [Latency; 3],
+    /// In the order of [`OPERATIONS`].
+    pub operations: [Total; 6],
+}
+
+/// Lists a connection while it lives.
+pub struct OpenConnection<'a> {
+    counters: &'a Counters,
+    id: i64,
+}
+
+impl Drop for OpenConnection<'_> {
+    fn drop(&mut self) {
+        self.counters.connections.lock().remove(&self.id);
+    }
+}
+
 /// All counters.
 #[derive(Default)]
 pub struct Counters {
@@ -64,7 +101,12 @@ pub struct Counters {
     pub operations: [Counter; 6],
     /// The running commands, by [`Class`].
     pub active: [Counter; 3],
-    pub connections: Counter,
+    /// The successful commands and their microseconds, by [`Class`].
+    pub completed: [Counter; 3],
+    pub micros: [Counter; 3],
+    pub failures: Counter,
+    /// The open connections, by id.
+    pub connections: Mutex<BTreeMap<i64, Arc<Connection>>>,
     pub accepted: Counter,
     pub requests: Counter,
     pub bytes_in: Counter,
@@ -72,37 +114,56 @@ pub struct Counters {
     /// The timestamps that have replaced empty ones.
     pub timestamps: Counter,
     /// By the hash of the namespace, so that recording allocates no name.
-    latencies: Mutex<HashMap<u64, [Latency; 3]>>,
+    usage: Mutex<HashMap<u64, Usage>>,
+}
+
+/// The position of a command in [`OPERATIONS`].
+fn position(command: &str) -> usize {
+    ["insert", "find", "update", "delete", "getMore"].iter().take_while(|name| **name != command).count()
 }
 
 impl Counters {
-    /// Counts a command, or each statement of a write.
-    pub fn count(&self, command: &str, statements: impl FnOnce() -> usize) {
-        let (position, count) = match command {
-            "insert" => (0, statements()),
-            "find" => (1, 1),
-            "update" => (2, statements()),
-            "delete" => (3, statements()),
-            "getMore" => (4, 1),
-            _ => (5, 1),
-        };
-        self.operations[position].add(count);
+    pub fn open(&self, id: i64, connection: Arc<Connection>) -> OpenConnection<'_> {
+        self.accepted.add(1);
+        self.connections.lock().insert(id, connection);
+        OpenConnection { counters: self, id }
     }
 
-    pub fn record_latency(&self, namespace: (&str, &str), class: Class, elapsed: Duration) {
-        let (mut all, micros) = (self.latencies.lock(), elapsed.as_micros() as u64);
+    /// Counts a command, or each statement of a write.
+    pub fn count(&self, command: &str, statements: impl FnOnce() -> usize) {
+        let count = if matches!(command, "insert" | "update" | "delete") { statements() } else { 1 };
+        self.operations[position(command)].add(count);
+    }
+
+    pub fn record_latency(&self, command: &str, namespace: Option<(&str, &str)>, class: Class, elapsed: Duration) {
+        let micros = elapsed.as_micros() as u64;
+        self.completed[class as usize].add(1);
+        self.micros[class as usize].add(micros as usize);
+
+        let Some(namespace) = namespace else { return };
+        let mut all = self.usage.lock();
         let key = all.hasher().hash_one(namespace);
+        if command == "drop" {
+            all.remove(&key);
+            return;
+        }
         if all.len() >= MAX_COLLECTIONS && !all.contains_key(&key) {
             all.clear();
         }
-        let latency = &mut all.entry(key).or_default()[class as usize];
+
+        let usage = all.entry(key).or_default();
+        let total = &mut usage.operations[position(command)];
+        total.count += 1;
+        total.micros += micros;
+
+        let latency = &mut usage.latencies[class as usize];
         latency.micros += micros;
         *latency.histogram.entry(micros.checked_ilog2().map_or(0, |bits| 1 << bits)).or_default() += 1;
     }
 
-    /// The latencies of a collection, by [`Class`].
-    pub fn latencies(&self, namespace: (&str, &str)) -> [Latency; 3] {
-        let all = self.latencies.lock();
-        all.get(&all.hasher().hash_one(namespace)).cloned().unwrap_or_default()
+    /// The usage of a collection, if it has any.
+    pub fn usage(&self, namespace: (&str, &str)) -> Option<Usage> {
+        let all = self.usage.lock();
+        all.get(&all.hasher().hash_one(namespace)).cloned()
     }
 }

@@ -15,7 +15,7 @@ use super::first_write;
 use super::frame::Message;
 use super::request::{Reply, Request};
 use super::server::Server;
-use super::sessions::Session;
+use super::sessions::{Session, session_id};
 use crate::auth::{Principal, is_user_changed};
 use crate::cluster::{AssumedModels, Call};
 use crate::document::ValueModel;
@@ -64,6 +64,7 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
             (body, index, !has_write_errors, "ok")
         }
         Err(error) => {
+server.counters.failures.add(1);
             let mut error = server.service.cluster.local.retryable_if_corrupt(error);
             if is_user_changed(&error) {
                 let (service, limit) = (&server.service, server.service.config.request_timeout);
@@ -204,13 +205,26 @@ async fn run_counted(command: &Command, request: &Request<'_>) -> Result<Reply> 
     if command.kind == Kind::Read && request.names_oplog() {
         Box::pin(request.reject_missing_oplog()).await?;
     }
+    let is_timed = command.kind != Kind::Public && !(command.name == "getMore" && awaits_data(request));
     let (started, _active) = (Instant::now(), counters.active[class as usize].enter());
     let reply = request.service.with_current_models(&request.context, || (command.run)(request)).await?;
-    let collection = fields.first().and_then(|(_, name)| name.as_str()).filter(|_| command.kind != Kind::Public);
-    if let Some(namespace) = fields.get("$db").and_then(RawBsonRef::as_str).zip(collection) {
-        counters.record_latency(namespace, class, started.elapsed());
+
+    if is_timed {
+        let collection = match command.name {
+            "getMore" => fields.get("collection"),
+            _ => fields.first().map(|(_, name)| name),
+        };
+        let namespace = fields.get("$db").and_then(RawBsonRef::as_str).zip(collection.and_then(RawBsonRef::as_str));
+        counters.record_latency(command.name, namespace, class, started.elapsed());
     }
     Ok(reply)
+}
+
+/// Whether a `getMore` continues a change stream or a tailable cursor, whose idle time is not latency.
+fn awaits_data(request: &Request<'_>) -> bool {
+    let Some(id) = request.fields.first().and_then(|(_, id)| id.as_i64()) else { return false };
+    let principal = &request.context.principal;
+    request.server.streams.get(principal, id).is_some() || request.server.tails.get(principal, id).is_some()
 }
 
 /// Rejects the unknown arguments of a command, and of the command that it explains.
@@ -270,6 +284,7 @@ fn context(
         has_timeout: limit.is_some(),
         work_deadline: Some(Instant::now() + work_time),
         transaction: None,
+session: fields.document("lsid")?.map(session_id),
         read_options: Ok(read_options),
         idempotency_key: Ok(None),
         max_bson_bytes: Some(server.max_document_bytes()),

@@ -16,6 +16,7 @@ use crate::service::Service;
 /// Serves MongoDB's protocol until `stop`, then waits up to `grace` for the commands that are running.
 pub async fn serve(service: Arc<Service>, acceptor: Acceptor, stop: CancellationToken, grace: Duration) {
     let server = Arc::new(Server::new(service));
+    server.service.session_owner.get_or_init(|| Arc::<Server>::downgrade(&server));
     let mut connections = JoinSet::new();
     let accept = async {
         for id in 1.. {

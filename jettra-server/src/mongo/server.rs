@@ -4,6 +4,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bson::oid::ObjectId;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
 use super::counters::Counters;
@@ -12,7 +14,8 @@ use super::stream_state::ChangeStream;
 use super::tail_state::TailableCursor;
 use super::topology::ReplicaSet;
 use crate::service::Service;
-use crate::service::cursors::Registry;
+use crate::service::cursors::{self, Registry};
+use crate::service::sessions::{SessionOwner, SessionSet};
 use crate::service::response_budget::ResponseBudget;
 
 /// The interval at which the node looks for a leader.
@@ -86,6 +89,13 @@ impl Server {
         seen.is_some_and(|at| at.elapsed() < self.service.config.election_max)
     }
 
+    /// Closes the cursors of sessions, including their change streams.
+    pub fn close_cursors(&self, sessions: &SessionSet) {
+        cursors::close_sessions(&self.service, sessions);
+        self.streams.remove_sessions(sessions);
+        self.tails.remove_sessions(sessions);
+    }
+
     pub async fn maintain(&self) {
         let mut interval = tokio::time::interval(TICK);
         interval.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
@@ -102,5 +112,12 @@ impl Server {
                 self.transactions.expire();
             }
         }
+    }
+}
+
+impl SessionOwner for Server {
+    fn release<'a>(&'a self, sessions: &'a SessionSet) -> BoxFuture<'a, ()> {
+        self.close_cursors(sessions);
+        self.transactions.abort(&self.service, sessions).boxed()
     }
 }

@@ -16,7 +16,8 @@ use crate::auth::Principal;
 use crate::error::{Error, Result};
 use crate::service::contention::{FirstWrite, Hints};
 use crate::service::{Context, Service, transactions};
-use crate::state::RequestKey;
+use crate::service::sessions::{SessionId, SessionSet};
+use crate::state::{By, RequestKey};
 use crate::transaction;
 
 /// The sessions whose last transaction a node remembers.
@@ -24,7 +25,7 @@ const MAX_SESSIONS: usize = 50_000;
 
 /// The session fields of a command that has a transaction number.
 pub struct Session {
-    id: String,
+    id: SessionId,
     number: u64,
     /// Whether the number is that of a transaction. Otherwise it is that of a retryable write.
     pub is_transaction: bool,
@@ -32,8 +33,8 @@ pub struct Session {
 }
 
 /// A short name for an `lsid` document.
-pub fn session_id(lsid: &RawDocument) -> String {
-    blake3::hash(lsid.as_bytes()).to_hex()[..32].to_owned()
+pub fn session_id(lsid: &RawDocument) -> SessionId {
+    SessionId::of(lsid.as_bytes())
 }
 
 impl Session {
@@ -58,7 +59,7 @@ impl Session {
     pub fn key(&self, principal: &Principal) -> RequestKey {
         RequestKey::Session {
             principal: principal.name.clone(),
-            session: self.id.clone(),
+            session: self.id.to_string(),
             sequence: self.number + 1,
             acked: self.number,
         }
@@ -67,13 +68,14 @@ impl Session {
 
 /// The last transaction of each session, by user and session.
 #[derive(Default)]
-pub struct Transactions(Mutex<HashMap<(String, String), Started>>);
+pub struct Transactions(Mutex<HashMap<(String, SessionId), Started>>);
 
 #[derive(Clone)]
 struct Started {
     number: u64,
     id: String,
     at: Instant,
+    by: Option<By>,
 }
 
 fn no_such_transaction(session: &Session) -> Error {
@@ -81,8 +83,8 @@ fn no_such_transaction(session: &Session) -> Error {
 }
 
 impl Transactions {
-    fn last(&self, context: &Context, session: &str) -> Option<Started> {
-        self.0.lock().get(&(context.principal.name.clone(), session.to_owned())).cloned()
+    fn last(&self, context: &Context, session: &SessionId) -> Option<Started> {
+        self.0.lock().get(&(context.principal.name.clone(), *session)).cloned()
     }
 
     /// The service's id of the session's transaction, if it began on this node.
@@ -133,17 +135,30 @@ impl Transactions {
             all.retain(|_, started| started.at > *median);
         }
         all.insert(
-            (context.principal.name.clone(), session.id.clone()),
-            Started { number: session.number, id: id.clone(), at: Instant::now() },
+            (context.principal.name.clone(), session.id),
+            Started { number: session.number, id: id.clone(), at: Instant::now(), by: context.call.by.clone() },
         );
         Ok(id)
     }
 
     /// Forgets a session, and rolls back its open transaction.
-    pub async fn end(&self, service: &Service, context: &Context, session: String) {
+    pub async fn end(&self, service: &Service, context: &Context, session: SessionId) {
         let last = self.0.lock().remove(&(context.principal.name.clone(), session));
         if let Some(last) = last {
             transactions::abandon(service, context, &last.id).await;
+        }
+    }
+
+    /// Rolls back the open transactions of sessions that remain in use, so that their commits report the abort.
+    pub async fn abort(&self, service: &Service, sessions: &SessionSet) {
+        let selected: Vec<Started> = {
+            let all = self.0.lock();
+            let selected = all.iter().filter(|((user, session), _)| sessions.contains(user, Some(*session)));
+            selected.map(|(_, started)| started.clone()).collect()
+        };
+
+        for started in selected {
+            transactions::abandon_as(service, started.by.as_ref(), &started.id).await;
         }
     }
 

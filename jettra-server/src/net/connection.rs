@@ -118,6 +118,11 @@ impl Connection {
         Ok(())
     }
 
+    /// The user of the latest authenticated request.
+    pub fn user(&self) -> Option<String> {
+        self.owner.lock().as_ref().map(|(name, _)| name.clone())
+    }
+
     /// The most that the client has shown.
     pub fn shown(&self) -> AuthLevel {
         match self.shown.load(Ordering::Relaxed) {

@@ -4,6 +4,7 @@ use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 
+use super::sessions::SessionId;
 use crate::auth::Principal;
 use crate::cluster::{Call, Consistency};
 use crate::document::{CollectionName, DatabaseName};
@@ -30,6 +31,8 @@ pub struct Context {
     pub work_deadline: Option<Instant>,
     /// The id of the transaction that the operation belongs to.
     pub transaction: Option<String>,
+    /// The driver's session, with which the operation and its cursor can be killed.
+    pub session: Option<SessionId>,
     /// How recent a read must be.
     pub read_options: Result<ReadOptions>,
     /// Identifies retries of the same write. The fingerprint in it is stored, so a protocol must never change how it

@@ -1,6 +1,6 @@
 //! The state that all operations of a node share, and their common steps.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
@@ -17,6 +17,7 @@ use super::query_pool::QueryPool;
 use super::quotas::Quotas;
 use super::response_budget::ResponseBudget;
 use super::restore::Restores;
+use super::sessions::SessionOwner;
 use super::snapshots::Snapshots;
 use super::stream::{self, Limits, Output, Sink, StreamError};
 use crate::auth::Auth;
@@ -47,6 +48,8 @@ pub struct Service {
     pub parse_budget: ParseBudget,
     /// Per-user limits on the shared resources.
     pub quotas: Quotas,
+    /// Set if this node serves a protocol with sessions.
+    pub session_owner: OnceLock<Weak<dyn SessionOwner>>,
     /// The memory budget of responses that are collected for another node.
     pub(super) relay_budget: ResponseBudget,
     pub(super) activity: Arc<Tracker>,
@@ -111,6 +114,7 @@ impl Service {
             response_budget: ResponseBudget::new(config.max_answer_bytes),
             parse_budget: ParseBudget::new(query_memory.request_bytes()),
             quotas: Quotas::new(&config),
+session_owner: OnceLock::new(),
             relay_budget: ResponseBudget::new(4 * Self::MAX_RELAYED_BYTES),
             restores: Restores::default(),
             snapshots: Snapshots::default(),

@@ -15,7 +15,7 @@ use crate::cluster::{Call, Consistency};
 use crate::document::names::shown;
 use crate::error::{Cause, Error, Result};
 use crate::planted::{self, Bug};
-use crate::state::{Answer, Command, KeyRejection, Models, Op, RequestKey};
+use crate::state::{By, Answer, Command, KeyRejection, Models, Op, RequestKey};
 use crate::transaction::{self, Commit, Entered, Options, Transaction, key};
 
 /// The interval between two checks for expired transactions.
@@ -264,7 +264,12 @@ pub async fn rollback(service: &Service, context: &Context, id: &str) -> Result<
 
 /// Rolls back a transaction of this node if it is still open and nobody has asked to commit it.
 pub async fn abandon(service: &Service, context: &Context, id: &str) {
-    if let Ok(transaction) = service.transactions.find(id, context.call.by.as_ref())
+    abandon_as(service, context.call.by.as_ref(), id).await;
+}
+
+/// Like [`abandon`], with the credentials under which the transaction began.
+pub async fn abandon_as(service: &Service, by: Option<&By>, id: &str) {
+    if let Ok(transaction) = service.transactions.find(id, by)
         && tokio::time::timeout(service.config.request_timeout, transaction.roll_back()).await == Ok(true)
     {
         service.transactions.end_undone(id, "it was aborted");

@@ -11,7 +11,7 @@ use super::apply;
 use super::command::Op;
 use super::feed::{self, ChangeFeed};
 use super::model::{
-    Applied, DigestCheck, Halt, Ledger, LogEntry, META_FORMAT, Outcome, ReclaimCursors, STATE_FORMAT, ScrubTracker,
+    Applied, DigestCheck, Halt, Ledger, LogEntry, META_FORMAT, Outcome, ReclaimCursors, STATE_FORMAT, ScrubTrackers,
 };
 use super::pins::{Pin, PinScope, Pins, RunKind};
 use super::positions::DirectoryCache;
@@ -48,7 +48,7 @@ struct Inner {
     /// The results of the last `digest_check` commands, oldest first.
     checks: Mutex<VecDeque<DigestCheck>>,
     /// The progress of the scrub.
-    scrub: Mutex<Option<ScrubTracker>>,
+    scrub: Mutex<ScrubTrackers>,
     /// See [`Stage::queue_fronts`].
     queue_fronts: Mutex<BTreeMap<CollectionId, String>>,
     /// See [`Stage::expiry_cursors`]. A run holds it until the store and the view have its writes.
@@ -254,14 +254,12 @@ impl State {
         *highest_ids = std::mem::take(&mut stage.highest_ids);
         self.0.has_system_garbage.store(stage.has_system_garbage, Ordering::Relaxed);
         let checks = std::mem::take(&mut stage.checks);
-        let mut scrub = stage.scrub.take();
+        let mut scrub = std::mem::take(&mut stage.scrub);
         let have_users_changed = !Arc::ptr_eq(&view.core.users, &stage.core.users);
         let (batch, view) = stage.finish();
         let rev = view.rev();
         let changes = feed::distinct_records(&batch);
-        if let Some(tracker) = &mut scrub {
-            tracker.note_writes(&batch);
-        }
+        scrub.note_writes(&batch);
         self.0.unreclaimed.lock().add(&batch);
         self.0.store.apply(batch)?;
         *self.0.view.write() = Arc::new(view);
@@ -392,7 +390,7 @@ impl State {
         &self.0.checks
     }
 
-    pub(super) fn scrub_tracker(&self) -> &Mutex<Option<ScrubTracker>> {
+    pub(super) fn scrub_trackers(&self) -> &Mutex<ScrubTrackers> {
         &self.0.scrub
     }
 

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use jettra_client::wire::MachineMetrics;
-use nix::sys::resource::{Resource, getrlimit};
+use nix::sys::resource::{Resource, UsageWho, getrlimit, getrusage};
 use parking_lot::Mutex;
 use sysinfo::{Pid, ProcessRefreshKind, ProcessesToUpdate, System};
 
@@ -111,6 +111,11 @@ pub fn resident_bytes() -> Option<u64> {
 /// The size of this process's address space, if the system reports it.
 pub fn virtual_bytes() -> Option<u64> {
     status_bytes("VmSize:")
+}
+
+/// The page faults of this process that have needed I/O.
+pub fn major_page_faults() -> Option<u64> {
+    getrusage(UsageWho::RUSAGE_SELF).ok()?.major_page_faults().try_into().ok()
 }
 
 fn status_bytes(label: &str) -> Option<u64> {

@@ -12,12 +12,13 @@ use crate::document::index::PRIMARY;
 use crate::document::{ValueModel, json};
 use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
-use crate::mongo::failure::{Cause, fail, unsupported};
+use crate::mongo::failure::{Cause, fail};
 use crate::mongo::fields::{self, Fields, GENERIC, missing};
 use crate::mongo::request::{Reply, Request, long};
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
+use crate::service::access::MONITOR;
 use crate::service::activity::reports;
 use crate::service::parsing::off_runtime;
 
@@ -75,6 +76,35 @@ async fn operations(request: &Request<'_>, is_own: bool, is_local: bool) -> Resu
     Ok((list.operations.iter().filter(is_wanted).map(describe).collect::<Result<_>>()?, list.missing_nodes))
 }
 
+/// The connections to this node's port that run no command, as far as the user may see them.
+fn idle_connections(request: &Request<'_>, is_own: bool) -> Result<Vec<Bytes>> {
+    let principal = &request.context.principal;
+    let sees_all = !is_own && principal.has(MONITOR);
+    let connections = request.server.counters.connections.lock().clone();
+
+    let mut rows = Vec::new();
+    for (id, connection) in connections {
+        let user = connection.user();
+        if connection.is_asking() || !(sees_all || user.as_ref() == Some(&principal.name)) {
+            continue;
+        }
+
+        let mut row = json!({
+            "type": "op",
+            "host": request.service.cluster.name(),
+            "desc": format!("conn{id}"),
+            "connectionId": id,
+            "client": connection.peer.to_string(),
+            "active": false,
+        });
+        if let Some(user) = user {
+            row["effectiveUsers"] = json!([{ "user": user, "db": "admin" }]);
+        }
+        rows.push(document(&row)?);
+    }
+    Ok(rows)
+}
+
 /// A pipeline that matches the fields of `currentOp` that are not options.
 fn filter_stage(fields: &Fields<'_>) -> Result<Pipeline> {
     let mut filter = Vec::new();
@@ -89,12 +119,15 @@ fn filter_stage(fields: &Fields<'_>) -> Result<Pipeline> {
 }
 
 pub async fn current_op(request: &Request<'_>) -> Result<Reply> {
-    if request.fields.is_set("$all")? {
-        return Err(unsupported("listing idle connections with $all"));
-    }
     let (cost, _permit) = admit(request).await?;
     let filter = cost.run(|| filter_stage(request.fields))?;
-    let (rows, missing_nodes) = operations(request, request.fields.is_set("$ownOps")?, false).await?;
+
+    let is_own = request.fields.is_set("$ownOps")?;
+    let (mut rows, missing_nodes) = operations(request, is_own, false).await?;
+    if request.fields.is_set("$all")? {
+        rows.extend(idle_connections(request, is_own)?);
+    }
+
     let rows = off_runtime(|| run_on_documents(&filter, &rows, Budget::until(request.context.call.deadline)))?;
     let mut list = Vec::new();
     let mut array = ArrayWriter::new(&mut list);
@@ -108,10 +141,15 @@ pub async fn current_op(request: &Request<'_>) -> Result<Reply> {
 /// A pipeline that begins with `$currentOp`.
 pub async fn current_op_stage(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
     options.check_known("$currentOp", |name| match name {
-        "idleConnections" | "idleCursors" | "idleSessions" | "backtrace" => options.flag(name) == Ok(Some(false)),
-        name => matches!(name, "allUsers" | "localOps" | "truncateOps"),
+        "idleCursors" | "idleSessions" | "backtrace" => options.flag(name) == Ok(Some(false)),
+        name => matches!(name, "allUsers" | "idleConnections" | "localOps" | "truncateOps"),
     })?;
-    let (rows, _) = operations(request, !options.is_set("allUsers")?, options.is_set("localOps")?).await?;
+
+    let is_own = !options.is_set("allUsers")?;
+    let (mut rows, _) = operations(request, is_own, options.is_set("localOps")?).await?;
+    if options.is_set("idleConnections")? {
+        rows.extend(idle_connections(request, is_own)?);
+    }
     run_later_stages(request, &format!("{}.$cmd.aggregate", request.database()?), &rows, stages)
 }
 
@@ -163,10 +201,4 @@ pub async fn profile(request: &Request<'_>) -> Result<Reply> {
         return Err(fail(Cause::NOT_SUPPORTED, message));
     }
     Reply::of(&json!({ "was": 0, "slowms": threshold, "sampleRate": 1.0 }))
-}
-
-pub async fn top(_: &Request<'_>) -> Result<Reply> {
-    let message =
-        format!("top is not supported by JettraDB, which keeps times per collection only for slow queries: {SLOW_LOG}");
-    Err(fail(Cause::NOT_SUPPORTED, message))
 }

@@ -121,15 +121,28 @@ pub fn filtered(request: &Request<'_>, entries: impl Iterator<Item = impl ToStri
     entries.map(|entry| entry.to_string()).filter_map(passing).collect()
 }
 
+/// The same on every node and after a rename, and new for a collection that is created again.
+fn collection_uuid(cluster: &str, collection: u64) -> uuid::Uuid {
+    let hash = blake3::hash(format!("{cluster}/{collection}").as_bytes());
+    uuid::Builder::from_random_bytes(std::array::from_fn(|n| hash.as_bytes()[n])).into_uuid()
+}
+
 pub async fn list_collections(request: &Request<'_>) -> Result<Reply> {
     let (db, is_name_only) = (request.database()?, request.fields.is_set("nameOnly")?);
+    let (collections, _) = options::list(request.service, &request.context, &db).await?;
+    let consensus = request.service.cluster.consensus()?;
+
     let entry = |collection: &options::Described| {
         let collation = collection.options.as_ref().map(|options| options.collation.clone()).unwrap_or_default();
-        let rest = match collection.is_view() {
+        let mut rest = match collection.is_view() {
             true => json!({ "info": { "readOnly": true } }),
             false => json!({ "info": { "readOnly": false }, "idIndex": super::indexes::primary(&collation) }),
+        };
+        if let Some(id) = consensus.state().primary_index(db.as_str(), collection.name.as_str()) {
+            rest["info"]["uuid"] = json!({ "$uuid": collection_uuid(consensus.cluster(), id).to_string() });
         }
-        .to_string();
+
+        let rest = rest.to_string();
         let (described, mut json) = (collection.to_json(), Vec::new());
         let mut object = ObjectWriter::new(&mut json);
         let members =
@@ -141,14 +154,14 @@ pub async fn list_collections(request: &Request<'_>) -> Result<Reply> {
         // The options of a `json` database are not in normal form yet.
         String::from_utf8_lossy(compact(&json, ValueModel::Bson).as_deref().unwrap_or(&json)).into_owned()
     };
-    let (collections, _) = options::list(request.service, &request.context, &db).await?;
     let rows = filtered(request, collections.iter().map(entry))?;
     Batch::whole(request.server, &format!("{db}.$cmd.listCollections"), &rows, ValueModel::Bson)
 }
 
 pub async fn list_databases(request: &Request<'_>) -> Result<Reply> {
     let (databases, _) = catalog::databases(request.service, &request.context).await?;
-    let (mut entries, mut total, is_name_only) = (Vec::new(), 0, request.fields.is_set("nameOnly")?);
+    let is_name_only = request.fields.is_set("nameOnly")?;
+    let mut entries = Vec::new();
     for name in databases.iter().map(|database| &database.name).filter(|name| *name != SYSTEM_DATABASE) {
         if is_name_only {
             entries.push(json!({ "name": name }));
@@ -157,16 +170,20 @@ pub async fn list_databases(request: &Request<'_>) -> Result<Reply> {
         let collections = catalog::sizes(request.service, &request.context, &DatabaseName::parse(name)?).await?;
         let bytes: u64 = collections.iter().map(|collection| collection.bytes).sum();
         entries.push(json!({ "name": name, "sizeOnDisk": { "$numberLong": bytes.to_string() }, "empty": collections.is_empty() }));
-        total += bytes;
     }
+
+    let entries = filtered(request, entries.into_iter())?;
     let mut reply = Reply::empty();
     reply.body.json(
         "databases",
-        format!("[{}]", filtered(request, entries.into_iter())?.join(",")).as_bytes(),
+        format!("[{}]", entries.join(",")).as_bytes(),
         ValueModel::Bson,
     )?;
     if !is_name_only {
-        reply.body.count("totalSize", total);
+        let size = |entry: &String| ValueModel::Bson.value(entry.as_bytes()).member("sizeOnDisk")?.integer();
+        let total: i64 = entries.iter().filter_map(size).sum();
+        reply.body.scalar("totalSize", Typed::Long(total));
+        reply.body.scalar("totalSizeMb", Typed::Long(total >> 20));
     }
     Ok(reply)
 }

@@ -88,7 +88,7 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
     let batch = stream.next_events(request, Batch::first(request.server), size, Instant::now()).await?;
     let (token, name) = (stream.token, stream.name());
     let id = (token.phase != Phase::Invalidated)
-        .then(|| request.server.streams.insert(&request.context.principal, stream))
+        .then(|| request.server.streams.insert(&request.context, stream))
         .transpose()?;
     reply(&name, id, batch, token)
 }

@@ -3,7 +3,6 @@
 use bson::RawBsonRef;
 
 use super::arguments::{Parser, admit};
-use super::handshake::VERSION;
 use super::hint::{Hint, hinted_index};
 use super::plan_stages::{Stages, count};
 use super::{read, write};
@@ -77,7 +76,7 @@ async fn run(request: &Request<'_>, command: &Fields<'_>, wants_statistics: bool
     out.document("serverInfo");
     out.string("host", request.service.cluster.url());
     out.count("port", request.service.config.mongo_port.unwrap_or(0).into());
-    out.string("version", VERSION);
+    out.string("version", &request.service.config.mongo_version.to_string());
     out.end();
     if out.bytes() > request.server.max_result_bytes() {
         return Err(Error::too_large("the plans do not fit into one reply: explain a shorter filter"));

@@ -9,8 +9,7 @@ use crate::mongo::frame::MAX_DOCUMENTS;
 use crate::mongo::request::{Reply, Request, long};
 use crate::sys::clock::now_ms;
 
-/// The version of MongoDB whose protocol the node speaks.
-pub const VERSION: &str = "7.0.0";
+/// The protocol of MongoDB 7.0. Drivers choose their commands by it, so it does not follow `MongoVersion`.
 const WIRE_VERSION: u32 = 21;
 pub const SESSION_MINUTES: u32 = 30;
 /// The room that a reply needs for the error or the generated id of one statement.
@@ -69,9 +68,14 @@ pub async fn client_address(request: &Request<'_>) -> Result<Reply> {
 }
 
 pub async fn build_info(request: &Request<'_>) -> Result<Reply> {
+    let version = request.service.config.mongo_version;
     Reply::of(&json!({
-        "version": VERSION,
-        "versionArray": [7, 0, 0, 0],
+        "version": version,
+        "versionArray": [version.major, version.minor, version.patch, 0],
+        // Some tools require these two strings.
+        "gitVersion": "unknown",
+        "sysInfo": "deprecated",
+        "debug": cfg!(debug_assertions),
         "jettradb": env!("CARGO_PKG_VERSION"),
         "modules": [],
         "bits": usize::BITS,
@@ -79,15 +83,10 @@ pub async fn build_info(request: &Request<'_>) -> Result<Reply> {
     }))
 }
 
-pub async fn host_info(request: &Request<'_>) -> Result<Reply> {
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    let system = json!({ "currentTime": now(), "hostname": request.service.cluster.url(), "cpuArch": std::env::consts::ARCH, "numCores": cores });
-    Reply::of(&json!({ "system": system, "os": { "type": std::env::consts::OS }, "extra": {} }))
-}
-
 pub async fn get_parameter(request: &Request<'_>) -> Result<Reply> {
     let wants_all = request.fields.first().is_some_and(|(_, selector)| selector.as_str() == Some("*"));
-    let parameters = [("featureCompatibilityVersion", json!({ "version": "7.0" })), ("authSchemaVersion", json!(5))];
+    let series = request.service.config.mongo_version.series();
+    let parameters = [("featureCompatibilityVersion", json!({ "version": series })), ("authSchemaVersion", json!(5))];
 
     let wanted: Value =
         parameters.into_iter().filter(|(name, _)| wants_all || request.fields.get(name).is_some()).collect();

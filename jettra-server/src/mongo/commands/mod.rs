@@ -18,9 +18,11 @@ mod roles;
 mod statistics;
 mod tailable;
 mod timestamps;
+mod top;
 mod transactions;
 mod type_loss;
 mod users;
+mod validate;
 mod write;
 
 use futures_util::future::BoxFuture;
@@ -90,6 +92,8 @@ commands! {
     "startSession", Other, transactions::start_session, [], "";
     "refreshSessions", Other, handshake::ping, [], "Does not extend the life of a cursor or a transaction";
     "endSessions", Public, transactions::end_sessions, [], "Aborts the open transactions of the sessions";
+    "killSessions", Other, transactions::kill_sessions, [],
+        "Ends the operations, cursors and transactions of the user's own sessions on all nodes; `[]` selects all";
     "create", Other, catalog::create,
         ["capped", "size", "max", "validator", "validationLevel", "validationAction", "viewOn", "pipeline", "collation",
          "changeStreamPreAndPostImages", "idIndex", "autoIndexId", "insertionOrder"], "";
@@ -117,11 +121,15 @@ commands! {
     "dbStats", Other, statistics::database, ["scale", "freeStorage"], "Sizes are those of the stored JSON";
     "collStats", Other, statistics::collection, ["scale", "verbose"], "";
     "dataSize", Other, statistics::data_size, ["estimate"], "For a whole collection";
+    "validate", Other, validate::validate,
+        ["full", "background", "scandata", "metadata", "checkBSONConformance", "repair"],
+        "Scrubs this node's copy of the documents and indexes. It does not run the validator, and rejects `repair`";
     "fsync", Other, handshake::ping, ["async"], "Has no effect, because every acknowledged write is on disk";
-    "currentOp", Other, activity::current_op, ["$ownOps"], "Covers all nodes and shows queries without their values. Other fields are a filter";
+    "currentOp", Other, activity::current_op, ["$ownOps", "$all"],
+        "Covers all nodes and shows queries without their values. `$all` adds this node's idle connections. Other fields are a filter";
     "killOp", Other, activity::kill_op, ["op"], "Works on any node. The id is a string, as on `mongos`";
     "profile", Other, activity::profile, ["slowms"], "Reports level 0 and `SlowQueryMs`, and cannot change them";
-    "top", Other, activity::top, [], "Rejected, with a pointer to the slow-query log";
+    "top", Other, top::top, [], "The successful commands of this node's port, by collection";
     "createUser", Other, users::create, ["pwd", "roles", "mechanisms", "digestPassword"], "";
     "updateUser", Other, users::update, ["pwd", "roles", "mechanisms", "digestPassword", "keepConnections"],
         "Not for one's own password";
@@ -140,7 +148,7 @@ commands! {
     "isMaster", Public, handshake::hello, [], "";
     "ping", Public, handshake::ping, [], "";
     "whatsmyuri", Public, handshake::client_address, [], "The address of the client, without its port";
-    "buildInfo", Public, handshake::build_info, [], "Reports MongoDB 7.0, and JettraDB's version as `jettradb`";
+    "buildInfo", Public, handshake::build_info, [], "Reports `MongoVersion`, and JettraDB's version as `jettradb`";
     "saslStart", Public, login::start, [], "SCRAM-SHA-256";
     "saslContinue", Public, login::proceed, [], "";
     "logout", Public, login::logout, [], "";
@@ -149,7 +157,8 @@ commands! {
     "listCommands", Public, diagnostics::list_commands, [], "";
     "getCmdLineOpts", Other, diagnostics::command_line, [], "Only the address, data directory and replica set";
     "getDefaultRWConcern", Other, diagnostics::default_concerns, ["inMemory"], "";
-    "hostInfo", Other, handshake::host_info, [], "Only the name, architecture and cores";
+    "hostInfo", Other, diagnostics::host_info, [], "The name, CPUs, memory and operating system";
+    "getDiagnosticData", Other, diagnostics::diagnostic_data, [], "The current `serverStatus` and `replSetGetStatus`";
     "getParameter", Other, handshake::get_parameter, ["featureCompatibilityVersion", "authSchemaVersion"], "";
     "getLog", Other, handshake::get_log, [], "Only `startupWarnings`, of which there are none";
 }

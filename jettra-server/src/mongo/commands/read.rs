@@ -20,7 +20,6 @@ use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{self, Fields, missing};
 use crate::mongo::request::{Reply, Request};
-use crate::mongo::sessions::session_id;
 use crate::query::logical::{FindProjection, Operator, Pipeline, Scan};
 use crate::service::Namespace;
 use crate::service::cursors::{self, FirstBatch};
@@ -70,10 +69,9 @@ async fn open(
 ) -> Result<Reply> {
     let has_no_collection = request.fields.get("aggregate").is_some_and(|target| target.as_str().is_none());
     let name = format!("{db}.{}", if has_no_collection { "$cmd.aggregate" } else { collection.as_str() });
-    let session = request.fields.document("lsid")?.map(session_id);
     let mut batch = Batch::first(request.server);
     let sink = &mut |row: &[u8], model| batch.add(row, model);
-    let delivery = Delivery::Cursor(FirstBatch { size, is_single_batch, session, sink });
+    let delivery = Delivery::Cursor(FirstBatch { size, is_single_batch, sink });
     let target = match &operation {
         Operation::Aggregate { pipeline, .. } => pipeline.target.as_ref(),
         _ => None,

@@ -62,6 +62,10 @@ pub fn describe(request: &Request<'_>, set: &ReplicaSet, topology: &Topology) ->
 }
 
 pub async fn status(request: &Request<'_>) -> Result<Reply> {
+    Reply::of(&status_fields(request).await?)
+}
+
+pub async fn status_fields(request: &Request<'_>) -> Result<Value> {
     let ((set, topology), consensus) = (current(request)?, request.service.cluster.consensus()?);
     let (reports, mut members) = (request.service.cluster.reports(&consensus).await, Vec::new());
     for member in &topology.members {
@@ -93,7 +97,7 @@ pub async fn status(request: &Request<'_>) -> Result<Reply> {
         members.push(entry);
     }
     let voters = topology.members.iter().filter(|member| member.is_voter).count();
-    Reply::of(&json!({
+    Ok(json!({
         "set": set.name,
         "date": { "$date": now_ms() },
         "myState": topology.state as u8,
@@ -114,6 +118,7 @@ pub async fn configuration(request: &Request<'_>) -> Result<Reply> {
             "priority": f64::from(member.is_voter), "tags": {}, "votes": u8::from(member.is_voter),
         })
     };
+    let id = blake3::hash(request.service.cluster.consensus()?.cluster().as_bytes()).to_hex();
     Reply::of(&json!({ "config": {
         "_id": set.name,
         "version": SET_VERSION,
@@ -123,6 +128,7 @@ pub async fn configuration(request: &Request<'_>) -> Result<Reply> {
         "settings": {
             "heartbeatIntervalMillis": config.heartbeat.as_millis() as u64,
             "electionTimeoutMillis": config.election_min.as_millis() as u64,
+            "replicaSetId": { "$oid": &id[..24] },
         },
     } }))
 }

@@ -28,6 +28,7 @@ fn index_bytes(collection: &CollectionSize) -> u64 {
 
 pub async fn database(request: &Request<'_>) -> Result<Reply> {
     let (db, scale) = (request.database()?, scale(request.fields)?);
+    let machine = request.service.cluster.status.machines.own().await;
     let (sizes, state) =
         (catalog::sizes(request.service, &request.context, &db).await?, request.service.cluster.state()?);
     let (collections, views): (Vec<_>, Vec<_>) =
@@ -48,6 +49,8 @@ pub async fn database(request: &Request<'_>) -> Result<Reply> {
         "indexSize": index_bytes / scale,
         "totalSize": (bytes + history_bytes + index_bytes) / scale,
         "scaleFactor": scale,
+        "fsUsedSize": (machine.disk_used / scale) as f64,
+        "fsTotalSize": (machine.disk_total / scale) as f64,
     }))
 }
 
@@ -112,8 +115,9 @@ pub async fn stage(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -
 
 fn latencies(request: &Request<'_>, has_histograms: bool) -> Result<Value> {
     let (db, col) = request.namespace()?;
-    let [reads, writes, commands] = request.server.counters.latencies((db.as_str(), col.as_str())).map(|latency| {
-        let mut fields = json!({ "latency": long(latency.micros), "ops": long(latency.histogram.values().sum()) });
+    let usage = request.server.counters.usage((db.as_str(), col.as_str())).unwrap_or_default();
+    let [reads, writes, commands] = usage.latencies.map(|latency| {
+        let mut fields = json!({ "latency": long(latency.micros), "ops": long(latency.total().count) });
         if has_histograms {
             let bucket = |(micros, count)| json!({ "micros": long(micros), "count": long(count) });
             fields["histogram"] = latency.histogram.into_iter().map(bucket).collect();

@@ -43,7 +43,7 @@ pub async fn open(request: &Request<'_>, namespace: Namespace, find: Find, size:
         Err(error) if error.code() == ErrorCode::NotFound => false,
         has_documents => has_documents?,
     };
-    let id = stays_open.then(|| request.server.tails.insert(&request.context.principal, cursor)).transpose()?;
+    let id = stays_open.then(|| request.server.tails.insert(&request.context, cursor)).transpose()?;
     batch.finish(&name, id, b"{}")
 }
 

@@ -9,9 +9,11 @@ use super::handshake::SESSION_MINUTES;
 use crate::document::extended::Typed;
 use crate::error::Result;
 use crate::mongo::failure::{Cause, fail, recast};
+use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request};
 use crate::mongo::sessions::session_id;
-use crate::service::cursors;
+use crate::service::activity::reports;
+use crate::service::sessions::SessionSet;
 use crate::service::{Context, transactions};
 
 /// Drivers end at most this many sessions with one command.
@@ -82,10 +84,27 @@ pub async fn end_sessions(request: &Request<'_>) -> Result<Reply> {
         let name = request.fields.first().map_or("", |(name, _)| name);
         let lsids = request.fields.array(name, MAX_ENDED_SESSIONS)?.into_iter().flatten();
         let sessions: HashSet<_> = lsids.filter_map(RawBsonRef::as_document).map(session_id).collect();
-        cursors::close_sessions(request.service, &context, |session| sessions.contains(session));
+        request.server.close_cursors(&SessionSet { user: context.principal.name.clone(), ids: Some(sessions.clone()) });
         for session in sessions {
             request.server.transactions.end(request.service, &context, session).await;
         }
     }
     Ok(Reply::empty())
+}
+
+/// An empty list stands for all sessions of the user.
+pub async fn kill_sessions(request: &Request<'_>) -> Result<Reply> {
+    let name = request.fields.first().map_or("", |(name, _)| name);
+    let mut ids = HashSet::new();
+    for lsid in request.fields.array(name, MAX_ENDED_SESSIONS)?.ok_or_else(|| missing("killSessions"))? {
+        let Some(lsid) = lsid.as_document().filter(|lsid| lsid.get_binary("id").is_ok()) else {
+            return Err(fail(Cause::TYPE_MISMATCH, "killSessions takes documents of the form {id: UUID(…)}"));
+        };
+        Fields::of(lsid)?.check_known("killSessions", |name| name == "id")?;
+        ids.insert(session_id(lsid));
+    }
+
+    let ids = Some(ids).filter(|ids| !ids.is_empty());
+    let missing_nodes = reports::kill_sessions(request.service, &request.context, ids).await?;
+    Reply::of(&serde_json::json!({ "missingNodes": missing_nodes }))
 }

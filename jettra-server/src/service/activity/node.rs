@@ -1,6 +1,6 @@
 //! One node's part of a report. [`Request`] and [`Response`] are the format of the `activity` RPC.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
@@ -12,6 +12,7 @@ use crate::document::DatabaseName;
 use crate::error::{Cause, Error, Result};
 use crate::service::context::{Context, Namespace};
 use crate::service::relay::call_member;
+use crate::service::sessions::SessionSet;
 use crate::service::shared::{Service, blocking};
 use crate::state::{Index, MemberDoc, State};
 use crate::sys::scheduler::{JobStatus, Scheduler};
@@ -39,6 +40,7 @@ pub enum Request {
         primary: Option<String>,
     },
     Jobs,
+    KillSessions(SessionSet),
     Kill {
         number: u64,
         user: String,
@@ -74,7 +76,14 @@ pub(super) enum KillResult {
 pub async fn respond(service: &Service, request: Request) -> Result<Response> {
     let (tracker, state, node) = (service.activity.clone(), service.cluster.state()?, service.cluster.name());
     let scheduler = service.cluster.local.scheduler.clone();
-    blocking(move || Ok(response(&tracker, &scheduler, &state, &node, request))).await
+    let killed = if let Request::KillSessions(sessions) = &request { Some(sessions.clone()) } else { None };
+    let response = blocking(move || Ok(response(&tracker, &scheduler, &state, &node, request))).await?;
+
+    // A rollback waits for the running statement, so that is killed first.
+    if let Some((sessions, owner)) = killed.zip(service.session_owner.get().and_then(Weak::upgrade)) {
+        owner.release(&sessions).await;
+    }
+    Ok(response)
 }
 
 fn response(tracker: &Tracker, scheduler: &Scheduler, state: &State, node: &str, request: Request) -> Response {
@@ -106,6 +115,13 @@ fn response(tracker: &Tracker, scheduler: &Scheduler, state: &State, node: &str,
         Request::Jobs => {
             let jobs = scheduler.jobs().into_iter().take(limits::LISTED_OPERATIONS);
             response.jobs = jobs.map(|status| job_report(node, status)).collect();
+        }
+        Request::KillSessions(sessions) => {
+            for operation in tracker.running() {
+                if sessions.contains(&operation.user, operation.session) {
+                    operation.switch.kill();
+                }
+            }
         }
         Request::Kill { number, user, is_admin } => match tracker.find(number) {
             Some(operation) if is_admin || operation.user == user => {
@@ -184,6 +200,7 @@ async fn call(service: &Service, member: &MemberDoc, request: &Request, timeout:
     let level = match request {
         Request::Contention { .. } => feature::LEASES,
         Request::Jobs => feature::JOB_REPORTS,
+        Request::KillSessions(_) => feature::SESSION_KILLS,
         _ => feature::ACTIVITY,
     };
     if service.cluster.state()?.feature_level() < level {

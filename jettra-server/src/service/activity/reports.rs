@@ -1,7 +1,7 @@
 //! The activity of the whole cluster, as far as the caller may see it. Without `db`, a report covers all readable databases.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use jettra_client::wire::{ContentionList, IndexUsage, IndexUsageList, JobList, OperationList, SlowQueryList};
 
@@ -13,6 +13,7 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::service::access::{self, KILL_OPERATIONS, MONITOR};
 use crate::service::context::Context;
+use crate::service::sessions::{SessionId, SessionSet};
 use crate::service::shared::Service;
 
 fn checked(context: &Context, db: Option<&DatabaseName>) -> Result<Option<String>> {
@@ -66,6 +67,14 @@ pub async fn kill(service: &Service, context: &Context, id: &str) -> Result<bool
         ))),
         KillResult::OtherUser { .. } | KillResult::NotRunning => Ok(false),
     }
+}
+
+/// Ends the operations, cursors and transactions of some of the caller's sessions, or of all. Returns the members that
+/// were not reached.
+pub async fn kill_sessions(service: &Service, context: &Context, ids: Option<HashSet<SessionId>>) -> Result<Vec<String>> {
+    let sessions = SessionSet { user: context.principal.name.clone(), ids };
+    let (_, missing) = node::call_all(service, context, Request::KillSessions(sessions)).await?;
+    Ok(missing)
 }
 
 pub async fn slow_queries(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<SlowQueryList> {

@@ -20,6 +20,7 @@ use crate::error::{Cause, Error};
 use crate::query::Budget;
 use crate::query::advice::is_wasteful;
 use crate::service::context::Context;
+use crate::service::sessions::SessionId;
 use crate::state::CatalogVersion;
 use crate::sys::{clock, random};
 
@@ -59,6 +60,7 @@ impl Tracker {
             tracker: self.clone(),
             number: self.next_number.fetch_add(1, Relaxed),
             user: context.principal.name.clone(),
+session: context.session,
             client: context.call.address,
             database: database.clone(),
             is_in_transaction: context.transaction.is_some(),
@@ -117,6 +119,7 @@ pub struct Tracked {
     tracker: Arc<Tracker>,
     number: u64,
     pub(super) user: String,
+    pub(super) session: Option<SessionId>,
     client: Option<IpAddr>,
     pub(super) database: DatabaseName,
     is_in_transaction: bool,

@@ -16,7 +16,6 @@ pub struct Cursor {
     pub(super) namespace: Namespace,
     pub(super) model: ValueModel,
     pub(super) transaction: Option<String>,
-    pub(super) session: Option<String>,
     pub(super) pin: Pin,
     /// The time limit of each further batch, if the query had its own limit.
     pub(super) batch_timeout: Option<Duration>,

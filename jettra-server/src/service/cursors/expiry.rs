@@ -7,7 +7,7 @@ use crate::service::shared::Service;
 pub fn expire(service: &Service) {
     service.cursors.expire(service.cluster.disk.is_full());
     let state = service.cluster.state();
-    service.cursors.remove_idle(|_, cursor| {
+    service.cursors.remove_idle(|cursor| {
         matches!(cursor.rest, Rest::Lost)
             || match &cursor.transaction {
                 Some(id) => !service.transactions.is_open(id),

@@ -18,6 +18,7 @@ use super::activity::subject::Subject;
 use super::activity::tracker::Tracked;
 use super::context::{Context, Namespace};
 use super::query::view::{self, Scope};
+use super::sessions::SessionSet;
 use super::shared::Service;
 use super::{access, documents};
 use crate::document::Collation;
@@ -39,8 +40,6 @@ pub struct FirstBatch<'a> {
     pub size: usize,
     /// Whether the other rows are discarded.
     pub is_single_batch: bool,
-    /// The client session, with which the cursor ends.
-    pub session: Option<String>,
     pub sink: RowSink<'a>,
 }
 
@@ -69,7 +68,7 @@ pub(super) async fn open(
     namespace: Namespace,
     plan: Plan,
     subject: Subject,
-    FirstBatch { size, is_single_batch, session, sink }: FirstBatch<'_>,
+    FirstBatch { size, is_single_batch, sink }: FirstBatch<'_>,
 ) -> Result<Option<i64>> {
     let model = plan.pipeline.model;
     if let Input::Scan(scan) = &plan.input
@@ -115,7 +114,6 @@ pub(super) async fn open(
         namespace,
         model,
         transaction: context.transaction.clone(),
-        session,
         pin,
         batch_timeout,
         buffer,
@@ -123,7 +121,7 @@ pub(super) async fn open(
     };
     cursor.deliver(size, sink)?;
     let stays_open = !is_single_batch && !cursor.is_exhausted();
-    stays_open.then(|| service.cursors.insert(&context.principal, cursor)).transpose()
+    stays_open.then(|| service.cursors.insert(context, cursor)).transpose()
 }
 
 /// Passes up to `size` more rows to `sink`. The cursor is closed at its end, and after an error of its query.
@@ -164,11 +162,14 @@ pub fn close(service: &Service, context: &Context, id: i64) -> bool {
     service.cursors.remove(&context.principal, id)
 }
 
-/// Closes this user's cursors in the sessions for which `has_ended` is true.
-pub fn close_sessions(service: &Service, context: &Context, has_ended: impl Fn(&str) -> bool) {
-    service.cursors.remove_idle(|user, cursor| {
-        user == context.principal.name && cursor.session.as_deref().is_some_and(&has_ended)
-    });
+/// Closes the cursors of sessions.
+pub fn close_sessions(service: &Service, sessions: &SessionSet) {
+    service.cursors.remove_sessions(sessions);
+}
+
+/// The number of cursors that are open on this node.
+pub fn count(service: &Service) -> usize {
+    service.cursors.count()
 }
 
 impl Cursor {

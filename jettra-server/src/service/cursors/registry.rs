@@ -9,6 +9,8 @@ use parking_lot::Mutex;
 use crate::auth::Principal;
 use crate::error::{Error, Result};
 use crate::limits;
+use crate::service::context::Context;
+use crate::service::sessions::{SessionId, SessionSet};
 
 /// A cursor keeps dropped data from being freed, so on a full disk it may be this old at most.
 const MAX_AGE_ON_FULL_DISK: Duration = Duration::from_secs(20);
@@ -18,6 +20,7 @@ pub struct Registry<T>(Mutex<HashMap<i64, Slot<T>>>);
 
 struct Slot<T> {
     user: String,
+    session: Option<SessionId>,
     opened: Instant,
     used: Instant,
     cursor: Arc<tokio::sync::Mutex<T>>,
@@ -34,7 +37,8 @@ impl<T> Registry<T> {
     ///
     /// # Errors
     /// `busy` at the limit of the node or of the user.
-    pub fn insert(&self, principal: &Principal, cursor: T) -> Result<i64> {
+    pub fn insert(&self, context: &Context, cursor: T) -> Result<i64> {
+let principal = &context.principal;
         let mut slots = self.0.lock();
         let share = limits::CURSORS / 4 * 3;
         if slots.len() >= limits::CURSORS
@@ -46,8 +50,9 @@ impl<T> Registry<T> {
             )));
         }
         let (id, now) = (i64::from_le_bytes(crate::sys::random::bytes()) & i64::MAX | 1 << 62, Instant::now());
-        slots
-            .insert(id, Slot { user: principal.name.clone(), opened: now, used: now, cursor: Arc::new(cursor.into()) });
+        let user = principal.name.clone();
+let cursor = Arc::new(cursor.into());
+slots.insert(id, Slot { user, session: context.session, opened: now, used: now, cursor });
         Ok(id)
     }
 
@@ -65,11 +70,16 @@ impl<T> Registry<T> {
         slots.get(&id).is_some_and(|slot| slot.user == principal.name) && slots.remove(&id).is_some()
     }
 
-    /// Closes the cursors that no request is using and that `has_ended` selects by user and state.
-    pub fn remove_idle(&self, has_ended: impl Fn(&str, &T) -> bool) {
+    /// Closes the cursors that no request is using and that `has_ended` selects.
+    pub fn remove_idle(&self, has_ended: impl Fn(&T) -> bool) {
         self.0.lock().retain(|_, slot| {
-            !Arc::get_mut(&mut slot.cursor).is_some_and(|cursor| has_ended(&slot.user, cursor.get_mut()))
+            !Arc::get_mut(&mut slot.cursor).is_some_and(|cursor| has_ended(cursor.get_mut()))
         });
+    }
+
+    /// Closes the cursors of sessions.
+    pub fn remove_sessions(&self, sessions: &SessionSet) {
+        self.0.lock().retain(|_, slot| !sessions.contains(&slot.user, slot.session));
     }
 
     /// The number of open cursors.

@@ -83,7 +83,7 @@ pub use options::StoredOptions;
 pub use outcome::{Answer, Outcome, WriteResult};
 pub use permission::Permission;
 pub use policy::{DEFAULT_POLICY, Dropped, InheritedLimits, Policies, Policy};
-pub use progress::{ReclaimCursors, ScrubTracker};
+pub use progress::{ReclaimCursors, ScrubTracker, ScrubTrackers};
 pub use redo::{Effect, EffectKind, Redo, RedoWriter, checksum};
 pub use retention::{RetentionRule, Verdict, VersionWalk};
 pub use role::{BuiltInRole, UserRole};

@@ -1,6 +1,7 @@
 //! The progress of the reclaimer and the scrub. It is not persisted.
 
 use std::ops::Bound;
+use std::sync::{Arc, Weak};
 
 use super::stats::Stats;
 use crate::storage::Batch;
@@ -23,9 +24,38 @@ pub struct ReclaimCursors {
     pub is_dropping_files: bool,
 }
 
+/// The trackers of the running scrubs: the periodic one, and at most one for each query thread.
+#[derive(Debug, Clone, Default)]
+pub struct ScrubTrackers(Vec<ScrubTracker>);
+
+impl ScrubTrackers {
+    pub fn get_mut(&mut self, owner: &Arc<()>) -> Option<&mut ScrubTracker> {
+        self.0.iter_mut().find(|tracker| tracker.owner.as_ptr() == Arc::as_ptr(owner))
+    }
+
+    /// Replaces or removes the tracker of one scrub.
+    pub fn set(&mut self, owner: &Arc<()>, tracker: Option<ScrubTracker>) {
+        self.0.retain(|tracker| tracker.owner.upgrade().is_some_and(|other| !Arc::ptr_eq(&other, owner)));
+        self.0.extend(tracker);
+    }
+
+    /// The sums that a write must update; see [`ScrubTracker::change_for`].
+    pub fn changes_for(&mut self, target: CollectionId, suffix: &[u8], document: &str) -> impl Iterator<Item = &mut Stats> {
+        self.0.iter_mut().filter_map(move |tracker| tracker.change_for(target, suffix, document))
+    }
+
+    /// Reports the written keys to the running scrubs, and forgets the abandoned ones.
+    pub fn note_writes(&mut self, batch: &Batch) {
+        self.0.retain(|tracker| tracker.owner.strong_count() > 0);
+        self.0.iter_mut().for_each(|tracker| tracker.note_writes(batch));
+    }
+}
+
 /// The scrub's position in a collection or an index, and the effects of concurrent writes.
 #[derive(Debug, Clone)]
 pub struct ScrubTracker {
+    /// Identifies the scrub, and shows whether it was abandoned.
+    owner: Weak<()>,
     id: CollectionId,
     /// The last key that was read; at first the prefix of all keys.
     pub cursor: Vec<u8>,
@@ -39,16 +69,16 @@ pub struct ScrubTracker {
 
 impl ScrubTracker {
     /// A tracker for which all keys with `prefix` are unread.
-    pub fn new(id: CollectionId, prefix: Vec<u8>, indexes: impl Iterator<Item = CollectionId>) -> Self {
+    pub fn new(owner: &Arc<()>, id: CollectionId, prefix: Vec<u8>, indexes: impl Iterator<Item = CollectionId>) -> Self {
         debug_assert_eq!(prefix.len(), keys::ENTRY_KEY);
         let last = keys::after_prefix(&prefix).unwrap_or_default();
         let changes = std::iter::once(id).chain(indexes).map(|id| (id, Stats::default())).collect();
-        ScrubTracker { id, cursor: prefix, last, written: None, changes }
+        ScrubTracker { owner: Arc::downgrade(owner), id, cursor: prefix, last, written: None, changes }
     }
 
     /// The sum that a write to the collection or index `target` must update, if any. `suffix` is the written key
     /// without its prefix, and `document` is the id of the document to which it belongs.
-    pub fn change_for(&mut self, target: CollectionId, suffix: &[u8], document: &str) -> Option<&mut Stats> {
+    fn change_for(&mut self, target: CollectionId, suffix: &[u8], document: &str) -> Option<&mut Stats> {
         let (_, change) = self.changes.iter_mut().find(|(id, _)| *id == target)?;
         let position = if target == self.id { suffix } else { document.as_bytes() };
         let key = [&self.cursor[..keys::ENTRY_KEY], position].concat();
@@ -56,7 +86,7 @@ impl ScrubTracker {
     }
 
     /// Extends `written` by the keys of `batch`.
-    pub fn note_writes(&mut self, batch: &Batch) {
+    fn note_writes(&mut self, batch: &Batch) {
         if self.cursor == self.last {
             return;
         }

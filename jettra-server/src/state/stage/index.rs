@@ -37,7 +37,7 @@ impl Stage<'_> {
         update(&mut stats, "", 0, entry);
         self.set_stats(index, stats);
 
-        if let Some(change) = self.scrub.as_mut().and_then(|tracker| tracker.change_for(index, entry, id)) {
+        for change in self.scrub.changes_for(index, entry, id) {
             update(change, "", 0, entry);
         }
     }

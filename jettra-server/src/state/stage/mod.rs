@@ -22,7 +22,7 @@ use smallvec::SmallVec;
 
 use super::model::{
     DigestCheck, Envelope, Halt, InsertPosition, META_APPLIED, Meta, RedoWriter, ReplacedVersion, Roles, Saves,
-    ScrubTracker, Stats, StatsMap,
+    ScrubTrackers, Stats, StatsMap,
 };
 use super::versions::Versions;
 use super::view::{Core, View};
@@ -102,8 +102,8 @@ pub struct Stage<'a> {
     /// The results of this run's `digest_check` commands.
     pub checks: Vec<DigestCheck>,
     /// The scrub's progress, which writes to already scrubbed documents must update.
-    pub scrub: Option<ScrubTracker>,
-    scrub_before: Option<ScrubTracker>,
+    pub scrub: ScrubTrackers,
+    scrub_before: ScrubTrackers,
     /// The last entry that was removed from each queue. A search starts there to skip the engine's tombstones.
     pub queue_fronts: BTreeMap<CollectionId, String>,
     /// The first entry of each expiry index that may be live. A search starts there to skip dead entries.
@@ -181,8 +181,8 @@ impl<'a> Stage<'a> {
             saves: None,
             redo: RedoWriter::default(),
             checks: Vec::new(),
-            scrub: None,
-            scrub_before: None,
+            scrub: ScrubTrackers::default(),
+            scrub_before: ScrubTrackers::default(),
             queue_fronts: BTreeMap::new(),
             expiry_cursors: ExpirySchedule::default(),
             gaps: Gaps::default(),

@@ -181,3 +181,31 @@ fn the_estimate_and_the_steps_of_a_pass_count_each_index_entry_twice() {
     let (estimated, read) = records("[1,2]");
     assert_eq!(records("[1,2,3,4,5,6,7]"), (estimated + 10, read + 10));
 }
+
+#[test]
+fn scrubs_of_one_collection_overlap_with_each_other_and_with_writes() {
+    let mut replica = Replica::new();
+    for n in 0..40 {
+        replica.save("db", "c", &format!("{n:03}"), r#"{"n":1}"#);
+    }
+    let collection = collection_of(&replica);
+
+    let mut running = vec![Scrub::new(&replica.state)];
+    for round in 0..300 {
+        if round < 50 && round % 5 == 0 {
+            running.push(Scrub::of_collection(&replica.state, collection));
+        }
+        if round == 23 {
+            running.pop();
+        }
+        running.retain_mut(|pass| pass.step(STEP).unwrap() != Scrubbed::Pass);
+        if round < 70 {
+            replica.save("db", "c", &format!("{:03}", round * 7 % 45), &format!(r#"{{"n":{round}}}"#));
+        }
+    }
+    assert!(running.is_empty());
+
+    corrupt(&replica, keys::current(collection, "007"), |value| value.push(b' '));
+    let mut pass = Scrub::of_collection(&replica.state, collection);
+    assert!((0..100).find_map(|_| pass.step(STEP).err()).unwrap().is_damage());
+}

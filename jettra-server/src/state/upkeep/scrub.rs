@@ -40,10 +40,12 @@ pub enum Scrubbed {
     Pass,
 }
 
-/// One pass over a state. A state has one tracker, so its passes must not overlap.
+/// One pass over a state. Passes may overlap.
 pub struct Scrub {
     state: State,
     parts: VecDeque<Part>,
+    /// Identifies the tracker of this pass.
+    identity: Arc<()>,
 }
 
 enum Part {
@@ -78,7 +80,19 @@ impl Scrub {
         parts.extend(view.core.stored_collections().into_iter().map(Part::Collection));
         parts.extend(view.core.catalog.entry_ids().into_iter().map(Part::Index));
         parts.extend(OTHER_KEY_SPACES.map(Part::KeySpace));
-        Scrub { state: state.clone(), parts }
+        Scrub { state: state.clone(), parts, identity: Arc::default() }
+    }
+
+    /// A pass over the documents and the indexes of one collection.
+    pub fn of_collection(state: &State, collection: CollectionId) -> Scrub {
+        let view = state.view();
+        let catalog = &view.core.catalog;
+        let indexes = catalog.indexes(collection).iter().filter(|index| index.is_kept());
+        let order = catalog.options(collection).and_then(|options| options.order());
+
+        let mut parts = VecDeque::from([Part::Collection(collection)]);
+        parts.extend(indexes.flat_map(|index| [Some(index.id), index.due]).chain([order]).flatten().map(Part::Index));
+        Scrub { state: state.clone(), parts, identity: Arc::default() }
     }
 
     /// Checks the next records, up to `limit`. Blocks.
@@ -132,14 +146,15 @@ impl Scrub {
 
     fn set_tracker(&self, tracker: Option<ScrubTracker>) {
         let _between_applies = self.state.writer();
-        *self.state.scrub_tracker().lock() = tracker;
+        self.state.scrub_trackers().lock().set(&self.identity, tracker);
     }
 
     /// Runs `work` between two applies. Writers wait for it, so it must take constant time.
     fn with_tracker<T>(&self, work: impl FnOnce(&mut ScrubTracker) -> Result<T, Halt>) -> Result<T, Halt> {
         let _between_applies = self.state.writer();
-        let mut tracker = self.state.scrub_tracker().lock();
-        work(tracker.as_mut().ok_or_else(|| Halt::Misuse { what: "two scrubs overlap".to_owned() })?)
+        let mut trackers = self.state.scrub_trackers().lock();
+        let tracker = trackers.get_mut(&self.identity);
+work(tracker.ok_or_else(|| Halt::Misuse { what: "a scrub has lost its tracker".to_owned() })?)
     }
 
     fn start_tracking(&self, id: CollectionId, prefix: Vec<u8>) -> Result<Sums, Halt> {
@@ -148,7 +163,7 @@ impl Scrub {
         let mut indexes = view.core.catalog.indexes(id).to_vec();
         indexes.retain(|index| index.is_ready());
         let derived = indexes.iter().map(|index| index.id).chain(order);
-        self.set_tracker(Some(ScrubTracker::new(id, prefix.clone(), derived)));
+        self.set_tracker(Some(ScrubTracker::new(&self.identity, id, prefix.clone(), derived)));
 
         let last_read = self.last_key(&prefix)?;
         self.with_tracker(|tracker| {

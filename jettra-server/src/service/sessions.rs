@@ -1,0 +1,56 @@
+//! The logical sessions of drivers, to which operations, cursors and transactions belong.
+
+use std::collections::HashSet;
+use std::fmt;
+
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+
+/// A hash of the id that a driver has chosen. Its text is part of stored idempotency keys.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub struct SessionId([u8; 16]);
+
+impl SessionId {
+    pub fn of(id: &[u8]) -> SessionId {
+        let hash = blake3::hash(id);
+        SessionId(std::array::from_fn(|n| hash.as_bytes()[n]))
+    }
+}
+
+impl fmt::Display for SessionId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{:032x}", u128::from_be_bytes(self.0))
+    }
+}
+
+/// Sessions of one user.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct SessionSet {
+    pub user: String,
+    /// `None` selects all of the user's sessions.
+    pub ids: Option<HashSet<SessionId>>,
+}
+
+impl SessionSet {
+    pub fn contains(&self, user: &str, session: Option<SessionId>) -> bool {
+        user == self.user && session.is_some_and(|id| self.ids.as_ref().is_none_or(|ids| ids.contains(&id)))
+    }
+}
+
+/// The protocol that knows the cursors and transactions of sessions.
+pub trait SessionOwner: Send + Sync {
+    /// Closes the cursors of the sessions, and rolls back their transactions.
+    fn release<'a>(&'a self, sessions: &'a SessionSet) -> BoxFuture<'a, ()>;
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_text_of_an_id_is_that_of_released_versions() {
+        for byte in 0..=u8::MAX {
+            assert_eq!(SessionId::of(&[byte]).to_string(), blake3::hash(&[byte]).to_hex()[..32]);
+        }
+    }
+}
