@@ -11,6 +11,7 @@
 //   session: an EventTarget; `session.mode` is "unknown" | "protected" | "signed-out" | "signed-in";
 //         "change" when that changes; session.probe(), session.signIn(name, password), session.end(), session.signOut();
 //         session.may("owner"): whether this user has that role; the node decides, this only says what to offer
+//         session.can("backup", db): the same for a permission, on one database or by default on all
 //   class ApiError: code, message, status, details. `code` is "unreachable" when there was no answer at all.
 //
 // The token lives in sessionStorage: it goes with the tab. A 401 anywhere ends the session in one place, here.
@@ -43,6 +44,8 @@ class Session extends EventTarget {
   hasLeft = false;
   // Why nobody can sign in here, where that is so: protected mode seen from another machine.
   refusal = null;
+  // By database or "*", if the user's roles differ between databases.
+  permissions = new Map();
 
   get token() {
     return sessionStorage.getItem(TOKEN);
@@ -69,6 +72,7 @@ class Session extends EventTarget {
     if (!this.token) return this.set("signed-out");
     const known = await send("GET", "/api/federated/config");
     if (known.status === 401) return this.signOut();
+    await this.loadPermissions();
     return this.set("signed-in");
   }
 
@@ -78,6 +82,7 @@ class Session extends EventTarget {
     sessionStorage.setItem(USER, username);
     sessionStorage.setItem(ROLE, answer.data.role);
     [this.user, this.hasLeft] = [username, false];
+    await this.loadPermissions();
     this.set("signed-in");
   }
 
@@ -86,6 +91,20 @@ class Session extends EventTarget {
     sessionStorage.removeItem(USER);
     sessionStorage.removeItem(ROLE);
     this.user = null;
+    this.permissions.clear();
+  }
+
+  async loadPermissions() {
+    const user = await send("GET", "/api/whoami", { signal: AbortSignal.timeout(6_000) }).then((answer) => answer.json()).catch(() => ({}));
+    this.permissions = new Map(Object.entries(user.permissions ?? {}));
+  }
+
+  can(permission, db = "*") {
+    return this.may("admin") || [db, "*"].some((name) => this.permissions.get(name)?.includes(permission));
+  }
+
+  mayChangeSchema(db) {
+    return this.permissions.size > 0 ? this.can("changeSchema", db) : this.may("owner");
   }
 
   may(role) {

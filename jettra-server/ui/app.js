@@ -3,6 +3,7 @@
 // A page is a function `page(main, { route })` that fills `main` and returns what is to be called when it is left;
 // `route` is what follows its name in the address: "#/data/shop/orders" gives ["shop", "orders"], decoded. With
 // `go(route)` on it, the page stays while only its route changes.
+// A page may keep parameters after a "?"; see address.js.
 // A row of PAGES without `name` is not in the navigation.
 
 import { api, session } from "./api.js";
@@ -10,6 +11,7 @@ import { fill, h, say, setText } from "./dom.js";
 import { connectionNotice, protectedNotice } from "./notices.js";
 import { live } from "./live.js";
 import { activityPage } from "./pages/activity.js";
+import { auditPage } from "./pages/audit.js";
 import { storagePage } from "./pages/storage.js";
 import { backupsPage } from "./pages/backups.js";
 import { clusterPage } from "./pages/cluster.js";
@@ -26,6 +28,7 @@ const PAGES = [
   { path: "storage", name: "Storage", page: storagePage },
   { path: "backups", name: "Backups", page: backupsPage },
   { path: "users", name: "Users", page: usersPage },
+  { path: "audit", name: "Audit", page: auditPage },
 ];
 
 const nodeName = document.querySelector('meta[name="jettra-node"]').content;
@@ -35,7 +38,7 @@ let leave = () => {};
 let shown = null;
 
 function place() {
-  const [path, ...route] = location.hash.replace(/^#\/?/, "").split("/").map((part) => {
+  const [path, ...route] = location.hash.replace(/^#\/?/, "").split("?")[0].split("/").map((part) => {
     try {
       return decodeURIComponent(part);
     } catch {
@@ -45,11 +48,12 @@ function place() {
   return { page: PAGES.find((known) => known.path === path) ?? PAGES[0], route };
 }
 
-function show() {
+function show(event) {
   const signedIn = session.mode === "protected" || session.mode === "signed-in";
   const { page, route } = signedIn ? place() : { page: { path: "sign-in", name: "Sign in", page: signInPage }, route: [] };
   const wanted = `${session.mode}/${page.path}/${route.map(encodeURIComponent).join("/")}${session.refusal ?? ""}`;
-  if (wanted === shown) return;
+  // After a change of the address, its parameters may differ.
+  if (wanted === shown && !(event && leave.go)) return;
   const isFirst = shown === null;
   const stays = leave.go && shown?.startsWith(`${session.mode}/${page.path}/`);
   shown = wanted;

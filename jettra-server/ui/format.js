@@ -3,9 +3,12 @@
 export const UNKNOWN = "–";
 
 const whole = new Intl.NumberFormat("en-US", { maximumFractionDigits: 0, useGrouping: true });
-const clock = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-digit", second: "2-digit", hour12: false });
+const clock = new Intl.DateTimeFormat(undefined, { hour: "2-digit", minute: "2-digit", second: "2-digit", hourCycle: "h23" });
 // 2026-11-23: the same in every language.
 const day = new Intl.DateTimeFormat("sv", { year: "numeric", month: "2-digit", day: "2-digit" });
+
+const zone = new Intl.DateTimeFormat("en-US", { timeZoneName: "longOffset" });
+const offsetOf = (ms) => zone.format(ms).replace(/^.*GMT(?:\+00:00)?/, " ").trimEnd();
 
 const known = (n) => typeof n === "number" && Number.isFinite(n);
 
@@ -65,6 +68,15 @@ export function timeOf(ms) {
   return known(ms) ? clock.format(ms) : UNKNOWN;
 }
 
+// Outside UTC it has an offset, because the node reads a copied time without one as UTC.
 export function dateOf(ms) {
-  return known(ms) ? `${day.format(ms)} ${clock.format(ms)}` : UNKNOWN;
+  return known(ms) ? `${day.format(ms)} ${clock.format(ms)}${offsetOf(ms)}` : UNKNOWN;
+}
+
+// Converts a local time, as `dateOf` prints it, to RFC 3339. Other text is left for the node to parse.
+export function withZone(text) {
+  if (/ [+-]\d\d:\d\d$/.test(text)) return text.replace(" ", "T").replace(" ", "");
+  const [, date, time = "00:00"] = /^(\d{4}-\d\d-\d\d)(?:[ T](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))?$/.exec(text) ?? [];
+  const ms = date && Date.parse(`${date}T${time}`);
+  return ms && day.format(ms) === date ? new Date(ms).toISOString() : text;
 }

@@ -1,7 +1,7 @@
 // Lines over the last 15 minutes, drawn as SVG: a lane for each quantity, one time axis for all of them. Where there
 // are figures of less time, it is 5 or 2 minutes.
 //
-//   const plot = new Plot({ label, lanes: [{ name, unit, height, floor, series: [{ name, colour, dashed, fill }] }] })
+//   const plot = new Plot({ label, lanes: [{ name, unit, height, floor, hasLegend, series: [{ name, colour, dashed, fill }] }] })
 //   plot.element;  plot.draw(times, lanes)   times: ms, oldest first; lanes[i][j][k]: number or null
 //   plot.setSeries(lane, series)             where the lines come and go, such as one for each peer
 //
@@ -66,7 +66,7 @@ export class Plot {
   }
 
   #paintLegend() {
-    const all = this.#lanes.flatMap((lane) => lane.series);
+    const all = this.#lanes.flatMap(({ series, hasLegend = true }) => (hasLegend ? series : []));
     fill(this.#legend, all.map((s) => h("li", null,
       svg("svg", { width: 22, height: 10, "aria-hidden": "true" },
         svg("line", { x1: 1, x2: 21, y1: 5, y2: 5, stroke: `var(${s.colour})`, "stroke-width": 2.5, "stroke-dasharray": s.dashed ? "4 3" : null })),

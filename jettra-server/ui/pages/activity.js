@@ -27,6 +27,7 @@ import { chip, link, panel, update } from "../panel.js";
  */
 
 const REFRESH_MS = 2000;
+const MAX_SHAPE_LENGTH = 180;
 
 /** @param {HTMLElement} main */
 export function activityPage(main) {
@@ -40,17 +41,17 @@ export function activityPage(main) {
     await refresh();
   };
   const running = panel("operations", "Running operations", operationColumns(perform), (operation) => operation.id);
-  const isAdmin = session.may("admin");
+  const seesJobs = session.can("monitor");
   const jobs = panel("jobs", "Background jobs", jobColumns(), ({ position }) => String(position));
   const slow = panel("slow-queries", "Slow queries", slowColumns(perform), ({ query }) => JSON.stringify(query));
   const contention = panel("contention", "Contention", contentionColumns(), ({ query }) => JSON.stringify(query));
   const usage = panel("index-usage", "Index usage", usageColumns(), (index) => `${index.database}/${index.collection}/${index.name}`);
   fill(main, h("div", { class: "stack activity-page" }, h("h1", { class: "visually-hidden" }, "Activity"),
-    problem, outcome, running.element, isAdmin && jobs.element, slow.element, contention.element, usage.element));
+    problem, outcome, running.element, seesJobs && jobs.element, slow.element, contention.element, usage.element));
 
   async function refresh() {
     try {
-      const paths = ["operations", "slow-queries", "contention", "index/usage", ...(isAdmin ? ["jobs"] : [])];
+      const paths = ["operations", "slow-queries", "contention", "index/usage", ...(seesJobs ? ["jobs"] : [])];
       const lists = await Promise.all(paths.map((path) => api.get(`/api/${path}`)));
       const [{ operations }, { queries, thresholdMs }, { queries: contended }, { indexes }, background] = lists;
       /** @type {Omit<Job, "position">[]} */
@@ -77,7 +78,17 @@ export function activityPage(main) {
 }
 
 /** @type {(query: Shape, ...chips: unknown[]) => unknown} */
-const queryCell = (query, ...chips) => [h("div", { class: "row" }, link(query), chips), h("code", null, `${query.kind} ${query.shape}`)];
+const queryCell = (query, ...chips) => [h("div", { class: "row" }, link(query), chips), shapeView(`${query.kind} ${query.shape}`)];
+
+/**
+ * A long shape is collapsed, so that it does not push the other queries off the screen.
+ * @type {(text: string) => HTMLElement}
+ */
+function shapeView(text) {
+  const whole = h("code", null, text);
+  if (text.length <= MAX_SHAPE_LENGTH) return whole;
+  return h("details", null, h("summary", null, h("code", null, `${text.slice(0, MAX_SHAPE_LENGTH / 2)}…`)), whole);
+}
 
 /** @type {(perform: Perform) => Column<Operation>[]} */
 function operationColumns(perform) {
@@ -126,7 +137,7 @@ function suggestion({ database }, { collection, keys, collation }, perform) {
       return status === "building" ? `The index on ${name} is being built; the Data page shows its progress.` : `Created the index on ${name}.`;
     });
   }
-  return h("div", { class: "row spread activity-suggestion" }, h("code", null, name), session.may("owner") &&
+  return h("div", { class: "row spread activity-suggestion" }, h("code", null, name), session.mayChangeSchema(database) &&
     h("button", { type: "button", class: "small", "aria-label": `Create index on ${name}`, onclick: create }, "Create index"));
 }
 

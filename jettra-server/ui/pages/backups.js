@@ -5,7 +5,7 @@
 import { api, session } from "../api.js";
 import { button, confirm, failure, openDialog, prompt } from "../dialog.js";
 import { fill, h, keyed, say, setText } from "../dom.js";
-import { ago, bytes, count, counted } from "../format.js";
+import { ago, bytes, count, counted, withZone } from "../format.js";
 import { saveBlob } from "../show.js";
 import { undoDialog } from "./undo.js";
 
@@ -22,12 +22,24 @@ export function backupsPage(main) {
     warnings, button("This is intended", acknowledge, "small"));
   const file = h("input", { type: "file", accept: ".zip", hidden: true, "aria-label": "Local backup file" });
   const head = (name, kind = "") => h("th", { scope: "col", class: kind }, name);
-  const mayUse = session.may("admin");
+  const key = h("input", { type: "password", id: "backup-key", autocomplete: "off", placeholder: "AGE-SECRET-KEY-…" });
+  // A pasted key file also has comments.
+  const keys = () => key.value.match(/AGE-SECRET-KEY-1[0-9A-Z]{58}/g) ?? (key.value.trim() ? [encodeURIComponent(key.value.trim())] : []);
+  const keyHeader = () => (keys().length ? { "X-Jettra-Identities": keys().join(",") } : {});
+  const identities = () => keys().join("\n") || undefined;
+  const fromArchive = h("button", { type: "button", hidden: true, onclick: restoreArchive }, "Restore from the archive");
+  const mayUse = session.can("listBackups");
+  const isAdmin = session.may("admin");
+  const mayBackUp = session.can("backup");
+  const mayRestore = session.can("restore");
   fill(main, h("section", { class: "panel stack", "aria-labelledby": "backups-title", id: "backups" },
     h("div", { class: "panel-head" }, h("h1", { id: "backups-title", tabindex: "-1" }, "Backups"),
-      mayUse ? h("div", { class: "row" }, button("Undo", () => undoDialog()), button("Restore from a file", () => file.click()), button("New backup", make, "primary")) : h("span", { class: "muted" }, "This page requires the admin role.")),
+      mayUse ? h("div", { class: "row" }, isAdmin && button("Undo", () => undoDialog()), mayRestore && button("Restore from a file", () => file.click()), mayBackUp && button("New backup", make, "primary"))
+        : h("span", { class: "muted" }, "This page requires the admin, backup or restore role.")),
     h("p", { class: "muted" }, "A backup is a snapshot of one or all databases at a single revision. Store copies on another machine to survive a disk failure."),
-    h("div", { class: "row" }, plan, mayUse ? button("Schedule", schedule) : null),
+    h("div", { class: "row" }, plan, isAdmin ? button("Schedule", schedule) : null, fromArchive),
+    mayUse ? h("details", null, h("summary", null, "Private key for encrypted backups"),
+      h("label", { class: "field" }, h("span", null, "Verify and Restore send this key to the node. It is not stored."), key)) : null,
     file, trouble, outcome, reduced,
     mayUse ? h("div", { class: "table-wrap" }, h("table", { class: "cards" },
       h("thead", null, h("tr", null, head("File"), head("Node"), head("Size", "number"), head(""))), list)) : null));
@@ -42,6 +54,7 @@ export function backupsPage(main) {
       const remote = (status.copies ?? []).filter((name) => local.every((one) => one.file !== name));
       const all = [...remote.map((name) => ({ file: name, node: status.to, isRemote: true })), ...local];
       if (mayUse && !left) fill(plan, planned(status));
+      fromArchive.hidden = !status.continuous || !mayRestore;
       reduced.hidden = !status.warnings;
       setText(warnings, status.warnings ? `The schedule has changed: ${status.warnings.join("; ")}.` : "");
       if (!left) fill(trouble);
@@ -63,7 +76,8 @@ export function backupsPage(main) {
     return h("tr", { data: { backup: name } }, h("th", { scope: "row" }, h("bdi", { class: "mono" }, name)),
       h("td", { "data-label": "Node" }, node),
       h("td", { "data-label": "Size", class: "number" }, isWritten ? bytes(size) : [h("span", { class: "spinner" }), ` ${counted(records, "record")}`]),
-      h("td", { "data-label": "" }, isWritten ? h("div", { class: "row" }, action("Verify", verify), action("Download", download), action("Restore", restore), isRemote ? null : action("Delete", remove)) : null));
+      h("td", { "data-label": "" }, isWritten ? h("div", { class: "row" }, action("Verify", verify), mayBackUp && action("Download", download),
+        mayRestore && action("Restore", restore), isRemote || !isAdmin ? null : action("Delete", remove)) : null));
   }
 
   // Says what is being done, then what came of it: a sentence, and behind it what went wrong. What takes a signal can be stopped.
@@ -150,7 +164,8 @@ export function backupsPage(main) {
   }
 
   const verify = (name) => doing(`Verifying ${name}`, async (signal) => {
-    const { documents } = await ask("POST", "/api/backup/verify", { query: { file: name }, signal });
+    const { documents, warning } = await ask("POST", "/api/backup/verify", { query: { file: name }, headers: keyHeader(), signal });
+    if (warning) return [`${name} was verified only in part:`, warning];
     return `${name} is intact: ${counted(documents, "document")}.`;
   });
 
@@ -160,10 +175,11 @@ export function backupsPage(main) {
   });
 
   // Asks for the database in the backup and the one that it is to be, and says what that means.
-  const target = async (name) => {
+  const target = async (name, content) => {
     const named = await prompt({
       title: "Restore a database", label: "Database in the backup", also: "Restore under another name (optional)", confirm: "Restore", value: /^(.+)_\d{14}/.exec(name)?.[1].replace(/^(all|_scheduled_.*)$/, "") ?? "",
       text: `The database stays available during the restore and is then replaced atomically by its copy in ${name}. Restoring under a new name replaces nothing. Previous versions of documents are not restored.`,
+      content,
       check: (text) => (text.trim() ? null : "Enter a database name."),
     });
     const [from, other] = (named ?? []).map((text) => text.trim());
@@ -177,7 +193,15 @@ export function backupsPage(main) {
 
   async function restore(name) {
     const wanted = await target(name);
-    if (wanted) doing(`Restoring ${wanted.db}`, async (signal) => restored(wanted.db, await ask("POST", "/api/restore", { body: { file: name, ...wanted }, signal })));
+    if (wanted) doing(`Restoring ${wanted.db}`, async (signal) => restored(wanted.db, await ask("POST", "/api/restore", { body: { file: name, ...wanted, identities: identities() }, signal })));
+  }
+
+  async function restoreArchive() {
+    const time = h("input", { type: "text", id: "archive-time", placeholder: "YYYY-MM-DD hh:mm:ss" });
+    const wanted = await target("the archive", h("label", { class: "field" }, h("span", null, "Local time (by default, the latest change)"), time));
+    if (!wanted) return;
+    const body = { archive: true, ...wanted, at: withZone(time.value.trim()) || undefined, identities: identities() };
+    doing(`Restoring ${wanted.db}`, async (signal) => restored(wanted.db, await ask("POST", "/api/restore", { body, signal })));
   }
 
   async function remove(name) {
@@ -192,7 +216,7 @@ export function backupsPage(main) {
     const [chosen] = file.files;
     file.value = "";
     const wanted = chosen && await target(chosen.name);
-    if (wanted) doing(`Uploading and restoring ${chosen.name}`, async (signal) => restored(wanted.db, await ask("POST", "/api/restore/upload", { query: wanted, body: chosen, signal })));
+    if (wanted) doing(`Uploading and restoring ${chosen.name}`, async (signal) => restored(wanted.db, await ask("POST", "/api/restore/upload", { query: wanted, body: chosen, headers: keyHeader(), signal })));
   });
 
   refresh();

@@ -1,10 +1,12 @@
-// The Data page. A route: db, col, id; or db, col, "", "new" for a document to be made, db, col, "", "indexes".
+// The Data page. A route: db, col, id; or db, col, "", "new" for a document to be made, db, col, "", "indexes" or "schema".
 //
 //   places       the tree;         collection, filter, feed               its documents, some of them, their changes
+//   paging, columns, schema        the pages and columns of the table, and the Schema tab
 //   files        in from a file, and out to one
 //   document     one of them;      editor, history, compare, diff         writing it, what it was
 //   json, show, store              documents as text, to look at, and the API
 
+import { readParameters } from "../address.js";
 import { button } from "../dialog.js";
 import { fill, h, setText } from "../dom.js";
 import { collectionView } from "./data/collection.js";
@@ -12,9 +14,11 @@ import { documentView } from "./data/document.js";
 import { feedOf } from "./data/feed.js";
 import { indexesView } from "./data/indexes.js";
 import { databaseView, placesPart } from "./data/places.js";
+import { schemaView } from "./data/schema.js";
 import { href, nameOf } from "./data/store.js";
 
 const SAID_MS = 8000;
+const TABS = new Map([["schema", schemaView], ["indexes", indexesView]]);
 
 export function dataPage(main, { route }) {
   const bar = outcomeBar();
@@ -24,17 +28,20 @@ export function dataPage(main, { route }) {
   const element = h("div", { class: "data" }, places.element, h("div", { class: "stack" }, trail, content));
   fill(main, element, bar.element);
   let at = {};
-  let [feed, list, doc, indexes] = [null, null, null, null];
+  let [feed, list, doc, tab] = [null, null, null, null];
 
   function go([db, col, id, more]) {
-    const isOther = db !== at.db || col !== at.col;
+    const tabName = col && !id && TABS.has(more) ? more : null;
+    const isList = !id && !more;
+    // A link back from a document or another tab has no parameters, and keeps the query.
+    const hasOtherQuery = isList && list && !list.matchesAddress() && (!list.element.hidden || readParameters().size > 0);
+    const isOther = db !== at.db || col !== at.col || hasOtherQuery;
     const before = at;
     at = { db, col, id: id || (more === "new" ? null : undefined) };
-    const hasIndexes = Boolean(col) && !id && more === "indexes";
     element.classList.toggle("inside", Boolean(col));
     doc?.leave();
-    indexes?.leave();
-    [doc, indexes] = [null, null];
+    tab?.leave();
+    [doc, tab] = [null, null];
     if (isOther) {
       leaveCollection();
       if (col) {
@@ -44,9 +51,10 @@ export function dataPage(main, { route }) {
       }
     }
     if (col && at.id !== undefined) doc = documentView({ db, col }, at.id, context);
-    if (hasIndexes) indexes = indexesView({ db, col }, context);
-    if (list) list.element.hidden = doc !== null || hasIndexes;
-    fill(content, list ? [doc ? null : tabs({ db, col }, hasIndexes), list.element, doc?.element, indexes?.element] : databaseView(db, context));
+    if (tabName) tab = TABS.get(tabName)({ db, col }, context);
+    if (list) list.element.hidden = doc !== null || tab !== null;
+    if (isList && !isOther) list?.writeAddress(false);
+    fill(content, list ? [doc ? null : tabs({ db, col }, tabName), list.element, doc?.element, tab?.element] : databaseView(db, context));
     const ways = ["Data", db, col, doc ? at.id ?? "new" : null].filter(Boolean);
     const way = (name, i) => (i < ways.length - 1 ? [h("a", { href: href(...ways.slice(1, i + 1)) }, name), " / "] : h("bdi", { "aria-current": "page" }, nameOf(name, db)));
     fill(trail, ways.map(way));
@@ -73,7 +81,7 @@ export function dataPage(main, { route }) {
   go(route);
   const leave = () => {
     doc?.leave();
-    indexes?.leave();
+    tab?.leave();
     leaveCollection();
     places.leave();
   };
@@ -81,10 +89,11 @@ export function dataPage(main, { route }) {
 }
 
 // What there is of a collection.
-function tabs({ db, col }, hasIndexes) {
+function tabs({ db, col }, current) {
   const tab = (name, address, isCurrent) => h("li", null, h("a", { href: address, "aria-current": isCurrent ? "page" : null }, name));
-  return h("nav", { class: "data-tabs", "aria-label": "Collection views" }, h("ul", null, tab("Documents", href(db, col), !hasIndexes),
-    tab("Indexes", href(db, col, "", "indexes"), hasIndexes), tab("Query", `#/query/${[db, col].map(encodeURIComponent).join("/")}`, false)));
+  return h("nav", { class: "data-tabs", "aria-label": "Collection views" }, h("ul", null, tab("Documents", href(db, col), !current),
+    tab("Schema", href(db, col, "", "schema"), current === "schema"),
+    tab("Indexes", href(db, col, "", "indexes"), current === "indexes"), tab("Query", `#/query/${[db, col].map(encodeURIComponent).join("/")}`, false)));
 }
 
 // What came of the last act: one line at the lower edge, so that nothing above it moves. One thing can be done from it.

@@ -30,9 +30,9 @@ const EXAMPLES = [
   ["[{\"$group\": {\"_id\": \"$customer\", \"n\": {\"$sum\": 1}}}]", "aggregate the selected collection"],
 ];
 // Never one press of a key away.
-const DESTROYS = /^\s*(?:DELETE|DROP)\b|\.\s*(?:drop|dropIndex|deleteMany|deleteOne|findOneAndDelete|remove)\s*\(|\{\s*["']?delete(?:One|Many)["']?\s*:/i;
-const UPDATES = /^\s*(?:UPDATE|REPLACE|INSERT\s+OR\s+REPLACE)\b|\.\s*(?:updateMany|updateOne|replaceOne|findOneAndUpdate|findOneAndReplace)\s*\(|\{\s*["']?(?:updateMany|updateOne|replaceOne)["']?\s*:/i;
-const WRITES = /^\s*(?:INSERT|REPLACE|UPDATE|DELETE|DROP|CREATE)\b|\.\s*(?:insert|update|replace|delete|drop|create|remove|save|findOneAnd|bulkWrite)\w*\s*\(/i;
+const DESTROYS = /^\s*(?:DELETE|DROP)\b|\.\s*(?:drop\w*|deleteMany|deleteOne|findOneAndDelete|remove)\s*\(|\{\s*["']?delete(?:One|Many)["']?\s*:|Command\s*\(\s*\{?\s*["']?(?:drop|delete)/i;
+const UPDATES = /^\s*(?:UPDATE|REPLACE|INSERT\s+OR\s+REPLACE)\b|\.\s*(?:updateMany|updateOne|replaceOne|findOneAndUpdate|findOneAndReplace|findAndModify)\s*\(|\{\s*["']?(?:updateMany|updateOne|replaceOne)["']?\s*:/i;
+const WRITES = /^\s*(?:INSERT|REPLACE|UPDATE|DELETE|DROP|CREATE)\b|\.\s*(?:insert|update|replace|delete|drop|create|remove|save|findOneAnd|findAndModify|bulkWrite|runCommand|adminCommand|ensureIndex|convertToCapped|changeUser|grant|revoke)\w*\s*\(/i;
 // While the tab is open.
 const NOTHING = { text: "", db: null, col: null, sort: "", fields: "", tx: null };
 const kept = { ...NOTHING };
@@ -235,7 +235,7 @@ export function queryPage(main, { route }) {
   function advise(asked, paths) {
     const [name = asked.col] = asked.kind === "filter" ? [] : collectionsOf(asked.text).values();
     if (isReserved(asked.db, name)) return null;
-    if (!session.may("owner")) return h("span", { class: "muted" }, "Creating an index requires the owner role.");
+    if (!session.mayChangeSchema(asked.db)) return h("span", { class: "muted" }, "Creating an index requires the owner role.");
     return button("Create this index", async () => {
       const made = await newIndex({ db: asked.db, col: name }, { paths, fields: names.fields(asked.db, name) });
       if (made) start(true);

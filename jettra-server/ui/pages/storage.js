@@ -49,8 +49,8 @@ export function storagePage(main) {
     { name: "History", class: "number", cell: (usage) => bytes(usage.historyBytes) },
     { name: "Retention", cell: (usage) => describe(usage.retention) },
     { name: "Actions", cell: (usage) => h("div", { class: "row activity-actions" },
-      session.may("owner") && !usage.droppedTime && control("Set retention", setRetention, usage),
-      session.may("owner") && Boolean(usage.droppedRev) && control("Undo drop", undoDrop, usage),
+      session.mayChangeSchema(usage.db) && !usage.droppedTime && control("Set retention", setRetention, usage),
+      session.mayChangeSchema(usage.db) && Boolean(usage.droppedRev) && control("Undo drop", undoDrop, usage),
       session.may("admin") && control("Purge history", purge, usage)) },
   ], key);
   fill(main, h("div", { class: "stack activity-page" }, h("h1", { class: "visually-hidden" }, "Storage"), summary, outcome, sizes.element));
@@ -109,7 +109,7 @@ async function setRetention({ db, col, retention }) {
 /** @type {Action} */
 async function purge({ db, col }) {
   const text = "Previous versions, deleted documents and dropped collections of this name are erased for good; current documents stay. " +
-    "Change streams of all databases can no longer resume from before the purge.";
+    "A change stream that has yet to read the erased changes ends; other streams continue.";
   if (!await confirm({ title: `Purge the history of ${db}/${col}?`, text, confirm: "Purge", danger: true })) return null;
   /** @type {{copies: Copy[]}} */
   const { copies } = await api.post("/api/history/purge", undefined, { db, col });

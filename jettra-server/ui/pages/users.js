@@ -5,24 +5,23 @@
 import { api, session } from "../api.js";
 import { button, confirm, failure, openDialog } from "../dialog.js";
 import { fill, h, say } from "../dom.js";
-
-const ROLES = { reader: "reads documents", writereader: "reads and writes documents", owner: "also creates and drops collections and indexes", admin: "has full access to all databases" };
+import { grantsOf, roleChanges, rolesEditor, rolesView } from "./users/roles.js";
 
 export function usersPage(main) {
   const list = h("tbody");
   const outcome = h("div", { "aria-live": "polite" });
   const head = (name) => h("th", { scope: "col" }, name);
-  const mayUse = session.may("admin");
+  const mayUse = ["*", ...session.permissions.keys()].some((db) => session.can("manageUsers", db));
   fill(main, h("section", { class: "panel", "aria-labelledby": "users-title", id: "users" },
     h("div", { class: "panel-head" }, h("h1", { id: "users-title", tabindex: "-1" }, "Users"),
-      mayUse ? button("New user", () => edit(null), "primary") : h("span", { class: "muted" }, "This page requires the admin role.")),
+      mayUse ? button("New user", () => edit(null), "primary") : h("span", { class: "muted" }, "This page requires the admin or userAdmin role.")),
     outcome,
-    mayUse ? h("div", { class: "table-wrap" }, h("table", { class: "cards" }, h("thead", null, h("tr", null, head("Name"), head("Role"), head("Databases"), head(""))), list)) : null));
+    mayUse ? h("div", { class: "table-wrap" }, h("table", { class: "cards" }, h("thead", null, h("tr", null, head("Name"), head("Roles"), head(""))), list)) : null));
 
   async function refresh() {
     try {
       const all = mayUse ? await api.get("/api/users") : [];
-      fill(list, all.length ? all.map(row) : h("tr", null, h("td", { colspan: 4, class: "empty" }, "There are no users yet: set a password for admin first.")));
+      fill(list, all.length ? all.map(row) : h("tr", null, h("td", { colspan: 3, class: "empty" }, "There are no users yet: set a password for admin first.")));
     } catch (error) {
       fill(outcome, failure(error));
     }
@@ -30,9 +29,8 @@ export function usersPage(main) {
 
   function row(user) {
     const action = (label, act) => h("button", { type: "button", class: "small", "aria-label": `${label} ${user.username}`, onclick: act }, label);
-    const databases = user.role === "admin" || user.allowed_dbs.includes("*") ? h("span", { class: "muted" }, "all") : user.allowed_dbs.join(", ") || h("span", { class: "muted" }, "none");
     return h("tr", { data: { user: user.username } }, h("th", { scope: "row" }, h("bdi", null, user.username)),
-      h("td", { "data-label": "Role" }, h("span", { class: "chip", title: ROLES[user.role] }, user.role)), h("td", { "data-label": "Databases" }, databases),
+      h("td", { "data-label": "Roles" }, rolesView(user)),
       h("td", { "data-label": "" }, h("div", { class: "row" }, action("Edit", () => edit(user)), action("Delete", () => remove(user.username)))));
   }
 
@@ -40,27 +38,25 @@ export function usersPage(main) {
     const field = (label, control) => h("label", { class: "field" }, h("span", null, label), control);
     const input = (properties) => h("input", { type: "text", autocomplete: "off", spellcheck: "false", ...properties });
     const name = input({ id: "user-name", value: user?.username ?? "", disabled: user !== null });
-    const role = h("select", { id: "user-role" }, Object.entries(ROLES).map(([known, about]) => h("option", { value: known }, `${known}: ${about}`)));
-    role.value = user?.role ?? "reader";
-    const databases = input({ id: "user-dbs", value: (user?.allowed_dbs ?? ["*"]).join(", "), placeholder: "shop, stock" });
+    const roles = rolesEditor(user ? grantsOf(user) : [{ role: "reader", db: "*" }]);
+    const keeps = h("input", { type: "checkbox", id: "user-keeps" });
     const password = input({ id: "user-password", type: "password", autocomplete: "new-password" });
     // One's own is changed with the one before it only.
     const isOwn = user !== null && user.username === session.user;
     const before = input({ id: "user-old-password", type: "password", autocomplete: "current-password" });
     const wrong = h("div", { "aria-live": "polite" });
-    const form = h("form", { novalidate: true }, field("Name", name), field("Role", role), field("Databases (comma-separated; * for all)", databases),
+    const form = h("form", { novalidate: true }, field("Name", name), roles.element,
       isOwn ? field("Current password (required to change it)", before) : null,
-      field(user ? "New password (leave empty to keep the current one)" : "Password (at least 8 characters)", password), wrong);
+      field(user ? "New password (leave empty to keep the current one)" : "Password (at least 8 characters)", password),
+      user ? h("div", { class: "field" }, h("label", null, keeps, " Keep open connections after a password change")) : null, wrong);
     const dialog = openDialog({ title: user ? `Edit ${user.username}` : "New user", content: form });
     const done = async () => {
-      const [body, dbs] = [{}, databases.value.split(",").map((text) => text.trim()).filter(Boolean)];
-      // What was not changed here may have been elsewhere.
-      if (role.value !== user?.role) body.role = role.value;
-      if (String(dbs) !== String(user?.allowed_dbs)) body.allowed_dbs = dbs;
-      if (password.value && !isOwn) body.password = password.value;
       try {
+        const body = roleChanges(user, roles.value());
+        const keepConnections = keeps.checked || undefined;
+        if (password.value && !isOwn) Object.assign(body, { password: password.value, keep_connections: keepConnections });
         if (isOwn && password.value) {
-          const passwords = { oldPassword: before.value, newPassword: password.value };
+          const passwords = { oldPassword: before.value, newPassword: password.value, keepConnections };
           await api.request("POST", "/api/change-password", { body: passwords, keepsSession: true });
           before.value = password.value;
           await session.signIn(user.username, password.value);
@@ -78,7 +74,7 @@ export function usersPage(main) {
       done();
     });
     fill(dialog.actions, button("Cancel", () => dialog.close(null), "ghost"), button(user ? "Save" : "Create", done, "primary"));
-    (user ? role : name).focus();
+    if (!user) name.focus();
     if (await dialog.closed) {
       say("saved");
       refresh();

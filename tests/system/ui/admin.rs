@@ -78,7 +78,7 @@ async fn work(with_pictures: bool) {
     browser.run("location.hash = '#/users'").await;
     browser.press("#users", "New user").await;
     browser.fill("#user-name", "eva").await;
-    browser.fill("#user-dbs", "shop").await;
+    browser.fill("#user-roles input", "shop").await;
     browser.fill("#user-password", "short").await;
     browser.press("dialog", "Create").await;
     browser.shows("dialog .callout", "8 to 1024").await;

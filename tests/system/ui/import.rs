@@ -5,7 +5,7 @@ use serde_json::json;
 use crate::browser::Browser;
 use crate::common::Node;
 
-async fn choose(browser: &Browser, css: &str, value: &str) {
+pub(super) async fn choose(browser: &Browser, css: &str, value: &str) {
     let select = format!("const select = document.querySelector({}); select.value = {};", json!(css), json!(value));
     browser.run(&format!("{select} select.dispatchEvent(new Event('change', {{ bubbles: true }}))")).await;
 }
@@ -51,4 +51,27 @@ async fn the_preview_shows_what_was_detected_and_can_override_it() {
     let files = ["'=f,n,minus,quoted\r\n'=1+1,-1,'-1,''@x\r\n", "=f,n,minus,quoted\r\n=1+1,-1,-1,'@x\r\n"];
     assert_eq!(browser.run(&script).await, json!(files));
     assert_eq!(browser.complaints().await, Vec::<String>::new());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn wrapped_records_are_selected_in_the_import_dialog() {
+    let node = Node::standalone(json!({})).await;
+    node.post("/api/doc?db=shop&col=zones", "{}").await.ok();
+    let file = tempfile::NamedTempFile::with_suffix(".geojson").unwrap();
+    std::fs::write(&file, r#"{"type":"FeatureCollection","features":[{},{},{}]}"#).unwrap();
+
+    let browser = Browser::open(&node.url()).await;
+    browser.goto(&format!("{}/#/data/shop/zones", node.url())).await;
+    browser.shows("#range", "1–1").await;
+    browser.press("section", "Import").await;
+    browser.fill_file("#import-file", file.path()).await;
+    browser.shows("#import-tried", "3 documents would be inserted").await;
+
+    choose(&browser, "#import-format", "json").await;
+    browser.shows("#import-warnings", "records=features").await;
+    choose(&browser, "#import-records", "features").await;
+    browser.shows("#import-tried", "3 documents would be inserted").await;
+    browser.press("dialog", "Import").await;
+    browser.shows("dialog .callout.good", "Imported 3 documents").await;
 }

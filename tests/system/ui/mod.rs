@@ -2,11 +2,15 @@
 
 mod activity;
 mod admin;
+mod audit;
 mod backup_schedule;
+mod browsing;
 mod bson;
 mod cluster;
 mod data;
 mod import;
 mod query;
+mod roles;
 mod storage;
+mod traffic;
 mod type_loss;

@@ -1,4 +1,4 @@
-// Two plots that move: what the cluster commits, and how far its followers are behind.
+// The plots: the cluster's writes, and each member's reads, connections and replication lag.
 //
 //   plotsPart()    { element, update() }
 
@@ -18,7 +18,18 @@ export function plotsPart() {
   });
   const lag = new Plot({
     label: "Replication lag of each peer over the last 15 minutes",
-    lanes: [{ name: "Lag", unit: "entries", height: 206, floor: 10, series: [] }],
+    lanes: [{ name: "Lag", unit: "entries", height: 110, floor: 10, series: [] }],
+  });
+  const reads = new Plot({
+    label: "Reads per second and read latency of each node over the last 15 minutes",
+    lanes: [
+      { name: "Reads", unit: "per second", height: 86, floor: 10, series: [] },
+      { name: "Read latency (median, and p99 dashed)", unit: "ms", height: 86, floor: 1, series: [], hasLegend: false },
+    ],
+  });
+  const connections = new Plot({
+    label: "Client connections of each node over the last 15 minutes",
+    lanes: [{ name: "Clients", unit: "connections", height: 110, floor: 10, series: [] }],
   });
   const panel = (id, title, plot) => h("section", { class: "panel", "aria-labelledby": id }, h("div", { class: "panel-head" }, h("h2", { id }, title)), plot.element);
   // A name keeps its colour while the page is open, whoever comes and goes.
@@ -28,12 +39,13 @@ export function plotsPart() {
     return colours.get(name);
   };
   const lagPanel = panel("lag-title", "Replication lag", lag);
-  const element = h("div", { class: "columns" }, panel("writes-title", "Writes", commits), lagPanel);
+  const lower = h("div", { class: "columns" }, lagPanel, panel("connections-title", "Connections", connections));
+  const element = h("div", { class: "stack" }, h("div", { class: "columns" }, panel("writes-title", "Writes", commits), panel("reads-title", "Reads", reads)), lower);
   return {
     element,
     update() {
       lagPanel.hidden = !live.cluster?.enabled;
-      setClass(element, "alone", lagPanel.hidden);
+      setClass(lower, "alone", lagPanel.hidden);
       const { samples } = live;
       const times = samples.map((s) => s.time);
       commits.draw(times, [[samples.map((s) => s.writesPerSecond)],
@@ -43,6 +55,15 @@ export function plotsPart() {
       const peers = [...new Set([...members, ...samples.flatMap((s) => Object.keys(s.lag))])].filter((name) => samples.some((s) => name in s.lag)).sort();
       lag.setSeries(0, peers.map((name) => ({ name, colour: colour(name) })));
       lag.draw(times, [peers.map((name) => samples.map((s) => s.lag[name] ?? null))]);
+
+      const nodes = [...new Set(samples.flatMap((s) => Object.keys(s.nodes ?? {})))].sort();
+      const series = (suffix, dashed = false) => nodes.map((name) => ({ name: name + suffix, colour: colour(name), dashed }));
+      const lines = (value) => nodes.map((name) => samples.map((s) => value(s.nodes?.[name] ?? {}) ?? null));
+      reads.setSeries(0, series(""));
+      reads.setSeries(1, [...series(" median"), ...series(" p99", true)]);
+      reads.draw(times, [lines((node) => node.readsPerSecond), [...lines((node) => node.readMs?.p50), ...lines((node) => node.readMs?.p99)]]);
+      connections.setSeries(0, series(""));
+      connections.draw(times, [lines((node) => node.connections)]);
     },
   };
 }

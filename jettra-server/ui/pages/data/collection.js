@@ -1,20 +1,23 @@
 // The documents of a collection, page by page: as a table, as JSON, as trees; filtered; followed as they change.
-// A page begins after an _id, so each document is met once, however many come and go meanwhile. The ways back are remembered.
+// The filter, order, columns and page are kept in the address.
 
+import { hasParameters, readParameters, writeParameters } from "../../address.js";
 import { button, failure } from "../../dialog.js";
 import { fill, h, keyed, setText } from "../../dom.js";
 import { count as figure } from "../../format.js";
+import { chooseColumns, columnsOf, rowOf } from "./columns.js";
 import { fileActions } from "./files.js";
 import { filterOf, passing } from "./filter.js";
 import { compareIds } from "./ids.js";
 import { itemsOf, seen } from "../../json.js";
 import { typedAt } from "../../values.js";
 import { optionsIn, optionsView } from "./options.js";
+import { FIRST, lastStart, previousStart, readPage } from "./paging.js";
 import { collectionActions } from "./places.js";
 import { cell, choices, columnTitle, jsonView, sizeOf, treeView, typeHints, waiting } from "../../show.js";
-import { count, href, isBson, LOCAL, nameOf, readDocument, readDocuments, undo } from "./store.js";
+import { count, href, isBson, loadModel, LOCAL, nameOf, readDocument, undo } from "./store.js";
 
-const [COLUMNS, JSON_SHOWN] = [5, 1500];
+const JSON_SHOWN = 1500;
 // So long a first page waits for the feed.
 const FEED_WAIT_MS = 400;
 // So long after a page was read it is read anew, where something changed meanwhile.
@@ -28,19 +31,25 @@ export function collectionView(place, context) {
   const { feed, isReadOnly } = context;
   const leaving = new AbortController();
   const on = (target, event, then) => target.addEventListener(event, then, { signal: leaving.signal });
-  // JSON, or null for all.
-  let filter = null;
-  // Where the pages begin that were gone through, and what lies before them; a page that is shown keeps its own.
-  let starts = [{ after: "", before: 0 }];
-  const isInInsertionOrder = () => options.capped || options.insertionOrder;
-  let page = { docs: [], way: starts, isLast: false, filter: null };
+  const parameters = readParameters();
+  const skip = Math.max(0, Number.parseInt(parameters.get("skip"), 10) || 0);
+  // The query that is shown. `typed` is the text of the filter box, and `filter` its JSON once that is known, or null for all.
+  // `way` has the starts of the pages that led here.
+  let page = { docs: [], isLast: false, typed: parameters.get("filter") ?? "", filter: undefined, sort: parameters.get("sort") ?? "",
+    way: [{ after: parameters.get("after") ?? "", before: skip }] };
+  // The changes to that query which have not been loaded yet.
+  let wanted = {};
+  // No columns stand for the default ones.
+  let ownColumns = parameters.getAll("column");
   let [columns, total, asking, frame, counting] = [[], null, null, null, null];
-  // Words are looked for in the fields that are known; and changes came while a page was read.
-  let [byWords, hasMissed, again] = [false, false, null];
+  // Whether changes came while a page was read.
+  let [hasMissed, again] = [false, null];
   // The options of the collection. The rows of a view need not have ids, and it has no change stream.
   let options = {};
   // All fields of the page, of which the table shows `columns`.
   let fields = [];
+  // Numbers the versions of rows.
+  let turns = 0;
 
   const totalText = h("span", { class: "muted", id: "doc-total" });
   const looks = choices(["Table", "JSON", "Tree"], chosen.look, (name) => {
@@ -57,25 +66,25 @@ export function collectionView(place, context) {
     load();
   } }, [20, 50, 100, 200].map((n) => h("option", { value: n }, n)));
   sizes.value = chosen.size;
-  const box = h("input", { type: "search", id: "filter", placeholder: "Words, or {\"total\": {\"$gt\": 10}}", "aria-label": "Filter" });
-  const form = h("form", { class: "row data-filter", role: "search", onsubmit: async (event) => {
+  const box = h("input", { type: "search", id: "filter", value: page.typed, placeholder: "Words, or {\"total\": {\"$gt\": 10}}", "aria-label": "Filter" });
+  const form = h("form", { class: "row data-filter", role: "search", onsubmit: (event) => {
     event.preventDefault();
-    try {
-      form.last = event;
-      const found = await filterOf(box.value, place);
-      if (form.last !== event) return;
-      filter = found;
-      byWords = filter !== null && !box.value.trim().startsWith("{");
-      starts.length = 1;
-      load();
-    } catch (error) {
-      fill(outcome, failure(error));
-    }
+    change({ typed: box.value.trim(), filter: undefined });
   } }, box, h("button", { type: "submit" }, "Find"));
   const searching = h("p", { class: "row", hidden: true, id: "searching" }, h("span", { class: "spinner" }), "Searching …", button("Stop", () => asking.abort("stopped"), "small"));
   const outcome = h("div", { class: "data-outcome" });
   const content = h("div", { class: "data-documents", id: "documents" }, waiting());
-  const [first, back, next] = [["First", -Infinity], ["Previous", -1], ["Next", 1]].map(([name, step]) => button(name, () => turn(step)));
+  const first = button("First", () => turn(() => [FIRST]));
+  const back = button("Previous", () => turn(async (query) => (page.way.length > 1 ? page.way.slice(0, -1) : [await previousStart(query, page.way[0])])));
+  const next = button("Next", () => turn(({ isById }) => [...page.way, { after: (isById ? page.docs.at(-1).id : page.next) ?? "", before: page.way.at(-1).before + alive() }]));
+  const last = button("Last", () => turn(async (query) => [await lastStart(query)]));
+  const order = h("select", { id: "sort", class: "small", onchange: () => change({ sort: order.value }) });
+  const columnsButton = button("Columns", async () => {
+    ownColumns = await chooseColumns(place, columns, fields) ?? ownColumns;
+    findColumns();
+    draw();
+    writeAddress(true);
+  });
   const range = h("span", { class: "muted", id: "range", "aria-live": "polite" });
   const omitted = h("p", { class: "muted small-text" });
   const [actions, about] = [h("div", { class: "row" }), h("div")];
@@ -88,8 +97,9 @@ export function collectionView(place, context) {
     h("div", { class: "panel-head" }, h("div", { class: "row" }, h("h1", { id: "col-title", tabindex: "-1" }, place.col), totalText),
       actions), about,
     h("div", { class: "row spread" }, form, h("div", { class: "row" }, looks, liveControls)),
+    h("div", { class: "row data-order" }, h("label", { class: "row" }, "Sort by", order), columnsButton),
     searching, outcome, content, omitted,
-    h("div", { class: "row spread data-pager" }, h("div", { class: "row" }, first, back, next), range, h("label", { class: "row" }, "Rows", sizes)));
+    h("div", { class: "row spread data-pager" }, h("div", { class: "row" }, first, back, next, last), range, h("label", { class: "row" }, "Rows", sizes)));
 
   // --- reading
   async function load() {
@@ -101,29 +111,31 @@ export function collectionView(place, context) {
     asking = mine;
     content.setAttribute("aria-busy", "true");
     fill(outcome);
-    const way = [...starts];
-    const asked = filter;
     const begun = Date.now();
     const showing = setTimeout(() => { searching.hidden = false; }, SLOW_MS);
     try {
-      await described;
-      const start = options.viewOn || isInInsertionOrder() ? { offset: way.at(-1).before } : { after: way.at(-1).after };
-      const found = await readDocuments(place, { ...start, filter: asked, limit: chosen.size + 1, signal: mine.signal });
+      await Promise.all([described, loadModel(place.db)]);
+      const { typed, sort, filter = await filterOf(typed, place), findWay } = { ...page, ...wanted };
+      const query = { ...place, filter, sort, size: chosen.size, isById: isById(sort), signal: mine.signal };
+      const way = await findWay?.(query) ?? page.way;
+      const found = await readPage(query, way.at(-1));
       if (mine !== asking) return;
-      const docs = found.docs.slice(0, chosen.size).map((doc) => ({ mark: "", turn: 0, ...doc }));
-      if (page.filter !== asked) total = null;
-      page = { docs, way, filter: asked, isLast: found.isLast && docs.length === found.docs.length };
-      [columns, fields] = columnsOf(docs);
-      // Rows are reused by id, which here does not identify their content.
-      if (options.viewOn || isInInsertionOrder()) frame = null;
-      if (options.viewOn) docs.forEach((doc, n) => { doc.turn = n; });
+
+      // A row is reused only if its content is unchanged. The ids of a view need not be unique.
+      const known = new Map(options.viewOn ? [] : page.docs.map((doc) => [doc.id, doc]));
+      const docs = found.docs.map((doc) => ({ ...doc, mark: "", turn: known.get(doc.id)?.text === doc.text ? known.get(doc.id).turn : ++turns }));
+      if (page.filter !== filter) total = null;
+      page = { ...found, docs, typed, filter, sort, way };
+      wanted = {};
+      findColumns();
       draw();
+      writeAddress(Boolean(findWay));
       recount();
     } catch (error) {
       if (mine !== asking || leaving.signal.aborted) return;
       fill(outcome, mine.signal.aborted ? h("p", { class: "callout" }, "Search stopped. Showing the previous results.") : [failure(error), error.code === "bad_request" ? null : button("Try again", load)]);
       // What is shown is still of the one before.
-      if (mine.signal.aborted || error.code === "bad_request") [filter, starts] = [page.filter, [...page.way]];
+      if (mine.signal.aborted || error.code === "bad_request") wanted = {};
       draw();
     } finally {
       clearTimeout(showing);
@@ -149,10 +161,23 @@ export function collectionView(place, context) {
     } catch { /* what is wrong is said when the page is read */ }
   }
 
-  async function turn(step) {
-    // Behind what is shown, also where another page is being read.
-    if (step > 0) starts = [...page.way, { after: page.docs.at(-1).id, before: page.way.at(-1).before + alive() }];
-    else starts.length = Math.max(1, starts.length + step);
+  const isById = (sort) => !(sort || options.viewOn || options.collation || options.capped || options.insertionOrder);
+
+  const address = () => [["filter", page.typed], ["sort", page.sort], ...ownColumns.map((path) => ["column", path]),
+    ["skip", String(page.way.at(-1).before || "")], ["after", isById(page.sort) ? page.way.at(-1).after : ""]];
+
+  function writeAddress(isStep) {
+    if (!element.hidden && !leaving.signal.aborted) writeParameters(address(), isStep);
+  }
+
+  function change(query) {
+    wanted = { ...wanted, ...query, findWay: () => [FIRST] };
+    load();
+  }
+
+  // Moves from the page that is shown, even if another one is being read.
+  async function turn(findWay) {
+    wanted = { findWay };
     await load();
     element.scrollIntoView({ block: "nearest" });
   }
@@ -161,12 +186,36 @@ export function collectionView(place, context) {
   const alive = () => page.docs.filter((doc) => doc.mark !== "deleted").length;
   const shown = (id) => [...content.querySelectorAll("[data-doc]")].find((item) => item.dataset.doc === id)?.querySelector("a")?.focus();
 
+  function findColumns() {
+    const found = columnsOf(page.docs);
+    // The sorted column stays visible on a page whose documents lack it.
+    const sorted = page.sort ? [page.sort.replace(/:(asc|desc)$/, "")] : [];
+    fields = found.fields;
+    columns = [...new Set(ownColumns.length ? ownColumns : [...found.defaults, ...sorted])].filter((path) => path !== "_id");
+  }
+
+  function drawOrder() {
+    const sorts = new Set(["", ...["_id", ...columns, ...fields].flatMap((path) => [`${path}:asc`, `${path}:desc`]), page.sort]);
+    keyed(order, sorts, String, (value) => h("option", { value }, seen(value.replace(/:(asc|desc)$/, ", $1ending")) || "default order"));
+    order.value = page.sort;
+    for (const head of content.querySelectorAll("[data-column]")) {
+      const direction = ["asc", "desc"].find((name) => page.sort === `${head.dataset.column}:${name}`);
+      head.ariaSort = direction ? `${direction}ending` : null;
+    }
+  }
+
+  // The default order is usually that of ascending ids, so that column starts with descending.
+  function toggleSort(path) {
+    const cycle = path === "_id" && isById("") ? ["_id:desc", ""] : [`${path}:asc`, `${path}:desc`, ""];
+    change({ sort: cycle[(cycle.indexOf(page.sort) + 1) % cycle.length] });
+  }
+
   function draw() {
     if (page.docs.length === 0) {
       frame = null;
       fill(content, outcome.firstChild ? null : empty());
     } else {
-      const hints = typeHints(isBson(place.db) ? page.docs.map((doc) => doc.text) : []);
+      const hints = typeHints(isBson(place.db) ? page.docs.map((doc) => rowOf(doc.text, ["_id", ...columns])) : []);
       const kind = JSON.stringify([chosen.look, columns, [...hints]]);
       if (frame?.kind !== kind) {
         frame = { kind, ...(chosen.look === "Table" ? table(hints) : blocks((text) => (chosen.look === "JSON" ? jsonView(text, isBson(place.db), JSON_SHOWN) : treeView(text, isBson(place.db))))) };
@@ -177,9 +226,11 @@ export function collectionView(place, context) {
       if (held && !held.isConnected) shown(held.dataset.doc);
     }
     const others = chosen.look === "Table" ? fields.filter((name) => !columns.includes(name)) : [];
-    setText(omitted, others.length ? `The JSON and Tree views also show: ${seen(others.join(", "), 200)}` : "");
-    first.disabled = back.disabled = starts.length === 1;
-    next.disabled = page.isLast || page.docs.length === 0;
+    setText(omitted, others.length ? `Fields without a column: ${seen(others.join(", "), 200)}` : "");
+    first.disabled = back.disabled = page.way.at(-1).before === 0 && !page.way.at(-1).after;
+    next.disabled = last.disabled = page.isLast || page.docs.length === 0;
+    columnsButton.hidden = chosen.look !== "Table";
+    drawOrder();
     drawRange();
   }
 
@@ -200,11 +251,12 @@ export function collectionView(place, context) {
 
   function table(hints) {
     const list = h("tbody");
-    const head = (name) => h("th", { scope: "col" }, columnTitle(name, hints));
+    const head = (name) => h("th", { scope: "col", data: { column: name } }, button(columnTitle(name, hints), () => toggleSort(name), "data-sort"));
     const make = (doc) => {
-      const { items } = itemsOf(doc.text);
+      const row = rowOf(doc.text, columns);
+      const { items } = itemsOf(row);
       return h("tr", { data: { doc: doc.id }, class: `data-item ${doc.mark}` }, h("th", { scope: "row" }, h("div", { class: "row" }, link(doc), state(doc))),
-        columns.map((name) => h("td", { class: "show-cell", "data-label": seen(name, 40) }, cell(doc.text, items.findLast((item) => item.name === name), isBson(place.db)))));
+        columns.map((name) => h("td", { class: "show-cell", "data-label": seen(name, 40) }, cell(row, items.findLast((item) => item.name === name), isBson(place.db)))));
     };
     return { list, make, element: h("div", { class: "table-wrap", tabindex: "0", role: "group", "aria-label": "Documents" },
       h("table", { class: "cards" }, h("thead", null, h("tr", null, head("_id"), columns.map(head))), list)) };
@@ -216,7 +268,7 @@ export function collectionView(place, context) {
       h("div", { class: "row spread" }, link(doc), h("span", { class: "row muted small-text" }, state(doc), sizeOf(doc.text))), view(doc.text)) };
   }
 
-  const empty = () => h("p", { class: "empty" }, page.filter && byWords ? "No matches. A word search covers only the fields found in the first and last documents of the collection." : page.filter || starts.length > 1 ? "No documents match." : "This collection is empty.");
+  const empty = () => h("p", { class: "empty" }, page.filter && !page.typed.startsWith("{") ? "No matches. A word search covers only the fields found in the first and last documents of the collection." : page.filter || page.way.at(-1).before > 0 ? "No documents match." : "This collection is empty.");
 
   // --- following
   const compare = (a, b) => compareIds(a, b, isBson(place.db));
@@ -228,10 +280,10 @@ export function collectionView(place, context) {
     if (isGone) {
       if (known) known.mark = "deleted";
     } else if (known) {
-      if (known.text !== text || known.mark === "deleted") docs[at] = { id, text, mark: "changed", turn: known.turn + 1 };
+      if (known.text !== text || known.mark === "deleted") docs[at] = { id, text, mark: "changed", turn: ++turns };
     } else if (passes && belongs(id)) {
       const after = docs.findIndex((doc) => compare(doc.id, id) > 0);
-      docs.splice(after < 0 ? docs.length : after, 0, { id, text, mark: "new", turn: 0 });
+      docs.splice(after < 0 ? docs.length : after, 0, { id, text, mark: "new", turn: ++turns });
       while (alive() > chosen.size) {
         docs.pop();
         page.isLast = false;
@@ -253,8 +305,9 @@ export function collectionView(place, context) {
     const ids = detail.filter(({ isGone }) => !isGone).map(({ id }) => id);
     const found = page.filter && ids.length ? await passing(place, page.filter, ids, leaving.signal).catch(() => null) : new Set(ids);
     if (leaving.signal.aborted) return;
-    // In insertion order, an id does not tell where a change belongs.
-    if (found === null || isInInsertionOrder()) {
+    // In another order or at an offset, an id does not tell where a change belongs.
+    const { after, before } = page.way.at(-1);
+    if (found === null || !isById(page.sort) || (before > 0 && !after)) {
       if (asking) hasMissed = true;
       else again ??= setTimeout(load, MISSED_MS);
       return;
@@ -265,7 +318,7 @@ export function collectionView(place, context) {
       if (asking) hasMissed = true;
       else take(change);
     }
-    if (columns.length === 0) [columns, fields] = columnsOf(page.docs);
+    if (columns.length === 0) findColumns();
     if (!asking) draw();
     clearTimeout(counting);
     counting = setTimeout(recount, 250);
@@ -296,6 +349,8 @@ export function collectionView(place, context) {
   return {
     element,
     shown,
+    writeAddress,
+    matchesAddress: () => hasParameters(address()),
     leave() {
       leaving.abort();
       asking?.abort();
@@ -304,14 +359,4 @@ export function collectionView(place, context) {
       clearTimeout(waited);
     },
   };
-}
-
-// The names that most documents have, in the order in which they are met, and all names.
-function columnsOf(docs) {
-  const found = new Map();
-  for (const { text } of docs) {
-    for (const { name } of itemsOf(text).items) if (name !== "_id") found.set(name, (found.get(name) ?? 0) + 1);
-  }
-  const most = [...found].sort((a, b) => b[1] - a[1]).slice(0, COLUMNS).map(([name]) => name);
-  return [[...found.keys()].filter((name) => most.includes(name)), [...found.keys()]];
 }

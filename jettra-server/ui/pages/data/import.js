@@ -31,12 +31,13 @@ function kindOf(name) {
   const compression = COMPRESSIONS[extensions.at(-1) ?? ""];
   const extension = extensions.at(compression ? -2 : -1) ?? "";
   if (TABLES.includes(extension)) return { compression, format: "csv" };
+  if (extension === "geojson") return { compression, format: "geojson" };
   return { compression, format: ["ndjson", "jsonl"].includes(extension) ? "ndjson" : "json" };
 }
 
 /** The controls that override detection. */
 class Settings {
-  format = choice("import-format", [["json", "JSON"], ["ndjson", "NDJSON"], ["csv", "CSV"]]);
+  format = choice("import-format", [["json", "JSON"], ["ndjson", "NDJSON"], ["csv", "CSV"], ["geojson", "GeoJSON"]]);
   encoding = choice("import-encoding", [DETECT, ...ENCODINGS.map((name) => [name, name])]);
   /** @type {Record<string, HTMLSelectElement | HTMLInputElement>} */
   csv = {
@@ -46,6 +47,14 @@ class Settings {
     key: h("input", { type: "text", id: "import-key", placeholder: "Detect, a name or none" }),
     arrays: choice("import-arrays", [DETECT, ["true", "Array elements"], ["false", "Field names"]]),
   };
+  /** @type {Record<string, HTMLSelectElement | HTMLInputElement>} */
+  json = {
+    records: h("input", { type: "text", id: "import-records", placeholder: "The path of an array, if an object wraps them" }),
+    key: choice("import-ids", [["", "The field _id or id"], ["none", "None: generate missing _id values"]]),
+  };
+  /** @type {HTMLElement} */
+  documents = h("div", { class: "data-import-settings", hidden: true }, field("Records", this.json.records),
+    field("Key", this.json.key));
   /** @type {Map<string, string>} */
   types = new Map();
   /** @type {HTMLElement} */
@@ -61,7 +70,7 @@ class Settings {
    * @returns {void}
    */
   reset(format) {
-    for (const input of [this.encoding, ...Object.values(this.csv)]) input.value = "";
+    for (const input of [this.encoding, ...Object.values(this.csv), ...Object.values(this.json)]) input.value = "";
     this.types.clear();
     this.format.value = format;
   }
@@ -70,6 +79,7 @@ class Settings {
   show() {
     this.general.hidden = false;
     this.table.hidden = this.format.value !== "csv";
+    this.documents.hidden = !this.table.hidden;
   }
 
   /** @returns {Record<string, string>} the query parameters of the settings that are not left to detection */
@@ -78,6 +88,8 @@ class Settings {
     if (this.format.value === "csv") {
       all.push(...Object.entries(this.csv).map(([name, input]) => [name, input.value.trim()]));
       all.push(["types", [...this.types].map(([name, type]) => `${name}:${type}`).join(",")]);
+    } else {
+      all.push(...Object.entries(this.json).map(([name, input]) => [name, input.value]));
     }
     return Object.fromEntries(all.filter(([, value]) => value));
   }
@@ -92,7 +104,7 @@ class Settings {
  */
 export async function importFile(place, context, changed) {
   /** @type {HTMLInputElement} */
-  const file = h("input", { type: "file", id: "import-file", accept: ".json,.ndjson,.jsonl,.csv,.tsv,.txt,.gz,.zst" });
+  const file = h("input", { type: "file", id: "import-file", accept: ".json,.ndjson,.jsonl,.geojson,.csv,.tsv,.txt,.gz,.zst" });
   const mode = choice("import-mode", [["upsert", "Replace it"], ["merge", "Merge the file's fields into it"], ["insert", "Report an error"]]);
   /** @type {HTMLInputElement} */
   const skips = h("input", { type: "checkbox", id: "import-skips" });
@@ -100,8 +112,9 @@ export async function importFile(place, context, changed) {
   settings.general.append(field("If a document exists", mode));
   const outcome = h("div", { class: "stack", "aria-live": "polite" });
   /** @type {HTMLElement} */
-  const form = h("div", null, h("p", { class: "muted" }, "JSON, NDJSON or CSV, optionally compressed (.gz, .zst). Choose a file, or drop it here."),
-    field("File", file), settings.general, settings.table, h("div", { class: "field" }, h("label", { class: "row" }, skips, "Skip invalid rows and continue")));
+  const form = h("div", null, h("p", { class: "muted" }, "JSON, NDJSON, GeoJSON or CSV, optionally compressed (.gz, .zst). Choose a file, or drop it here."),
+    field("File", file), settings.general, settings.table, settings.documents,
+    h("div", { class: "field" }, h("label", { class: "row" }, skips, "Skip invalid rows and continue")));
   const dialog = openDialog({ title: `Import into ${place.col}`, wide: true, content: [form, outcome] });
   let request = new AbortController();
 

@@ -23,7 +23,7 @@ const ID = { name: "_id", keys: [["_id", 1]], state: "ready", unique: true };
 const indexOf = (text) => ({ ...JSON.parse(text), filter: membersOf(text).filter });
 
 export function indexesView(place, context) {
-  const mayChange = session.may("owner") && !context.isReadOnly && !isReserved(place.db, place.col);
+  const mayChange = session.mayChangeSchema(place.db) && !context.isReadOnly && !isReserved(place.db, place.col);
   const list = h("tbody");
   const outcome = h("div");
   const head = (name, kind = "") => h("th", { scope: "col", class: kind }, name);

@@ -33,12 +33,20 @@ export function placesPart(context) {
   };
   const current = (item, is) => item.querySelector("a").setAttribute("aria-current", is ? "page" : "false");
 
+  // An empty reserved collection is listed only while it is open.
+  async function listed(db, here) {
+    const all = await collections(db, here);
+    const isListed = async (col) => !isReserved(db, col) || (db === place.db && col === place.col) || await count({ db, col }, here).catch(() => 1) > 0;
+    const wanted = await Promise.all(all.map(isListed));
+    return all.filter((_, n) => wanted[n]);
+  }
+
   // `here`: LOCAL, or nothing after something was done, so that it shows.
   async function refresh(here = LOCAL) {
     const mine = ++asked;
     try {
       const found = await databases(here);
-      const inside = new Map(await Promise.all(found.filter((db) => open.has(db.name)).map(async ({ name }) => [name, await collections(name, here)])));
+      const inside = new Map(await Promise.all(found.filter((db) => open.has(db.name)).map(async ({ name }) => [name, await listed(name, here)])));
       if (mine !== asked) return;
       context.known = found.map((db) => db.name);
       fill(outcome);
@@ -130,7 +138,9 @@ function newDatabase(context) {
   const model = h("select", { id: "model" },
     h("option", { value: "json" }, "json: JSON values and string ids"), h("option", { value: "bson" }, "bson: MongoDB's types and ids"));
   const content = h("label", { class: "field" }, h("span", null, "Value model"), model);
-  return ask(context, { title: "New database", confirm: "Create", content },
+  // The node checks the name of a bson database, which may have nearly any.
+  const check = (name) => (name && model.value === "bson" ? "" : badName(name.normalize("NFC")));
+  return ask(context, { title: "New database", confirm: "Create", content, check },
     (name) => api.post("/api/dbs", { name, model: model.value }), (name) => [name], made);
 }
 const newCollection = (database, context) => ask(context, { db: database, title: `New collection in ${database}`, confirm: "Create" },

@@ -21,7 +21,7 @@ const LONG_MS = 10 * 60 * 1000;
 
 export async function editRules(db, context) {
   const place = { db, col: "_rules" };
-  const mayChange = session.may("owner");
+  const mayChange = session.mayChangeSchema(db);
   let docs;
   try {
     ({ docs } = await readDocuments(place, { limit: MOST }));

@@ -23,6 +23,7 @@ export async function databases(here) {
   return found;
 }
 
+export const loadModel = async (db) => models.has(db) || databases(LOCAL);
 export const collections = (db, here) => api.get(`/api/dbs/${encodeURIComponent(db)}/cols`, here);
 export const count = async (place, here) => (await api.get("/api/count", { ...place, ...here })).count;
 
@@ -62,14 +63,13 @@ export async function readRows(method, path, options, most = PAGE) {
   return { ...found, warning, next: found.isWhole ? next : null };
 }
 
-export async function readDocuments(place, { after, offset = null, limit, filter = null, signal }) {
-  const { rows, isWhole } = await readRows("GET", "/api/query", { query: { ...place, filter, limit, offset, after: after || null }, signal });
-  if (rows.length > 0 && !models.has(place.db)) await databases(LOCAL);
-  return { docs: rows.map((row) => documentOf(row, place.db)), isLast: isWhole && rows.length < limit };
+export async function readDocuments(query, signal) {
+  const { rows, isWhole, next } = await readRows("GET", "/api/query", { query, signal });
+  return { docs: rows.map((row) => documentOf(row, query.db)), isLast: isWhole && !next, next };
 }
 
 export async function readDocument(place, id) {
-  if (!models.has(place.db)) await databases(LOCAL);
+  await loadModel(place.db);
   try {
     const { text, etag } = await api.request("GET", "/api/doc", { query: { ...place, id } });
     return { id, text, rev: etag };

@@ -10,6 +10,7 @@ import { ago } from "../../format.js";
 import { seen } from "../../json.js";
 
 const [KEPT, LONGEST, SHOWN] = [50, 20_000, 300];
+const HAS_PASSWORD = /\b(?:pwd|createUser|updateUser|changeUserPassword)\b|\.\s*auth\s*\(/;
 const key = () => `jettra-queries/${session.user ?? ""}`;
 
 function read() {
@@ -24,7 +25,7 @@ function read() {
 const same = (a, b) => ["text", "db", "col", "sort", "fields"].every((name) => a[name] === b[name]);
 
 export function remember(asked) {
-  if (!asked.text.trim() || asked.text.length > LONGEST) return;
+  if (!asked.text.trim() || asked.text.length > LONGEST || HAS_PASSWORD.test(asked.text)) return;
   const { text, kind, db, col, sort, fields } = asked;
   // A command says the rest itself.
   const one = { text, db, ...(kind === "filter" ? { col, sort, fields } : kind === "pipeline" ? { col } : null), time: Date.now() };
