@@ -99,3 +99,19 @@ async fn csv_output_has_no_formulas_or_terminal_escapes() {
     let (_, out, _) = run(&node, dir.path(), "csv-raw", "get c a").await;
     assert_eq!(out, "_id,@f,n,esc,lines\na,=1+1,-1,\u{1b}[2J,\"x\ny\"\n");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_geojson_file_is_imported_by_feature() {
+    let node = Node::standalone(json!({})).await;
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("a.GeoJSON"), r#"{"type":"FeatureCollection","features":[{},{}]}"#).unwrap();
+
+    for options in ["", "format=json records=features"] {
+        let (_, out, err) = run(&node, dir.path(), "table", &format!("import a.GeoJSON c {options}")).await;
+        assert_eq!(out, "Imported 2 documents\n", "{err}");
+    }
+
+    let (_, out, err) = run(&node, dir.path(), "table", "import a.GeoJSON c format=json").await;
+    assert_eq!(out, "Imported 1 document\n");
+    assert!(err.contains("records=features"), "{err}");
+}

@@ -11,7 +11,7 @@ use super::keys::{self, Key};
 use super::timings::Timings;
 use super::types::is_loopback;
 use super::values::{FileText, Flags, Values};
-use super::{MongoVersion, Config, ConfigError, Loaded, LogFormat, NodeUrl, Secret};
+use super::{Config, ConfigError, Loaded, LogFormat, MongoVersion, NodeUrl, Secret};
 use crate::storage::EngineKind;
 use crate::sys::fd_limit;
 
@@ -73,7 +73,7 @@ pub(super) fn defaults() -> Config {
         mongo_port: None,
         mongo_replica_set: None,
         mongo_advertise: None,
-mongo_version: MongoVersion::default(),
+        mongo_version: MongoVersion::default(),
         probe_port: None,
         data_dir: PathBuf::from("data"),
         backup_dir: None,
@@ -139,7 +139,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         mongo_port,
         mongo_replica_set,
         mongo_advertise,
-mongo_version: mongo_version(values)?,
+        mongo_version: mongo_version(values)?,
         probe_port: Some(values.number(keys::PROBE_PORT, 0)?).filter(|port| *port > 0),
         data_dir: path(values, keys::DATA_DIR, "a directory, such as data or /var/lib/jettra")?
             .unwrap_or(default.data_dir),

@@ -9,7 +9,7 @@ use super::entry::{Entry, Limits, invalid_at};
 use super::options::{ImportOptions, Key};
 use super::wrapper::{self, Selection};
 use super::{Format, extended};
-use crate::document::json::compact;
+use crate::document::json::{compact, compact_plain};
 use crate::document::names::shown;
 use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
@@ -45,7 +45,10 @@ impl<'r> JsonReader<'r> {
 
         let has_features = options.is_geojson && wrapper::has_array(prefix, FEATURES);
         let selection = options.records.as_deref().or(has_features.then_some(FEATURES)).map(Selection::new);
-        let by_line = options.format == Format::Lines && selection.is_none() && !is_array_of_objects(prefix) && !is_indented(prefix);
+        let by_line = options.format == Format::Lines
+            && selection.is_none()
+            && !is_array_of_objects(prefix)
+            && !is_indented(prefix);
         JsonReader {
             text,
             limits,
@@ -54,7 +57,10 @@ impl<'r> JsonReader<'r> {
             is_array: None,
             is_due: false,
             by_line,
-selection, is_first: true, wrapper_advice: None, needs_fresh_ids: options.key == Some(Key::Generated),
+            selection,
+            is_first: true,
+            wrapper_advice: None,
+            needs_fresh_ids: options.key == Some(Key::Generated),
             converter: Converter::new(model),
         }
     }
@@ -69,7 +75,7 @@ selection, is_first: true, wrapper_advice: None, needs_fresh_ids: options.key ==
         let Some(entry) = entry else { return Ok(None) };
 
         let mut entry = self.converter.convert(entry);
-        entry.needs_fresh_id = self.needs_fresh_ids;
+        entry.needs_fresh_id = self.needs_fresh_ids && entry.json.as_deref().is_ok_and(lacks_id);
         self.wrapper_advice = entry.json.as_ref().ok().and_then(|json| self.advice_for(json));
         self.is_first = false;
         Ok(Some(entry))
@@ -292,6 +298,10 @@ selection, is_first: true, wrapper_advice: None, needs_fresh_ids: options.key ==
             return Ok(Some(Entry::new(line, json)));
         }
     }
+}
+
+fn lacks_id(json: &[u8]) -> bool {
+    compact_plain(json).is_ok_and(|json| ValueModel::Json.value(&json).member("_id").is_none())
 }
 
 /// Whether the text begins like a JSON array of documents.

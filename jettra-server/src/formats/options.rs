@@ -96,7 +96,8 @@ impl ImportOptions {
 
         Ok(ImportOptions {
             format,
-is_geojson, records: given("records").map(str::to_owned),
+            is_geojson,
+            records: given("records").map(str::to_owned),
             encoding: parsed("encoding", given("encoding"), "an encoding such as utf-8 or windows-1252", |label| {
                 Encoding::for_label_no_replacement(label.as_bytes())
             })?,

@@ -179,7 +179,7 @@ impl Request {
             read_options: query.read_options(),
             idempotency_key: Ok(None),
             work_deadline: None,
-session: None,
+            session: None,
             max_bson_bytes: None,
         };
         let mut request = Request { method, path, query, headers, body, upload: Mutex::default(), origin, context };

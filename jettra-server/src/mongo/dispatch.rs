@@ -64,7 +64,7 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
             (body, index, !has_write_errors, "ok")
         }
         Err(error) => {
-server.counters.failures.add(1);
+            server.counters.failures.add(1);
             let mut error = server.service.cluster.local.retryable_if_corrupt(error);
             if is_user_changed(&error) {
                 let (service, limit) = (&server.service, server.service.config.request_timeout);
@@ -284,7 +284,7 @@ fn context(
         has_timeout: limit.is_some(),
         work_deadline: Some(Instant::now() + work_time),
         transaction: None,
-session: fields.document("lsid")?.map(session_id),
+        session: fields.document("lsid")?.map(session_id),
         read_options: Ok(read_options),
         idempotency_key: Ok(None),
         max_bson_bytes: Some(server.max_document_bytes()),

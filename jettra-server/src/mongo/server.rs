@@ -15,8 +15,8 @@ use super::tail_state::TailableCursor;
 use super::topology::ReplicaSet;
 use crate::service::Service;
 use crate::service::cursors::{self, Registry};
-use crate::service::sessions::{SessionOwner, SessionSet};
 use crate::service::response_budget::ResponseBudget;
+use crate::service::sessions::{SessionOwner, SessionSet};
 
 /// The interval at which the node looks for a leader.
 const TICK: Duration = Duration::from_millis(100);

@@ -15,8 +15,8 @@ use super::fields::Fields;
 use crate::auth::Principal;
 use crate::error::{Error, Result};
 use crate::service::contention::{FirstWrite, Hints};
-use crate::service::{Context, Service, transactions};
 use crate::service::sessions::{SessionId, SessionSet};
+use crate::service::{Context, Service, transactions};
 use crate::state::{By, RequestKey};
 use crate::transaction;
 

@@ -20,15 +20,15 @@ pub struct IntegrityReport {
     pub corruption: Option<String>,
 }
 
-/// Checks the documents and indexes of a collection while writes continue. Corruption starts a repair of this node, as it
-/// does in the periodic scrub.
+/// Checks the documents and indexes of a collection while writes continue. Corruption starts a repair of this node,
+/// as it does in the periodic scrub.
 ///
 /// # Errors
 /// `not_found` if the collection does not exist, and the errors of a query.
 pub async fn check(service: &Service, context: &Context, (db, col): Namespace) -> Result<IntegrityReport> {
     access::check_schema_change(&context.principal, &db, &col)?;
     let consensus = service.cluster.consensus()?;
-    let scope = Scope { is_full_scan: true, ..Scope::new((db.clone(), col.clone())) };
+    let scope = Scope { is_full_scan: true, is_inspection: true, ..Scope::new((db.clone(), col.clone())) };
     let subject = Subject::Collection("validate", col.clone());
 
     let checking = view::compute(service, context, scope, subject, move |_, executor| {

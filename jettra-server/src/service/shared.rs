@@ -114,7 +114,7 @@ impl Service {
             response_budget: ResponseBudget::new(config.max_answer_bytes),
             parse_budget: ParseBudget::new(query_memory.request_bytes()),
             quotas: Quotas::new(&config),
-session_owner: OnceLock::new(),
+            session_owner: OnceLock::new(),
             relay_budget: ResponseBudget::new(4 * Self::MAX_RELAYED_BYTES),
             restores: Restores::default(),
             snapshots: Snapshots::default(),

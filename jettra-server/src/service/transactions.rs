@@ -15,7 +15,7 @@ use crate::cluster::{Call, Consistency};
 use crate::document::names::shown;
 use crate::error::{Cause, Error, Result};
 use crate::planted::{self, Bug};
-use crate::state::{By, Answer, Command, KeyRejection, Models, Op, RequestKey};
+use crate::state::{Answer, By, Command, KeyRejection, Models, Op, RequestKey};
 use crate::transaction::{self, Commit, Entered, Options, Transaction, key};
 
 /// The interval between two checks for expired transactions.

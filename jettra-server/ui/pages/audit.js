@@ -23,7 +23,8 @@ const OUTCOMES = { "": "All", ok: "Succeeded", failed: "Failed" };
 export function auditPage(main) {
   const title = h("h1", { tabindex: "-1" }, "Audit log");
   if (!session.may("admin")) {
-    fill(main, h("section", { class: "panel" }, title, h("p", { class: "muted" }, "This page requires the admin role.")));
+    fill(main, h("section", { class: "panel" }, title,
+      h("p", { class: "muted" }, "This page requires the admin role.")));
     return () => {};
   }
 

@@ -9,6 +9,7 @@ mod collections;
 mod commands;
 mod connections;
 mod dates;
+mod describe;
 mod documents;
 mod import_export;
 mod indexes;

@@ -197,7 +197,7 @@ async fn every_operation_responds_as_documented() {
     api.examples(
         node,
         "createDatabase listDatabases renameDatabase dropDatabase createCollection renameCollection listCollections
-         createCollectionWithOptions alterCollection listCollectionOptions tailCollection
+         createCollectionWithOptions alterCollection listCollectionOptions tailCollection describeCollection
          setDatabaseOptions getDatabaseOptions
          dropCollection checkRules checkLiveness checkReadiness getPrometheusMetrics getHostMetrics getConfig getOpenApi
          getWebUi getWebUiFile getCluster diagnoseCluster listClusterEvents streamCluster getClusterSettings

@@ -77,6 +77,11 @@ async fn replay(release: &str) {
         let message = Message::with_body(&to_bson(&exchange.command).as_document().unwrap().to_vec().unwrap());
         let reply = to_json(&Bson::Document(connection.exchange(&message).await.unwrap().body));
         variables.save(&exchange.save, &reply);
+        // 0.3.0 rejected `top` as unsupported, so no working program depends on that reply.
+        if exchange.command.get("top").is_some() && reply["totals"].is_object() {
+            continue;
+        }
+
         // A reply may gain fields, but not these.
         let is_new = |name: &&str| reply.get(name).is_some() && exchange.reply.get(name).is_none();
         let failure =

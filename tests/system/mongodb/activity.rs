@@ -17,7 +17,7 @@ async fn current(connection: &mut Connection, all_users: bool) -> Vec<Document> 
 }
 
 /// Opens a cursor, and returns a `getMore` that runs until it is killed.
-async fn endless_get_more(connection: &mut Connection) -> Document {
+pub(super) async fn endless_get_more(connection: &mut Connection) -> Document {
     let lookup = doc! { "$lookup": { "from": "items", "localField": "k", "foreignField": "k", "as": "o" } };
     let mut endless = vec![[lookup, doc! { "$unwind": "$o" }]; 4].concat();
     endless.push(doc! { "$group": { "_id": "$o.n" } });
@@ -101,12 +101,7 @@ async fn index_stats_count_a_cursor_once_and_the_profiler_reports_its_limits() {
     assert_eq!(rows, [uses("_id", 2), uses("tag", 0), uses("n", 3)]);
 
     assert_eq!(client.run("shop", doc! { "profile": -1 }).await.ok().get_i32("slowms").unwrap(), 100);
-    for (command, name) in [
-        (doc! { "profile": 2 }, "level 2"),
-        (doc! { "profile": 0, "slowms": 5 }, "SlowQueryMs"),
-        (doc! { "top": 1 }, "top"),
-        (doc! { "currentOp": 1, "$all": true }, "$all"),
-    ] {
+    for (command, name) in [(doc! { "profile": 2 }, "level 2"), (doc! { "profile": 0, "slowms": 5 }, "SlowQueryMs")] {
         assert!(client.run("admin", command).await.error(NOT_SUPPORTED).contains(name), "{name}");
     }
 }

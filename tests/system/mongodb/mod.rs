@@ -4,12 +4,12 @@
 //! - `login`: SCRAM, throttling and password changes
 //! - `user_changes`: running requests of a user who is changed or deleted
 //! - `access`: each command without a login, with each role, and on another user's database
-//! - `activity`: listing and killing operations; index usage
+//! - `activity`: listing and killing operations; index usage; `kill_sessions`: `killSessions`
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
 //! - `replica_set`: discovery and failover; `names`: collection names; `unique`: duplicate keys
 //! - `dumps`: the commands and database names of a whole-server restore
-//! - `users`: the user commands; `roles`: roles on both ports; `counters`: statistics
+//! - `users`: the user commands; `roles`: roles on both ports; `counters`, `monitoring`: statistics
 //! - `validation`: the concurrent writes that a transaction tolerates
 //! - `leases`: transactions under contention
 //! - `type_loss`: typed values in `json` databases
@@ -36,12 +36,14 @@ mod explain;
 mod framing;
 mod idle_streams;
 mod insertion_order;
+mod kill_sessions;
 mod large_jobs;
 mod late_copies;
 mod leases;
 mod limits;
 mod login;
 mod long_ids;
+mod monitoring;
 mod names;
 mod oplog;
 mod parsing;

@@ -17,8 +17,8 @@ pub mod machines;
 pub mod render;
 pub mod report;
 pub mod samples;
-pub mod traffic;
 pub mod schedule_changes;
+pub mod traffic;
 pub mod type_losses;
 pub mod view;
 

@@ -42,7 +42,7 @@ impl PeriodicTask for Sampler {
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         let taken = consensus.commits().take();
         let passed = std::mem::replace(&mut self.last, Instant::now()).elapsed();
-let traffic = cx.samples.traffic.take(passed);
+        let traffic = cx.samples.traffic.take(passed);
         let picture = consensus.picture();
         // One that no majority follows leads nobody, and the plots show a gap.
         if picture.believed == Some(picture.id) {
@@ -53,9 +53,9 @@ let traffic = cx.samples.traffic.take(passed);
             let sample = Sample {
                 time: cx.clock.time_ms().max(cx.samples.newest() + 1),
                 writes_per_second: per_second(taken.count, passed),
-commit_ms: Percentiles::of(taken),
+                commit_ms: Percentiles::of(taken),
                 lag: lags(consensus, &picture),
-nodes: members.filter_map(|doc| Some((doc.id, cx.samples.traffic.of(doc.raft_id)?))).collect(),
+                nodes: members.filter_map(|doc| Some((doc.id, cx.samples.traffic.of(doc.raft_id)?))).collect(),
             };
             cx.samples.keep(vec![sample]);
             return;

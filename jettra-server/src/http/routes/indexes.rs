@@ -27,7 +27,8 @@ pub(super) const ROUTES: &[Route] = &[
 async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
     let IndexList { indexes, documents, index } =
         indexes::list(&app.service, &request.context, &request.query.namespace()?).await?;
-    let described: Vec<Value> = indexes.iter().map(|(index, entries)| indexes::describe(index, *entries, documents)).collect();
+    let described: Vec<Value> =
+        indexes.iter().map(|(index, entries)| indexes::describe(index, *entries, documents)).collect();
     Ok(Response::json(&described)?.index(index))
 }
 

@@ -174,11 +174,7 @@ pub async fn list_databases(request: &Request<'_>) -> Result<Reply> {
 
     let entries = filtered(request, entries.into_iter())?;
     let mut reply = Reply::empty();
-    reply.body.json(
-        "databases",
-        format!("[{}]", entries.join(",")).as_bytes(),
-        ValueModel::Bson,
-    )?;
+    reply.body.json("databases", format!("[{}]", entries.join(",")).as_bytes(), ValueModel::Bson)?;
     if !is_name_only {
         let size = |entry: &String| ValueModel::Bson.value(entry.as_bytes()).member("sizeOnDisk")?.integer();
         let total: i64 = entries.iter().filter_map(size).sum();

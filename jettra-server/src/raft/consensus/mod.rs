@@ -24,7 +24,6 @@ pub use self::picture::{Picture, Replication};
 pub use self::propose::{Committed, NotLeader};
 use self::upkeep::LogKeeper;
 use super::candidates::Candidates;
-use crate::sys::latencies::Latencies;
 use super::contact::Contact;
 use super::followers::Followers;
 use super::lease::lease;
@@ -41,6 +40,7 @@ use crate::peers::Peers;
 use crate::planted::{self, Bug};
 use crate::state::State;
 use crate::sys::fatal::{FatalError, Kind};
+use crate::sys::latencies::Latencies;
 use crate::sys::scheduler::Scheduler;
 
 /// Raft's timings and bounds.

@@ -71,7 +71,11 @@ pub async fn kill(service: &Service, context: &Context, id: &str) -> Result<bool
 
 /// Ends the operations, cursors and transactions of some of the caller's sessions, or of all. Returns the members that
 /// were not reached.
-pub async fn kill_sessions(service: &Service, context: &Context, ids: Option<HashSet<SessionId>>) -> Result<Vec<String>> {
+pub async fn kill_sessions(
+    service: &Service,
+    context: &Context,
+    ids: Option<HashSet<SessionId>>,
+) -> Result<Vec<String>> {
     let sessions = SessionSet { user: context.principal.name.clone(), ids };
     let (_, missing) = node::call_all(service, context, Request::KillSessions(sessions)).await?;
     Ok(missing)

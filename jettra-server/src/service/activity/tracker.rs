@@ -60,7 +60,7 @@ impl Tracker {
             tracker: self.clone(),
             number: self.next_number.fetch_add(1, Relaxed),
             user: context.principal.name.clone(),
-session: context.session,
+            session: context.session,
             client: context.call.address,
             database: database.clone(),
             is_in_transaction: context.transaction.is_some(),

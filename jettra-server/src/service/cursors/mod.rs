@@ -110,15 +110,8 @@ pub(super) async fn open(
         Ok((read(Box::new(Resumable::start(plan, executor)?), limit, &view.operation)?, view.pin.clone()))
     });
     let ((buffer, rest), pin) = started.await?.value;
-    let mut cursor = Cursor {
-        namespace,
-        model,
-        transaction: context.transaction.clone(),
-        pin,
-        batch_timeout,
-        buffer,
-        rest,
-    };
+    let mut cursor =
+        Cursor { namespace, model, transaction: context.transaction.clone(), pin, batch_timeout, buffer, rest };
     cursor.deliver(size, sink)?;
     let stays_open = !is_single_batch && !cursor.is_exhausted();
     stays_open.then(|| service.cursors.insert(context, cursor)).transpose()

@@ -38,7 +38,7 @@ impl<T> Registry<T> {
     /// # Errors
     /// `busy` at the limit of the node or of the user.
     pub fn insert(&self, context: &Context, cursor: T) -> Result<i64> {
-let principal = &context.principal;
+        let principal = &context.principal;
         let mut slots = self.0.lock();
         let share = limits::CURSORS / 4 * 3;
         if slots.len() >= limits::CURSORS
@@ -51,8 +51,8 @@ let principal = &context.principal;
         }
         let (id, now) = (i64::from_le_bytes(crate::sys::random::bytes()) & i64::MAX | 1 << 62, Instant::now());
         let user = principal.name.clone();
-let cursor = Arc::new(cursor.into());
-slots.insert(id, Slot { user, session: context.session, opened: now, used: now, cursor });
+        let cursor = Arc::new(cursor.into());
+        slots.insert(id, Slot { user, session: context.session, opened: now, used: now, cursor });
         Ok(id)
     }
 
@@ -72,9 +72,9 @@ slots.insert(id, Slot { user, session: context.session, opened: now, used: now, 
 
     /// Closes the cursors that no request is using and that `has_ended` selects.
     pub fn remove_idle(&self, has_ended: impl Fn(&T) -> bool) {
-        self.0.lock().retain(|_, slot| {
-            !Arc::get_mut(&mut slot.cursor).is_some_and(|cursor| has_ended(cursor.get_mut()))
-        });
+        self.0
+            .lock()
+            .retain(|_, slot| !Arc::get_mut(&mut slot.cursor).is_some_and(|cursor| has_ended(cursor.get_mut())));
     }
 
     /// Closes the cursors of sessions.

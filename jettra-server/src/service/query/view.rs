@@ -43,6 +43,8 @@ pub struct Scope {
     pub at: Option<u64>,
     /// Whether the query reads a whole collection, and so gets a longer default timeout.
     pub is_full_scan: bool,
+    /// Whether the result reveals nothing of the documents, so that the user need not be allowed to read them.
+    pub is_inspection: bool,
     /// The value model in which the query was parsed, if that matters.
     pub model: Option<ValueModel>,
     /// The revision and the budget of a suspended query that continues.
@@ -51,7 +53,7 @@ pub struct Scope {
 
 impl Scope {
     pub fn new(namespace: Namespace) -> Self {
-        Scope { namespace, at: None, is_full_scan: false, model: None, resumed: None }
+        Scope { namespace, at: None, is_full_scan: false, is_inspection: false, model: None, resumed: None }
     }
 
     /// The scope of a query that was parsed in `model`.
@@ -148,7 +150,8 @@ pub async fn stream(
     subject: Subject,
     produce: impl FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send + 'static,
 ) -> Result<QueryResult<Output>> {
-    access::check_read(&context.principal, &scope.namespace.0)?;
+    let check = if scope.is_inspection { access::check_inspect } else { access::check_read };
+    check(&context.principal, &scope.namespace.0)?;
     service.check_name(context, &scope.namespace.0, &scope.namespace.1).await?;
     let operation = service.activity.register(context, &scope.namespace.0, subject);
     let query = pin!(admit_and_run(service, context, scope, operation.clone(), produce));
@@ -158,7 +161,7 @@ pub async fn stream(
 async fn admit_and_run(
     service: &Service,
     context: &Context,
-    Scope { namespace, at, is_full_scan, model, resumed }: Scope,
+    Scope { namespace, at, is_full_scan, model, resumed, .. }: Scope,
     operation: Arc<Tracked>,
     produce: impl FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send + 'static,
 ) -> Result<QueryResult<Output>> {

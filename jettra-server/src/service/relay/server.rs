@@ -41,7 +41,7 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
         read_options,
         idempotency_key,
         work_deadline: None,
-session: None,
+        session: None,
         max_bson_bytes: None,
     };
     let collector = &mut Collector::default();

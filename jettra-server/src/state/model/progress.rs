@@ -40,7 +40,12 @@ impl ScrubTrackers {
     }
 
     /// The sums that a write must update; see [`ScrubTracker::change_for`].
-    pub fn changes_for(&mut self, target: CollectionId, suffix: &[u8], document: &str) -> impl Iterator<Item = &mut Stats> {
+    pub fn changes_for(
+        &mut self,
+        target: CollectionId,
+        suffix: &[u8],
+        document: &str,
+    ) -> impl Iterator<Item = &mut Stats> {
         self.0.iter_mut().filter_map(move |tracker| tracker.change_for(target, suffix, document))
     }
 
@@ -69,7 +74,12 @@ pub struct ScrubTracker {
 
 impl ScrubTracker {
     /// A tracker for which all keys with `prefix` are unread.
-    pub fn new(owner: &Arc<()>, id: CollectionId, prefix: Vec<u8>, indexes: impl Iterator<Item = CollectionId>) -> Self {
+    pub fn new(
+        owner: &Arc<()>,
+        id: CollectionId,
+        prefix: Vec<u8>,
+        indexes: impl Iterator<Item = CollectionId>,
+    ) -> Self {
         debug_assert_eq!(prefix.len(), keys::ENTRY_KEY);
         let last = keys::after_prefix(&prefix).unwrap_or_default();
         let changes = std::iter::once(id).chain(indexes).map(|id| (id, Stats::default())).collect();

@@ -128,8 +128,7 @@ impl Stage<'_> {
 
     /// Subtracts a replaced version from the scrub's sum, if the scrub has passed it.
     fn scrub_out(&mut self, collection: CollectionId, id: &str, rev: u64, body: &[u8]) {
-        for change in self.scrub.changes_for(collection, id.as_bytes(), id)
-        {
+        for change in self.scrub.changes_for(collection, id.as_bytes(), id) {
             change.remove(id, rev, body);
         }
     }
@@ -137,8 +136,7 @@ impl Stage<'_> {
     /// Adds a new version to the scrub's sum, if the scrub has passed it.
     fn scrub_in(&mut self, collection: CollectionId, id: &str, body: &[u8]) {
         let rev = self.rev;
-        for change in self.scrub.changes_for(collection, id.as_bytes(), id)
-        {
+        for change in self.scrub.changes_for(collection, id.as_bytes(), id) {
             change.add(id, rev, body);
         }
     }

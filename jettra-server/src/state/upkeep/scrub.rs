@@ -87,8 +87,9 @@ impl Scrub {
     pub fn of_collection(state: &State, collection: CollectionId) -> Scrub {
         let view = state.view();
         let catalog = &view.core.catalog;
-        let indexes = catalog.indexes(collection).iter().filter(|index| index.is_kept());
-        let order = catalog.options(collection).and_then(|options| options.order());
+        let indexes = catalog.indexes(collection);
+        let indexes = indexes.iter().filter(|index| index.is_kept());
+        let order = catalog.insertion_order(collection);
 
         let mut parts = VecDeque::from([Part::Collection(collection)]);
         parts.extend(indexes.flat_map(|index| [Some(index.id), index.due]).chain([order]).flatten().map(Part::Index));
@@ -154,7 +155,7 @@ impl Scrub {
         let _between_applies = self.state.writer();
         let mut trackers = self.state.scrub_trackers().lock();
         let tracker = trackers.get_mut(&self.identity);
-work(tracker.ok_or_else(|| Halt::Misuse { what: "a scrub has lost its tracker".to_owned() })?)
+        work(tracker.ok_or_else(|| Halt::Misuse { what: "a scrub has lost its tracker".to_owned() })?)
     }
 
     fn start_tracking(&self, id: CollectionId, prefix: Vec<u8>) -> Result<Sums, Halt> {

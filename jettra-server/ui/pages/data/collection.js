@@ -129,7 +129,7 @@ export function collectionView(place, context) {
       wanted = {};
       findColumns();
       draw();
-      writeAddress(Boolean(findWay));
+      if (findWay) writeAddress(true);
       recount();
     } catch (error) {
       if (mine !== asking || leaving.signal.aborted) return;

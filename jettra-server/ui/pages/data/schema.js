@@ -18,7 +18,9 @@ import { href } from "./store.js";
  */
 
 /** @type {Record<string, number | undefined>} */
-const SERIES = { string: 3, number: 2, int: 2, long: 6, double: 5, decimal: 4, bool: 6, date: 4, objectId: 5, array: 4 };
+const SERIES = {
+  string: 3, number: 2, int: 2, long: 6, double: 5, decimal: 4, bool: 6, date: 4, objectId: 5, array: 4,
+};
 
 /** @type {(type: string) => string} */
 const colour = (type) => (type === "null" ? "var(--control)" : `var(--series-${SERIES[type] ?? 1})`);
@@ -89,7 +91,8 @@ function table({ db, col }, { fields, sampled, indexes, size }) {
   const row = (field) => {
     const parent = h("span", { class: "muted" }, seen(field.path.slice(0, field.path.length - field.name.length)));
     return h("tr", { data: { field: field.path } },
-      h("td", null, h("bdi", { class: "mono" }, parent, seen(field.name)), " ", indexed.has(field.path) && chip("indexed")),
+      h("td", null, h("bdi", { class: "mono" }, parent, seen(field.name)), " ",
+        indexed.has(field.path) && chip("indexed")),
       h("td", { class: "number", "data-label": "Present in" }, percentage(field.count, sampled)),
       h("td", null, bar(field, sampled)),
       h("td", null, h("div", { class: "row" }, field.types.map((type) => typeLink(field, type)))));

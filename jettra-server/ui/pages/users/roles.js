@@ -99,5 +99,6 @@ function roleSelect(chosen) {
   const option = (value) =>
     h("option", { value, selected: value === chosen }, OWN_ROLES[value] ? `${value}: ${OWN_ROLES[value]}` : value);
   const groups = Object.entries(GROUPS).map(([label, roles]) => h("optgroup", { label }, roles.map(option)));
-  return h("select", { "aria-label": "Role" }, groups, !Object.values(GROUPS).flat().includes(chosen) && option(chosen));
+  const isKnown = Object.values(GROUPS).flat().includes(chosen);
+  return h("select", { "aria-label": "Role" }, groups, !isKnown && option(chosen));
 }

@@ -3,6 +3,7 @@
 mod detection;
 mod export;
 mod limits;
+mod wrapped;
 
 use std::io::{Read as _, Write as _};
 

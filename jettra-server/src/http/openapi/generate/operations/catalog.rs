@@ -1,6 +1,8 @@
 //! Databases, collections, indexes and rules.
 
-use jettra_client::wire::{CollectionDescription, CollectionInfo, DatabaseDetails, IndexDetails, IndexReport, RulesChecked, StatusAnswer};
+use jettra_client::wire::{
+    CollectionDescription, CollectionInfo, DatabaseDetails, IndexDetails, IndexReport, RulesChecked, StatusAnswer,
+};
 use serde_json::json;
 
 use crate::http::openapi::generate::operation::{Operation, operation};

@@ -37,7 +37,7 @@ pub fn transfers() -> Vec<Operation> {
                 "The body is the file itself, not a multipart form. An import is not atomic: after an error, the detail \
                  `line` locates the document and `count` is the number already written. Unset CSV options are detected.",
             )
-            .parameter(file_format())
+            .parameter(choice("format", &["json", "ndjson", "csv", "geojson"], "The file format. The default is `json`."))
             .parameter(choice(
                 "mode",
                 &["upsert", "insert", "merge"],
@@ -53,7 +53,7 @@ pub fn transfers() -> Vec<Operation> {
                 "zip:string",
                 "CSV: column types as `zip:string,n:number`, from `string`, `number`, `boolean`, `json`, `dmy`, `mdy`, `ymd`, `objectId`, `long`, `double`, `decimal`, `any` and, in a `bson` database, `date`.",
             ))
-            .parameter(text("key", "_id", "CSV: the column that provides the `_id`, or `none` for generated ids."))
+            .parameter(text("key", "_id", "CSV: the column that provides the `_id`. In any format, `none` generates ids."))
             .parameter(flag("nest", true, "CSV: whether dots in column names create nested fields."))
             .parameter(text("records", "data.items", "JSON: the path of the array that contains the documents."))
             .parameter(flag("arrays", true, "CSV: whether columns such as `tags.0` and `tags.1` form an array."))
