@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::collections::HashMap;
 use std::fmt;
+use std::sync::OnceLock;
 
 use bytes::Bytes;
 use serde::de::{DeserializeOwned, IgnoredAny};
@@ -28,7 +29,8 @@ use crate::error::{Error, Result};
 #[derive(Clone)]
 pub struct Document {
     json: Box<RawValue>,
-    id: Option<String>,
+    /// Parsed on first use, which most rows of a long result never need.
+    id: OnceLock<Option<String>>,
     rev: Option<u64>,
 }
 
@@ -46,13 +48,13 @@ pub(crate) fn is_bare_id(text: &str) -> bool {
 
 impl Document {
     pub(crate) fn from_raw(json: Box<RawValue>, rev: Option<u64>) -> Document {
-        let id = serde_json::from_str::<Head<'_>>(json.get()).ok().and_then(|head| head.id).map(Cow::into_owned);
-        Document { json, id, rev }
+        Document { json, id: OnceLock::new(), rev }
     }
 
     /// The document's `_id`, if it is a string and the query's `fields` included it.
     pub fn id(&self) -> Option<&str> {
-        self.id.as_deref()
+        let parse = || serde_json::from_str::<Head<'_>>(self.json.get()).ok()?.id.map(Cow::into_owned);
+        self.id.get_or_init(parse).as_deref()
     }
 
     /// The text that identifies the document in a `bson` database, for calls that take an id. It is the JSON of `_id`,

@@ -70,6 +70,8 @@ pub(crate) fn next(safety: Safety, failure: &Failure) -> Next {
 
 fn after_refusal(safety: Safety, refusal: &Refusal) -> Next {
     match refusal.code {
+        // A retry would only replace the error with "no such cursor".
+        _ if refusal.details.contains_key("cursorClosed") => Next::GiveUp,
         // Refused at the door: nothing happened, whatever the call.
         ErrorCode::Busy => Next::Wait(refusal.retry_after.unwrap_or_default()),
         ErrorCode::NotLeader => Next::Elsewhere,

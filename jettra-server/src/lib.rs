@@ -18,7 +18,7 @@
 //! - `cluster`, `auth`: membership, routing to the leader, status and periodic tasks; users and tokens
 //! - `service`: database operations and access control, independent of the protocol
 //! - `net`: client connections and their limits
-//! - `http`, `mongo`: each parses the requests of one protocol, calls the service and renders responses
+//! - `mongo`, `http`: each parses the requests of one protocol, calls the service and renders responses
 //! - `offline`: tools for the data directory of a stopped node
 //! - [`node`]: opens storage, joins or creates a cluster, serves, and shuts down
 //! - `cli`: the command line ([`program`])

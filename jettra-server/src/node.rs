@@ -97,7 +97,8 @@ pub(crate) async fn run_until(
     std::mem::forget(lock);
     let auth = Auth::new(cluster.clone(), config.admin_password.as_ref().map(|p| p.expose().to_owned()));
     let service = Service::new(cluster.clone(), auth.clone(), config.clone());
-    let app = App::start(service.clone(), prometheus.clone());
+    let mongo_server = Arc::new(mongo::Server::new(service.clone()));
+    let app = App::start(service.clone(), mongo_server.clone(), prometheus.clone());
     cluster.keep("the expiry of transactions", transactions::expire_periodically(service.clone()));
     cluster.keep("the cleanup of failed restores", restore::clean_up_periodically(service.clone()));
     let peers = cluster.peers.clone();
@@ -117,7 +118,7 @@ pub(crate) async fn run_until(
     let acceptor = |listener| Acceptor::new(listener, slots.clone(), config.send_timeout);
     let http = http::serve(app, acceptor(listener), stop_serving.clone().cancelled_owned(), limits::REQUESTS_FINISH);
     let mongo = mongo_listener
-        .map(|listener| mongo::serve(service, acceptor(listener), stop_serving.clone(), limits::REQUESTS_FINISH));
+        .map(|listener| mongo::serve(mongo_server, acceptor(listener), stop_serving.clone(), limits::REQUESTS_FINISH));
     let serving = futures_util::future::join(http, futures_util::future::OptionFuture::from(mongo));
     cluster.keep("the HTTP server", async {
         serving.await;

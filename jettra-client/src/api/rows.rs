@@ -231,7 +231,7 @@ impl JettraClient {
     }
 
     async fn first_batch(&self, request: &Request) -> Result<Answer> {
-        match self.call(request.clone().param("batch", FIRST_BATCH_ROWS.to_string())).await {
+        match self.call(request.clone().param("batch_rows", FIRST_BATCH_ROWS.to_string())).await {
             // Servers before 0.4.0 reject the parameter before they run anything.
             Err(Error::Server { code: ErrorCode::BadRequest, message, outcome_unknown: false, .. })
                 if message.starts_with(&format!("{} takes no parameter", request.name())) =>

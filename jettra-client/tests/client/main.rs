@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod collections;
+mod earlier_server;
 mod failover;
 mod later_server;
 mod queries;

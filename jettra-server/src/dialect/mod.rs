@@ -3,14 +3,17 @@
 //! - `sql`: all of SQL, and `FIND` of JQL, over the syntax tree of `sqlparser`
 //! - `jql`: the rest of JQL; `mongo`: shell text, with its `relaxed` JSON; `text`: places and words, which they share;
 //!   `parameters`: what stands for `?` in all of them; `conversions`: the typed values in shell text
-//! - `operation`, `change`: what they all become; `ambiguity`: words whose meaning depends on the documents
+//! - `command`: the arguments of MongoDB's commands, for shell text and for drivers
+//! - `action`, `operation`, `change`: what they all become; `ambiguity`: words whose meaning depends on the documents
 //! - `select`: turns a `SELECT` into a plan, `scalar`: its expressions
 //!
 //! Pure: what a statement reads comes through the query engine, and what it writes is done by
 //! who asked for it. Nothing is ignored: what is not supported is refused by name.
 
+mod action;
 mod ambiguity;
 mod change;
+pub mod command;
 mod conversions;
 mod jql;
 mod mongo;
@@ -27,6 +30,7 @@ mod text;
 
 use serde_json::value::RawValue;
 
+pub use action::{Action, Catalog, DatabaseCommand, Settings};
 pub use change::Change;
 pub use operation::{
     BulkOperation, BulkOperations, CollectionChange, Condition, Find, Index, IndexChoice, Modification, Operation,
@@ -34,7 +38,7 @@ pub use operation::{
 };
 pub use select::Select;
 
-use crate::document::{Value, ValueModel, json};
+use crate::document::{DatabaseName, Value, ValueModel, json};
 use crate::error::{Error, Result};
 use parameters::Dollars;
 use sql::Way;
@@ -80,17 +84,59 @@ pub struct Converted<T> {
     pub loses_types: bool,
 }
 
-/// [`parse_in`] with the default configuration.
+/// [`parse_in`] with the default configuration, for a statement that is an operation.
 #[cfg(any(test, feature = "fuzzing"))]
 pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64, model: ValueModel) -> Result<Statement> {
-    Ok(parse_in(text, parameters, Environment { now_ms, model, has_exact_arithmetic: false })?.value)
+    let environment = Environment { now_ms, model, has_exact_arithmetic: false };
+    match parse_in(text, parameters, environment, Catalog::default())?.value {
+        Action::Operation(statement, _) => Ok(*statement),
+        _ => Err(Place::START.error("the statement needs a node")),
+    }
+}
+
+/// The database that a statement selects with `db.getSiblingDB()`. The statement must be parsed for that database.
+///
+/// # Errors
+/// `bad_request` or `invalid_name`, with `line` and `column`.
+pub fn sibling_database(text: &str) -> Result<Option<DatabaseName>> {
+    let mut reader = Reader::new(text, &[], ValueModel::Json);
+    if text.len() <= LONGEST && reader.word().eq_ignore_ascii_case("db") {
+        mongo::sibling(&mut reader)
+    } else {
+        Ok(None)
+    }
 }
 
 /// Parses a command; its language is seen by its first words. `parameters` stand for `?`, or `$1`, `$2` and so on.
 ///
 /// # Errors
 /// `bad_request` with `line` and `column`, `too_large` beyond 64 KiB, `invalid_name` for a collection's name.
-pub fn parse_in(text: &str, parameters: &[Box<RawValue>], environment: Environment) -> Result<Converted<Statement>> {
+pub fn parse_in(
+    text: &str,
+    parameters: &[Box<RawValue>],
+    environment: Environment,
+    catalog: Catalog<'_>,
+) -> Result<Converted<Action>> {
+    let mut parsed = parse_in_model(text, parameters, environment, catalog)?;
+    if let Action::Command(command) = &mut parsed.value
+        && environment.model.is_json()
+    {
+        // A command converts its typed values itself, as it does for a driver.
+        let environment = Environment { model: ValueModel::Bson, ..environment };
+        let Action::Command(typed) = parse_in_model(text, parameters, environment, catalog)?.value else {
+            return Err(Error::internal("the kind of a statement depends on the value model"));
+        };
+        command.json = typed.json;
+    }
+    Ok(parsed)
+}
+
+fn parse_in_model(
+    text: &str,
+    parameters: &[Box<RawValue>],
+    environment: Environment,
+    catalog: Catalog<'_>,
+) -> Result<Converted<Action>> {
     let Environment { now_ms, model, .. } = environment;
     if text.len() > LONGEST {
         return Err(Error::too_large(format!("the command has {} bytes; the limit is {LONGEST}", text.len())));
@@ -100,11 +146,16 @@ pub fn parse_in(text: &str, parameters: &[Box<RawValue>], environment: Environme
     let mut reader = Reader::new(text, &[], model);
     reader.skip_blank();
     let start = reader.place();
-    let first = reader.word().to_ascii_uppercase();
+    let word = reader.word();
+    let first = word.to_ascii_uppercase();
 
     let mut mongosh = Reader::new(text, &parameters, model);
+    if (first == "DB" || word == "rs") && matches!(reader.peek(), Some('.' | '[')) {
+        let action = mongo::parse(&mut mongosh, now_ms, catalog)?;
+        return Ok(converted(action, &mongosh));
+    }
+
     let statement = match &*first {
-        "DB" if matches!(reader.peek(), Some('.' | '[')) => mongo::parse(&mut mongosh, now_ms),
         "AGGREGATE" => jql::aggregate(&mut mongosh, now_ms),
         "FIND" => sql::parse(text, &parameters, Way::Find, environment),
         "INSERT" => match jql::insert(&mut mongosh, now_ms)? {
@@ -123,8 +174,13 @@ pub fn parse_in(text: &str, parameters: &[Box<RawValue>], environment: Environme
         first => Err(not_a_command(start, first)),
     }?;
 
-    let loses_types = model.is_json() && mongosh.conversions.are_stored_by(&statement);
-    Ok(Converted { value: statement, loses_types })
+    Ok(converted(statement.into(), &mongosh))
+}
+
+fn converted(action: Action, reader: &Reader<'_>) -> Converted<Action> {
+    let stores_types =
+        matches!(&action, Action::Operation(statement, _) if reader.conversions.are_stored_by(statement));
+    Converted { value: action, loses_types: reader.model.is_json() && stores_types }
 }
 
 /// Parses one value in mongosh text, such as `{_id: ObjectId("…")}`, and returns its Extended JSON.

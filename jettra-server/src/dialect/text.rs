@@ -90,6 +90,8 @@ pub(super) struct Reader<'a> {
     pub dollars: Dollars,
     /// Whether `$$NOW` becomes the time of the statement.
     pub binds_now: bool,
+    /// Whether the value is the options of a method, whose `let` has expressions.
+    pub is_in_options: bool,
     /// Whether arithmetic is allowed. In a file of data, `555-1234` is a mistake.
     pub computes: bool,
     pub model: ValueModel,
@@ -105,6 +107,7 @@ impl<'a> Reader<'a> {
             counted,
             parameters: Parameters::new(parameters),
             binds_now: true,
+            is_in_options: false,
             computes: true,
             dollars: Dollars::Plain,
             model,
@@ -162,6 +165,16 @@ impl<'a> Reader<'a> {
         let is_there = self.peek() == Some(wanted);
         if is_there {
             self.at += wanted.len_utf8();
+        }
+        is_there
+    }
+
+    /// Skips `.method(` if it comes next.
+    pub fn take_call(&mut self, method: &str) -> bool {
+        let start = self.at;
+        let is_there = self.take('.') && self.word() == method && self.take('(');
+        if !is_there {
+            self.at = start;
         }
         is_there
     }

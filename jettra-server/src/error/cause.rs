@@ -126,6 +126,11 @@ pub(crate) enum ValueFault {
 }
 
 impl ValueFault {
+    /// A `bad_request` with this fault, whatever the value model.
+    pub(crate) fn error(self, message: impl Into<String>) -> Error {
+        Error::bad_request(message).with_fault_id(self.id())
+    }
+
     pub(crate) const fn id(self) -> &'static str {
         match self {
             Self::BadValue => "bad_value",

@@ -8,13 +8,15 @@ use tokio::sync::Semaphore;
 use super::cluster_feed::ClusterFeed;
 use super::sse;
 use crate::auth::host_of;
-use crate::limits;
 use crate::service::Service;
 use crate::service::watch::Watches;
+use crate::{limits, mongo};
 
 /// The service, and the resources that only HTTP needs.
 pub struct App {
     pub(super) service: Arc<Service>,
+    /// Runs the database commands in mongosh text, even if the MongoDB port is closed.
+    pub(super) mongo: Arc<mongo::Server>,
     /// Renders `/metrics`.
     pub(super) prometheus: PrometheusHandle,
     /// The memory budget of unauthenticated request bodies, in KiB. It is separate so that they cannot block users.
@@ -29,7 +31,7 @@ pub struct App {
 
 impl App {
     /// Creates the state and starts its background task.
-    pub fn start(service: Arc<Service>, prometheus: PrometheusHandle) -> Arc<Self> {
+    pub fn start(service: Arc<Service>, mongo: Arc<mongo::Server>, prometheus: PrometheusHandle) -> Arc<Self> {
         let (config, cluster) = (&service.config, &service.cluster);
         let mut hosts: Vec<String> =
             config.allowed_hosts.iter().map(|host| host_of(host).to_ascii_lowercase()).collect();
@@ -38,6 +40,7 @@ impl App {
         cluster.keep("the cluster feed of the web UI", cluster_feed.clone().run(cluster.clone()));
         let read_bytes = config.max_body_bytes.max(config.max_in_flight_bytes / 4);
         Arc::new(App {
+            mongo,
             prometheus,
             public_bodies: Arc::new(Semaphore::new(limits::STRANGERS_KIB)),
             read_bodies: Arc::new(Semaphore::new(read_bytes.div_ceil(1024))),

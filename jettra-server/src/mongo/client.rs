@@ -7,14 +7,21 @@ use parking_lot::Mutex;
 use crate::auth::{Basis, Origin, Principal, ScramExchange, ScramLogin};
 use crate::error::{Error, Result};
 use crate::net::connection::Connection;
-use crate::service::Service;
+use crate::service::{Context, Service};
 
 /// The other end of a connection.
 pub struct Client {
     pub id: i64,
     pub origin: Origin,
-    pub connection: Arc<Connection>,
+    pub channel: Channel,
     pub login: Mutex<Login>,
+}
+
+/// The way in which the commands of a client arrive.
+pub enum Channel {
+    Connection(Arc<Connection>),
+    /// One command in mongosh text, with the context of its authenticated request.
+    Statement(Box<Context>),
 }
 
 /// How far a client has authenticated.
@@ -29,11 +36,20 @@ pub enum Login {
 }
 
 impl Client {
+    pub fn new(id: i64, origin: Origin, channel: Channel) -> Client {
+        Client { id, origin, channel, login: Mutex::default() }
+    }
+
     /// The user that the client acts for.
     ///
     /// # Errors
     /// `unauthorized` without a login, unless protected mode admits the client.
     pub async fn principal(&self, service: &Service) -> Result<Principal> {
+        let connection = match &self.channel {
+            Channel::Connection(connection) => connection,
+            Channel::Statement(context) => return Ok(context.principal.clone()),
+        };
+
         let required = || {
             Error::unauthorized(
                 "this command requires authentication: add a user name and a password to the connection string",
@@ -57,7 +73,7 @@ impl Client {
             }
             None => return Err(required()),
         };
-        self.connection.admit(&principal, &service.quotas.connections, logged_in.is_some())?;
+        connection.admit(&principal, &service.quotas.connections, logged_in.is_some())?;
         Ok(principal)
     }
 }

@@ -4,13 +4,12 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use parking_lot::Mutex;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
-use super::client::{Client, Login};
+use super::client::{Channel, Client, Login};
 use super::failure::{self, Recovery};
 use super::frame::{HEADER_BYTES, Header, Message};
 use super::memory::{reserve_growth, reserve_message, reserve_reply};
@@ -20,7 +19,7 @@ use crate::auth::{FarEnd, Origin};
 use crate::error::Error;
 use crate::limits;
 use crate::net::acceptor::Accepted;
-use crate::net::connection::Wire;
+use crate::net::connection::{Connection, Wire};
 
 /// This much of a reply is copied after its header. For the rest, a second write costs less than the copy.
 const COPIED_REPLY_BYTES: usize = 128 << 10;
@@ -36,13 +35,13 @@ pub async fn serve(
     let _open = server.counters.open(id, slot.connection().clone());
     let connection = slot.connection().clone();
     let wire = Wire::new(stream, connection.clone(), server.service.config.send_timeout);
-    let client = Client { id, origin: Origin::direct(FarEnd::new(peer, local)), connection, login: Mutex::default() };
+    let client = Client::new(id, Origin::direct(FarEnd::new(peer, local)), Channel::Connection(connection.clone()));
     let run = async {
         let Some(tls) = server.service.cluster.tls.server() else {
-            return converse(&server, &client, wire, &stop).await;
+            return converse(&server, &client, &connection, wire, &stop).await;
         };
         match stop.run_until_cancelled(TlsAcceptor::from(tls).accept(wire)).await {
-            Some(encrypted) => Box::pin(converse(&server, &client, encrypted?, &stop)).await,
+            Some(encrypted) => Box::pin(converse(&server, &client, &connection, encrypted?, &stop)).await,
             None => Ok(()),
         }
     };
@@ -56,6 +55,7 @@ pub async fn serve(
 async fn converse(
     server: &Server,
     client: &Client,
+    connection: &Arc<Connection>,
     stream: impl AsyncRead + AsyncWrite + Unpin,
     stop: &CancellationToken,
 ) -> io::Result<()> {
@@ -68,7 +68,7 @@ async fn converse(
             _ => break,
         }
         let header = Header::parse(&head).map_err(io::Error::other)?;
-        let asking = client.connection.asks(None);
+        let asking = connection.asks(None);
         let memory = match reserve_message(server, client, head.len() + header.body_bytes).await {
             Ok(memory) => memory,
             Err(error) => return reject(&mut stream, &header, error).await,

@@ -1,10 +1,10 @@
 //! Runs a command: finds its handler, builds the service's context from the generic arguments, and completes the reply.
 
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use bson::RawBsonRef;
 
-use super::client::Client;
+use super::client::{Channel, Client};
 use super::cluster_time::ClusterTime;
 use super::commands::{self, Command, Kind};
 use super::counters::Class;
@@ -18,6 +18,7 @@ use super::server::Server;
 use super::sessions::{Session, session_id};
 use crate::auth::{Principal, is_user_changed};
 use crate::cluster::{AssumedModels, Call};
+use crate::dialect::command::time_limit;
 use crate::document::ValueModel;
 use crate::document::extended::Typed;
 use crate::document::place::cut;
@@ -146,6 +147,9 @@ async fn run(
         return Err(unsupported(format_args!("the document sequence {}", cut(name))));
     }
     let mut context = context(server, client, (command, fields), principal, is_transaction)?;
+    if let Channel::Statement(statement) = &client.channel {
+        inherit(&mut context, statement, command, fields)?;
+    }
     // No client waits for such a query, so a disconnect cannot end it.
     if !message.wants_reply && command.kind != Kind::Write {
         context.work_deadline = context.work_deadline.min(Some(Instant::now() + limits::SCAN));
@@ -169,6 +173,10 @@ async fn run(
     }
     let request = Request { server, service, client, context, session: session.as_ref(), fields, message };
     let result = run_counted(command, &request).await;
+    // A failed statement leaves its transaction open, and its error keeps the service's code.
+    if matches!(client.channel, Channel::Statement(_)) {
+        return result;
+    }
     if let Some(id) =
         request.context.transaction.as_ref().filter(|_| !result.as_ref().is_ok_and(|reply| !reply.has_write_errors))
     {
@@ -251,8 +259,7 @@ fn context(
     is_transaction: bool,
 ) -> Result<Context> {
     // For `getMore`, the limit is the time to wait for changes.
-    let limit = fields.count("maxTimeMS")?.filter(|ms| *ms > 0 && command.name != "getMore");
-    let limit = limit.map(|ms| Duration::from_millis(ms as u64));
+    let limit = time_limit(fields)?.filter(|_| command.name != "getMore");
     let config = &server.service.config;
     let max_work = if is_transaction { transaction::LONGEST } else { limits::UNLIMITED };
     let default_limit = Some(config.mongo_max_time).filter(|limit| !limit.is_zero());
@@ -296,6 +303,25 @@ fn may_bypass_validation(principal: &Principal, command: &Command, fields: &Fiel
     // A pipeline may write to another database, which the service checks.
     command.name == "aggregate"
         || fields.get("$db").and_then(RawBsonRef::as_str).is_some_and(|db| principal.can(access::CHANGE_SCHEMA, db))
+}
+
+/// Applies the options of the request that carried a command as mongosh text.
+fn inherit(context: &mut Context, statement: &Context, command: &Command, fields: &Fields<'_>) -> Result<()> {
+    if statement.transaction.is_some() && !matches!(command.kind, Kind::Read | Kind::Write | Kind::Public) {
+        return Err(fail(Cause::NOT_IN_TRANSACTION, format!("{} cannot run in a transaction", command.name)));
+    }
+    context.transaction.clone_from(&statement.transaction);
+    context.idempotency_key = statement.key();
+    context.call.id.clone_from(&statement.call.id);
+    context.call.forward = statement.call.forward;
+    if fields.get("readConcern").is_none() {
+        context.read_options.clone_from(&statement.read_options);
+    }
+
+    if statement.has_timeout {
+        context.set_deadline(statement.call.deadline);
+    }
+    Ok(())
 }
 
 /// Rejects an unknown read concern or read preference, also for a command whose result does not depend on it.

@@ -4,6 +4,8 @@ use jettra_client::wire::ErrorCode;
 
 use super::encode::Writer;
 use super::{advice, duplicate_key, expression_codes};
+use crate::dialect::command;
+pub use crate::dialect::command::unsupported;
 use crate::document::extended::Typed;
 use crate::document::index_fault::IndexFault;
 use crate::document::{ValueModel, json, update};
@@ -62,7 +64,7 @@ causes! {
     INDEX_KEYS_CONFLICT = "index_keys_conflict", 86, "IndexKeySpecsConflict";
     SHUTTING_DOWN = "shutting_down", 91, "ShutdownInProgress";
     WRITE_CONFLICT = "write_conflict", 112, "WriteConflict";
-    NOT_SUPPORTED = "not_supported", 115, "CommandNotSupported";
+    NOT_SUPPORTED = command::NOT_SUPPORTED, 115, "CommandNotSupported";
     VALIDATION_FAILED = "validation_failed", 121, "DocumentValidationFailure";
     UNKNOWN_EXPRESSION = ValueFault::UnknownExpression.id(), 168, "InvalidPipelineOperator";
     PARALLEL_ARRAYS = ValueFault::ParallelArrays.id(), 171, "CannotIndexParallelArrays";
@@ -113,11 +115,6 @@ causes! {
 /// An error with one of MongoDB's codes.
 pub fn fail(cause: Cause, message: impl Into<String>) -> Error {
     Error::bad_request(message).with_fault_id(cause.id)
-}
-
-/// The error for an option or a feature that is out of scope.
-pub fn unsupported(what: impl std::fmt::Display) -> Error {
-    fail(Cause::NOT_SUPPORTED, format!("{what} is not supported by JettraDB"))
 }
 
 /// The same error under another code.

@@ -4,8 +4,10 @@ use bson::{RawBsonRef, RawDocument};
 
 use super::decode::{self, Target};
 use super::failure::{Cause, fail, unsupported};
-use crate::document::json;
+pub use crate::dialect::command::missing;
+use crate::dialect::command::{Argument, Arguments, Usage};
 use crate::document::place::cut;
+use crate::document::{ValueModel, json};
 use crate::error::{Error, Result};
 
 const MAX_FIELDS: usize = 64;
@@ -111,9 +113,7 @@ impl<'a> Fields<'a> {
     }
 
     fn typed<T>(&self, name: &str, wanted: &str, read: impl FnOnce(RawBsonRef<'a>) -> Option<T>) -> Result<Option<T>> {
-        self.get(name)
-            .map(|value| read(value).ok_or_else(|| fail(Cause::TYPE_MISMATCH, format!("{name} must be {wanted}"))))
-            .transpose()
+        self.get(name).map(|value| read(value).ok_or_else(|| self.wrong_type(name, wanted))).transpose()
     }
 
     pub fn text(&self, name: &str) -> Result<Option<&'a str>> {
@@ -121,22 +121,20 @@ impl<'a> Fields<'a> {
     }
 
     pub fn flag(&self, name: &str) -> Result<Option<bool>> {
-        self.typed(name, "a boolean", |value| value.as_bool().or_else(|| integer(value).map(|number| number != 0)))
+        Arguments::flag(self, name)
     }
 
     pub fn is_set(&self, name: &str) -> Result<bool> {
-        Ok(self.flag(name)? == Some(true))
+        Arguments::is_set(self, name)
     }
 
     pub fn integer(&self, name: &str) -> Result<Option<i64>> {
-        self.typed(name, "an integer", integer)
+        Arguments::integer(self, name)
     }
 
     /// A non-negative integer.
     pub fn count(&self, name: &str) -> Result<Option<usize>> {
-        self.integer(name)?
-            .map(|count| usize::try_from(count).map_err(|_| Error::bad_request(format!("{name} must not be negative"))))
-            .transpose()
+        Arguments::count(self, name)
     }
 
     pub fn document(&self, name: &str) -> Result<Option<&'a RawDocument>> {
@@ -173,6 +171,31 @@ impl<'a> Fields<'a> {
     }
 }
 
+impl Arguments for Fields<'_> {
+    fn argument(&self, name: &str) -> Option<Argument<'_>> {
+        Some(match self.get(name)? {
+            RawBsonRef::Boolean(flag) => Argument::Boolean(flag),
+            RawBsonRef::String(text) => Argument::Text(text.into()),
+            RawBsonRef::Document(_) => Argument::Document,
+            RawBsonRef::Array(_) => Argument::Array,
+            RawBsonRef::Double(number) if number.fract() != 0.0 => Argument::Fraction(number),
+            value => integer(value).map_or(Argument::Other, Argument::Integer),
+        })
+    }
+
+    fn to_json(&self, name: &str, usage: Usage) -> Result<Option<Vec<u8>>> {
+        match usage {
+            Usage::Data(model) => self.json(name, Target::data(model)),
+            Usage::Query(model) => self.json(name, Target::query(model)),
+            Usage::Option => self.json(name, Target::Bson),
+        }
+    }
+
+    fn option_model(&self) -> ValueModel {
+        ValueModel::Bson
+    }
+}
+
 /// A number of any type that is an integer.
 pub fn integer(value: RawBsonRef<'_>) -> Option<i64> {
     match value {
@@ -181,9 +204,4 @@ pub fn integer(value: RawBsonRef<'_>) -> Option<i64> {
         RawBsonRef::Double(value) if value.fract() == 0.0 => Some(value as i64),
         _ => None,
     }
-}
-
-/// The error for a required field.
-pub fn missing(name: &str) -> Error {
-    fail(Cause::FAILED_TO_PARSE, format!("the field {name} is required"))
 }

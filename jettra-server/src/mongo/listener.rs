@@ -11,11 +11,9 @@ use super::connection;
 use super::server::Server;
 use super::topology::ReplicaSet;
 use crate::net::acceptor::Acceptor;
-use crate::service::Service;
 
 /// Serves MongoDB's protocol until `stop`, then waits up to `grace` for the commands that are running.
-pub async fn serve(service: Arc<Service>, acceptor: Acceptor, stop: CancellationToken, grace: Duration) {
-    let server = Arc::new(Server::new(service));
+pub async fn serve(server: Arc<Server>, acceptor: Acceptor, stop: CancellationToken, grace: Duration) {
     server.service.session_owner.get_or_init(|| Arc::<Server>::downgrade(&server));
     let mut connections = JoinSet::new();
     let accept = async {

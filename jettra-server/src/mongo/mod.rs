@@ -10,6 +10,7 @@
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
 //! - `first_write`: identifies the write that begins a transaction
 //! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`, `duplicate_key`: error codes and labels
+//! - `statement`: commands that arrive as mongosh text
 //! - `advice`: the remedies in error messages
 
 mod advice;
@@ -34,6 +35,7 @@ mod monitoring;
 mod request;
 mod server;
 mod sessions;
+mod statement;
 mod stream_state;
 mod tail_state;
 #[cfg(test)]
@@ -44,6 +46,8 @@ mod topology;
 #[cfg(test)]
 pub(crate) use commands::reference;
 pub use listener::serve;
+pub use server::Server;
+pub use statement::run_statement;
 
 /// Parses a message and converts its documents to JSON and back, as a fuzz target.
 ///

@@ -75,6 +75,8 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Memory of a query for data that cannot be spilled, such as one group; at most half of `QueryMemoryBytes`", Bytes(Reported("queryMemoryBytes"))),
         ("Size of a pipeline with the values of `let` in place of its variables", Bytes(Private("query/logical/bind.rs", "MAX_BOUND_BYTES"))),
         ("Running operations that are listed for each node, oldest first", Count(size(crate::limits::LISTED_OPERATIONS))),
+        ("Open cursors per node, and likewise drivers' change streams", Count(size(limits::CURSORS))),
+        ("Idle time of a cursor", time(limits::CURSOR_IDLE)),
         ("Query shapes in the slow-query log of each node", Count(size(crate::limits::SLOW_QUERY_SHAPES))),
         ("Size of a filter", Bytes(size(ParseLimits::QUERY.filter_bytes))),
         ("Conditions in a filter", Count(size(ParseLimits::QUERY.conditions))),
@@ -150,8 +152,6 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Readers of `/api/cluster/stream` (web UI tabs) per node", Count(Reported("pageStreams"))),
     ]),
     ("MongoDB protocol", &[
-        ("Open cursors per node, and likewise change streams", Count(size(limits::CURSORS))),
-        ("Idle time of a cursor", time(limits::CURSOR_IDLE)),
         ("Documents in one message", Count(Private("mongo/frame.rs", "MAX_DOCUMENTS"))),
         ("Size of a message before login", Bytes(Private("mongo/memory.rs", "SMALL_MESSAGE_BYTES"))),
         ("Change streams that read the change log concurrently", Count(Private("limits.rs", "CHANGE_READERS"))),

@@ -43,6 +43,13 @@ pub struct Context {
 }
 
 impl Context {
+    /// Adds a deadline that the caller chose. It replaces the default ones, but not an earlier one of the caller.
+    pub fn set_deadline(&mut self, deadline: Instant) {
+        self.call.deadline = if self.has_timeout { self.call.deadline.min(deadline) } else { deadline };
+        self.work_deadline = Some(self.call.deadline);
+        self.has_timeout = true;
+    }
+
     /// The idempotency key, for an operation that uses it.
     pub fn key(&self) -> Result<Option<RequestKey>> {
         self.idempotency_key.clone()

@@ -11,6 +11,7 @@ use super::context::{Context, Namespace};
 use super::shared::Service;
 pub use super::ttl_report::ExpiryReport;
 use crate::cluster::Call;
+use crate::dialect::command::Indexes;
 use crate::document::index_pattern::{KeyPattern, KeyType};
 use crate::document::names::shown;
 use crate::document::{Collation, CollectionName, DatabaseName, IndexDefinition, ValueModel, date_literal};
@@ -87,6 +88,16 @@ pub fn describe(index: &Index, entries: u64, documents: u64) -> Value {
         }
     }
     description
+}
+
+/// The indexes that a hint may name.
+pub async fn for_hints(service: &Service, context: &Context, namespace: &Namespace) -> Result<Indexes> {
+    let list = list(service, context, namespace).await?;
+    Ok(Indexes {
+        definitions: list.indexes.iter().map(|(index, _)| index.definition.clone()).collect(),
+        has_documents: list.documents > 0,
+        collation: service.cluster.state()?.collation(&namespace.0, namespace.1.as_str()),
+    })
 }
 
 /// The state of an index when the request to create it returns.

@@ -14,13 +14,15 @@ use crate::error::{Error, Result};
 use crate::feature;
 use crate::query::logical::{IndexChoice, Pipeline, Scan};
 
-/// Returns one page of the documents that match a query, or its plan and statistics if `is_explained`.
+/// Returns one page of the documents that match a query, or its plan and statistics if `is_explained`. With a
+/// `batch` size, it opens a cursor; a transaction must then belong to this node.
 pub async fn find(
     service: &Service,
     context: &Context,
     (db, col): Namespace,
     spec: FindSpec,
     is_explained: bool,
+    batch: Option<usize>,
 ) -> Result<QueryResult<Output>> {
     if let Some(owner) = relay::owner(service, context) {
         check_collation_relay(service, spec.collation.as_deref())?;
@@ -37,7 +39,8 @@ pub async fn find(
         let (scan, fields) = spec.parse(&col, model)?;
         Ok(explain_if(is_explained, Operation::Find(Box::new(Find { scan, fields, is_one: false }))))
     };
-    parse_and_execute(service, context, db, cost, parse, Delivery::Page { at }).await?.into_output()
+    let delivery = batch.map_or(Delivery::Page { at }, |size| Delivery::Batches { size, at });
+    parse_and_execute(service, context, db, cost, parse, delivery).await?.into_output()
 }
 
 /// Counts the documents that match a filter.
@@ -102,6 +105,7 @@ async fn execute_count(
 }
 
 /// Runs an aggregation pipeline, given as a JSON array. Returns its rows, or its plan and statistics if `is_explained`.
+/// `batch` is as in [`find`].
 pub async fn aggregate(
     service: &Service,
     context: &Context,
@@ -109,6 +113,7 @@ pub async fn aggregate(
     json: &[u8],
     collation: Option<String>,
     is_explained: bool,
+    batch: Option<usize>,
 ) -> Result<QueryResult<Output>> {
     // Invalid UTF-8 cannot be relayed, and fails when it is parsed.
     if let Some(owner) = relay::owner(service, context)
@@ -131,7 +136,8 @@ pub async fn aggregate(
             Operation::aggregate(&collection, Pipeline::parse(json, model)?).with_collation(collation),
         ))
     };
-    parse_and_execute(service, context, db, ParseCost::of_json([json]), parse, Delivery::Whole).await?.into_output()
+    let delivery = Delivery::of_batch_size(batch);
+    parse_and_execute(service, context, db, ParseCost::of_json([json]), parse, delivery).await?.into_output()
 }
 
 fn explain_if(is_explained: bool, statement: Statement) -> Statement {
@@ -157,7 +163,7 @@ fn check_relay(service: &Service, option: &str, level: u64) -> Result<()> {
 }
 
 /// Parses an operation in the value model of its database, within the memory for parsed requests, and executes it.
-pub(super) async fn parse_and_execute(
+async fn parse_and_execute(
     service: &Service,
     context: &Context,
     db: DatabaseName,

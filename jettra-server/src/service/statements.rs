@@ -1,21 +1,28 @@
 //! Executes a statement in SQL, JQL or mongosh syntax.
 
+use std::borrow::Cow;
+use std::time::{Duration, Instant};
+
 use bytes::Bytes;
+use futures_util::FutureExt as _;
+use jettra_client::wire::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::context::Context;
 pub use super::execute::WriteSummary;
-use super::execute::{Delivery, Outcome};
+use super::execute::{Delivery, Outcome, execute};
 use super::parsing::ParseCost;
-use super::queries::parse_and_execute;
 use super::query::rows::{QueryResult, ReadPosition};
-use super::relay::{self, Operation};
+use super::relay::{self, Operation, Owner};
 use super::shared::Service;
 use super::stream::Output;
-use crate::dialect::{self, Converted, Environment};
-use crate::document::DatabaseName;
-use crate::error::Result;
+use super::{access, indexes};
+use crate::dialect::command::Indexes;
+use crate::dialect::{self, Action, Catalog, Converted, DatabaseCommand, Environment, Settings, Statement};
+use crate::document::{DatabaseName, ValueModel};
+use crate::error::{Error, Result};
+use crate::limits;
 
 /// The result of a statement. `R` holds the bytes of a read.
 #[derive(Debug, Serialize, Deserialize)]
@@ -29,44 +36,117 @@ pub enum StatementResult<R> {
     Write(WriteSummary),
 }
 
-/// Parses `text`, binds `parameters` to its placeholders, and executes it on a database.
+/// The outcome of [`run`].
+pub enum Execution {
+    Done(Converted<StatementResult<Output>>),
+    /// The statement is a database command, which the caller must run.
+    Delegated(DatabaseCommand),
+}
+
+/// A statement that has not been parsed.
+struct Source {
+    db: DatabaseName,
+    text: String,
+    parameters: Vec<Box<RawValue>>,
+    cost: ParseCost,
+}
+
+impl Source {
+    fn parse(&self, service: &Service, model: ValueModel, indexes: Option<&Indexes>) -> Result<Converted<Action>> {
+        let has_exact_arithmetic = service.config.sql_exact_arithmetic;
+        let environment = Environment { now_ms: service.cluster.time_ms(), model, has_exact_arithmetic };
+        let catalog = Catalog { database: self.db.as_str(), indexes };
+        self.cost.run(|| dialect::parse_in(&self.text, &self.parameters, environment, catalog))
+    }
+}
+
+/// Parses `text`, binds `parameters` to its placeholders, and executes it on a database. With a `batch` size, a query
+/// opens a cursor; a transaction must then belong to this node.
 pub async fn run(
     service: &Service,
     context: &Context,
     db: DatabaseName,
     text: String,
     parameters: Vec<Box<RawValue>>,
-) -> Result<Converted<StatementResult<Output>>> {
+    batch: Option<usize>,
+) -> Result<Execution> {
     let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
-    let mut loses_types = false;
-    let mut parse = |model| {
-        let has_exact_arithmetic = service.config.sql_exact_arithmetic;
-        let environment = Environment { now_ms: service.cluster.time_ms(), model, has_exact_arithmetic };
-        let parsed = dialect::parse_in(&text, &parameters, environment)?;
-        loses_types = parsed.loses_types;
-        Ok(parsed.value)
-    };
-
-    let Some(owner) = relay::owner(service, context) else {
-        let outcome = parse_and_execute(service, context, db, cost, parse, Delivery::Whole).await?;
-        return Ok(Converted { value: result_of(outcome)?, loses_types });
-    };
-
-    // The response of the transaction's owner has no field for conversions. The owner reports any error.
-    let model = service.cluster.state()?.value_model(&db).unwrap_or_default();
-    if model.is_json() {
-        let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
-        cost.run(|| parse(model)).ok();
+    let source = Source { db: dialect::sibling_database(&text)?.unwrap_or(db), text, parameters, cost };
+    if let Some(owner) = relay::owner(service, context) {
+        return run_on_owner(service, context, &owner, source).boxed().await;
     }
 
-    let operation = Operation::Statement { db: db.to_string(), text, parameters };
+    let model = service.model(context, &source.db).await.unwrap_or_default();
+    let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
+    let mut parsed = source.parse(service, model, None)?;
+    if let Action::NeedsIndexes(collection) = &parsed.value {
+        let namespace = (source.db.clone(), collection.clone());
+        let indexes = indexes::for_hints(service, context, &namespace).boxed().await?;
+        parsed = source.parse(service, model, Some(&indexes))?;
+    }
+
+    let value = match parsed.value {
+        Action::Operation(statement, settings) => {
+            let context = with_settings(context, written_database(&statement, &source.db), settings);
+            let outcome = execute(service, &context, (source.db, model), *statement, Delivery::of_batch_size(batch));
+            outcome.await.and_then(result_of).map_err(|error| name_time_limit(error, settings.time_limit))?
+        }
+        Action::Constant(json) => {
+            StatementResult::Value(QueryResult { value: Output::Complete(json.into()), position: None, next: None })
+        }
+        Action::Command(command) => return Ok(Execution::Delegated(command)),
+        Action::NeedsIndexes(_) => return Err(Error::internal("a hint was not resolved")),
+    };
+    Ok(Execution::Done(Converted { value, loses_types: parsed.loses_types }))
+}
+
+/// A pipeline may write to another database than its own.
+fn written_database<'a>(statement: &'a Statement, own: &'a DatabaseName) -> &'a DatabaseName {
+    let Statement::Aggregate { pipeline, .. } = statement else { return own };
+    pipeline.target.as_ref().and_then(|target| target.db.as_ref()).unwrap_or(own)
+}
+
+fn with_settings<'a>(context: &'a Context, db: &DatabaseName, settings: Settings) -> Cow<'a, Context> {
+    let mut context = Cow::Borrowed(context);
+    if let Some(limit) = settings.time_limit {
+        context.to_mut().set_deadline(Instant::now() + limit.min(limits::TIMEOUT));
+    }
+    // For other users the option has no effect, since they could not remove the validator either.
+    if settings.bypasses_validation && context.principal.can(access::CHANGE_SCHEMA, db.as_str()) {
+        context.to_mut().call.bypasses_validation = true;
+    }
+    context
+}
+
+/// Adds the statement's own time limit to a timeout, so that clients do not retry it.
+pub fn name_time_limit(error: Error, limit: Option<Duration>) -> Error {
+    let Some(limit) = limit.filter(|_| error.code() == ErrorCode::Timeout) else { return error };
+    let ms = u64::try_from(limit.as_millis()).unwrap_or(u64::MAX);
+
+    let mut body = error.into_body();
+    body.error.message += &format!(" (the statement sets maxTimeMS to {ms})");
+    Error::from(body).with("maxTimeMS", ms)
+}
+
+async fn run_on_owner(service: &Service, context: &Context, owner: &Owner, source: Source) -> Result<Execution> {
+    // The owner's response has no field for conversions or commands. The owner reports any error.
+    let model = service.cluster.state()?.value_model(&source.db).unwrap_or_default();
+    let permit = service.parse_budget.admit(source.cost, context.call.left()).await?;
+    let loses_types = match source.parse(service, model, None) {
+        Ok(Converted { value: Action::Command(command), .. }) => return Ok(Execution::Delegated(command)),
+        parsed => parsed.is_ok_and(|parsed| parsed.loses_types),
+    };
+    drop(permit);
+
+    let operation =
+        Operation::Statement { db: source.db.to_string(), text: source.text, parameters: source.parameters };
     let value = match owner.call::<StatementResult<Box<RawValue>>>(service, context, operation).await? {
         StatementResult::Rows(rows) => StatementResult::Rows(rows.map(relay::output_of)),
         StatementResult::Value(value) => StatementResult::Value(value.map(relay::output_of)),
         StatementResult::Count(count) => StatementResult::Count(count),
         StatementResult::Write(summary) => StatementResult::Write(summary),
     };
-    Ok(Converted { value, loses_types })
+    Ok(Execution::Done(Converted { value, loses_types }))
 }
 
 fn result_of(outcome: Outcome) -> Result<StatementResult<Output>> {

@@ -18,6 +18,7 @@ mod language;
 mod leases;
 mod lookups;
 mod merge_retries;
+mod mongosh;
 mod openapi;
 mod planner;
 mod queries;

@@ -237,7 +237,10 @@ async fn queries(api: &mut Api, node: &Node) {
         "createIndex findDocuments queryDocuments explainQuery countDocuments aggregate runCommand parseValue",
     )
     .await;
-    api.examples(node, "watchChanges").await;
+    api.examples(node, "watchChanges closeCursor").await;
+    let two_rows = json!({"command": "db.aggregate([{$documents: [{}, {}]}])"});
+    let first = node.post("/api/command?db=shop&batch_rows=1", two_rows).await;
+    api.call(node, "readCursor", with("cursor", &first.header("x-jettra-cursor").unwrap())).await;
     api.call(node, "findDocuments", with("limit", "1").and("at", "newest")).await;
     api.call(node, "countDocuments", with("filter", r#"{"city":"London"}"#)).await;
     api.call(node, "findDocuments", with("explain", "true").and("filter", r#"{"city":"London","born":1}"#)).await;
@@ -255,6 +258,9 @@ async fn queries(api: &mut Api, node: &Node) {
         "db.users.findOne({_id: 'ada'})",
         "db.users.findOne({_id: 'nobody'})",
         "db.users.distinct('city')",
+        "db.users.dataSize()",
+        "db.users.isCapped()",
+        "db.version()",
         "db.users.insertOne({city: 'Paris'})",
     ] {
         api.call(node, "runCommand", body(json!({"command": command}))).await;

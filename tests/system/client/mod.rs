@@ -4,6 +4,7 @@ mod bson_types;
 mod calls;
 mod examples;
 mod queries;
+mod row_streams;
 mod search;
 mod typed;
 mod writes;

@@ -1,14 +1,16 @@
-//! The mongosh methods that update documents: `updateOne`, `findOneAndUpdate`, `bulkWrite` and their kin.
+//! The methods that insert, update and delete documents.
 
-use super::call::{Call, Options};
-use crate::dialect::{BulkOperation, Change, Modification, Statement};
-use crate::document::compose::ObjectWriter;
+use super::call::{BYPASS_VALIDATION, Call};
+use super::options::{Located, Options};
+use super::target::Target;
+use crate::dialect::action::{Action, Settings};
+use crate::dialect::command::{self, Argument, Arguments, Parser};
+use crate::dialect::operation::{BulkOperation, Modification, Statement};
+use crate::dialect::text::Place;
 use crate::document::names::shown;
 use crate::document::value::{Kind, Value};
-use crate::document::{CollectionName, Sort};
-use crate::error::Result;
-use crate::query::logical::FindProjection;
-use crate::state::Image;
+use crate::error::{Error, Result};
+use crate::limits::BULK_DOCUMENTS;
 
 /// The operations of `bulkWrite`, each with the names of its positional arguments. Other members are its options.
 const BULK_OPERATIONS: [(&str, &[&str]); 6] = [
@@ -19,119 +21,221 @@ const BULK_OPERATIONS: [(&str, &[&str]); 6] = [
     ("deleteOne", &["filter"]),
     ("deleteMany", &["filter"]),
 ];
+/// The options of a whole command, which one operation of `bulkWrite` cannot have.
+const COMMAND_OPTIONS: &[&str] = &["let", BYPASS_VALIDATION];
 
-/// Parses a filter, the change that the method's name calls for, and options, which may also be among `extra`.
-fn modification(call: &mut Call, extra: &[&'static str]) -> Result<(Modification, Options)> {
-    let extra = &[extra, &["collation"]].concat();
-    let (mut condition, method) = (call.condition()?, call.method.clone());
-    let (change, options) = match &*method {
-        "deleteOne" | "deleteMany" | "findOneAndDelete" => (None, call.options(extra)?),
-        _ => change(call, extra).map(|(change, options)| (Some(change), options))?,
-    };
-    let sort = call.model.value(&options.json).member("sort").map(Sort::of_json).transpose();
-    let sort = sort.map_err(|error| options.place.named_in(error))?.unwrap_or_else(|| Sort::by_id(call.model));
-    condition.collation = options.collation()?;
-    let (is_many, is_upsert) = (method.ends_with("Many"), options.truth("upsert")?);
-    Ok((Modification { condition, change, is_many, is_upsert, sort }, options))
+pub(super) fn insert(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
+    let collection = target.collection.clone();
+    let documents = documents(call)?;
+    if command::is_ordered(&call.options(&["ordered", BYPASS_VALIDATION])?)? {
+        return Ok(Statement::Insert { collection, documents }.into());
+    }
+
+    if documents.len() > BULK_DOCUMENTS {
+        return Err(Error::too_large(format!("{} takes at most {BULK_DOCUMENTS} documents", call.method)));
+    }
+    let inserts: Vec<_> = documents.into_iter().map(|json| BulkOperation::Insert(json.into())).collect();
+    Ok(Statement::Bulk { collection, operations: inserts.into(), is_ordered: false, may_split: false }.into())
 }
 
-fn change(call: &mut Call, extra: &[&'static str]) -> Result<(Change, Options)> {
+fn documents(call: &mut Call) -> Result<Vec<Vec<u8>>> {
+    let (place, json) = match &*call.method {
+        "insertOne" => call.value(&[Kind::Object], "a document"),
+        "insertMany" => call.value(&[Kind::Array], "a list of documents"),
+        _ => call.value(&[Kind::Object, Kind::Array], "a document, or a list of them"),
+    }?;
+    if call.model.value(&json).kind() == Kind::Object {
+        return Ok(vec![json]);
+    }
+
+    // One more than the limit is enough for the caller to reject the list.
+    let documents: Vec<_> = call.model.value(&json).elements().take(BULK_DOCUMENTS + 1).collect();
+    if documents.is_empty() || documents.iter().any(|document| document.kind() != Kind::Object) {
+        return Err(place.error(format!("{} takes a non-empty list of documents", call.method)));
+    }
+    Ok(documents.iter().map(|document| document.to_vec()).collect())
+}
+
+/// The updates, replacements and deletes that return a summary.
+pub(super) fn modify(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
+    let statement = statement(call, COMMAND_OPTIONS)?;
+    let parser = Parser::new(call.model, &statement)?;
+    let modification = Box::new(modification(&parser, statement, target)?);
+    Ok(Statement::Modify { collection: target.collection.clone(), modification }.into())
+}
+
+/// The arguments as a statement of the `update` or `delete` command. `extra` names further options.
+fn statement(call: &mut Call, extra: &[&str]) -> Result<Options> {
+    let filter = call.object()?;
+    let filter = filter.ok_or_else(|| call.place.error(format!("{} takes a filter; {{}} is for all", call.method)))?;
+    let known = [extra, &["collation", "hint"]].concat();
+
+    let mut statement = match &*call.method {
+        "deleteOne" | "deleteMany" | "findOneAndDelete" | "remove" => delete_statement(call, &known),
+        _ => update_statement(call, &known),
+    }?;
+    statement.set("q", filter);
+    Ok(statement)
+}
+
+fn delete_statement(call: &mut Call, known: &[&str]) -> Result<Options> {
+    let mut statement = if call.method == "remove" { remove_options(call, known) } else { call.options(known) }?;
+    let is_one = call.method.contains("One") || statement.is_set("justOne")?;
+    statement.set("limit", call.implied(u8::from(is_one)));
+    Ok(statement)
+}
+
+/// The second argument of `remove` is `justOne` or an object with options. A third one has further options.
+fn remove_options(call: &mut Call, known: &[&str]) -> Result<Options> {
+    let mut options = Options::new(call.model);
+    match call.take_if(&[Kind::True, Kind::False, Kind::Number]) {
+        Some(just_one) => options.set("justOne", just_one),
+        None => options = call.options(&[&["justOne"], known].concat())?,
+    }
+    call.chained = options;
+    call.options(known)
+}
+
+fn update_statement(call: &mut Call, known: &[&str]) -> Result<Options> {
     let is_replacement = matches!(&*call.method, "replaceOne" | "findOneAndReplace");
+    let is_many = call.method == "updateMany";
+    let change = change(call, is_replacement)?;
+
+    let mut own = vec!["upsert"];
+    if !is_replacement && call.model.value(&change.1).kind() == Kind::Object {
+        own.push("arrayFilters");
+    }
+    if !is_many {
+        own.push("sort");
+    }
+
+    let mut statement = call.options(&[&own, known].concat())?;
+    statement.set("u", change);
+    statement.set("multi", call.implied(is_many));
+    Ok(statement)
+}
+
+/// The next argument, which must be the kind of change that the name of the method promises.
+fn change(call: &mut Call, is_replacement: bool) -> Result<Located> {
     let wanted = if is_replacement { "a document" } else { "operators such as {$set: {a: 1}}" };
-    let kinds: &[Kind] = if is_replacement { &[Kind::Object] } else { &[Kind::Object, Kind::Array] };
-    let (place, json) = call.value(kinds, wanted)?;
+    let (place, json) =
+        call.value(if is_replacement { &[Kind::Object] } else { &[Kind::Object, Kind::Array] }, wanted)?;
     let is_pipeline = call.model.value(&json).kind() == Kind::Array;
     let has_operators = call.model.value(&json).members().any(|(name, _)| name.starts_with('$'));
-    let (updates, replaces) = match call.method.starts_with("find") {
-        true => ("findOneAndUpdate", "findOneAndReplace"),
-        false => ("updateOne and updateMany", "replaceOne"),
-    };
+
+    let method = &call.method;
     if is_replacement && has_operators {
-        return Err(place.error(format!("{replaces} takes a whole document; operators are for {updates}")));
+        let other = if method.starts_with("find") { "findOneAndUpdate" } else { "updateOne and updateMany" };
+        return Err(place.error(format!("{method} takes a whole document; operators are for {other}")));
     }
     if !is_replacement && !has_operators && !is_pipeline {
-        return Err(place.error(format!("{} takes {wanted}; for a whole document use {replaces}", call.method)));
+        let other = if method.starts_with("find") { "findOneAndReplace" } else { "replaceOne" };
+        return Err(place.error(format!("{method} takes {wanted}; for a whole document use {other}")));
     }
-    let own: &[&'static str] = if has_operators { &["upsert", "arrayFilters"] } else { &["upsert"] };
-    let options = call.options(&[own, extra].concat())?;
-    let change = match call.model.value(&options.json).member("arrayFilters") {
-        Some(filters) => Change::Filtered { operators: json, array_filters: filters.to_vec() },
-        None if is_pipeline => Change::Pipeline(json),
-        None if is_replacement => Change::Replacement(json),
-        None => Change::Operators(json),
+    Ok((place, json))
+}
+
+fn modification(parser: &Parser, mut statement: Options, target: &mut Target<'_>) -> Result<Modification> {
+    let parse = if statement.has("u") { command::parse_update } else { command::parse_delete };
+    let mut modification = parse(parser, &statement)?;
+    check_change(parser, &modification).map_err(|error| statement.locate("u", error))?;
+    target.hint(&mut statement)?.steer(&mut modification);
+    Ok(modification)
+}
+
+/// An invalid change fails the whole text, before anything is written.
+fn check_change(parser: &Parser, modification: &Modification) -> Result<()> {
+    modification.change.iter().try_for_each(|change| change.editor(parser.model).map(drop))
+}
+
+/// `findOneAndUpdate`, `findOneAndReplace` and `findOneAndDelete`.
+pub(super) fn find_one_and_modify(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
+    let is_delete = call.method == "findOneAndDelete";
+    let own: &[&str] = if is_delete { &["sort"] } else { &["returnDocument", "returnNewDocument"] };
+    let mut fields = statement(call, &[own, &["projection"], COMMAND_OPTIONS].concat())?;
+
+    let is_new = match fields.string("returnDocument")?.as_deref() {
+        None => fields.is_set("returnNewDocument")?,
+        Some("before") => false,
+        Some("after") => true,
+        Some(_) => return Err(fields.wrong_type("returnDocument", r#""before" or "after""#)),
     };
-    change.editor(call.model).map_err(|error| place.named_in(error))?;
-    Ok((change, options))
+    if fields.argument("projection").is_some_and(|projection| projection != Argument::Document) {
+        return Err(fields.wrong_type("projection", "a document"));
+    }
+
+    fields.set("new", call.implied(is_new));
+    fields.set("remove", call.implied(is_delete));
+    fields.rename("q", "query");
+    fields.rename("u", "update");
+    fields.rename("projection", "fields");
+    modify_and_return(call, fields, target)
 }
 
-pub(super) fn update(call: &mut Call, collection: CollectionName) -> Result<Statement> {
-    Ok(Statement::Modify { collection, modification: Box::new(modification(call, &[])?.0) })
+pub(super) fn find_and_modify(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
+    let own = ["query", "update", "remove", "new", "sort", "fields", "upsert", "arrayFilters", "collation", "hint"];
+    let fields = call.options(&[&own, COMMAND_OPTIONS].concat())?;
+    modify_and_return(call, fields, target)
 }
 
-pub(super) fn find_and_modify(call: &mut Call, collection: CollectionName) -> Result<Statement> {
-    let extra: &[_] = match &*call.method {
-        "findOneAndDelete" => &["sort", "projection"],
-        _ => &["sort", "projection", "returnDocument", "returnNewDocument"],
-    };
-    let (modification, options) = modification(call, extra)?;
-    let image = options.read("returnDocument", "\"before\" or \"after\"", |json| match &*json.text() {
-        "before" => Some(Image::Before),
-        "after" => Some(Image::After),
-        _ => None,
-    })?;
-    let image = image.unwrap_or(if options.truth("returnNewDocument")? { Image::After } else { Image::Before });
-    let fields = options
-        .read("projection", "an object", |json| (json.kind() == Kind::Object).then(|| FindProjection::of_json(json)))?;
-    let fields = fields
-        .transpose()
-        .map_err(|error| options.place.named_in(error))?
-        .unwrap_or_else(|| FindProjection::whole(call.model));
-    Ok(Statement::FindAndModify { collection, modification: Box::new(modification), image, fields })
+fn modify_and_return(call: &Call, mut fields: Options, target: &mut Target<'_>) -> Result<Action> {
+    let parser = Parser::new(call.model, &fields)?;
+    let mut modification =
+        command::parse_find_and_modify(&parser, &fields).map_err(|error| call.place.named_in(error))?;
+    check_change(&parser, &modification).map_err(|error| fields.locate("update", error))?;
+    target.hint(&mut fields)?.steer(&mut modification);
+
+    command::returning_document(&parser, &target.collection, &fields, modification).map(Action::from)
 }
 
-pub(super) fn bulk(call: &mut Call, collection: CollectionName) -> Result<Statement> {
+pub(super) fn bulk(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
     let (place, json) = call.value(&[Kind::Array], "a list of operations")?;
-    let operation = |(n, json): (usize, Value<'_>)| {
-        let mut members = json.members();
-        let found = members.next().filter(|_| members.next().is_none()).and_then(|(name, arguments)| {
-            BULK_OPERATIONS.iter().find(|(known, _)| *known == name).map(|operation| (operation, arguments))
-        });
-        let Some(((method, names), arguments)) = found else {
-            let known = BULK_OPERATIONS.map(|(name, _)| name).join(", ");
-            return Err(place.error(format!("operation {n} must be an object with exactly one of {known}")));
-        };
-        let positional = names.iter().map(|name| {
-            let missing = || place.error(format!("operation {n}: {method} requires {}", shown(name)));
-            arguments.member(name).map(|argument| argument.to_vec()).ok_or_else(missing)
-        });
-        let mut all = positional.collect::<Result<Vec<_>>>()?;
-        all.push(without(arguments, names));
-        bulk_operation(&mut Call::of(method, place, all, call.model)).map_err(|error| error.with_operation(n as u64))
-    };
-    let operations = call.model.value(&json).elements().enumerate().map(operation).collect::<Result<Vec<_>>>()?;
+    let options = call.options(&[&["ordered"], COMMAND_OPTIONS].concat())?;
+    let parser = Parser::new(call.model, &options)?;
+
+    let mut operations = Vec::new();
+    for (n, operation) in call.model.value(&json).elements().enumerate() {
+        let parsed = bulk_operation(&parser, bulk_call(n, place, operation)?, target);
+        operations.push(parsed.map_err(|error| error.with_operation(n as u64))?);
+    }
     if operations.is_empty() {
         return Err(place.error("bulkWrite takes a non-empty list of operations"));
     }
-    let options = call.options(&["ordered"])?;
-    let is_ordered = call.model.value(&options.json).member("ordered").is_none() || options.truth("ordered")?;
-    Ok(Statement::Bulk { collection, operations: operations.into(), is_ordered, may_split: false })
+
+    let collection = target.collection.clone();
+    let is_ordered = command::is_ordered(&options)?;
+    Ok(Statement::Bulk { collection, operations: operations.into(), is_ordered, may_split: false }.into())
 }
 
-fn bulk_operation(call: &mut Call) -> Result<BulkOperation> {
-    if call.method != "insertOne" {
-        return Ok(BulkOperation::Modify(Box::new(modification(call, &[])?.0)));
+/// Operation `n` of `bulkWrite` as a call of the method with its name.
+fn bulk_call(n: usize, place: Place, operation: Value<'_>) -> Result<Call> {
+    let found = BULK_OPERATIONS.iter().find_map(|(method, names)| Some((method, names, operation.member(method)?)));
+    let Some((method, names, members)) = found.filter(|_| operation.members().count() == 1) else {
+        let known = BULK_OPERATIONS.map(|(name, _)| name).join(", ");
+        return Err(place.error(format!("operation {n} must be an object with exactly one of {known}")));
+    };
+
+    let mut members = Options::of(&(place, members.to_vec()), operation.model());
+    let mut arguments = Vec::new();
+    for name in *names {
+        let missing = || place.error(format!("operation {n}: {method} requires {}", shown(name)));
+        arguments.push(members.remove(name).ok_or_else(missing)?);
     }
-    let (_, document) = call.value(&[Kind::Object], "a document")?;
-    call.options(&[])?;
-    Ok(BulkOperation::Insert(document.into()))
+    arguments.push((place, members.to_document(None)));
+    Ok(Call::of(method, place, arguments, operation.model()))
 }
 
-fn without(object: Value<'_>, names: &[&str]) -> Vec<u8> {
-    let mut out = Vec::new();
-    let mut writer = ObjectWriter::new(&mut out);
-    for (name, value) in object.members().filter(|(name, _)| !names.contains(&&**name)) {
-        writer.key(&name).extend_from_slice(&value);
+fn bulk_operation(parser: &Parser, mut call: Call, target: &mut Target<'_>) -> Result<BulkOperation> {
+    let operation = if call.method == "insertOne" {
+        let (_, document) = call.value(&[Kind::Object], "a document")?;
+        call.options(&[])?;
+        BulkOperation::Insert(document.into())
+    } else {
+        BulkOperation::Modify(Box::new(modification(parser, statement(&mut call, &[])?, target)?))
+    };
+
+    if call.settings != Settings::default() {
+        return Err(call.place.error("maxTimeMS is an option of bulkWrite, not of one operation"));
     }
-    writer.end();
-    out
+    Ok(operation)
 }

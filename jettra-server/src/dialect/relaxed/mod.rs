@@ -37,7 +37,7 @@ pub(super) enum Position {
     Query,
     /// An object of update operators, which decide for their operands.
     Update,
-    /// The operations of `bulkWrite`, whose arguments have names.
+    /// The operations of `bulkWrite`, or `findAndModify`, whose arguments have names.
     Bulk,
 }
 
@@ -48,7 +48,7 @@ impl Position {
             (self, name),
             (Position::Update, "$pull" | "$pullAll")
                 | (Position::Query, "$match")
-                | (Position::Bulk, "filter" | "arrayFilters")
+                | (Position::Bulk, "filter" | "query" | "arrayFilters")
         )
     }
 
@@ -59,7 +59,7 @@ impl Position {
             (Position::Update, _) | (Position::Query, "$literal") => Position::Document,
             (Position::Bulk, "document" | "replacement") => Position::Document,
             (Position::Bulk, "update") => Position::Update,
-            (Position::Bulk, "filter" | "arrayFilters") => Position::Query,
+            (Position::Bulk, "filter" | "query" | "arrayFilters" | "fields" | "let") => Position::Query,
             (position, _) => position,
         }
     }
@@ -163,6 +163,8 @@ fn write_object(reader: &mut Reader<'_>, out: &mut Vec<u8>, depth: usize, dates:
         let around = reader.dollars;
         reader.dollars = match &*name {
             "$expr" if around != Dollars::Plain => Dollars::Paths,
+            "let" if depth == 0 && reader.is_in_options => Dollars::Paths,
+            "pwd" | "documents" if depth == 0 && !reader.binds_now && around == Dollars::Paths => Dollars::Plain,
             "validator" if depth == 0 && !reader.binds_now => Dollars::Operators,
             "pipeline" if depth == 0 && !reader.binds_now && around != Dollars::Plain => Dollars::Paths,
             "$match" if around == Dollars::Paths => Dollars::Operators,

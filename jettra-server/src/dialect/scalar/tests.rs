@@ -4,7 +4,7 @@ use bytes::Bytes;
 use serde_json::value::RawValue;
 
 use crate::dialect::operation::Condition;
-use crate::dialect::{Change, Environment, Statement, parse, parse_in};
+use crate::dialect::{Action, Catalog, Change, Environment, Statement, parse, parse_in};
 use crate::document::ValueModel::{self, Bson, Json};
 use crate::document::filter::Filter;
 use crate::document::steps::Shape;
@@ -214,7 +214,9 @@ fn exact_assignments_keep_their_meaning_in_the_log_and_need_level_10() {
         ("-n", r#"["exact",["NEGATE",[],["field","n"]]]"#, "-19.99"),
         ("n || 1.50", r#"["CONCAT",[],["field","n"],["digits","1.50"]]"#, r#""19.991.50""#),
     ] {
-        let statement = parse_in(&format!("UPDATE c SET n = {value} WHERE TRUE"), &[], environment).unwrap().value;
+        let parsed = parse_in(&format!("UPDATE c SET n = {value} WHERE TRUE"), &[], environment, Catalog::default());
+        let Action::Operation(statement, _) = parsed.unwrap().value else { panic!("{value}") };
+        let statement = *statement;
         let Statement::Modify { modification, .. } = statement else { panic!("not an update") };
         let Some(Change::Assignments(assignments)) = &modification.change else { panic!("not computed") };
         let local = assignments.update();

@@ -80,5 +80,5 @@ fn options_without_effect_are_accepted() {
     ] {
         parsed(text, &[]).unwrap_or_else(|error| panic!("{text}: {error}"));
     }
-    refuses("db.c.insertMany([{}], {ordered: false})", "bulkWrite");
+    refuses("db.c.insertMany([{}], {ordered: 'no'})", "ordered must be a boolean");
 }

@@ -114,9 +114,17 @@ fn whatever_is_wrong_is_named() {
         r#"
         db.c.update({}, {$set:{a:1}}) → update() is not supported; use updateOne, updateMany or replaceOne
         db.c.findone() → did you mean findOne?
-        db.c.mapReduce() → mapReduce() is not supported; expected one of find
-        db.dropDatabase() → db.dropDatabase() is not supported
-        db.c.find().showRecordId() → showRecordId() is not supported; expected one of sort collation skip limit
+        db.c.mapReduce() → mapReduce() is not supported; use aggregate
+        db.c.frobnicate() → frobnicate() is not supported; expected one of find
+        db.shutdownServer() → db.shutdownServer() is not supported; use `cluster stop`
+        db.dropDatabase('other') → dropDatabase takes an object
+        db.dropDatabase({name: 'other'}) → must be a write concern
+        db.stats().objects → not run as JavaScript
+        db.c.stats().explain() → explain is not supported after stats()
+        rs.add('host') → rs.add() is not supported; use `cluster register`
+        db.c.find().frobnicate() → frobnicate() is not supported; expected one of sort collation skip limit
+        db.c.find().count().limit(1) → limit is not supported after count()
+        db.c.bulkWrite([{deleteOne: {filter: {}, maxTimeMS: 5}}]) → not of one operation
         db.c.find().sort({a:1}).sort({b:1}) → sort() is called twice
         db.c.find({}, {}, {}, {}) → find has too many arguments
         db.c.aggregate([], {}, {}) → aggregate has too many arguments
@@ -142,7 +150,7 @@ fn whatever_is_wrong_is_named() {
         db.c.find({a: 'x}) → without its closing quote
         db.c.find({$where: '1'}) → unknown operator $where
         db.c.find({a: '\ud800'}) → half a pair
-        db.c.find().limit(-5) → non-negative integer
+        db.c.find().limit(-5) → limit must not be negative
         db.c.find() x → expected the end, found "x"
         db.c.find(); db.c.drop() → one statement at a time
         db.c → expected '.', found the end

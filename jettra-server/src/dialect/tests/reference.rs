@@ -28,13 +28,15 @@ fn check(page: &str, tables: &[(&str, String)]) {
 
 #[test]
 fn the_query_language_page_lists_the_tables() {
-    let [methods, cursor_methods] = mongo::reference();
+    let [methods, cursor_methods, database_methods, replica_set_methods] = mongo::reference();
     let family = |(heading, rows)| format!("### {heading}\n\n{}", markdown(["operator", "arguments", "result"], rows));
     check(
         "query-language.md",
         &[
             ("methods", markdown(["method", "arguments and result"], methods)),
             ("cursor methods", markdown(["method", "arguments and effect"], cursor_methods)),
+            ("database methods", markdown(["method", "arguments and result"], database_methods)),
+            ("replica set methods", markdown(["method", "arguments and result"], replica_set_methods)),
             ("filters", markdown(["operator", "matches if"], filter::reference())),
             ("projections", markdown(["operator", "effect"], array_projection::reference())),
             ("updates", markdown(["operator", "effect on each path"], update::reference())),

@@ -15,12 +15,14 @@ use crate::service::{Service, transactions};
 use crate::state::MemberDoc;
 
 /// The routes that take a body and change nothing.
-const READ_ONLY_POSTS: [&str; 4] = ["/api/query", "/api/aggregate", "/api/rules/check", "/api/backup/verify"];
+const READ_ONLY_POSTS: [&str; 5] =
+    ["/api/query", "/api/cursor", "/api/aggregate", "/api/rules/check", "/api/backup/verify"];
 
-/// The node that owns the request's transaction, if it is another one and the service cannot relay to it yet.
+/// The node that owns the request's transaction, if it is another one and the service cannot relay the request:
+/// the feature level is too low, or the request opens a cursor.
 pub fn transaction_owner(service: &Service, request: &Request) -> Option<Box<Owner>> {
     let id = request.query.get("tx").or_else(|| request.query.get("txID")).filter(|id| !id.is_empty())?;
-    Owner::of(service, id).filter(|_| !relay::is_supported(service))
+    Owner::of(service, id).filter(|_| !relay::is_supported(service) || request.query.get("batch_rows").is_some())
 }
 
 /// Forwards a request of a transaction to its owner.

@@ -2,26 +2,32 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 
+use super::cursors;
+use crate::dialect::DatabaseCommand;
 use crate::document::type_loss;
 use crate::error::Result;
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
+use crate::http::proxy::client as proxy;
 use crate::http::request::Request;
 use crate::http::request::required;
 use crate::http::request_bodies::{CommandRequest, ParseRequest};
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
+use crate::mongo;
 use crate::service::access::READ;
 use crate::service::bulk_write::BulkSummary;
 use crate::service::indexes::{CreationStatus, IndexCreation};
-use crate::service::statements::{self, StatementResult, WriteSummary};
+use crate::service::relay::Owner;
+use crate::service::statements::{self, Execution, StatementResult, WriteSummary};
 use crate::service::update_spec::UpdateResult;
 use crate::sys::plural::count_of;
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/command", Access::Role(READ), Read, ["db", "tx?"], command, BodyKind::lenient::<CommandRequest>()),
+    route!(POST "/api/command", Access::Role(READ), Read, ["db", "batch_rows?", "tx?"], command, BodyKind::lenient::<CommandRequest>()),
     route!(POST "/api/parse", Access::Role(READ), Read, ["db"], parse, BodyKind::strict::<ParseRequest>()),
 ];
 
@@ -36,10 +42,14 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = request.query.database()?;
     let CommandRequest { command, params } = request.json()?;
     let text = required(command, "command")?;
-    let result = statements::run(&app.service, &request.context, db, text, params.0).await?;
+    let batch = cursors::batch_size(request)?;
+    let result = match statements::run(&app.service, &request.context, db, text, params.0, batch).await? {
+        Execution::Done(result) => result,
+        Execution::Delegated(command) => return database_command(app, request, &command).boxed().await,
+    };
 
     let response = match result.value {
-        StatementResult::Rows(output) | StatementResult::Value(output) => Response::query_output(output),
+        StatementResult::Rows(output) | StatementResult::Value(output) => cursors::respond(output, batch),
         StatementResult::Count(count) => {
             Response::query(count, |count| Response::json(&json!({ "message": count.to_string(), "count": count })))
         }
@@ -49,6 +59,15 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
         }
     }?;
     Ok(with_warning(response, result.loses_types))
+}
+
+async fn database_command(app: &App, request: &Request, command: &DatabaseCommand) -> Result<Response> {
+    if let Some(owner) = request.context.transaction.as_deref().and_then(|id| Owner::of(&app.service, id)) {
+        return proxy::to_owner(&app.service, &owner, request).await;
+    }
+
+    let reply = mongo::run_statement(&app.mongo, &request.context, &request.origin, command).await?;
+    Ok(reply.index.into_iter().fold(Response::raw_json(reply.json.into()), Response::index))
 }
 
 /// The warning is a header, because the body may be a document.

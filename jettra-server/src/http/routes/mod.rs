@@ -7,6 +7,7 @@ mod cluster;
 mod cluster_stream;
 mod collections;
 mod commands;
+mod cursors;
 mod databases;
 mod documents;
 mod federated;
@@ -44,6 +45,7 @@ pub(super) fn all() -> impl Iterator<Item = &'static Route> {
         activity::ROUTES,
         history::ROUTES,
         commands::ROUTES,
+        cursors::ROUTES,
         cluster_stream::ROUTES,
         ui::ROUTES,
         users::ROUTES,

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use jettra_client::wire::CountAnswer;
 use serde_json::value::RawValue;
 
+use super::cursors;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::http::app::App;
@@ -20,11 +21,11 @@ use crate::service::query::{CountSpec, FindSpec, NEWEST};
 use crate::service::{Namespace, violations};
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/query", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "collation?", "explain?", "at?", "tx?"], query),
-    route!(POST "/api/query", Access::Role(READ), Read, ["db?", "col?", "at?", "tx?"], query_of_body, BodyKind::strict::<QueryRequest>()),
+    route!(GET "/api/query", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "collation?", "explain?", "at?", "batch_rows?", "tx?"], query),
+    route!(POST "/api/query", Access::Role(READ), Read, ["db?", "col?", "at?", "batch_rows?", "tx?"], query_of_body, BodyKind::strict::<QueryRequest>()),
     route!(GET "/api/explain", Access::Role(READ), Read, ["db", "col", "filter?", "sort?", "fields?", "limit?", "offset?", "after?", "hint?", "collation?", "explain?", "at?", "tx?"], explained),
     route!(GET "/api/count", Access::Role(READ), Read, ["db", "col", "filter?", "hint?", "collation?", "explain?", "at?", "tx?"], counted),
-    route!(POST "/api/aggregate", Access::Role(READ), Read, ["db", "col", "collation?", "explain?", "tx?"], aggregate, BodyKind::Data),
+    route!(POST "/api/aggregate", Access::Role(READ), Read, ["db", "col", "collation?", "explain?", "batch_rows?", "tx?"], aggregate, BodyKind::Data),
     route!(POST "/api/rules/check", Access::Role(READ), Read, ["db"], check_rules, BodyKind::Data),
 ];
 
@@ -96,7 +97,8 @@ fn object_or_text(name: &str, value: Option<Box<RawValue>>) -> Result<String> {
 }
 
 async fn find(app: &App, request: &Request, namespace: Namespace, spec: FindSpec, explains: bool) -> Result<Response> {
-    Response::query_output(queries::find(&app.service, &request.context, namespace, spec, explains).await?)
+    let batch = cursors::batch_size(request)?;
+    cursors::respond(queries::find(&app.service, &request.context, namespace, spec, explains, batch).await?, batch)
 }
 
 async fn counted(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -112,17 +114,11 @@ async fn counted(app: &Arc<App>, request: &Request) -> Result<Response> {
 
 async fn aggregate(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (namespace, explains) = (request.query.namespace()?, request.query.flag("explain")?);
-    Response::query_output(
-        queries::aggregate(
-            &app.service,
-            &request.context,
-            namespace,
-            &request.body,
-            request.query.non_empty("collation"),
-            explains,
-        )
-        .await?,
-    )
+    let collation = request.query.non_empty("collation");
+    let batch = cursors::batch_size(request)?;
+
+    let rows = queries::aggregate(&app.service, &request.context, namespace, &request.body, collation, explains, batch);
+    cursors::respond(rows.await?, batch)
 }
 
 async fn check_rules(app: &Arc<App>, request: &Request) -> Result<Response> {

@@ -3,7 +3,7 @@
 use jettra_client::wire::ErrorCode;
 use serde_json::json;
 
-use super::arguments::Parser;
+use crate::dialect::command::Parser;
 use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
 use crate::document::json::compact;

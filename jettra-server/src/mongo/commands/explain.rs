@@ -2,10 +2,11 @@
 
 use bson::RawBsonRef;
 
-use super::arguments::{Parser, admit};
-use super::hint::{Hint, hinted_index};
+use super::arguments::admit;
+use super::hint::hinted_index;
 use super::plan_stages::{Stages, count};
 use super::{read, write};
+use crate::dialect::command::{self, Hint, Parser};
 use crate::dialect::{Operation, Statement};
 use crate::document::CollectionName;
 use crate::document::extended::Typed;
@@ -103,17 +104,23 @@ fn parse(
 ) -> Result<Statement> {
     let mut modification = match name {
         "find" => {
-            let parse = |fields: &Fields<'_>| read::parse_find(parser, collection, fields, hint.clone());
+            let parse = |fields: &Fields<'_>| command::parse_find(parser, collection, fields, hint.clone());
             return parse(fields).or_else(|_| parse(&fields.without("projection")));
         }
-        "count" => return read::parse_count(parser, collection, fields, hint),
-        "distinct" => return read::parse_distinct(parser, collection, fields, hint),
+        "count" => return command::parse_count(parser, collection, fields, hint),
+        "distinct" => return command::parse_distinct(parser, collection, fields, hint),
         "aggregate" => {
-            return read::parse_aggregate(parser, collection, (&read::pipeline_json(parser, fields)?, fields), hint);
+            return command::parse_aggregate(
+                parser,
+                collection,
+                &command::pipeline_json(parser, fields)?,
+                fields,
+                hint,
+            );
         }
-        "update" => write::parse_update(parser, fields)?,
-        "delete" => write::parse_delete(parser, fields)?,
-        _ => write::parse_find_and_modify(parser, fields)?,
+        "update" => command::parse_update(parser, fields)?,
+        "delete" => command::parse_delete(parser, fields)?,
+        _ => command::parse_find_and_modify(parser, fields)?,
     };
     if let Some(change) = &modification.change {
         change.editor(parser.model)?;

@@ -5,8 +5,7 @@ use std::time::{Duration, Instant};
 use bson::RawBsonRef;
 use serde_json::{Value, json};
 
-use super::arguments::collation;
-use crate::dialect::Index;
+use crate::dialect::command::{INDEX_OPTIONS, collation, named_index, parse_index};
 use crate::document::Collation;
 use crate::document::DocumentId;
 use crate::document::compose::ObjectWriter;
@@ -15,7 +14,7 @@ use crate::document::index::EXTENDED_OPTIONS;
 use crate::document::index_pattern::KeyPattern;
 use crate::document::json::push_string;
 use crate::document::special_index::TYPED_OPTIONS;
-use crate::document::{Filter, IndexDefinition, ValueModel};
+use crate::document::{IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::batch::Batch;
 use crate::mongo::decode::Target;
@@ -29,19 +28,7 @@ use crate::{feature, limits};
 
 const PRIMARY: &str = "_id_";
 /// Every build runs in the background, `v` and `ns` come from dumps, and the last two cannot change a result.
-const OPTIONS: [&str; 11] = [
-    "key",
-    "name",
-    "unique",
-    "sparse",
-    "partialFilterExpression",
-    "expireAfterSeconds",
-    "background",
-    "v",
-    "ns",
-    "dropDups",
-    "storageEngine",
-];
+const OPTIONS: &[&str] = &["key", "background", "v", "ns", "dropDups", "storageEngine"];
 
 /// The description of the index that every collection has.
 pub fn primary(collation: &Collation) -> Value {
@@ -57,20 +44,9 @@ fn keys(fields: &Fields<'_>, name: &str) -> Result<KeyPattern> {
     KeyPattern::of_json(ValueModel::Bson.value(&json)).map_err(cannot_create)
 }
 
-fn extended_options(fields: &Fields<'_>, keys: &KeyPattern, model: ValueModel) -> Result<Vec<(&'static str, Vec<u8>)>> {
-    // MongoDB ignores the options of other index types, except for `weights`.
-    let is_foreign = |name| TYPED_OPTIONS.iter().any(|(typed, kind)| *typed == name && !keys.has(*kind));
-    let mut options = Vec::new();
-    for name in EXTENDED_OPTIONS.iter().copied().filter(|name| *name == "weights" || !is_foreign(*name)) {
-        options.extend(fields.json(name, Target::query(model))?.map(|json| (name, json)));
-    }
-    if fields.get("background").is_some() {
-        options.push(("background", fields.is_set("background")?.to_string().into_bytes()));
-    }
-    if fields.get("sparse").is_some() && !fields.is_set("sparse")? {
-        options.push(("listsSparse", b"true".to_vec()));
-    }
-    Ok(options)
+/// MongoDB ignores the options of other index types, except for `weights`.
+fn is_ignored(option: &str, keys: &KeyPattern) -> bool {
+    option != "weights" && TYPED_OPTIONS.iter().any(|(typed, kind)| *typed == option && !keys.has(*kind))
 }
 
 /// Rejects a specification that does not describe the index on `_id`.
@@ -95,18 +71,11 @@ pub fn check_primary(fields: &Fields<'_>) -> Result<()> {
 
 /// `ignores_unknown` does not extend to the options that MongoDB would enforce.
 fn check_options(fields: &Fields<'_>, ignores_unknown: bool) -> Result<()> {
+    let is_known = |name: &str| [OPTIONS, INDEX_OPTIONS, EXTENDED_OPTIONS].iter().any(|names| names.contains(&name));
     fields.check_known("an index", |name| !matches!(name, "clustered" | "prepareUnique"))?;
     fields
-        .check_known("an index", |name| ignores_unknown || OPTIONS.contains(&name) || EXTENDED_OPTIONS.contains(&name))
+        .check_known("an index", |name| ignores_unknown || is_known(name))
         .map_err(|error| recast(&error, Cause::INVALID_INDEX_OPTION))
-}
-
-/// Programs divide milliseconds by 1,000, and MongoDB drops the fraction.
-fn expiry(fields: &Fields<'_>) -> Result<Option<u64>> {
-    match fields.get("expireAfterSeconds") {
-        Some(RawBsonRef::Double(seconds)) if seconds.is_finite() && seconds >= 0.0 => Ok(Some(seconds as u64)),
-        _ => Ok(fields.count("expireAfterSeconds").map_err(cannot_create)?.map(|seconds| seconds as u64)),
-    }
 }
 
 fn cannot_create(error: Error) -> Error {
@@ -124,16 +93,10 @@ fn definition(fields: &Fields<'_>, model: ValueModel, default: &Collation) -> Re
         }
         return check_primary(fields).map(|()| None);
     }
-    let filter = fields.json("partialFilterExpression", Target::query(model))?;
-    let index = Index {
-        options: extended_options(fields, &keys, model)?,
-        keys,
-        name: Some(fields.text("name")?.ok_or_else(|| missing("name"))?.to_owned()),
-        is_unique: fields.is_set("unique")?,
-        is_sparse: fields.is_set("sparse")?,
-        filter: filter.map(|json| Filter::parse_replicated(&json, feature::LEVEL, model)).transpose()?,
-        expire_after_seconds: expiry(fields)?,
-    };
+
+    fields.text("name")?.ok_or_else(|| missing("name"))?;
+    let mut index = parse_index(fields, keys, model)?;
+    index.options.retain(|(name, _)| !is_ignored(name, &index.keys));
     if index.expire_after_seconds.is_some() && index.keys.0.len() > 1 {
         return Err(fail(Cause::CANNOT_CREATE_INDEX, "an index with expireAfterSeconds must have exactly one key"));
     }
@@ -322,17 +285,6 @@ async fn explain_failure(
     }
 }
 
-/// The index of this name. One with the default name of a text statement also has a driver's default name, which
-/// `createIndexes` accepts for it.
-pub(super) fn named<'a>(
-    mut all: impl Iterator<Item = &'a IndexDefinition> + Clone,
-    name: &str,
-) -> Option<&'a IndexDefinition> {
-    all.clone().find(|index| index.name == name).or_else(|| {
-        all.find(|index| index.name == IndexDefinition::name_of(&index.keys) && index.pattern().driver_name() == name)
-    })
-}
-
 pub async fn drop(request: &Request<'_>) -> Result<Reply> {
     let (namespace, fields) = (request.namespace()?, request.fields);
     access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
@@ -357,7 +309,7 @@ pub async fn drop(request: &Request<'_>) -> Result<Reply> {
         }
     };
     let names: Vec<&str> =
-        names.into_iter().map(|name| named(all.iter(), name).map_or(name, |index| index.name.as_str())).collect();
+        names.into_iter().map(|name| named_index(all.iter(), name).map_or(name, |index| index.name.as_str())).collect();
     match names.iter().find(|name| !all.iter().any(|index| index.name == **name)) {
         Some(&PRIMARY) => return Err(fail(Cause::INVALID_OPTIONS, "cannot drop _id index")),
         Some(name) => return Err(fail(Cause::INDEX_NOT_FOUND, format!("index not found with name [{name}]"))),

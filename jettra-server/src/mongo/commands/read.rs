@@ -3,24 +3,23 @@
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
 
-use super::arguments::{Parser, admit, collation};
-use super::hint::{Hint, hinted_index, hinted_scan};
+use super::arguments::admit;
+use super::hint::hinted_index;
 use super::{activity, change_stream, statistics, tailable};
-use crate::dialect::{Find, Operation, Statement};
+use crate::dialect::Operation;
+use crate::dialect::command::{
+    Hint, Parser, collation, parse_aggregate, parse_count, parse_distinct, parse_find, pipeline_json,
+};
 use crate::document::extended::Typed;
-use crate::document::field_set::FieldSet;
 use crate::document::names::STANDARD_COLLECTIONS;
-use crate::document::path::Path;
 use crate::document::size::bson_bytes_over;
-use crate::document::{CollectionName, Filter, ValueModel};
+use crate::document::{CollectionName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::mongo::batch::Batch;
-use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{self, Fields, missing};
 use crate::mongo::request::{Reply, Request};
-use crate::query::logical::{FindProjection, Operator, Pipeline, Scan};
 use crate::service::Namespace;
 use crate::service::cursors::{self, FirstBatch};
 use crate::service::execute::{Delivery, Outcome, execute};
@@ -43,20 +42,6 @@ pub async fn find(request: &Request<'_>) -> Result<Reply> {
         }
         operation => open(request, namespace, parser.model, operation, size, is_single_batch).await,
     }
-}
-
-pub fn parse_find(parser: &Parser, collection: &CollectionName, fields: &Fields<'_>, hint: Hint) -> Result<Statement> {
-    let projection = parser.variables.bind_projection(fields.object("projection", Target::query(parser.model))?)?;
-    let filter = parser.filter(fields, "filter")?;
-    let projection = FindProjection::of_json(parser.model.value(&projection))?;
-    let scan = Scan {
-        sort: hint.order_or(parser.sort(fields)?),
-        collation: collation(fields)?,
-        offset: fields.count("skip")?.unwrap_or(0),
-        limit: fields.count("limit")?.filter(|limit| *limit > 0),
-        ..hinted_scan(collection, filter, hint)
-    };
-    Ok(Operation::Find(Box::new(Find { scan, fields: projection, is_one: false })))
 }
 
 async fn open(
@@ -118,7 +103,7 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
         Some(("$documents", _)) => {
             // A cursor needs a namespace, even if it reads no collection.
             let collection = CollectionName::parse(STANDARD_COLLECTIONS[0])?;
-            let operation = cost.run(|| parse_aggregate(&parser, &collection, (&json, fields), Hint::default()))?;
+            let operation = cost.run(|| parse_aggregate(&parser, &collection, &json, fields, Hint::default()))?;
             return open(request, (db, collection), parser.model, operation, size, false).await;
         }
         _ if fields.first().is_some_and(|(_, target)| target.as_str().is_none()) => {
@@ -130,37 +115,8 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     }
     let namespace = request.namespace()?;
     let hint = hinted_index(request, &namespace, fields).await?;
-    let operation = cost.run(|| parse_aggregate(&parser, &namespace.1, (&json, fields), hint))?;
+    let operation = cost.run(|| parse_aggregate(&parser, &namespace.1, &json, fields, hint))?;
     open(request, namespace, parser.model, operation, size, false).await
-}
-
-pub fn pipeline_json(parser: &Parser, fields: &Fields<'_>) -> Result<Vec<u8>> {
-    parser
-        .variables
-        .bind_pipeline(fields.json("pipeline", Target::query(parser.model))?.ok_or_else(|| missing("pipeline"))?)
-}
-
-pub fn parse_aggregate(
-    parser: &Parser,
-    collection: &CollectionName,
-    (pipeline, fields): (&[u8], &Fields<'_>),
-    hint: Hint,
-) -> Result<Statement> {
-    let (pipeline, order) = (Pipeline::parse(pipeline, parser.model)?, hint.order_or(parser.sort(fields)?));
-    let mut scan = hinted_scan(collection, Filter::all(parser.model), hint);
-    if shows_input_order(&pipeline) {
-        scan.sort = order;
-    }
-    Ok(Operation::Aggregate { scan, pipeline }.with_collation(collation(fields)?))
-}
-
-/// A pipeline that only counts or sorts its matches does not pay for the order of a hint.
-fn shows_input_order(pipeline: &Pipeline) -> bool {
-    match pipeline.stages.iter().map(|stage| &stage.operator).find(|operator| !matches!(operator, Operator::Match(_))) {
-        Some(Operator::Sort { .. } | Operator::Count(_)) => false,
-        Some(Operator::Group(group)) => group.inputs() != FieldSet::EMPTY,
-        _ => true,
-    }
 }
 
 pub async fn get_more(request: &Request<'_>) -> Result<Reply> {
@@ -226,18 +182,6 @@ pub async fn count(request: &Request<'_>) -> Result<Reply> {
     Ok(reply)
 }
 
-pub fn parse_count(parser: &Parser, collection: &CollectionName, fields: &Fields<'_>, hint: Hint) -> Result<Statement> {
-    let offset = fields.count("skip")?.unwrap_or(0);
-    let limit =
-        fields.integer("limit")?.filter(|limit| *limit != 0).and_then(|limit| limit.unsigned_abs().try_into().ok());
-    Ok(Operation::Count(Scan {
-        offset,
-        limit,
-        collation: collation(fields)?,
-        ..hinted_scan(collection, parser.filter(fields, "query")?, hint)
-    }))
-}
-
 pub async fn distinct(request: &Request<'_>) -> Result<Reply> {
     let ((db, collection), parser, hint) = prepare(request).await?;
     let (cost, _permit) = admit(request).await?;
@@ -246,17 +190,6 @@ pub async fn distinct(request: &Request<'_>) -> Result<Reply> {
     let mut reply = Reply::empty();
     reply.body.json("values", &values, parser.model)?;
     Ok(reply)
-}
-
-pub fn parse_distinct(
-    parser: &Parser,
-    collection: &CollectionName,
-    fields: &Fields<'_>,
-    hint: Hint,
-) -> Result<Statement> {
-    let path = Path::parse(fields.text("key")?.ok_or_else(|| missing("key"))?, parser.model)?;
-    Ok(Operation::Distinct { scan: hinted_scan(collection, parser.filter(fields, "query")?, hint), path }
-        .with_collation(collation(fields)?))
 }
 
 /// The JSON of a result that must fit into one reply.

@@ -4,24 +4,26 @@ use std::sync::Arc;
 
 use bson::{RawBsonRef, RawDocument};
 
-use super::arguments::{Parser, admit, collation, parse_cost};
+use super::arguments::{admit, parse_cost};
 use super::hint::hinted_index;
 use super::{timestamps, type_loss};
-use crate::dialect::{BulkOperation, BulkOperations, Change, Condition, Modification, Operation};
+use crate::dialect::command::{
+    Arguments, Parser, bypasses_validation, is_ordered, parse_delete, parse_find_and_modify, parse_update,
+    returning_document,
+};
+use crate::dialect::{BulkOperation, BulkOperations, Modification, Operation};
 use crate::document::ValueModel;
 use crate::document::extended::id;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::mongo::decode::{self, Target};
 use crate::mongo::encode::Writer;
-use crate::mongo::failure::{Cause, fail, write_brief_error, write_error};
-use crate::mongo::fields::{Fields, missing};
+use crate::mongo::failure::{write_brief_error, write_error};
+use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
-use crate::query::logical::FindProjection;
 use crate::service::bulk_write::BulkResult;
 use crate::service::execute::Outcome;
 use crate::service::parsing::ParseCost;
 use crate::service::{Namespace, access};
-use crate::state::Image;
 
 /// Later errors of one reply have no message, so that the reply stays small.
 const MAX_ERROR_MESSAGES: usize = 1_000;
@@ -36,9 +38,7 @@ async fn target(request: &Request<'_>, may_insert: bool) -> Result<(Namespace, P
     // The service checks the further permission for updates and deletes.
     access::check_change(&request.context.principal, access::INSERT, &db, &col)?;
     let model = if may_insert { request.ensure_database(&db).await? } else { request.model(&db).await };
-    if model.is_json() && request.fields.is_set("bypassDocumentValidation")? {
-        return Err(crate::mongo::failure::unsupported("bypassDocumentValidation in a json database"));
-    }
+    bypasses_validation(request.fields, model)?;
     Ok(((db, col), Parser::new(model, request.fields)?))
 }
 
@@ -92,16 +92,6 @@ pub async fn update(request: &Request<'_>) -> Result<Reply> {
     Ok(reply)
 }
 
-pub fn parse_update(parser: &Parser, statement: &Fields<'_>) -> Result<Modification> {
-    let (change, is_many) = (change(parser, statement, "u")?.ok_or_else(|| missing("u"))?, statement.is_set("multi")?);
-    if is_many && (matches!(change, Change::Replacement(_)) || statement.get("sort").is_some()) {
-        return Err(fail(Cause::FAILED_TO_PARSE, "multi cannot be combined with a replacement or a sort"));
-    }
-    statement.document("q")?.ok_or_else(|| missing("q"))?;
-    let (condition, sort) = (condition(parser, statement, "q")?, parser.sort(statement)?);
-    Ok(Modification { condition, change: Some(change), is_many, is_upsert: statement.is_set("upsert")?, sort })
-}
-
 pub async fn delete(request: &Request<'_>) -> Result<Reply> {
     let statements = statements(request, "deletes", DELETE_FIELDS)?;
     let (namespace, parser) = target(request, false).await?;
@@ -110,32 +100,17 @@ pub async fn delete(request: &Request<'_>) -> Result<Reply> {
     Ok(reply)
 }
 
-pub fn parse_delete(parser: &Parser, statement: &Fields<'_>) -> Result<Modification> {
-    let limit = statement
-        .count("limit")?
-        .filter(|limit| *limit <= 1)
-        .ok_or_else(|| fail(Cause::FAILED_TO_PARSE, "limit must be 0 or 1"))?;
-    statement.document("q")?.ok_or_else(|| missing("q"))?;
-    let (condition, sort) = (condition(parser, statement, "q")?, parser.sort(statement)?);
-    Ok(Modification { condition, change: None, is_many: limit == 0, is_upsert: false, sort })
-}
-
 pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     let fields = request.fields;
-    let (is_upsert, is_remove, is_new) = (fields.is_set("upsert")?, fields.is_set("remove")?, fields.is_set("new")?);
+    let is_upsert = fields.is_set("upsert")?;
+    let is_remove = fields.is_set("remove")?;
     let (namespace, parser) = target(request, is_upsert).await?;
     let hint = hinted_index(request, &namespace, fields).await?;
     let (cost, _permit) = admit(request).await?;
     let (mut modification, model) = (cost.run(|| parse_find_and_modify(&parser, fields))?, parser.model);
     hint.steer(&mut modification);
     timestamps::fill_replacement(request, fields.get("update"), &mut modification)?;
-    let projection = parser.variables.bind_projection(fields.object("fields", Target::query(model))?)?;
-    let operation = Operation::FindAndModify {
-        collection: namespace.1.clone(),
-        modification: Box::new(modification),
-        image: if is_new { Image::After } else { Image::Before },
-        fields: cost.run(|| FindProjection::of_json(model.value(&projection)))?,
-    };
+    let operation = cost.run(|| returning_document(&parser, &namespace.1, fields, modification))?;
     let Outcome::Modified(result) = request.execute(namespace.0.clone(), model, operation).await? else {
         return Err(Outcome::unexpected());
     };
@@ -156,26 +131,6 @@ pub async fn find_and_modify(request: &Request<'_>) -> Result<Reply> {
     Ok(reply)
 }
 
-pub fn parse_find_and_modify(parser: &Parser, fields: &Fields<'_>) -> Result<Modification> {
-    let (is_upsert, is_remove) = (fields.is_set("upsert")?, fields.is_set("remove")?);
-    let change = change(parser, fields, "update")?;
-    if change.is_some() == is_remove || (is_remove && (is_upsert || fields.is_set("new")?)) {
-        return Err(fail(
-            Cause::FAILED_TO_PARSE,
-            "findAndModify takes either update, or remove without upsert and new",
-        ));
-    }
-    let condition = condition(parser, fields, "query")?;
-    Ok(Modification { condition, change, is_many: false, is_upsert, sort: parser.sort(fields)? })
-}
-
-/// The filter in the field `name`, with the collation of its statement.
-fn condition(parser: &Parser, fields: &Fields<'_>, name: &str) -> Result<Condition> {
-    let mut condition = Condition::from(parser.filter(fields, name)?);
-    condition.collation = collation(fields)?;
-    Ok(condition)
-}
-
 fn statements<'a>(request: &Request<'a>, name: &str, options: &[&str]) -> Result<Vec<(Fields<'a>, &'a RawDocument)>> {
     let parse = |statement: &'a RawDocument| {
         let fields = Fields::of(statement)?;
@@ -191,7 +146,7 @@ async fn modify(
     namespace: &Namespace,
     parser: &Parser,
     statements: &[(Fields<'_>, &RawDocument)],
-    parse: fn(&Parser, &Fields<'_>) -> Result<Modification>,
+    parse: fn(&Parser, &dyn Arguments) -> Result<Modification>,
 ) -> Result<(BulkResult, Reply)> {
     let (mut hints, mut costs) = (Vec::new(), Vec::new());
     for (statement, document) in statements {
@@ -208,34 +163,6 @@ async fn modify(
     run(request, namespace, parser.model, BulkOperations { costs, parse: Arc::new(parse) }).await
 }
 
-/// The operators, the pipeline or the replacement in the field `name`.
-fn change(parser: &Parser, fields: &Fields<'_>, name: &str) -> Result<Option<Change>> {
-    let array_filters = fields.json("arrayFilters", Target::query(parser.model))?.filter(|filters| filters != b"[]");
-    let change = match (fields.get(name), array_filters) {
-        (None, _) => return Ok(None),
-        (Some(RawBsonRef::Array(_)), None) => Change::Pipeline(
-            parser.variables.bind_pipeline(fields.json(name, Target::query(parser.model))?.unwrap_or_default())?,
-        ),
-        (_, array_filters) => {
-            let json = fields.object(name, Target::data(parser.model))?;
-            let (has_operators, dollar_field) = {
-                let mut names = parser.model.value(&json).members().map(|(name, _)| name.starts_with('$'));
-                (names.next() == Some(true), names.any(|is_dollar| is_dollar))
-            };
-            match (has_operators, array_filters) {
-                (true, Some(array_filters)) => Change::Filtered { operators: json, array_filters },
-                (true, None) => Change::Operators(json),
-                (false, _) if dollar_field => {
-                    return Err(fail(Cause::DOLLAR_FIELD, "a field of a replacement document cannot begin with $"));
-                }
-                (false, None) => Change::Replacement(json),
-                (false, Some(_)) => return Err(Error::bad_request("arrayFilters requires update operators")),
-            }
-        }
-    };
-    Ok(Some(change))
-}
-
 /// Runs the statements of a command, and starts its reply with their errors.
 async fn run(
     request: &Request<'_>,
@@ -245,7 +172,7 @@ async fn run(
 ) -> Result<(BulkResult, Reply)> {
     // The first error aborts a transaction.
     let is_transaction = request.context.transaction.is_some();
-    let is_ordered = request.fields.flag("ordered")? != Some(false) || is_transaction;
+    let is_ordered = is_ordered(request.fields)? || is_transaction;
     let operation = Operation::Bulk { collection: namespace.1.clone(), operations, is_ordered, may_split: true };
     let Outcome::Bulk(result) = request.execute(namespace.0.clone(), model, operation).await? else {
         return Err(Outcome::unexpected());

@@ -19,6 +19,10 @@ pub struct Cursor {
     pub(super) pin: Pin,
     /// The time limit of each further batch, if the query had its own limit.
     pub(super) batch_timeout: Option<Duration>,
+    /// The time after its first row at which a batch ends, even if it is not full.
+    pub(super) max_batch_delay: Option<Duration>,
+    /// The number of batches that were returned.
+    pub(super) batches: u64,
     /// Rows that were read but not returned yet.
     pub(super) buffer: VecDeque<Bytes>,
     pub(super) rest: Rest,

@@ -3,12 +3,13 @@
 //! A cursor is a suspended query. It ends with its last row, an error, its transaction or its session, and when a
 //! snapshot replaces the store that it reads.
 
+pub mod batches;
 pub(super) mod cursor;
 pub(super) mod expiry;
 pub(super) mod registry;
 
 use std::collections::VecDeque;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
@@ -17,7 +18,8 @@ pub use self::registry::Registry;
 use super::activity::subject::Subject;
 use super::activity::tracker::Tracked;
 use super::context::{Context, Namespace};
-use super::query::view::{self, Scope};
+use super::query::rows::QueryResult;
+use super::query::view::{self, Scope, View};
 use super::sessions::SessionSet;
 use super::shared::Service;
 use super::{access, documents};
@@ -46,12 +48,24 @@ pub struct FirstBatch<'a> {
 /// Receives the rows of a batch as JSON. It returns false to leave a row for the next batch, but never for the first.
 pub type RowSink<'a> = &'a mut (dyn FnMut(&[u8], ValueModel) -> Result<bool> + Send);
 
+/// Builds the plan of a query on a query thread. SQL runs its subqueries there.
+pub(super) type Planner = Box<dyn FnOnce(&View) -> Result<Plan> + Send>;
+
+/// A query that has not started.
+struct Query {
+    scope: Scope,
+    subject: Subject,
+    plan: Planner,
+    max_batch_delay: Option<Duration>,
+}
+
 /// How much of a query to read at once.
 #[derive(Clone, Copy)]
 struct BatchLimit {
     rows: usize,
     bytes: usize,
     read_ahead_bytes: usize,
+    max_delay: Option<Duration>,
     /// Whether the remaining rows are discarded.
     is_last: bool,
     /// Spilling such a cursor would add all of its rows to the read set, so it has priority for memory.
@@ -68,11 +82,11 @@ pub(super) async fn open(
     namespace: Namespace,
     plan: Plan,
     subject: Subject,
-    FirstBatch { size, is_single_batch, sink }: FirstBatch<'_>,
+    batch: FirstBatch<'_>,
 ) -> Result<Option<i64>> {
     let model = plan.pipeline.model;
     if let Input::Scan(scan) = &plan.input
-        && (size > 0 && scan.offset == 0 && context.transaction.is_none())
+        && (batch.size > 0 && scan.offset == 0 && context.transaction.is_none())
         && plan
             .pipeline
             .stages
@@ -88,33 +102,52 @@ pub(super) async fn open(
         if options.is_none_or(|options| options.view.is_none() && options.collation.is_simple()) {
             service.activity.indexes.count_primary(&state, (&namespace.0, &namespace.1));
             if let Some(found) = found {
-                sink(&plan.pipeline.transform(found.body)?, model)?;
+                (batch.sink)(&plan.pipeline.transform(found.body)?, model)?;
             }
             return Ok(None);
         }
     }
+
+    let scope = Scope::parsed_in(model, namespace);
+    let query = Query { scope, subject, plan: Box::new(|_| Ok(plan)), max_batch_delay: None };
+    Ok(start(service, context, query, batch).await?.value)
+}
+
+async fn start(
+    service: &Service,
+    context: &Context,
+    Query { scope, subject, plan, max_batch_delay }: Query,
+    FirstBatch { size, is_single_batch, sink }: FirstBatch<'_>,
+) -> Result<QueryResult<Option<i64>>> {
     // The only batch may fill a whole reply.
     let bytes = if is_single_batch { 2 * service.config.max_body_bytes } else { BATCH_BYTES };
     let limit = BatchLimit {
         rows: size,
         bytes,
         read_ahead_bytes: 0,
+        max_delay: max_batch_delay,
         is_last: is_single_batch,
         is_in_transaction: context.transaction.is_some(),
     };
     let own_deadline = context.work_deadline.filter(|_| context.has_timeout);
     let batch_timeout =
         own_deadline.map(|deadline| deadline.saturating_duration_since(Instant::now()).max(limits::QUERY));
-    let scope = Scope::parsed_in(model, namespace.clone());
+
+    let namespace = scope.namespace.clone();
+    let transaction = context.transaction.clone();
     let started = view::compute(service, context, scope, subject, move |view, executor| {
-        Ok((read(Box::new(Resumable::start(plan, executor)?), limit, &view.operation)?, view.pin.clone()))
+        let query = Box::new(Resumable::start(plan(view)?, executor)?);
+        let (buffer, rest) = read(query, limit, &view.operation)?;
+        let model = view.database.model();
+        let pin = view.pin.clone();
+        Ok(Cursor { namespace, model, transaction, pin, batch_timeout, max_batch_delay, batches: 0, buffer, rest })
     });
-    let ((buffer, rest), pin) = started.await?.value;
-    let mut cursor =
-        Cursor { namespace, model, transaction: context.transaction.clone(), pin, batch_timeout, buffer, rest };
-    cursor.deliver(size, sink)?;
-    let stays_open = !is_single_batch && !cursor.is_exhausted();
-    stays_open.then(|| service.cursors.insert(context, cursor)).transpose()
+
+    started.await?.try_map(|mut cursor| {
+        cursor.deliver(size, sink)?;
+        let stays_open = !is_single_batch && !cursor.is_exhausted();
+        stays_open.then(|| service.cursors.insert(context, cursor)).transpose()
+    })
 }
 
 /// Passes up to `size` more rows to `sink`. The cursor is closed at its end, and after an error of its query.
@@ -125,6 +158,18 @@ pub async fn more(
     service: &Service,
     context: &Context,
     id: i64,
+    size: usize,
+    sink: RowSink<'_>,
+) -> Result<Option<i64>> {
+    advance(service, context, id, None, size, sink).await
+}
+
+/// Like [`more`]. `received` is the number of batches that the client has, if it counts them.
+async fn advance(
+    service: &Service,
+    context: &Context,
+    id: i64,
+    received: Option<u64>,
     size: usize,
     sink: RowSink<'_>,
 ) -> Result<Option<i64>> {
@@ -140,6 +185,11 @@ pub async fn more(
             "cursor {id} must be read in the transaction that opened it, and in no other"
         )));
     }
+    if received.is_some_and(|received| received != cursor.batches) {
+        let message = format!("cursor {id} is at another batch, so a response was lost: run the query again");
+        return Err(Error::not_found(message));
+    }
+
     let filled =
         if matches!(cursor.rest, Rest::Lost) { Err(unknown()) } else { cursor.fill(service, context, size).await };
     let delivered = filled.and_then(|()| cursor.deliver(size, sink));
@@ -147,7 +197,8 @@ pub async fn more(
     if !stays_open {
         close(service, context, id);
     }
-    delivered.map(|()| stays_open.then_some(id))
+    // The detail tells a client that a retry is useless, whatever the code.
+    delivered.map(|()| stays_open.then_some(id)).map_err(|error| error.with("cursorClosed", true))
 }
 
 /// Closes a cursor of this user, and returns whether it was open.
@@ -189,11 +240,15 @@ impl Cursor {
             rows: size - self.buffer.len(),
             bytes: BATCH_BYTES,
             read_ahead_bytes,
+            max_delay: self.max_batch_delay,
             is_last: false,
             is_in_transaction: self.transaction.is_some(),
         };
-        let scope =
-            Scope { resumed: Some((self.pin.clone(), query.budget().clone())), ..Scope::new(self.namespace.clone()) };
+        let scope = Scope {
+            resumed: Some((self.pin.clone(), query.budget().clone())),
+            is_full_scan: true,
+            ..Scope::new(self.namespace.clone())
+        };
         let subject = Subject::GetMore(description);
         let work_deadline = self.batch_timeout.map(|timeout| Instant::now() + timeout).or(context.work_deadline);
         let context = &Context { work_deadline, ..context.clone() };
@@ -211,6 +266,7 @@ impl Cursor {
                 _ => break,
             }
         }
+        self.batches += 1;
         self.buffer.shrink_to(READ_AHEAD_BYTES / ROW_OVERHEAD);
         Ok(())
     }
@@ -219,13 +275,22 @@ impl Cursor {
 /// Reads a batch and suspends the query. Blocks.
 fn read(mut query: Box<Resumable>, limit: BatchLimit, operation: &Tracked) -> Result<(VecDeque<Bytes>, Rest)> {
     let (mut rows, mut ahead, mut bytes) = (VecDeque::new(), Vec::new(), 0);
+    let mut first_row_at = None;
     while (rows.len() < limit.rows && bytes < limit.bytes) || bytes < limit.read_ahead_bytes {
         let Some(row) = query.next().transpose()? else { break };
         let is_in_batch = rows.len() < limit.rows
             && (rows.is_empty() || limit.is_last || query.is_spilled() || row.len() < limit.bytes);
         operation.add_returned(1);
         bytes += row.len() + ROW_OVERHEAD;
-        if is_in_batch { rows.push_back(row) } else { ahead.push(row) }
+        if is_in_batch {
+            rows.push_back(row)
+        } else {
+            ahead.push(row)
+        }
+
+        if limit.max_delay.is_some_and(|delay| first_row_at.get_or_insert_with(Instant::now).elapsed() > delay) {
+            break;
+        }
     }
     if limit.is_last || (ahead.is_empty() && !query.has_next()) {
         return Ok((rows, Rest::None));

@@ -1,6 +1,7 @@
 //! Operations that only read.
 
 use bytes::{Bytes, BytesMut};
+use futures_util::FutureExt as _;
 
 use super::explain;
 use super::outcome::Outcome;
@@ -14,7 +15,7 @@ use crate::query::logical::{FindProjection, Input, Operator, Pipeline, Plan, Sca
 use crate::query::source::Index;
 use crate::service::activity::subject::Subject;
 use crate::service::context::Context;
-use crate::service::cursors::{self, FirstBatch};
+use crate::service::cursors::{self, FirstBatch, Planner, batches};
 use crate::service::options;
 use crate::service::query::rows::QueryResult;
 use crate::service::query::view::{self, BUFFERED_BYTES, Head, QueryError, Scope, View};
@@ -33,6 +34,15 @@ pub enum Delivery<'a> {
     Page { at: Option<u64> },
     /// A find or a pipeline returns a first batch and a cursor.
     Cursor(FirstBatch<'a>),
+    /// Up to `size` rows as JSON, and the token of a cursor for the others. `at` is as in `Page`.
+    Batches { size: usize, at: Option<u64> },
+}
+
+impl Delivery<'_> {
+    /// Batches if the client chose a size, and otherwise one response.
+    pub fn of_batch_size(size: Option<usize>) -> Self {
+        size.map_or(Delivery::Whole, |size| Delivery::Batches { size, at: None })
+    }
 }
 
 /// Writes a result on a query thread.
@@ -59,6 +69,11 @@ pub(super) async fn execute(
         scope.is_full_scan =
             matches!(query, Operation::Find(find) if find.scan.limit.is_none() || find.scan.offset > LARGE_OFFSET);
     }
+    if let Delivery::Batches { at, .. } = delivery {
+        scope.at = at;
+        scope.is_full_scan = true;
+    }
+
     let subject = Subject::of_read(&operation);
     let (outcome, produce) = match (operation, delivery) {
         (Operation::Count(scan), _) => {
@@ -84,6 +99,10 @@ pub(super) async fn execute(
                 .await
                 .map(Outcome::Cursor);
         }
+        (operation, Delivery::Batches { size, .. }) if has_rows(&operation) => {
+            let batch = batches::first(service, context, scope, subject, planner(operation)?, size);
+            return batch.boxed().await.map(Outcome::Rows);
+        }
         (operation, delivery) => producer(operation, matches!(delivery, Delivery::Page { .. }))?,
     };
     view::stream(service, context, scope, subject, produce).await.map(outcome)
@@ -104,7 +123,6 @@ fn producer(operation: Operation<'_>, is_paged: bool) -> Result<Response> {
         Operation::Find(find) if is_paged => {
             (Outcome::Rows, Box::new(move |sink, view| write_page(sink, view, find.scan, find.fields)))
         }
-        Operation::Select(select) => rows(move |view| select.plan(&view.executor)),
         Operation::ListIndexes { collection } => rows(move |view| {
             let source = view.database.source(collection.as_str());
             let primary = Bytes::from_static(br#"{"name":"_id","key":{"_id":1}}"#);
@@ -112,8 +130,25 @@ fn producer(operation: Operation<'_>, is_paged: bool) -> Result<Response> {
                 .chain(source.indexes().iter().filter(|index| !index.definition.is_built_in()).map(describe));
             Ok(Plan { input: Input::Documents(indexes.collect()), pipeline: Pipeline::empty(source.model()) })
         }),
-        operation => operation.into_plan().map(|plan| rows(|_| Ok(plan)))?,
+        operation => rows(planner(operation)?),
     })
+}
+
+/// Whether the operation is a query that may return any number of rows.
+fn has_rows(operation: &Operation<'_>) -> bool {
+    match operation {
+        Operation::Find(find) => !find.is_one,
+        Operation::Select(_) | Operation::Distinct { .. } | Operation::Aggregate { .. } => true,
+        _ => false,
+    }
+}
+
+fn planner(operation: Operation<'_>) -> Result<Planner> {
+    if let Operation::Select(select) = operation {
+        return Ok(Box::new(move |view| select.plan(&view.executor)));
+    }
+    let plan = operation.into_plan()?;
+    Ok(Box::new(|_| Ok(plan)))
 }
 
 fn rows(plan: impl FnOnce(&View) -> Result<Plan> + Send + 'static) -> Response {

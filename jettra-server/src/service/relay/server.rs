@@ -14,7 +14,7 @@ use crate::service::context::{Context, Namespace};
 use crate::service::queries;
 use crate::service::query::QueryResult;
 use crate::service::shared::{Service, internal};
-use crate::service::statements::{self, StatementResult};
+use crate::service::statements::{self, Execution, StatementResult};
 use crate::service::stream::{Chunk, Output};
 use crate::service::{documents, transactions};
 use crate::state::Command;
@@ -56,11 +56,11 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
             encode(&documents::apply(service, context, command.op).await?)
         }
         Operation::Find { db, col, spec } => {
-            let rows = queries::find(service, context, namespace(&db, &col)?, spec, false).await?;
+            let rows = queries::find(service, context, namespace(&db, &col)?, spec, false, None).await?;
             encode(&collect(service, rows, collector).await?)
         }
         Operation::Explain { db, col, spec } => {
-            let plan = queries::find(service, context, namespace(&db, &col)?, spec, true).await?;
+            let plan = queries::find(service, context, namespace(&db, &col)?, spec, true, None).await?;
             encode(&collect(service, plan, collector).await?)
         }
         Operation::Count { db, col, spec } => {
@@ -68,7 +68,8 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
         }
         Operation::Aggregate { db, col, pipeline, collation } => {
             let namespace = namespace(&db, &col)?;
-            let rows = queries::aggregate(service, context, namespace, pipeline.as_bytes(), collation, false).await?;
+            let rows =
+                queries::aggregate(service, context, namespace, pipeline.as_bytes(), collation, false, None).await?;
             encode(&collect(service, rows, collector).await?)
         }
         Operation::ExplainCount { db, col, spec } => {
@@ -77,13 +78,18 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
         }
         Operation::ExplainAggregate { db, col, pipeline, collation } => {
             let plan =
-                queries::aggregate(service, context, namespace(&db, &col)?, pipeline.as_bytes(), collation, true)
+                queries::aggregate(service, context, namespace(&db, &col)?, pipeline.as_bytes(), collation, true, None)
                     .await?;
             encode(&collect(service, plan, collector).await?)
         }
         Operation::Statement { db, text, parameters } => {
             let db = DatabaseName::parse(&db)?;
-            encode(&match statements::run(service, context, db, text, parameters).await?.value {
+            let execution = statements::run(service, context, db, text, parameters, None).await?;
+            // Only a node of an earlier release relays a database command in this way.
+            let Execution::Done(result) = execution else {
+                return Err(Error::bad_request("send this statement to the node that began the transaction"));
+            };
+            encode(&match result.value {
                 StatementResult::Rows(rows) => StatementResult::Rows(collect(service, rows, collector).await?),
                 StatementResult::Value(value) => StatementResult::Value(collect(service, value, collector).await?),
                 StatementResult::Count(count) => StatementResult::Count(count),

@@ -40,7 +40,7 @@ pub fn idempotency() -> [Parameter; 2] {
 pub const COMMON: [&str; 5] = ["X-Request-Id", "X-Jettra-Node", "X-Jettra-Role", "X-Jettra-Leader", "X-Jettra-Index"];
 
 /// Name, type and description of each response header.
-const RESPONSE: [(&str, &str, &str); 14] = [
+const RESPONSE: [(&str, &str, &str); 15] = [
     ("X-Request-Id", "string", "The id of the request in the logs."),
     ("X-Jettra-Node", "string", "The `NodeID` of the node that responded."),
     ("X-Jettra-Role", "string", "That node's Raft role, such as `LEADER` or `FOLLOWER`."),
@@ -49,6 +49,7 @@ const RESPONSE: [(&str, &str, &str); 14] = [
     ("ETag", "string", "The document's revision in quotes, such as `\"812\"`; for the web UI, a hash of the file."),
     ("X-Jettra-Rev", "integer", "The revision that the query read."),
     ("X-Jettra-Next", "string", "The value of `after` for the next page; absent on the last page."),
+    ("X-Jettra-Cursor", "string", "The value of `cursor` for the next batch; absent on the last batch."),
     ("X-Jettra-Indexes", "string", "The indexes that were created for new rules, as `collection.field, …`."),
     (
         "X-Jettra-Warning",

@@ -40,6 +40,11 @@ impl Parameter {
         self
     }
 
+    pub fn minimum(mut self, minimum: u64) -> Self {
+        self.schema["minimum"] = minimum.into();
+        self
+    }
+
     pub fn max_length(mut self, characters: usize) -> Self {
         self.schema["minLength"] = 1.into();
         self.schema["maxLength"] = characters.into();
@@ -86,6 +91,9 @@ pub fn shared() -> Vec<Parameter> {
         integer("offset", 0, "The number of results to skip."),
         text("after", "ada", "The `X-Jettra-Next` header of the previous page or, in `_id` order, an `_id`."),
         text("collation", r#"{"locale":"en","strength":2}"#, "The order and equality of strings, as JSON. By default that of the collection."),
+        integer("batch_rows", 100, "Return at most this many rows, and `X-Jettra-Cursor` if more follow.").minimum(1),
+        text("cursor", "1-4611686018427387904-1", "The `X-Jettra-Cursor` header of the previous batch.")
+            .pattern("^[0-9]+-[0-9]+-[0-9]+$"),
         text("hint", "city", "The name of the index to use."),
         flag("explain", false, "Return the plan and the cost instead of the documents."),
         text(

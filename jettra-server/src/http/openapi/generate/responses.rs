@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 use super::schemas::{Document, Either};
 
 /// The result of a statement: rows, a summary, a plan, or the document of `findOne` or a `findOneAnd…` method, which is null
-/// if none matches.
+/// if none matches. A mongosh helper returns the reply of its command, or one field of it.
 #[derive(JsonSchema)]
 #[serde(untagged)]
 pub enum CommandResponse {
@@ -21,6 +21,9 @@ pub enum CommandResponse {
     Plan(wire::PlanReport),
     Document(Document),
     NoDocument,
+    Size(u64),
+    Name(String),
+    Flag(bool),
 }
 
 /// The cluster as one node sees it.

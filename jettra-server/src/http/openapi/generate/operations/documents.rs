@@ -61,7 +61,7 @@ pub fn documents() -> Vec<Operation> {
 }
 
 pub fn queries() -> Vec<Operation> {
-    const PAGE: &[&str] = &["X-Jettra-Next", "X-Jettra-Rev"];
+    const PAGE: &[&str] = &["X-Jettra-Next", "X-Jettra-Rev", "X-Jettra-Cursor"];
     vec![
         operation("GET /api/query", "findDocuments", "Find documents")
             .describe("A collection that does not exist has no documents.")
@@ -86,13 +86,23 @@ pub fn queries() -> Vec<Operation> {
             .statuses(&[404, 409, 422, 507])
             .body::<Vec<JsonObject>>(json!([{"$group": {"_id": "$city", "users": {"$sum": 1}}}]))
             .returns::<Either<Vec<Document>, PlanReport>>(json!([{"_id": "London", "users": 2}]))
-            .headers(&["X-Jettra-Rev"]),
+            .headers(&["X-Jettra-Rev", "X-Jettra-Cursor"]),
         operation("POST /api/command", "runCommand", "Run a SQL, JQL or mongosh statement")
             .describe("Changing documents needs the role `writereader`; changing indexes or dropping a collection needs `owner`.")
             .body::<CommandRequest>(json!({"command": "SELECT name FROM users WHERE city = ?", "params": ["London"]}))
             .returns::<CommandResponse>(json!([{"name": "Ada"}]))
-            .headers(&["X-Jettra-Rev", "X-Jettra-Warning"]).idempotency_key(true)
+            .headers(&["X-Jettra-Rev", "X-Jettra-Cursor", "X-Jettra-Warning"]).idempotency_key(true)
             .statuses(&[422]),
+        operation("POST /api/cursor", "readCursor", "Return the next batch of a query")
+            .describe(
+                "Continues a query that was started with `batch_rows`, on any node. A batch has about 1 MiB at most, and \
+                 can be requested once. The cursor closes after its last batch, an error, or 10 idle minutes.",
+            )
+            .returns::<Vec<Value>>(json!([ada()]))
+            .headers(&["X-Jettra-Cursor"])
+            .statuses(&[404]),
+        operation("DELETE /api/cursor", "closeCursor", "End a query before its last batch")
+            .returns::<StatusAnswer>(json!({"status": "closed"})),
         operation("POST /api/parse", "parseValue", "Convert a value in mongosh text to JSON")
             .describe("The result is in the value model of the database. Nothing is stored.")
             .body::<ParseRequest>(json!({"text": "{at: ISODate('2024-05-01')}", "query": true}))

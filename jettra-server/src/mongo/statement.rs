@@ -1,0 +1,103 @@
+//! Runs a command that arrived as mongosh text, with the handlers and the access checks of the port.
+
+use bson::{RawBsonRef, RawDocument};
+
+use super::client::{Channel, Client};
+use super::commands::{self, Kind};
+use super::decode::{self, Target};
+use super::dispatch;
+use super::encode::Writer;
+use super::fields::Fields;
+use super::frame::Message;
+use super::request::Reply;
+use super::server::Server;
+use crate::auth::Origin;
+use crate::dialect::DatabaseCommand;
+use crate::dialect::command::time_limit;
+use crate::document::ValueModel;
+use crate::error::{Error, Result};
+use crate::service::{Context, statements};
+
+/// The reply to a command in mongosh text.
+pub struct StatementReply {
+    pub json: Vec<u8>,
+    /// The log index of a write.
+    pub index: Option<u64>,
+}
+
+/// Runs a command for the caller in `context`. A transaction must belong to this node.
+///
+/// # Errors
+/// Those of the command; `bad_request` if it needs a driver's connection.
+pub async fn run_statement(
+    server: &Server,
+    context: &Context,
+    origin: &Origin,
+    command: &DatabaseCommand,
+) -> Result<StatementReply> {
+    let mut writer = Writer::new();
+    writer.members(&command.json, ValueModel::Bson)?;
+    writer.string("$db", &command.database);
+    let bytes = writer.finish();
+    let body = RawDocument::from_bytes(&bytes).map_err(decode::invalid)?;
+    let fields = Fields::of(body)?;
+    check_supported(server, &fields)?;
+
+    // The command restarts by itself after a change of the value model, so the statement must not run it again.
+    context.call.models.make_final();
+    let mut context = Box::new(context.clone());
+    if !takes_idempotency_key(&fields) {
+        context.idempotency_key = Ok(None);
+    }
+
+    let limit = time_limit(&fields)?;
+    let client = Client::new(0, origin.clone(), Channel::Statement(context));
+    let message = Message { body, sequences: Vec::new(), wants_reply: true, allows_stream: false, is_legacy: false };
+    let reply = dispatch::run_unframed(server, &client, &message, &fields).await;
+    render(reply.map_err(|error| statements::name_time_limit(error, limit))?, command)
+}
+
+/// A key covers one log entry, or the steps of one write. Other commands may propose several unrelated entries.
+fn takes_idempotency_key(fields: &Fields<'_>) -> bool {
+    let Some(command) = fields.first().and_then(|(name, _)| commands::find(name)) else { return false };
+    command.kind == Kind::Write || matches!(command.name, "aggregate" | "drop" | "dropDatabase" | "renameCollection")
+}
+
+fn check_supported(server: &Server, fields: &Fields<'_>) -> Result<()> {
+    let name = fields.first().map_or("", |(name, _)| name).to_ascii_lowercase();
+    let first_stage = fields.get("pipeline").and_then(|stages| stages.as_array()?.get_document(0).ok());
+    let is_change_stream = first_stage.is_some_and(|stage| matches!(stage.get("$changeStream"), Ok(Some(_))));
+    let has_session = fields.names().any(|name| matches!(name, "lsid" | "txnNumber" | "autocommit"));
+
+    let message = if matches!(&*name, "saslstart" | "saslcontinue" | "logout") {
+        "a statement cannot log in or out: use `login` or `logout` in jettra-shell"
+    } else if has_session {
+        "a statement has no driver session: use `begin` in jettra-shell for a transaction"
+    } else if is_change_stream || fields.is_set("tailable")? {
+        "a statement cannot wait for changes: use `watch` or `tail` in jettra-shell"
+    } else if name.starts_with("replset") && server.replica_set.is_none() {
+        "this node presents no replica set: use `cluster status` and the other cluster commands of jettra-shell"
+    } else {
+        return Ok(());
+    };
+    Err(Error::bad_request(message))
+}
+
+fn render(mut reply: Reply, command: &DatabaseCommand) -> Result<StatementReply> {
+    reply.body.count("ok", 1);
+    let bytes = reply.body.finish();
+    let whole = RawBsonRef::Document(RawDocument::from_bytes(&bytes).map_err(decode::invalid)?);
+    let selected = command.result_path.iter().copied().try_fold(whole, child).unwrap_or(RawBsonRef::Null);
+
+    // A reply may have types that a `json` database lacks, such as timestamps.
+    let json =
+        decode::to_json(selected, Target::data(command.model)).or_else(|_| decode::to_json(selected, Target::Bson))?;
+    Ok(StatementReply { json, index: Some(reply.index).filter(|index| *index > 0) })
+}
+
+fn child<'a>(parent: RawBsonRef<'a>, name: &str) -> Option<RawBsonRef<'a>> {
+    match parent {
+        RawBsonRef::Array(array) => array.get(name.parse().ok()?).ok()?,
+        parent => parent.as_document()?.get(name).ok()?,
+    }
+}
