@@ -132,8 +132,8 @@ mod transport;
 
 #[cfg(feature = "http")]
 pub use api::{
-    BatchOperation, BulkOperation, Change, Collection, CommandOutput, Database, Download, Find, FindAndModifyOptions,
-    Found, RowStream, StatementOutput, Transaction, Watch,
+    AuditQuery, BatchOperation, BulkOperation, Change, Collection, CommandOutput, Database, Download, Find,
+    FindAndModifyOptions, Found, RowStream, StatementOutput, Transaction, Watch,
 };
 #[cfg(all(feature = "bson", feature = "http"))]
 pub use api::{BsonChange, BsonCollection, BsonWatch};

@@ -43,6 +43,7 @@ macro_rules! setters {
         }
     };
 }
+pub(crate) use setters;
 
 /// How fresh a read must be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

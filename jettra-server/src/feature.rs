@@ -215,8 +215,12 @@ pub const SEARCHES: u64 = 5;
 pub const DELETES: u64 = 5;
 /// The level from which on there are transactions.
 pub const TRANSACTIONS: u64 = 4;
+/// From this level on, the change records of a driver's transaction identify its session.
+pub const TRANSACTION_TAGS: u64 = 10;
 /// The level from which on it is written down who changes what.
 pub const AUDIT: u64 = 4;
+/// From this level on, a command carries its audit entry, and there is the command `audit_events`.
+pub const ATOMIC_AUDIT: u64 = 10;
 /// The level from which on the cluster makes backups by itself.
 pub const SCHEDULE: u64 = 4;
 /// The level from which on users are removed, and rights follow the databases that they are for.

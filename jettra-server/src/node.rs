@@ -101,6 +101,7 @@ pub(crate) async fn run_until(
     let app = App::start(service.clone(), mongo_server.clone(), prometheus.clone());
     cluster.keep("the expiry of transactions", transactions::expire_periodically(service.clone()));
     cluster.keep("the cleanup of failed restores", restore::clean_up_periodically(service.clone()));
+    cluster.keep("the replication of audit entries", cluster.status.access_log.clone().run());
     let peers = cluster.peers.clone();
     let changed = move |tls: &Tls| peers.set_tls(tls.client());
     cluster.keep("the reloading of certificates", cluster.tls.clone().follow(changed));
@@ -175,6 +176,7 @@ pub(crate) async fn run_until(
     let stop = async {
         // Leadership first, so that the requests under way can be finished by the new leader.
         cluster.hand_over_before_stop().await;
+        cluster.status.access_log.close().await;
         stop_serving.cancel();
         if let Err(e) = server.await {
             tracing::warn!(error = %e, "some requests did not finish: the HTTP server task has failed");

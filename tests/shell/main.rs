@@ -6,6 +6,7 @@ mod common;
 #[path = "../common/recorded.rs"]
 mod recorded;
 
+mod audit;
 mod backup_schedule;
 mod bench;
 mod cluster;

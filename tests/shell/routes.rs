@@ -41,7 +41,7 @@ count c {name: 'ADA'} --collation {locale: 'en', strength: 2}
 aggregate c [{$match: {name: 'ADA'}}, {$count: 'collated'}] --collation {locale: 'en', strength: 2}
 batch {"operations": [{"op": "delete", "db": "shop", "col": "c", "id": "a"}]}
 begin; commit; begin; rollback
-watch c {$unknown: 1}; tail missing
+watch c {$unknown: 1}; tail missing; show changes {$unknown: 1}; show audit kind=all
 show operations; kill missing; show slow queries; show contention; show jobs
 export c c.json; import c.json copy
 backup shop; show backups; schedule backups never; alter backup schedule keep=3; show backup schedule

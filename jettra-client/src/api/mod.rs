@@ -2,6 +2,7 @@
 
 mod activity;
 mod aggregate;
+mod audit;
 mod auth;
 mod batch;
 #[cfg(feature = "bson")]
@@ -38,6 +39,7 @@ mod users;
 mod versions;
 mod watch;
 
+pub use audit::AuditQuery;
 pub use batch::BatchOperation;
 #[cfg(feature = "bson")]
 pub use bson_collection::BsonCollection;

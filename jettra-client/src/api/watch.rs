@@ -106,6 +106,14 @@ impl JettraClient {
         self.watch_with(database, &WatchOptions::new().collection(collection)).await
     }
 
+    /// Watches all databases that the user may read, including later ones, in commit order. `_system` is omitted.
+    ///
+    /// # Errors
+    /// As [`watch_with`](JettraClient::watch_with).
+    pub async fn watch_all(&self, options: &WatchOptions) -> Result<Watch> {
+        self.watch_with("*", options).await
+    }
+
     /// Watches a database, or one of its collections, from now on or from an earlier position.
     ///
     /// # Errors

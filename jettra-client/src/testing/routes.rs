@@ -86,6 +86,7 @@ fn read(store: &Store, place: usize, call: &Call) -> Reply {
         }
         "/api/operations" => Reply::json(&json!({"operations": [], "missingNodes": []})),
         "/api/slow-queries" => Reply::json(&json!({"queries": [], "thresholdMs": 100, "missingNodes": []})),
+        "/api/audit" => Reply::json(&json!({"entries": []})),
         "/api/jobs" => Reply::json(&json!({"jobs": [], "missingNodes": []})),
         "/api/contention" => Reply::json(&json!({"queries": [], "missingNodes": []})),
         "/api/history" => Reply::json(&json!({"collections": [], "purging": false})),

@@ -300,7 +300,7 @@ impl Store {
     /// What was changed in a database after this position; each revision makes one change.
     pub(super) fn changes(&self, database: &str, after: Position) -> impl Iterator<Item = &Change> {
         let later = move |change: &&Change| Position { rev: change.rev, n: 0 } > after;
-        self.changes.iter().filter(move |change| change.path.db == database).filter(later)
+        self.changes.iter().filter(move |change| database == "*" || change.path.db == database).filter(later)
     }
 
     fn collection(&mut self, database: &str, name: &str) -> &mut Collection {

@@ -4,6 +4,7 @@
 //! comments become the descriptions in the OpenAPI document. Documents have no type here: they stay raw JSON.
 
 mod activity;
+mod audit;
 mod backup;
 mod cluster;
 mod collection;
@@ -27,6 +28,7 @@ mod watch;
 pub use activity::{
     IndexUsage, IndexUsageList, OperationList, QueryShape, RunningOperation, SlowQuery, SlowQueryList, SuggestedIndex,
 };
+pub use audit::{AuditChange, AuditEntry, AuditPage};
 pub use backup::{
     BackupFile, BackupMade, BackupPolicy, BackupReport, BackupSchedule, BackupScheduleChange, BackupStatus,
     BackupVerification, BackupVerified, LastBackup, Restored,

@@ -54,7 +54,7 @@ use self::password::{Verifier, check_fitness, hash};
 use self::rate_limit::UserRateLimit;
 use self::scram_login::VerifierChecks;
 use self::token::Renewals;
-use crate::cluster::{Call, Cluster, Consistency};
+use crate::cluster::{Actor, Call, Cluster, Consistency, Protocol};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
 use crate::state::{Command, NewUser, Op, State, User};
@@ -307,7 +307,15 @@ impl Auth {
             && self.state().is_some_and(|state| !Arc::ptr_eq(&state.users(), known))
     }
 
+    /// Authenticates by password, and audits a failure.
     async fn by_password(&self, name: &str, password: &str, origin: &Origin, basis: Basis) -> Result<Principal> {
+        self.check_password(name, password, origin, basis).await.inspect_err(|error| {
+            let actor = Actor { user: name, address: Some(origin.address), protocol: Protocol::Http };
+            self.cluster.record_access(actor.failed_login(error));
+        })
+    }
+
+    async fn check_password(&self, name: &str, password: &str, origin: &Origin, basis: Basis) -> Result<Principal> {
         let starting = || Error::unavailable("this node is starting: try again in a moment");
         let mut users = self.state().ok_or_else(starting)?.users();
         let checked = self.verifier.verify(name, password, users.get(name), origin.address).await;
@@ -387,6 +395,9 @@ impl Auth {
         if let Some(user) = user.filter(|user| user.rev == principal.rev && principal.name == name) {
             self.store_verifier(name, password, user.password_hash).await;
         }
+
+        let actor = Actor { user: &principal.name, address: Some(origin.address), protocol: Protocol::Http };
+        self.cluster.record_access(actor.login());
         Ok(LoginAnswer {
             token: format!("Bearer {token}"),
             role: principal.roles.role().as_str().to_owned(),

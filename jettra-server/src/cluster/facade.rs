@@ -19,7 +19,7 @@ use super::membership::upgrade::incompatible_members;
 use super::routing::call::Call;
 use super::routing::consistency::Consistency;
 use super::routing::permission::{check_forwarded_permission, check_permission};
-use super::status::audit::AuditedAction;
+use super::status::audit::{AccessEvent, AuditedAction};
 use super::status::report::Report;
 use super::status::samples::Sample;
 use super::tasks::digests::{DigestAnswer, DigestRequest, digests};
@@ -177,6 +177,11 @@ impl Cluster {
     /// Writes an audit entry in the background. If that fails, only the log line remains.
     pub fn audit<T>(self: &Arc<Self>, call: &Call, audited: AuditedAction, answered: &Result<T>) {
         self.status.audit.record(call, audited, answered);
+    }
+
+    /// Counts a denial, a login or an export for the audit log, without waiting.
+    pub fn record_access(&self, event: AccessEvent) {
+        self.status.access_log.record(event, self.time_ms());
     }
 
     /// This node's digests at a `digest_check` entry.

@@ -38,6 +38,7 @@ pub use self::routing::forward::Transport;
 pub use self::routing::forward_batch::MAX_COMMANDS as MAX_FORWARDED_COMMANDS;
 pub use self::routing::leases::{Claims, Lease, MAX_TERM as MAX_LEASE_TERM};
 pub use self::routing::messages::Forward;
+pub use self::status::audit::{Actor, Protocol};
 pub use self::status::events::EventQuery;
 pub use self::status::samples::Samples;
 pub use self::status::schedule_changes;

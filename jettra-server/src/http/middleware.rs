@@ -6,6 +6,7 @@ use std::time::Instant;
 use axum::http::header::{AUTHORIZATION, X_CONTENT_TYPE_OPTIONS};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, Response};
+use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
 use tracing::Instrument as _;
 
@@ -13,6 +14,7 @@ use crate::auth::{Basis, Origin, Principal, check_host, check_one_host, check_pa
 use crate::cluster::Call;
 use crate::error::{Cause, Error, Result};
 use crate::http::app::App;
+use crate::http::audit::RequestAudit;
 use crate::http::body;
 use crate::http::conn::info::ConnectionInfo;
 use crate::http::header_names::{INDEX, LEADER, NODE, REQUEST_ID, RESOURCE_POLICY, ROLE};
@@ -56,6 +58,7 @@ async fn enter(
     // No route reads the body of a GET: it takes no memory while the request waits.
     let body = if route.method == Method::GET { axum::body::Body::empty() } else { body };
     let connection = ConnectionInfo::of(&parts).ok().map(|info| info.connection.clone());
+    let mut audit = RequestAudit::new(&app.service.cluster, route, &parts);
     let entered = async {
         // Probes and pages do not need the state. A login does.
         if route.access != Access::Public || route.method != Method::GET {
@@ -66,6 +69,7 @@ async fn enter(
             check_page(&parts.headers, authority(&parts))?;
         }
         let origin = origin(app, &parts, route.access == Access::Machine)?;
+        audit.address = Some(origin.address);
         if route.access == Access::Public && route.path != LIVEZ {
             app.service.auth.check_public(&origin).await?;
         }
@@ -76,8 +80,10 @@ async fn enter(
             let header = authorization.as_ref().and_then(|value| value.to_str().ok());
             app.service.auth.recognize(header, &origin).await.unwrap_or_else(Principal::nobody)
         } else {
-            principal(app, route.access, authorization.as_ref(), &origin, basis).await?
+            authenticate(app, route.access, authorization.as_ref(), &origin, basis).await?
         };
+        audit.authenticated(&principal, ConnectionInfo::of(&parts)?);
+        let principal = authorize(route.access, principal)?;
         span::note_user(&principal);
         if let Some(connection) = &connection
             && let Access::Role(_) = route.access
@@ -144,8 +150,8 @@ async fn enter(
         let answer = match answered {
             // A partly applied request keeps its error, which reports how much was written.
             Err(e) if is_user_changed(&e) && !e.has_cause(Cause::PartlyApplied) => {
-                let again =
-                    Box::pin(self::principal(app, route.access, authorization.as_ref(), &origin, Basis::Cluster));
+                let again = authenticate(app, route.access, authorization.as_ref(), &origin, Basis::Cluster);
+                let again = again.map(|principal| authorize(route.access, principal?)).boxed();
                 let limit = deadline.saturating_duration_since(Instant::now());
                 return Err(Box::pin(app.service.auth.error_for_changed_user(&e, limit, again)).await);
             }
@@ -163,6 +169,7 @@ async fn enter(
         }
     };
     let answered = entered.await.map_err(|e| app.service.cluster.local.retryable_if_corrupt(e));
+    audit.finish(answered.as_ref().err());
     let answered = answered.unwrap_or_else(|e| span::of_failure(route, id).in_scope(|| response::error(e)));
     (answered, known)
 }
@@ -214,25 +221,34 @@ fn basis(route: &Route, query: &Query) -> Basis {
     if is_own { Basis::ThisNode } else { Basis::Cluster }
 }
 
-async fn principal(
+async fn authenticate(
     app: &App,
     access: Access,
     authorization: Option<&HeaderValue>,
     origin: &Origin,
     basis: Basis,
 ) -> Result<Principal> {
-    let permission = match access {
-        Access::Public => return Ok(Principal::nobody()),
-        Access::Machine if app.service.config.metrics_public || origin.check_owner().await.is_ok() => {
-            return Ok(Principal::nobody());
-        }
-        Access::Machine => MONITOR,
-        Access::Role(permission) => permission,
+    let is_open = match access {
+        Access::Public => true,
+        Access::Machine => app.service.config.metrics_public || origin.check_owner().await.is_ok(),
+        Access::Role(_) => false,
     };
+    if is_open {
+        return Ok(Principal::nobody());
+    }
+
     let header = authorization.map(|v| v.to_str());
     let header = header.transpose().map_err(|_| Error::unauthorized("the Authorization header is not readable"))?;
-    let principal = app.service.auth.principal(header, origin, basis).await?;
-    principal.require(permission)?;
+    app.service.auth.principal(header, origin, basis).await
+}
+
+/// Rejects an authenticated user who cannot use a route at all.
+fn authorize(access: Access, principal: Principal) -> Result<Principal> {
+    match access {
+        Access::Machine if !principal.is_nobody() => principal.require(MONITOR)?,
+        Access::Role(permission) => principal.require(permission)?,
+        Access::Public | Access::Machine => {}
+    }
     Ok(principal)
 }
 

@@ -7,11 +7,12 @@
 //! - `proxy`: requests that another node must serve
 //! - `probes`: the separate port for probes
 //! - `rpc`: calls from other nodes
-//! - `span`, `meter`: logging and metrics
+//! - `span`, `meter`: logging and metrics; `audit`: denials, logins and exports
 //! - `cluster_feed`: the cluster status that the web UI follows
 //! - `openapi`: the description of the API
 
 mod app;
+mod audit;
 mod body;
 mod body_fields;
 mod cluster_feed;

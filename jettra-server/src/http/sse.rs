@@ -90,6 +90,7 @@ mod tests {
             col: "users".to_owned(),
             change: kind,
             detail: None,
+            is_new: false,
             doc: doc.map(|doc| Bytes::from_static(doc.as_bytes())),
         };
         let id = || "a\"\n".to_owned();

@@ -1,6 +1,7 @@
 //! The client of a connection, and its login.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 
 use parking_lot::Mutex;
 
@@ -15,6 +16,8 @@ pub struct Client {
     pub origin: Origin,
     pub channel: Channel,
     pub login: Mutex<Login>,
+    /// Whether its queries are audited as exports.
+    pub is_export_tool: AtomicBool,
 }
 
 /// The way in which the commands of a client arrive.
@@ -37,7 +40,7 @@ pub enum Login {
 
 impl Client {
     pub fn new(id: i64, origin: Origin, channel: Channel) -> Client {
-        Client { id, origin, channel, login: Mutex::default() }
+        Client { id, origin, channel, login: Mutex::default(), is_export_tool: AtomicBool::new(false) }
     }
 
     /// The user that the client acts for.

@@ -3,7 +3,9 @@
 use std::time::Instant;
 
 use bson::RawBsonRef;
+use smol_str::SmolStr;
 
+use super::audit;
 use super::client::{Channel, Client};
 use super::cluster_time::ClusterTime;
 use super::commands::{self, Command, Kind};
@@ -43,6 +45,14 @@ struct Progress {
     command: &'static str,
     recovery: Recovery,
     transaction: Option<String>,
+    /// Empty until the client is authenticated.
+    user: SmolStr,
+}
+
+impl Progress {
+    fn new() -> Self {
+        Progress { command: "unknown", recovery: Recovery::None, transaction: None, user: SmolStr::default() }
+    }
 }
 
 /// Whether a command only reads, so that it can be canceled at any point.
@@ -57,10 +67,11 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
         Ok(fields) => fields,
         Err(error) => return failure::reply(&error, "", Recovery::None).finish(),
     };
-    let (started, mut progress) =
-        (Instant::now(), Progress { command: "unknown", recovery: Recovery::None, transaction: None });
+    let started = Instant::now();
+    let mut progress = Progress::new();
     let (mut body, index, is_complete, result) = match run(server, client, message, &fields, &mut progress).await {
         Ok(Reply { mut body, index, has_write_errors }) => {
+            audit::command(&server.service.cluster, client, &progress.user, &fields, None);
             body.scalar("ok", Typed::Double(1.0));
             (body, index, !has_write_errors, "ok")
         }
@@ -73,6 +84,8 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
                     Box::pin(service.auth.error_for_changed_user(&error, limit, client.principal(service))).await;
                 error = explained;
             }
+            audit::command(&server.service.cluster, client, &progress.user, &fields, Some(&error));
+
             let text = |value: Option<RawBsonRef<'_>>| cut(value.and_then(RawBsonRef::as_str).unwrap_or_default());
             let namespace = format!("{}.{}", text(fields.get("$db")), text(fields.first().map(|(_, value)| value)));
             (failure::reply(&error, &namespace, progress.recovery), 0, false, Cause::of(&error).name())
@@ -103,7 +116,7 @@ pub async fn run_unframed(
     message: &Message<'_>,
     fields: &Fields<'_>,
 ) -> Result<Reply> {
-    let mut progress = Progress { command: "unknown", recovery: Recovery::None, transaction: None };
+    let mut progress = Progress::new();
     run(server, client, message, fields, &mut progress).await
 }
 
@@ -137,6 +150,7 @@ async fn run(
     // Covers `hello` and the buffered rows of a cursor, which need no state.
     service.cluster.local.check_not_fenced()?;
     let principal = if command.kind == Kind::Public { Principal::nobody() } else { client.principal(service).await? };
+    progress.user = principal.name.as_str().into();
     // The other fields of `currentOp` are a filter; those of the other two select parts of the reply.
     if command.kind != Kind::Public && !matches!(command.name, "currentOp" | "serverStatus" | "getParameter") {
         check_options(command, fields)?;
@@ -274,6 +288,8 @@ fn context(
         id: String::new(),
         address: Some(client.origin.address),
         is_step: false,
+        audit: None,
+        transaction_tag: None,
         lease: None,
         bypasses_validation: fields.is_set("bypassDocumentValidation") == Ok(true)
             && may_bypass_validation(&principal, command, fields),

@@ -97,7 +97,6 @@ impl<'a> Fields<'a> {
                     | "showRecordId"
                     | "hidden"
                     | "showExpandedEvents"
-                    | "allChangesForCluster"
                     | "explain"
             ),
             _ => false,

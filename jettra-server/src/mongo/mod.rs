@@ -8,12 +8,13 @@
 //! - `frame`: OP_MSG and OP_QUERY; `monitoring`: streamed replies to `hello`; `cluster_time`: log indexes as times
 //! - `decode`, `encode`: from BSON to the JSON of a value model, and back; `batch`: the rows of a reply
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
-//! - `first_write`: identifies the write that begins a transaction
+//! - `first_write`: identifies the write that begins a transaction; `transaction_tag`: its session in change events
 //! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`, `duplicate_key`: error codes and labels
 //! - `statement`: commands that arrive as mongosh text
-//! - `advice`: the remedies in error messages
+//! - `advice`: the remedies in error messages; `audit`: denials and exports
 
 mod advice;
+mod audit;
 mod batch;
 mod client;
 mod cluster_time;
@@ -42,6 +43,7 @@ mod tail_state;
 #[allow(clippy::unwrap_used)]
 mod tests;
 mod topology;
+mod transaction_tag;
 
 #[cfg(test)]
 pub(crate) use commands::reference;

@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 
 use super::failure::{Cause, fail};
 use super::fields::Fields;
+use super::transaction_tag;
 use crate::auth::Principal;
 use crate::error::{Error, Result};
 use crate::service::contention::{FirstWrite, Hints};
@@ -26,6 +27,8 @@ const MAX_SESSIONS: usize = 50_000;
 /// The session fields of a command that has a transaction number.
 pub struct Session {
     id: SessionId,
+    /// The `id` in the `lsid`, if it has the length of a UUID.
+    uuid: Option<[u8; 16]>,
     number: u64,
     /// Whether the number is that of a transaction. Otherwise it is that of a retryable write.
     pub is_transaction: bool,
@@ -44,6 +47,7 @@ impl Session {
             (_, None, None, false) => Ok(None),
             (Some(lsid), Some(number), Some(false), _) | (Some(lsid), Some(number), None, false) => Ok(Some(Session {
                 id: session_id(lsid),
+                uuid: lsid.get_binary("id").ok().and_then(|id| id.bytes.try_into().ok()),
                 number: number as u64,
                 is_transaction: autocommit.is_some(),
                 starts_transaction,
@@ -116,7 +120,11 @@ impl Transactions {
             transactions::abandon(service, context, &last.id).await;
         }
         let commit_key = service.config.mongo_replica_set.is_some().then(|| session.key(&context.principal));
-        let options = transaction::Options { checks_statements: !service.config.mongo_defer_unique_checks, commit_key };
+        let options = transaction::Options {
+            checks_statements: !service.config.mongo_defer_unique_checks,
+            commit_key,
+            tag: session.uuid.map(|uuid| transaction_tag::encode(uuid, session.number, &context.principal)),
+        };
 
         // A driver retries a transaction under the next number of the same session.
         let name = |number| format!("{}/{number}", session.id);

@@ -64,10 +64,13 @@ pub enum PreImage {
 
 /// An open change stream.
 pub struct ChangeStream {
-    pub db: DatabaseName,
+    /// `None` for a stream over all databases.
+    pub db: Option<DatabaseName>,
     pub col: Option<CollectionName>,
     pub poller: Poller,
     pub pipeline: Pipeline,
+    /// Whether the pipeline names `fullDocument` or `fullDocumentBeforeChange`.
+    pub pipeline_reads_images: bool,
     pub full_document: FullDocument,
     pub pre_image: PreImage,
     /// The last event that was returned or skipped.

@@ -204,11 +204,10 @@ async fn run_restore(
     let (_waiting, is_cancelled) = Waiting::new();
     let (service, call, key) = (service.clone(), context.call.clone(), context.key()?);
     blocking(move || {
-        let (steps, name) = (Call { is_step: true, ..call.clone() }, options.to_string());
         let options = RestoreOptions { key, ..options };
-        let restored = restore::restore(&service, &steps, &origin, &options, is_cancelled);
-        service.cluster.audit(&call, ("restore_db", name), &restored);
-        restored
+        service.cluster.status.audit.job(&call, ("restore_db", options.to_string()), |steps| {
+            restore::restore(&service, steps, &origin, &options, is_cancelled)
+        })
     })
     .await
 }

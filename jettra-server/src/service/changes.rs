@@ -6,6 +6,7 @@ use futures_util::FutureExt as _;
 use jettra_client::wire::{ErrorCode, Position};
 use tokio::sync::OwnedSemaphorePermit;
 
+use super::change_selection::{self, Selection};
 use super::response_budget::MAX_WAIT;
 use super::{Context, Service, access};
 use crate::cluster::Stop;
@@ -19,8 +20,10 @@ const STEP: ChangesLimit = ChangesLimit { records: 1_024, bytes: 1 << 20 };
 ///
 /// # Errors
 /// `forbidden`, or no leader.
-pub async fn now(service: &Service, context: &Context, db: &DatabaseName) -> Result<Position> {
-    access::check_read(&context.principal, db)?;
+pub async fn now(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<Position> {
+    if let Some(db) = db {
+        access::check_read(&context.principal, db)?;
+    }
     service.wait_until_readable(context).await?;
     Ok(Position::after(service.cluster.state()?.applied().rev))
 }
@@ -39,9 +42,9 @@ pub async fn position_at(service: &Service, second: u64, rev: u64) -> Result<Pos
     Ok(Position::after(first.saturating_sub(1)))
 }
 
-/// A client's subscription to a collection or a database, which lasts across its requests.
+/// A client's subscription to a collection, a database or all databases, which lasts across its requests.
 pub struct Poller {
-    db: DatabaseName,
+    db: Option<DatabaseName>,
     scope: Scope,
     subscription: Subscription,
 }
@@ -62,11 +65,11 @@ impl Polled {
 }
 
 impl Poller {
-    pub fn new(db: &DatabaseName, col: Option<&CollectionName>) -> Self {
-        let scope = Scope { db: db.to_string(), col: col.map(ToString::to_string) };
+    pub fn new(db: Option<&DatabaseName>, col: Option<&CollectionName>) -> Self {
+        let scope = change_selection::scope(db, col);
         let mut subscription = Subscription::default();
         subscription.add(scope.clone());
-        Poller { db: db.clone(), scope, subscription }
+        Poller { db: db.cloned(), scope, subscription }
     }
 
     /// Waits until there may be a change after `after`, but not beyond `until`. It does not read the log.
@@ -80,7 +83,10 @@ impl Poller {
         after: Position,
         until: Instant,
     ) -> Result<Unread> {
-        access::check_read(&context.principal, &self.db)?;
+        if let Some(db) = &self.db {
+            access::check_read(&context.principal, db)?;
+        }
+
         let mut stop = service.cluster.stopped();
         loop {
             let state = service.cluster.state()?;
@@ -136,16 +142,8 @@ impl Poller {
             return Ok(Polled::empty(after));
         }
 
-        let scope = self.scope.clone();
-        let is_restricted = !context.principal.sees(access::ALL_DATABASES);
-        let read = service.read_state(move |state| {
-            let wanted = |db: &str, col: &str| scope.covers(db, col);
-            let changes = match is_restricted {
-                true => state.changes_within(&scope.db, after, upto, wanted, STEP)?,
-                false => state.changes(after, upto, wanted, STEP)?,
-            };
-            Ok((changes, permit))
-        });
+        let selection = Selection::new(self.scope.clone(), &context.principal);
+        let read = service.read_state(move |state| Ok((selection.read(state, after, upto, STEP)?, permit)));
         let (Changes::Run { mut changes, mut through }, permit) = read.await? else {
             return Err(Error::new(
                 ErrorCode::Compacted,
@@ -156,7 +154,7 @@ impl Poller {
         // After the read, so that no change that follows a revocation is returned.
         access::Grant::of(&context.principal).check(&service.cluster.state()?)?;
         // A database that gets the watched name is not a change of the watched one.
-        changes.retain(|changed| changed.db == self.scope.db);
+        changes.retain(|changed| self.scope.covers_database(&changed.db));
         merge_replacements(&mut changes, &mut through);
         Ok(Polled { changes: changes.into_iter(), through, _permit: Some(permit) })
     }
@@ -194,6 +192,7 @@ mod tests {
             col: col.to_owned(),
             change,
             doc: None,
+            is_new: false,
             before: None,
             detail: None,
         };

@@ -13,8 +13,8 @@
 //! - [`options`], [`tail`], `output`: collection options, following a capped collection, and `$out` and `$merge`
 //! - [`import`], [`export`], [`backups`], [`restore`], [`undo`]: bulk data, written through `bulk_load`
 //! - `job`: the steps of a write that takes many commands; `update_parts`, `update_slices`: such an update
-//! - [`watch`], [`changes`]: the change feed, pushed and polled
-//! - [`users`], [`admin`], [`backup_schedule`], [`health`]: administration
+//! - [`watch`], [`changes`]: the change feed, pushed and polled; `change_selection`: the part that a stream gets
+//! - [`users`], [`admin`], [`audit`], [`backup_schedule`], [`health`]: administration
 //! - [`activity`]: running operations, slow queries and index usage
 //! - [`sessions`]: identifies and selects the sessions of drivers
 //! - [`history`]: the size, retention and erasure of history
@@ -24,11 +24,13 @@
 pub mod access;
 pub mod activity;
 pub mod admin;
+pub mod audit;
 pub mod backup_schedule;
 pub mod backups;
 mod bulk_load;
 pub mod bulk_write;
 pub mod catalog;
+mod change_selection;
 pub mod changes;
 pub mod contention;
 mod context;

@@ -69,7 +69,7 @@ pub struct Tail {
 
 impl Tail {
     pub fn new(namespace: Namespace) -> Self {
-        Tail { poller: Poller::new(&namespace.0, Some(&namespace.1)), namespace, at_end: None }
+        Tail { poller: Poller::new(Some(&namespace.0), Some(&namespace.1)), namespace, at_end: None }
     }
 
     /// Makes the next poll run its query, with the consistency of its request.

@@ -191,6 +191,7 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
     let call = Call {
         models: Models { default: context.call.models.default_model(), of: of.into() }.into(),
         bypasses_validation: may_bypass && transaction.has_bypassed_validation(),
+        transaction_tag: transaction.tag(),
         ..context.call.clone()
     };
     // If the outcome is unknown, the transaction stays open so that the commit can be retried.

@@ -10,7 +10,7 @@ use super::restore::{self, RestoreOptions, Restored, parse_point_in_time};
 use super::shared::{Service, blocking};
 use crate::auth::Principal;
 use crate::backup::file::moment;
-use crate::cluster::{Call, Consistency};
+use crate::cluster::Consistency;
 use crate::document::DatabaseName;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
@@ -48,10 +48,9 @@ pub async fn undo(
         let past = state.as_of(when)?;
         let catalog = past.catalog()?;
         let from = resolve_source(&past, &catalog, &principal, &source)?;
-        let steps = Call { is_step: true, ..call.clone() };
-        let restored = restore::from_window(&service, &steps, (&past, catalog), &from, &options, is_cancelled);
-        service.cluster.audit(&call, ("undo", options.to_string()), &restored);
-        restored.map(Some)
+        service.cluster.status.audit.job(&call, ("undo", options.to_string()), |steps| {
+            restore::from_window(&service, steps, (&past, catalog), &from, &options, is_cancelled).map(Some)
+        })
     })
     .await
 }

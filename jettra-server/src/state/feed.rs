@@ -12,7 +12,8 @@ use bytes::Bytes;
 use jettra_client::wire::Position;
 use parking_lot::Mutex;
 
-use super::model::Changed;
+use super::model::{ALL_DATABASES, Changed};
+use crate::document::names::SYSTEM_DATABASE;
 use crate::storage::{Batch, keys};
 
 /// A subscriber is forgotten after it has ignored this many runs, so that abandoned cursors do not slow the writer.
@@ -21,14 +22,24 @@ const MAX_IGNORED_RUNS: u32 = 1_024;
 /// The watched names.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Scope {
+    /// One database, or [`ALL_DATABASES`], which excludes `_system`.
     pub db: String,
     /// One collection, or all of the database.
     pub col: Option<String>,
 }
 
 impl Scope {
+    /// The values of [`Scope::db`] that cover a database.
+    pub fn database_keys(db: &str) -> impl Iterator<Item = &str> {
+        std::iter::once(db).chain((db != SYSTEM_DATABASE).then_some(ALL_DATABASES))
+    }
+
+    pub fn covers_database(&self, db: &str) -> bool {
+        Scope::database_keys(db).any(|key| key == self.db)
+    }
+
     pub fn covers(&self, db: &str, col: &str) -> bool {
-        self.db == db && self.col.as_deref().is_none_or(|own| own == col)
+        self.covers_database(db) && self.col.as_deref().is_none_or(|own| own == col)
     }
 
     fn collection_key(&self) -> &str {
@@ -143,7 +154,8 @@ impl Registry {
     fn subscribers_of(&self, records: &[Bytes]) -> Vec<u64> {
         let mut watched = BTreeSet::new();
         let mut ids = Vec::new();
-        for (db, col) in records.iter().flat_map(|record| Changed::collections(record)) {
+        let names = records.iter().flat_map(|record| Changed::collections(record));
+        for (db, col) in names.flat_map(|(db, col)| Scope::database_keys(db).map(move |db| (db, col))) {
             let Some(collections) = self.by_name.get(db) else { continue };
             for key in [col, ALL_COLLECTIONS] {
                 ids.extend(collections.get(key).filter(|_| watched.insert((db, key))).into_iter().flatten().copied());

@@ -70,7 +70,7 @@ pub use command::{
     KeyRejection, Models, Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Write,
     stamp,
 };
-pub use command::{DeferredUpdate, ObservedQuery, ObservedValues, ScanPosition, StatementContext};
+pub use command::{DeferredUpdate, Head, ObservedQuery, ObservedValues, ScanPosition, StatementContext};
 pub use feed::{Scope, Subscription, Unread};
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;
@@ -81,12 +81,13 @@ pub use model::{
     Payload, RESTORING, RULES, Redo, SCRAM_VERIFIERS, ScramVerifier, Settings, Staging, StagingContents, Stats, User,
     UserRole, When, WriteResult, made_at, staging_name,
 };
-pub use model::{CatalogVersion, Fingerprint, InsertPosition, NEW_TIMELINE};
+pub use model::{AuditEvent, AuditKind, CatalogVersion, Fingerprint, InsertPosition, NEW_TIMELINE};
 pub use pins::Pin;
 pub use prefetch::Prefetch;
 pub use read::{
     AsOf, CappedOrder, Changes, ChangesLimit, CollectionView, Doc, Expander, Importer, Past, Saved, Tally, Wanted,
 };
+pub use read::{AuditScan, ChangeAccess};
 pub use salvage::{Loss, SalvagedLog, salvage};
 pub use upkeep::{Backlog, Difference, Erasure, HistorySweep, Replay, SCRUB_STEP, Scrub, Scrubbed, compare};
 

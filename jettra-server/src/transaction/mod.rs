@@ -296,6 +296,11 @@ impl Transaction {
         self.work.lock().options = options;
     }
 
+    /// Its [`Options::tag`].
+    pub fn tag(&self) -> Option<Arc<str>> {
+        self.work.lock().options.tag.clone()
+    }
+
     /// The revision that it reads at.
     pub fn rev(&self) -> u64 {
         self.pin.rev()

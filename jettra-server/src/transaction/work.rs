@@ -35,6 +35,8 @@ pub struct Options {
     pub checks_statements: bool,
     /// The key of the commit, for a client that retries it on another node without the transaction's id.
     pub commit_key: Option<RequestKey>,
+    /// Identifies the transaction in change streams.
+    pub tag: Option<Arc<str>>,
 }
 
 /// What a transaction has done so far.

@@ -115,6 +115,7 @@ pub const TABLE: &[Command] = &[
     retention::set_retention::COMMAND,
     retention::purge_history::COMMAND,
     documents::watch::COMMAND,
+    documents::watch::ALL_DATABASES,
     documents::tail::COMMAND,
     session::format::COMMAND,
     session::timing::COMMAND,

@@ -329,7 +329,7 @@ async fn users(api: &mut Api, node: &mut Node) {
     api.examples(node, "changePassword").await;
     assert_eq!(api.send(node, "listUsers", Changes::default()).await.status, 401);
     node.authorize(format!("Basic {}", BASE64_STANDARD.encode("admin:correct horse")));
-    api.examples(node, "createUser updateUser listUsers deleteUser federatedLogin").await;
+    api.examples(node, "createUser updateUser listUsers deleteUser getAuditLog federatedLogin").await;
     let login = text(&api.call(node, "listTokens", Changes::default()).await[0]["id"]);
     api.call(node, "revokeToken", with("id", &login)).await;
     let token = text(&api.call(node, "login", Changes::default()).await["token"]);

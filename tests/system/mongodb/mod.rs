@@ -4,6 +4,7 @@
 //! - `login`: SCRAM, throttling and password changes
 //! - `user_changes`: running requests of a user who is changed or deleted
 //! - `access`: each command without a login, with each role, and on another user's database
+//! - `audit`: the audit log of both ports; `cluster_streams`: change streams over all databases
 //! - `activity`: listing and killing operations; index usage; `kill_sessions`: `killSessions`
 //! - `sessions`: retryable writes and transactions; `late_copies`: delayed writes and hanging nodes
 //! - `update_many`: updates in several steps; `parsing`: requests that are expensive to parse
@@ -27,8 +28,10 @@ mod access;
 mod activity;
 mod arguments;
 mod array_indexes;
+mod audit;
 mod background_jobs;
 mod bulk_writes;
+mod cluster_streams;
 mod counters;
 mod cursors;
 mod dumps;

@@ -175,7 +175,7 @@ impl Dispatcher {
             ClusterCall::Upgrade { level } => {
                 // No node may join meanwhile that does not support the level.
                 let _queue = self.changes.lock(limit).await?;
-                self.changes.events.record_request(principal, "upgrade", "the cluster").await;
+                self.changes.events.record_intent(principal, "upgrade", "the cluster").await?;
                 upgrade(&self.changes, &consensus, level, false).await.map(Ok)
             }
         }

@@ -35,7 +35,7 @@ pub async fn deregister(
     if let Some(moved) = stand_aside(&changes.local, &consensus, &doc, limit).await? {
         return Ok(Err(moved));
     }
-    changes.events.record_request(principal, "remove", &doc.id).await;
+    changes.events.record_intent(principal, "deregister", &doc.id).await?;
     consensus.remove(doc.raft_id, limit).await?;
     changes.writer.propose(Op::ClusterDeregister { id: NodeName::parse(&doc.id)? }).await?;
     // It hears nothing more of the cluster: tell it. If it is away, members tell it when it calls.
@@ -56,7 +56,7 @@ pub async fn stop_node(
     let queue = changes.lock(limit).await?;
     let doc = changes.local.known_member(node)?;
     assess(&changes.local, &consensus, Action::Stop(doc.raft_id)).await.permit(force)?;
-    changes.events.record_request(principal, "stop", &doc.id).await;
+    changes.events.record_intent(principal, "stop", &doc.id).await?;
     changes.note_stopping(doc.raft_id);
     changes.writer.propose(Op::ClusterStop { id: NodeName::parse(&doc.id)? }).await?;
     if doc.raft_id == consensus.id() {
@@ -103,7 +103,7 @@ pub async fn stop_standalone(changes: &Changes, node: &str, principal: &str, dry
         let reason = format!("{} is standalone: the database is unavailable until the node is restarted", doc.id);
         return Ok(json!({"allowed": true, "before": before, "after": after, "reason": reason}));
     }
-    changes.events.record_request(principal, "stop", &doc.id).await;
+    changes.events.record_intent(principal, "stop", &doc.id).await?;
     changes.local.lifecycle.request_drain();
     Ok(json!({"status": "stop_sent"}))
 }
@@ -124,7 +124,7 @@ pub async fn pause_node(
     let _queue = changes.lock(limit).await?;
     let doc = changes.local.known_member(node)?;
     assess(&changes.local, &consensus, Action::Pause(doc.raft_id)).await.permit(false)?;
-    changes.events.record_request(principal, "pause", &doc.id).await;
+    changes.events.record_intent(principal, "pause", &doc.id).await?;
     set_paused(changes, &doc, true).await?;
     if doc.raft_id != consensus.id() {
         return Ok(Ok(json!({"status": "paused"})));
@@ -150,7 +150,7 @@ pub async fn resume_node(
     let _queue = changes.lock(limit).await?;
     let doc = changes.local.known_member(node)?;
     assess(&changes.local, consensus, Action::Resume(doc.raft_id)).await.permit(false)?;
-    changes.events.record_request(principal, "resume", &doc.id).await;
+    changes.events.record_intent(principal, "resume", &doc.id).await?;
     set_paused(changes, &doc, false).await?;
     Ok(json!({"status": "resumed"}))
 }
@@ -174,7 +174,7 @@ pub async fn transfer_to(
         return Ok(done());
     }
     assess(&changes.local, consensus, Action::Lead(doc.raft_id)).await.permit(false)?;
-    changes.events.record_request(principal, "hand leadership to", &doc.id).await;
+    changes.events.record_intent(principal, "transfer", &doc.id).await?;
     if consensus.transfer(doc.raft_id, Duration::from_secs(5)).await {
         let leader = consensus.picture().leader;
         if leader == Some(doc.raft_id) {

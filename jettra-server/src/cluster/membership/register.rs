@@ -142,7 +142,7 @@ pub async fn register(
                     return Err(e);
                 }
                 if voter != Some(false) || node.local.state()?.feature_level() >= feature::REPLICAS {
-                    node.events.record_request(&principal, "register", &at).await;
+                    node.events.record_intent(&principal, "register", &at).await?;
                 }
             }
             join_node(&node, &consensus, &at, description, voter == Some(false)).await?

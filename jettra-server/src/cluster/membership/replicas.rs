@@ -69,7 +69,7 @@ pub async fn demote(
 }
 
 async fn set_replica(changes: &Changes, doc: &MemberDoc, replica: bool, call: &str, principal: &str) -> Result<()> {
-    changes.events.record_request(principal, call, &doc.id).await;
+    changes.events.record_intent(principal, call, &doc.id).await?;
     let change = NodeChange { replica: Some(replica), ..NodeChange::of(NodeName::parse(&doc.id)?) };
     changes.writer.propose(Op::ClusterUpdateNode { nodes: vec![change] }).await.map(drop)
 }

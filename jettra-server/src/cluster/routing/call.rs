@@ -1,11 +1,12 @@
 //! The principal, permission and deadline of a request.
 
 use std::net::IpAddr;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::assumed_models::AssumedModels;
 use super::leases::LeaseId;
-use crate::state::By;
+use crate::state::{Audit, By};
 
 /// The principal of what nodes do by themselves. No user has this name.
 pub const NODE_PRINCIPAL: &str = "_node";
@@ -27,6 +28,10 @@ pub struct Call {
     pub address: Option<IpAddr>,
     /// Whether it is a step of something larger, which is told of as a whole.
     pub is_step: bool,
+    /// The audit entry that its command carries. In a step, it is that of the whole job, and is not carried.
+    pub audit: Option<Arc<Audit>>,
+    /// Identifies the transaction that its command commits, for change streams.
+    pub transaction_tag: Option<Arc<str>>,
     /// The lease under which its command is proposed.
     pub lease: Option<LeaseId>,
     /// Whether the validators of collections do not apply to its writes.
@@ -47,6 +52,8 @@ impl Call {
             id: String::new(),
             address: None,
             is_step: false,
+            audit: None,
+            transaction_tag: None,
             lease: None,
             bypasses_validation: false,
             models: AssumedModels::default(),
@@ -61,6 +68,11 @@ impl Call {
     /// Whether what it asks for is told: not what nodes do by themselves, nor the steps of something larger.
     pub fn is_audited(&self) -> bool {
         self.principal != NODE_PRINCIPAL && !self.is_step
+    }
+
+    /// The call of the step that completes a job, and carries the job's audit entry if it has one.
+    pub fn last_step(&self) -> Call {
+        Call { is_step: self.is_step && self.audit.is_none(), ..self.clone() }
     }
 
     /// How long it may still take.

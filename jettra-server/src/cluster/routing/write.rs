@@ -24,7 +24,7 @@ use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::planted::{self, Bug};
 use crate::raft::{Committed, Consensus};
-use crate::state::{Answer, Command, Models, Op, RequestKey, stamp};
+use crate::state::{Answer, Command, Head, Models, Op, RequestKey, stamp};
 
 /// Commands whose size limits are checked concurrently. Each check may hold several large documents.
 const MAX_PREFLIGHTS: usize = 4;
@@ -132,19 +132,13 @@ impl Writer {
         read.await.ok()?
     }
 
-    /// Proposes `command` on the leader and waits until it is applied there, without an audit entry.
+    /// Proposes `command` on the leader and waits until it is applied there.
     pub async fn commit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         if command.op.check_names(&|_| ValueModel::Json).is_err() || !command.op.bson_database_names().is_empty() {
             self.check_bson_names(call, &command.op).boxed().await?;
         }
         self.check_feature_level(call, command.op.feature_level()).await?;
-        let level = self.local.state()?.feature_level();
-        let has_models = level >= feature::CARRIED_MODELS && command.op.depends_on_model();
-        let models = if has_models { call.models.get() } else { Models::default() };
-        // A version of a lower level would not look at it; there only the leader does.
-        let by = call.by.as_ref().filter(|_| level >= feature::RIGHTS);
-        let bypasses_validation = call.bypasses_validation && level >= feature::COLLECTION_OPTIONS;
-        let unstamped = command.encode_with_models(by, &models, bypasses_validation);
+        let unstamped = command.encode_with(&head(call, &command.op, self.local.state()?.feature_level()));
         command.check_readable(&unstamped)?;
 
         if self.local.state()?.needs_preflight(&command.op) {
@@ -301,6 +295,22 @@ impl Writer {
             return Ok(Ok(Forwarded::Deferred));
         }
         Ok(self.propose_in_turn(consensus, permit, &unstamped, limit).await?.map(Forwarded::Committed))
+    }
+}
+
+/// The metadata of a call's command that all members understand at a feature level.
+fn head(call: &Call, op: &Op, level: u64) -> Head {
+    debug_assert!(call.audit.is_none() || level >= feature::ATOMIC_AUDIT);
+
+    let has_models = level >= feature::CARRIED_MODELS && op.depends_on_model();
+    Head {
+        time_ms: None,
+        // Below this level, only the leader checks the caller.
+        by: call.by.clone().filter(|_| level >= feature::RIGHTS),
+        models: if has_models { call.models.get() } else { Models::default() },
+        bypasses_validation: call.bypasses_validation && level >= feature::COLLECTION_OPTIONS,
+        audit: call.audit.clone().filter(|_| !call.is_step),
+        transaction_tag: call.transaction_tag.clone().filter(|_| level >= feature::TRANSACTION_TAGS),
     }
 }
 

@@ -4,15 +4,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use jettra_client::wire::{ClusterEvent, EventKind};
+use jettra_client::wire::{ClusterEvent, ErrorCode, EventKind};
 
 use super::alarms::open_alarms;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::call::{Call, NODE_PRINCIPAL};
 use crate::cluster::routing::write::Writer;
 use crate::error::{Error, Result};
+use crate::feature;
 use crate::raft::Consensus;
-use crate::state::{Command, NewEvent, Op, RequestKey};
+use crate::state::{Audit, Command, NewEvent, Op, RequestKey};
 use crate::storage::Order;
 
 /// How long writing one event may take.
@@ -73,6 +74,43 @@ impl EventLog {
 
     /// Journals that `principal` asked for `call` on `what`, before it is done.
     pub async fn record_request(&self, principal: &str, call: &str, what: &str) {
+        self.record(self.request_event(principal, call, what)).await;
+    }
+
+    /// Like [`Self::record_request`], for a membership change on the leader. Such a change takes several log entries,
+    /// so an audit entry precedes them in the log.
+    ///
+    /// # Errors
+    /// `busy` if the log has not accepted the entry. A timeout is not an error, because later entries cannot commit
+    /// without this one.
+    pub async fn record_intent(&self, principal: &str, action: &str, target: &str) -> Result<()> {
+        let mut call = Call::internal(EVENT_TIMEOUT);
+        if principal != NODE_PRINCIPAL && self.local.state()?.feature_level() >= feature::ATOMIC_AUDIT {
+            call.audit = Some(Arc::new(Audit {
+                user: principal.to_owned(),
+                address: None,
+                node: self.local.name(),
+                action: action.to_owned(),
+                target: target.to_owned(),
+                outcome: Audit::STARTED.to_owned(),
+            }));
+        }
+
+        let verb = match action {
+            "deregister" => "remove",
+            "transfer" => "hand leadership to",
+            action => action,
+        };
+        let event = self.request_event(principal, verb, target);
+        match self.write(&call, crate::sys::random::hex::<16>(), &event).await {
+            Err(error) if error.code() == ErrorCode::Busy && call.audit.is_some() => return Err(error),
+            Err(error) => tracing::warn!(event = event.message, %error, "failed to write to the cluster event log"),
+            Ok(()) => {}
+        }
+        Ok(())
+    }
+
+    fn request_event(&self, principal: &str, call: &str, what: &str) -> NewEvent {
         let (who, by) =
             if principal == NODE_PRINCIPAL { ("the node itself", None) } else { (principal, Some(principal)) };
         let mut event = NewEvent::new(EventKind::Asked, format!("{who} asked to {call} {what}")).with("call", call);
@@ -80,7 +118,7 @@ impl EventLog {
         if self.local.find_member(what).is_ok_and(|member| member.is_some()) {
             event = event.node(what);
         }
-        self.record(event).await;
+        event
     }
 
     pub async fn write(&self, call: &Call, key: String, event: &NewEvent) -> Result<()> {

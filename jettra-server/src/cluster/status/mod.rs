@@ -24,7 +24,7 @@ pub mod view;
 
 use std::sync::Arc;
 
-use self::audit::AuditLog;
+use self::audit::{AccessLog, AuditLog};
 use self::events::EventLog;
 use self::machines::MachineCache;
 use self::render::Renderer;
@@ -44,6 +44,7 @@ pub struct Monitoring {
     pub reports: Arc<Reports>,
     pub events: Arc<EventLog>,
     pub audit: Arc<AuditLog>,
+    pub access_log: Arc<AccessLog>,
     pub type_losses: Arc<TypeLosses>,
 }
 
@@ -61,6 +62,7 @@ impl Monitoring {
         let reports = Reports::new(local, disk, &machines, wrong_passwords.clone());
         let (events, audit) = (EventLog::new(local, writer), AuditLog::new(local, writer));
         let type_losses = TypeLosses::new(local, &events);
-        Monitoring { machines, renderer, reports, events, audit, type_losses }
+        let access_log = AccessLog::new(local, disk, writer);
+        Monitoring { machines, renderer, reports, events, audit, access_log, type_losses }
     }
 }

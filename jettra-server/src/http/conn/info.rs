@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU64;
 
 use axum::http::request::Parts;
 
@@ -27,6 +28,8 @@ pub struct ConnectionInfo {
     pub far_end: Arc<FarEnd>,
     /// The rate limit for calls between nodes that have no session yet.
     pub pace: Pace,
+    /// A hash of the user and the address of the last Basic login that was audited.
+    pub last_login: AtomicU64,
 }
 
 impl ConnectionInfo {

@@ -60,6 +60,7 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
         let (router, cluster) = (router.clone(), cluster.clone());
         let info = Arc::new(ConnectionInfo {
             connection: place.connection().clone(),
+            last_login: 0.into(),
             ends: Ends { peer, local },
             far_end: Arc::new(FarEnd::new(peer, local)),
             // A node needs two such calls to open a session.

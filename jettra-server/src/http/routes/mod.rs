@@ -1,6 +1,7 @@
 //! The routes, one file per area. A handler parses the request, calls the service, and renders the result.
 
 mod activity;
+mod audit;
 mod backups;
 mod batch;
 mod cluster;
@@ -49,6 +50,7 @@ pub(super) fn all() -> impl Iterator<Item = &'static Route> {
         cluster_stream::ROUTES,
         ui::ROUTES,
         users::ROUTES,
+        audit::ROUTES,
         watch::ROUTES,
     ]
     .into_iter()

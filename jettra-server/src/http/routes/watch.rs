@@ -13,13 +13,14 @@ use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::READ;
 use crate::service::watch::WatchSpec;
+use crate::state::ALL_DATABASES;
 
 pub(super) const ROUTES: &[Route] =
     &[route!(GET "/api/watch", Access::Role(READ), Read, ["db", "col?", "from?", "filter?"], watch)];
 
 async fn watch(app: &Arc<App>, request: &Request) -> Result<Response> {
     let spec = WatchSpec {
-        db: request.query.database()?,
+        db: if request.query.get("db") == Some(ALL_DATABASES) { None } else { Some(request.query.database()?) },
         col: request.query.get("col").map(CollectionName::parse).transpose()?,
         resume_after: resume_after(request)?,
         filter: request.query.non_empty("filter"),

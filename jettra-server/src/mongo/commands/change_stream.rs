@@ -1,4 +1,4 @@
-//! Change streams: the change feed of a `bson` database as MongoDB's events.
+//! Change streams: cursors over the change feed of a collection, a database or all databases.
 //!
 //! A resume token is a position in the log, so it is valid on every node.
 
@@ -7,31 +7,32 @@ use std::time::Instant;
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use jettra_client::wire::{ErrorCode, Position};
-use serde_json::json;
 use tokio::sync::Mutex;
 
+use super::change_event::Event;
 use crate::document::compose::ObjectWriter;
-use crate::document::extended::Typed;
-use crate::document::json::push_string;
-use crate::document::names::{STANDARD_COLLECTIONS, is_reserved};
-use crate::document::{CollectionName, DocumentId, Value, ValueModel};
+use crate::document::{CollectionName, DatabaseName, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::batch::Batch;
 use crate::mongo::cluster_time::ClusterTime;
-use crate::mongo::failure::{Cause, fail, recast, unsupported};
+use crate::mongo::failure::{Cause, fail, recast};
 use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
 use crate::mongo::stream_state::{ChangeStream, FullDocument, Phase, PreImage, Token};
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
-use crate::service::changes::{Polled, Poller};
+use crate::service::changes::{self, Polled, Poller};
 use crate::service::parsing::ParseCost;
-use crate::service::{changes, documents};
-use crate::state::{Change, Changed};
 
-const OPTIONS: [&str; 5] =
-    ["fullDocument", "fullDocumentBeforeChange", "resumeAfter", "startAfter", "startAtOperationTime"];
+const OPTIONS: [&str; 6] = [
+    "allChangesForCluster",
+    "fullDocument",
+    "fullDocumentBeforeChange",
+    "resumeAfter",
+    "startAfter",
+    "startAtOperationTime",
+];
 /// The stages that treat each event by itself.
 const STAGES: [&str; 7] = ["$match", "$project", "$addFields", "$set", "$unset", "$replaceRoot", "$replaceWith"];
 const BATCH_BYTES: usize = 1 << 20;
@@ -56,15 +57,24 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
     {
         return Err(Error::bad_request(format!("{name} is not permitted in a $changeStream pipeline")));
     }
-    let db = request.database()?;
-    let now = changes::now(request.service, &request.context, &db).await?;
-    if request.model(&db).await.is_json() {
-        return Err(unsupported("a change stream on a json database"));
-    }
-    let start_time = options.get("startAtOperationTime").map(ClusterTime::parse).transpose()?;
+
     let col = request.fields.first().and_then(|(_, name)| name.as_str()).map(CollectionName::parse).transpose()?;
+    let db = match (request.database()?, options.is_set("allChangesForCluster")?) {
+        (db, false) => Some(db),
+        (db, true) if db.as_str() == "admin" && col.is_none() => None,
+        _ => {
+            let message = "allChangesForCluster requires the database admin and {aggregate: 1}";
+            return Err(fail(Cause::INVALID_OPTIONS, message));
+        }
+    };
+
+    let now = changes::now(request.service, &request.context, db.as_ref()).await?;
+    let start_time = options.get("startAtOperationTime").map(ClusterTime::parse).transpose()?;
+    let names_image = |stage: Value<'_>| String::from_utf8_lossy(stage.bytes()).contains("fullDocument");
+    let pipeline_reads_images = ValueModel::Bson.value(stages).elements().skip(1).any(names_image);
     let mut stream = ChangeStream {
-        poller: Poller::new(&db, col.as_ref()),
+        poller: Poller::new(db.as_ref(), col.as_ref()),
+        pipeline_reads_images,
         col,
         db,
         pipeline: ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, ValueModel::Bson))?,
@@ -84,7 +94,10 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
         time: None,
         start_second: start_time.map_or(0, |time| time.seconds.into()),
     };
-    stream.col.iter().try_for_each(|col| request.service.cluster.state()?.check_stored(&stream.db, col))?;
+    if let (Some(db), Some(col)) = (&stream.db, &stream.col) {
+        request.service.cluster.state()?.check_stored(db, col)?;
+    }
+
     let batch = stream.next_events(request, Batch::first(request.server), size, Instant::now()).await?;
     let (token, name) = (stream.token, stream.name());
     let id = (token.phase != Phase::Invalidated)
@@ -134,16 +147,10 @@ fn reply(name: &str, id: Option<i64>, batch: Batch, token: Token) -> Result<Repl
     batch.finish(name, id, format!(r#"{{"postBatchResumeToken":{}}}"#, token.to_json()).as_bytes())
 }
 
-fn history_lost() -> Error {
-    fail(
-        Cause::HISTORY_LOST,
-        "this version of the document has been compacted: read the collection again, or raise recoveryWindowMs or maxVersions",
-    )
-}
-
 impl ChangeStream {
     fn name(&self) -> String {
-        format!("{}.{}", self.db, self.col.as_ref().map_or("$cmd.aggregate", CollectionName::as_str))
+        let db = self.db.as_ref().map_or("admin", DatabaseName::as_str);
+        format!("{db}.{}", self.col.as_ref().map_or("$cmd.aggregate", CollectionName::as_str))
     }
 
     /// Adds up to `size` events to an empty batch. Waits for the first one until `until`.
@@ -163,9 +170,9 @@ impl ChangeStream {
         let mut pending: Option<Polled> = None;
         while batch.rows() < size && bytes < BATCH_BYTES && self.token.phase != Phase::Invalidated {
             let before = self.token;
-            let fields = if self.token.phase == Phase::Ending {
+            let event = if self.token.phase == Phase::Ending {
                 self.token.phase = Phase::Invalidated;
-                vec![("operationType", br#""invalidate""#.to_vec())]
+                Some(Event::new("invalidate"))
             } else if let Some(changed) = pending.as_mut().and_then(|polled| polled.changes.next()) {
                 self.describe(request, &changed).boxed().await?
             } else {
@@ -181,12 +188,13 @@ impl ChangeStream {
                 })?);
                 continue;
             };
-            let Some(row) = self.event(request, fields).await?.pop() else { continue };
-            match batch.add(&row, ValueModel::Bson) {
-                Ok(true) => bytes += row.len(),
+            let Some(event) = event else { continue };
+            let Some(row) = self.render(request, event).await.transpose() else { continue };
+            match row.and_then(|row| Ok(batch.add(&row, ValueModel::Bson)?.then_some(row.len()))) {
+                Ok(Some(added)) => bytes += added,
                 Err(error) if batch.rows() == 0 => return Err(error),
                 // The earlier events are delivered first, also if this one will fail.
-                Ok(false) | Err(_) => {
+                Ok(None) | Err(_) => {
                     self.token = before;
                     break;
                 }
@@ -195,11 +203,13 @@ impl ChangeStream {
         Ok(batch)
     }
 
-    /// The event at the current token, unless it has no fields or the pipeline drops it.
-    async fn event(&self, request: &Request<'_>, fields: Vec<(&str, Vec<u8>)>) -> Result<Vec<Bytes>> {
-        if fields.is_empty() {
-            return Ok(Vec::new());
+    /// The document of the event at the current token, unless the pipeline drops it.
+    async fn render(&self, request: &Request<'_>, event: Event) -> Result<Option<Bytes>> {
+        let Event { fields, mut missing_image } = event;
+        if let Some(error) = missing_image.take_if(|_| self.pipeline_reads_images) {
+            return Err(error);
         }
+
         let index = request.service.cluster.state()?.index_of(self.token.position.rev);
         let time = match self.time {
             Some(time) => time,
@@ -211,7 +221,7 @@ impl ChangeStream {
         time.typed().write(object.key("clusterTime"));
         fields.into_iter().for_each(|(name, json)| object.key(name).extend(json));
         object.end();
-        let rows = run_on_documents(
+        let mut rows = run_on_documents(
             &self.pipeline,
             &[out.into()],
             Budget::until(Instant::now() + request.service.config.request_timeout),
@@ -222,102 +232,10 @@ impl ChangeStream {
                 "the pipeline changed the _id of an event, which is needed to resume",
             ));
         }
-        Ok(rows)
-    }
 
-    /// Advances to a change, and returns the fields of its event; none if clients do not see it.
-    async fn describe(&mut self, request: &Request<'_>, changed: &Changed) -> Result<Vec<(&'static str, Vec<u8>)>> {
-        self.token.position = changed.position;
-        let (state, rev) = (request.service.cluster.state()?, changed.position.rev);
-        let second = match changed.second() {
-            Some(second) => second,
-            None => changes::second_of(request.service, rev).await?,
-        };
-        if second < self.start_second {
-            return Ok(Vec::new());
-        }
-        self.time = Some(ClusterTime::new(&state, state.index_of(rev), second));
-        let namespace = |db: &str, col: &str| json!({ "db": db, "coll": col }).to_string().into_bytes();
-        let event = |operation: &str, namespace: Vec<u8>| {
-            let mut name = Vec::new();
-            push_string(&mut name, operation);
-            vec![("operationType", name), ("ns", namespace)]
-        };
-        let own = namespace(&changed.db, &changed.col);
-        let (fields, ends_stream) = match &changed.change {
-            // The standard collections go only with their database.
-            Change::Dropped | Change::Renamed { .. } if changed.col == STANDARD_COLLECTIONS[0] => {
-                (event("dropDatabase", json!({ "db": changed.db }).to_string().into_bytes()), true)
-            }
-            _ if is_reserved(&changed.col) => return Ok(Vec::new()),
-            Change::Dropped => (event("drop", own), self.col.is_some()),
-            Change::Renamed { db, col } => {
-                ([event("rename", own), vec![("to", namespace(db, col))]].concat(), self.col.is_some())
-            }
-            Change::Saved { id } | Change::Deleted { id } | Change::Expired { id } => {
-                let detail =
-                    changed.detail.as_deref().ok_or_else(|| unsupported("a change stream on a json database"))?;
-                let part =
-                    |name| ValueModel::Bson.value(detail).member(name).unwrap_or(ValueModel::Bson.value(b"null"));
-                let operation = part("op").text();
-                let mut fields = event(&operation, own);
-                fields.push(("wallTime", Typed::Date(part("time").integer().unwrap_or(0)).to_json()));
-                fields.push(("documentKey", [br#"{"_id":"#, part("_id").bytes(), b"}"].concat()));
-                fields.extend(
-                    ValueModel::Bson
-                        .value(detail)
-                        .member("update")
-                        .map(|update| ("updateDescription", update.to_vec())),
-                );
-                fields.extend(
-                    self.document(request, changed, (id, &operation))
-                        .await?
-                        .map(|document| ("fullDocument", document.to_vec())),
-                );
-                fields.extend(self.before(changed, &operation)?.map(|json| ("fullDocumentBeforeChange", json)));
-                (fields, false)
-            }
-        };
-        self.token.phase = if ends_stream { Phase::Ending } else { Phase::Open };
-        Ok(fields)
-    }
-
-    fn before(&self, changed: &Changed, operation: &str) -> Result<Option<Vec<u8>>> {
-        match (self.pre_image, &changed.before) {
-            (mode, _) if mode == PreImage::Off || operation == "insert" => Ok(None),
-            (PreImage::Required, None) => Err(fail(
-                Cause::NO_PRE_IMAGE,
-                "the event has no pre-image: enable changeStreamPreAndPostImages, or retain more versions",
-            )),
-            (_, before) => Ok(Some(before.as_deref().unwrap_or(b"null").to_vec())),
-        }
-    }
-
-    async fn document(
-        &self,
-        request: &Request<'_>,
-        changed: &Changed,
-        (id, operation): (&str, &str),
-    ) -> Result<Option<Bytes>> {
-        let or_null = |document: Option<Bytes>| Some(document.unwrap_or(Bytes::from_static(b"null")));
-        let superseded = changed
-            .detail
-            .as_ref()
-            .and_then(|detail| Some(detail.slice_ref(ValueModel::Bson.value(detail).member("doc")?.bytes())));
-        let written = superseded.or_else(|| changed.doc.clone());
-        match (operation, self.full_document) {
-            ("delete", _) | ("update", FullDocument::None) => Ok(None),
-            ("update", FullDocument::WhenAvailable) => Ok(or_null(written)),
-            ("update", FullDocument::Lookup) => {
-                // This node has applied the change, so its own state is recent enough.
-                let mut context = request.context.clone();
-                context.read_options =
-                    Ok(crate::service::ReadOptions { level: crate::service::ReadLevel::Local, ..Default::default() });
-                let namespace = (self.db.clone(), CollectionName::parse(&changed.col)?);
-                let found = documents::get(request.service, &context, namespace, DocumentId::parse(id)?).await?;
-                Ok(or_null(found.document.map(|found| found.body)))
-            }
-            _ => written.map(Some).ok_or_else(history_lost),
+        match missing_image {
+            Some(error) if !rows.is_empty() => Err(error),
+            _ => Ok(rows.pop()),
         }
     }
 }

@@ -4,6 +4,7 @@ use serde_json::json;
 
 use crate::document::extended::Typed;
 use crate::error::{Error, Result};
+use crate::mongo::audit;
 use crate::mongo::client::Login;
 use crate::mongo::failure::{Cause, fail, recast};
 use crate::mongo::fields::missing;
@@ -56,8 +57,16 @@ pub async fn proceed(request: &Request<'_>) -> Result<Reply> {
     let Login::Challenged(exchange) = std::mem::take(&mut *login) else {
         return Err(fail(Cause::AUTHENTICATION_FAILED, "saslContinue must follow saslStart"));
     };
-    let (done, signature) =
-        request.service.auth.scram_finish(*exchange, message, &request.client.origin).map_err(failed)?;
+
+    let user = exchange.challenge.user().to_owned();
+    let finished = request.service.auth.scram_finish(*exchange, message, &request.client.origin);
+    let actor = audit::actor(request.client, &user);
+    request.service.cluster.record_access(match &finished {
+        Ok(_) => actor.login(),
+        Err(error) => actor.failed_login(error),
+    });
+
+    let (done, signature) = finished.map_err(failed)?;
     *login = Login::Done(done);
     step(true, &signature)
 }

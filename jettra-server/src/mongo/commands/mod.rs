@@ -3,6 +3,7 @@
 mod activity;
 mod arguments;
 mod catalog;
+mod change_event;
 mod change_stream;
 mod diagnostics;
 mod dumps;

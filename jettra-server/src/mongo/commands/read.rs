@@ -77,10 +77,12 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     let (db, fields) = (request.database()?, request.fields);
     let size = fields.nested("cursor")?.count("batchSize")?.unwrap_or(FIRST_BATCH);
     let stages = fields.array("pipeline", 1_000)?.ok_or_else(|| missing("pipeline"))?;
-    let parser = Parser::new(request.model(&db).await, fields)?;
+    let first = stages.first().and_then(|stage| stage.as_document()).map(Fields::of).transpose()?;
+    // Change events have BSON types in either value model.
+    let is_stream = first.as_ref().and_then(Fields::first).is_some_and(|(name, _)| name == "$changeStream");
+    let parser = Parser::new(if is_stream { ValueModel::Bson } else { request.model(&db).await }, fields)?;
     let (cost, _permit) = admit(request).await?;
     let json = cost.run(|| pipeline_json(&parser, fields))?;
-    let first = stages.first().and_then(|stage| stage.as_document()).map(Fields::of).transpose()?;
     match first.as_ref().and_then(|stage| Some((stage.first()?.0, stage))) {
         Some((name @ ("$changeStream" | "$currentOp" | "$indexStats" | "$collStats"), _))
             if collation(fields)?.is_some_and(|collation| !collation.is_simple()) =>

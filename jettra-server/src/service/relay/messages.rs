@@ -79,6 +79,8 @@ impl Caller {
             id,
             address: None,
             is_step: false,
+            audit: None,
+            transaction_tag: None,
             lease: None,
             bypasses_validation: false,
             models: models.into(),

@@ -392,7 +392,7 @@ impl Target {
         let key = self.key.take();
         // The live database may have been written to since the caller gave up.
         self.check_wanted()?;
-        run(&self.service, &self.call, last, key)
+        run(&self.service, &self.call.last_step(), last, key)
     }
 
     fn restores_only_rules(&self) -> bool {
@@ -414,7 +414,7 @@ impl Target {
         let call = step_call(&self.call);
         Handle::current().block_on(create_needed_indexes(&self.service, &call, &writes))?;
         self.check_wanted()?;
-        run(&self.service, &self.call, Op::Batch(writes), self.key.take())
+        run(&self.service, &self.call.last_step(), Op::Batch(writes), self.key.take())
     }
 
     /// Writes a document of `_rules`. The inner error says why it cannot be enforced: releases that did not enforce

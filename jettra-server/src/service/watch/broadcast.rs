@@ -18,7 +18,8 @@ use super::memory::{Memory, Step};
 use crate::cluster::{Cluster, Stop};
 use crate::document::ValueModel;
 use crate::error::Result;
-use crate::state::{Change, Changed, ChangesLimit, Scope, State, Subscription, Unread};
+use crate::service::change_selection::{Selection, Users};
+use crate::state::{Changed, ChangesLimit, Scope, State, Subscription, Unread};
 use crate::sys::supervise::DropGuard;
 
 /// Events that wait at a seat, at most.
@@ -42,7 +43,7 @@ struct Collections {
 
 impl Interest {
     fn covers(&self, db: &str, col: &str) -> bool {
-        self.0.get(db).is_some_and(|cols| cols.all || cols.names.contains(col))
+        Scope::database_keys(db).filter_map(|key| self.0.get(key)).any(|cols| cols.all || cols.names.contains(col))
     }
 }
 
@@ -57,8 +58,7 @@ pub(super) struct Event {
 
 impl Event {
     pub fn new(changed: &Changed, text: Bytes) -> Event {
-        let model = if changed.detail.is_some() { ValueModel::Bson } else { ValueModel::Json };
-        Event { position: changed.position, text, model }
+        Event { position: changed.position, text, model: changed.model() }
     }
 }
 
@@ -98,8 +98,8 @@ struct Inner {
     last: u64,
 }
 
-#[derive(Default)]
 struct Queue {
+    selection: Arc<Selection>,
     events: VecDeque<Event>,
     bytes: usize,
     behind: bool,
@@ -124,7 +124,8 @@ impl Broadcast {
     ///
     /// # Errors
     /// As [`Cluster::state`].
-    pub fn join(self: &Arc<Self>, cluster: &Arc<Cluster>, scope: Scope) -> Result<(Receiver, u64)> {
+    pub fn join(self: &Arc<Self>, cluster: &Arc<Cluster>, selection: Arc<Selection>) -> Result<(Receiver, u64)> {
+        let scope = selection.scope.clone();
         let mut inner = self.inner.lock();
         inner.subscription.add(scope.clone());
         let now = match cluster.state() {
@@ -144,7 +145,8 @@ impl Broadcast {
         }
 
         inner.last += 1;
-        let (number, queue) = (inner.last, Queue::default());
+        let number = inner.last;
+        let queue = Queue::new(selection);
         let wake = queue.wake.clone();
         let seats = inner.seats.entry(scope.clone()).or_default();
         seats.insert(number, queue);
@@ -155,22 +157,21 @@ impl Broadcast {
     }
 
     /// Gives the events to those who watch them; everything through the position has been read.
-    fn publish(&self, changes: &[(Changed, Bytes)], through: Position) {
+    fn publish(&self, changes: &[(Changed, Bytes)], through: Position, users: &Users) {
         let mut inner = self.inner.lock();
         for (changed, text) in changes {
             let event = Event::new(changed, text.clone());
-            let then = (changed.db.as_str(), changed.col.as_str());
-            let later = match &changed.change {
-                Change::Renamed { db, col } => Some((db.as_str(), col.as_str())),
-                _ => None,
-            };
             let mut scopes = BTreeSet::new();
-            for (db, col) in std::iter::once(then).chain(later) {
-                scopes.extend([None, Some(col.to_owned())].map(|col| Scope { db: db.to_owned(), col }));
+            for (db, col) in changed.names() {
+                for db in Scope::database_keys(db).filter(|db| inner.interest.0.contains_key(*db)) {
+                    scopes.extend([None, Some(col.to_owned())].map(|col| Scope { db: db.to_owned(), col }));
+                }
             }
             for scope in &scopes {
                 for queue in inner.seats.get_mut(scope).into_iter().flat_map(BTreeMap::values_mut) {
-                    queue.push(event.clone());
+                    if queue.selection.permits(users, changed) {
+                        queue.push(event.clone());
+                    }
                 }
             }
         }
@@ -234,6 +235,10 @@ impl Inner {
 }
 
 impl Queue {
+    fn new(selection: Arc<Selection>) -> Self {
+        Queue { selection, events: VecDeque::new(), bytes: 0, behind: false, wake: Arc::default() }
+    }
+
     fn push(&mut self, event: Event) {
         if self.behind {
             return;
@@ -314,6 +319,7 @@ async fn follow(broadcast: Arc<Broadcast>, cluster: Arc<Cluster>, from: u64) {
             }
         };
 
+        let users = state.users();
         let is_watched = move |db: &str, col: &str| interest.covers(db, col);
         let read =
             async { broadcast.memory.turn().await?.read(move || state.changes(start, upto, is_watched, STEP)).await };
@@ -323,7 +329,7 @@ async fn follow(broadcast: Arc<Broadcast>, cluster: Arc<Cluster>, from: u64) {
         };
         match read {
             Ok(Step::Run { events, through }) => {
-                broadcast.publish(&events, through);
+                broadcast.publish(&events, through, &users);
                 after = through;
             }
             Ok(Step::Compacted { .. }) => {
@@ -346,7 +352,7 @@ mod tests {
     async fn who_watches_what_dies_is_told_and_the_next_one_begins_anew() {
         let broadcast = Arc::new(Broadcast::new(Arc::default()));
         let scope = Scope { db: "shop".to_owned(), col: None };
-        let queue = Queue::default();
+        let queue = Queue::new(Arc::new(Selection::new(scope.clone(), &crate::auth::Principal::nobody())));
         let wake = queue.wake.clone();
         {
             let mut inner = broadcast.inner.lock();

@@ -24,6 +24,11 @@ impl WatchFilter {
         Ok(WatchFilter { json: parse(ValueModel::Json)?, bson: parse(ValueModel::Bson)? })
     }
 
+    /// Parses a filter that must be valid in at least one model.
+    pub fn parse_in_either_model(text: &str) -> Result<WatchFilter> {
+        WatchFilter::parse(text, ValueModel::Json).or_else(|_| WatchFilter::parse(text, ValueModel::Bson))
+    }
+
     /// Whether a document matches. It does not if the filter is invalid in its model, or has no value for it.
     ///
     /// # Errors

@@ -194,6 +194,7 @@ mod tests {
             col: "users".to_owned(),
             change: Change::Saved { id: n.to_string() },
             detail: None,
+            is_new: false,
             doc: Some(vec![b'x'; *size].into()),
         };
         Changes::Run { changes: sizes.iter().enumerate().map(changed).collect(), through: Position::after(1) }

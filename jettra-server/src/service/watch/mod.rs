@@ -30,17 +30,19 @@ use self::memory::Memory;
 use self::outbox::Outbox;
 use self::watcher::Watcher;
 use super::access::{self, Grant};
+use super::change_selection::{self, Selection};
 use super::context::{Context, ReadLevel};
 use super::shared::Service;
 use super::stream::ChunkStream;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::state::{Scope, State};
+use crate::state::State;
 
 /// The changes that a client wants.
 pub struct WatchSpec {
-    pub db: DatabaseName,
+    /// One database, or all that the user may read.
+    pub db: Option<DatabaseName>,
     /// One collection, or all of the database.
     pub col: Option<CollectionName>,
     /// A filter as JSON, which selects among saved documents. Deletes are always sent.
@@ -67,20 +69,31 @@ impl Watches {
 
     /// Opens a change stream. Returns its events and the log index at which it was opened.
     pub async fn open(&self, service: &Service, context: &Context, spec: WatchSpec) -> Result<(ChunkStream, u64)> {
-        access::check_read(&context.principal, &spec.db)?;
-        if let Some(col) = &spec.col {
-            service.check_name(context, &spec.db, col).await?;
+        if let Some(db) = &spec.db {
+            access::check_read(&context.principal, db)?;
         }
-        let filter = match &spec.filter {
-            Some(text) => Some(WatchFilter::parse(text, service.model(context, &spec.db).await.unwrap_or_default())?),
-            None => None,
+        let namespace = spec.db.as_ref().zip(spec.col.as_ref());
+        if let Some((db, col)) = namespace {
+            service.check_name(context, db, col).await?;
+        }
+        let filter = match (&spec.filter, &spec.db) {
+            (Some(text), Some(db)) => {
+                Some(WatchFilter::parse(text, service.model(context, db).await.unwrap_or_default())?)
+            }
+            (Some(text), None) => Some(WatchFilter::parse_in_either_model(text)?),
+            (None, _) => None,
         };
+
         let permit = self.permits.clone().try_acquire_owned().map_err(|_| {
             Error::busy("this node has reached its limit of watchers: use another node, or raise MaxConnections")
         })?;
         let quota = service.quotas.watchers.try_acquire(&context.principal, 1)?;
         let index = service.wait_until_readable(context).await?;
-        spec.col.iter().try_for_each(|col| service.cluster.state()?.check_stored(&spec.db, col))?;
+        if let Some((db, col)) = namespace {
+            service.cluster.state()?.check_stored(db, col)?;
+        }
+
+        let scope = change_selection::scope(spec.db.as_ref(), spec.col.as_ref());
         let position = start_position(&service.cluster.state()?, context, spec.resume_after)?;
         let outbox = Arc::new(Outbox::default());
         let watcher = Watcher {
@@ -88,10 +101,9 @@ impl Watches {
             cluster: service.cluster.clone(),
             broadcast: self.broadcast.clone(),
             memory: self.memory.clone(),
-            scope: Scope { db: spec.db.to_string(), col: spec.col.map(|col| col.to_string()) },
+            selection: Arc::new(Selection::new(scope, &context.principal)),
             filter: filter.map(Arc::new),
             grant: Grant::of(&context.principal),
-            is_restricted: !context.principal.sees(access::ALL_DATABASES),
             position,
             last_sent: None,
             outbox: outbox.clone(),

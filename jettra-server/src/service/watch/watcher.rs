@@ -18,8 +18,9 @@ use crate::error::{Error, Result};
 use crate::limits;
 use crate::planted::{self, Bug};
 use crate::service::access::Grant;
+use crate::service::change_selection::Selection;
 use crate::service::quotas::QuotaPermit;
-use crate::state::{ChangesLimit, Scope, State};
+use crate::state::{ChangesLimit, State};
 use crate::sys::log_limiter::LogLimiter;
 
 /// A client that leaves an event unread for this long is disconnected if other watchers wait for memory.
@@ -35,12 +36,10 @@ pub(super) struct Watcher {
     pub cluster: Arc<Cluster>,
     pub broadcast: Arc<Broadcast>,
     pub memory: Arc<Memory>,
-    pub scope: Scope,
+    pub selection: Arc<Selection>,
     /// Which saved documents are told; none: all.
     pub filter: Option<Arc<WatchFilter>>,
     pub grant: Grant,
-    /// Whether the user may use some databases only.
-    pub is_restricted: bool,
     /// Everything up to here has been told.
     pub position: Position,
     /// When something was last told; nothing yet, where it is none.
@@ -112,7 +111,7 @@ impl Watcher {
             let near = async {
                 let now = self.state()?.applied().rev;
                 self.catch_up(now).await?;
-                let (seat, begins) = self.broadcast.join(&self.cluster, self.scope.clone())?;
+                let (seat, begins) = self.broadcast.join(&self.cluster, self.selection.clone())?;
                 if planted::has(Bug::SkipAChange) {
                     self.position = self.position.max(Position::after(begins));
                 }
@@ -143,22 +142,17 @@ impl Watcher {
             }
             let memory = self.memory.clone();
             let turn = self.telling_progress(memory.turn()).await?;
-            let (state, scope, after) = (self.state()?, self.scope.clone(), self.position);
-            let is_restricted = self.is_restricted;
-            let read = move || {
-                let wanted = |db: &str, col: &str| scope.covers(db, col);
-                if is_restricted {
-                    state.changes_within(&scope.db, after, upto, wanted, STEP)
-                } else {
-                    state.changes(after, upto, wanted, STEP)
-                }
-            };
+            let state = self.state()?;
+            let selection = self.selection.clone();
+            let after = self.position;
+            let read = move || selection.read(&state, after, upto, STEP);
             let read = match turn {
                 Ok(turn) => self.telling_progress(turn.read(read)).await?,
                 Err(e) => Err(e),
             };
             match read {
                 Ok(Step::Run { events, through }) => {
+                    self.state()?;
                     self.tell_wanted(events.into_iter().map(|(changed, text)| Event::new(&changed, text))).await?;
                     self.position = through;
                 }

@@ -1,5 +1,7 @@
 //! Writes [`Changed::detail`](crate::state::Changed::detail).
 
+use std::sync::Arc;
+
 use crate::document::Value;
 use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
@@ -17,6 +19,7 @@ pub(super) struct Detail<'a> {
     pub is_capped: bool,
     /// The revision and the body of the previous version, if the collection records pre-images.
     before: Option<(u64, &'a [u8])>,
+    transaction_tag: Option<Arc<str>>,
 }
 
 impl<'a> Detail<'a> {
@@ -28,12 +31,16 @@ impl<'a> Detail<'a> {
             now_ms: stage.now_ms(),
             is_capped: options.is_some_and(|options| options.cap.is_some()),
             before: old.and_then(|old| Some((old.rev, &old.body()?[..]))),
+            transaction_tag: stage.transaction_tag.clone(),
         }
     }
 
-    /// A `json` database needs a detail only for a pre-image.
+    /// A `json` database needs a detail only for a pre-image or a transaction's tag.
     pub fn of_json(&self) -> Option<Vec<u8>> {
-        self.before?;
+        if self.before.is_none() && self.transaction_tag.is_none() {
+            return None;
+        }
+
         let mut out = Vec::new();
         self.finish(ObjectWriter::new(&mut out));
         Some(out)
@@ -60,6 +67,9 @@ impl<'a> Detail<'a> {
     }
 
     fn finish(&self, mut object: ObjectWriter<'_>) {
+        if let Some(tag) = &self.transaction_tag {
+            push_string(object.key("txn"), tag);
+        }
         match self.before {
             Some((rev, _)) if rev < self.rev => object.key("beforeRev").extend(rev.to_string().bytes()),
             // The history keeps only the last version of each revision.

@@ -1,5 +1,5 @@
-//! Writes the cluster event log, the audit log and the records of drops. Events that follow from an entry are written
-//! as it is applied, so a change of leader neither loses nor repeats them. The leader proposes the others as commands.
+//! Writes the cluster event log and the records of drops. Events that follow from an entry are written as it is
+//! applied, so a change of leader neither loses nor repeats them. The leader proposes the others as commands.
 
 use jettra_client::wire::{ClusterEvent, EventKind, Status};
 use serde_json::{Map, Value};
@@ -8,8 +8,8 @@ use super::json;
 use crate::error::Error;
 use crate::feature;
 use crate::state::model::{
-    Answer, AnswerOrHalt, Audit, AuditDoc, DropDoc, Envelope, Halt, MAX_DROPS, MemberDoc, NEW_TIMELINE, NewEvent,
-    Settings, audit, event_id, system,
+    Answer, AnswerOrHalt, DropDoc, Envelope, Halt, MAX_DROPS, MemberDoc, NEW_TIMELINE, NewEvent, Settings, event_id,
+    system,
 };
 use crate::state::stage::Stage;
 use crate::storage::Order;
@@ -57,15 +57,6 @@ pub(super) fn write(stage: &mut Stage<'_>, event: NewEvent) -> Result<(), Answer
     Ok(trim(stage, system::EVENTS, &bounds)?)
 }
 
-/// `audit`: records an administrative request, even a rejected one.
-pub(super) fn audit(stage: &mut Stage<'_>, entry: &Audit) -> Result<Answer, AnswerOrHalt> {
-    let id = event_id(stage.rev, stage.next_event());
-    let document = AuditDoc { id: &id, time: stage.now_ms(), what: entry };
-    stage.save(system::AUDIT, &id, json(&document)?)?;
-    trim(stage, system::AUDIT, &Bounds { count: audit::MAX_ENTRIES, bytes: audit::MAX_BYTES, ms: u64::MAX })?;
-    Ok(Answer::Done { changed: true })
-}
-
 /// Stores the record of a dropped collection.
 pub(super) fn dropped(stage: &mut Stage<'_>, record: &DropDoc) -> Result<(), AnswerOrHalt> {
     let id = event_id(stage.rev, stage.next_event());
@@ -74,14 +65,14 @@ pub(super) fn dropped(stage: &mut Stage<'_>, record: &DropDoc) -> Result<(), Ans
 }
 
 /// The retention limits of a log.
-struct Bounds {
-    count: u64,
-    bytes: u64,
+pub(super) struct Bounds {
+    pub count: u64,
+    pub bytes: u64,
     /// The maximum age.
-    ms: u64,
+    pub ms: u64,
 }
 
-fn trim(stage: &mut Stage<'_>, collection: CollectionId, bounds: &Bounds) -> Result<(), Halt> {
+pub(super) fn trim(stage: &mut Stage<'_>, collection: CollectionId, bounds: &Bounds) -> Result<(), Halt> {
     let now_ms = stage.now_ms();
     for _ in 0..MAX_TRIMMED {
         let stats = stage.stats(collection);

@@ -3,6 +3,7 @@
 //! Each function stages its writes and returns an answer or an error. An error discards the writes of that command.
 
 mod amend;
+mod audit;
 mod capped;
 mod catalog;
 mod change_detail;
@@ -130,7 +131,13 @@ fn run_for(stage: &mut Stage<'_>, head: &Head, op: &Op) -> Result<(Outcome, bool
     stage.bypasses_validation = head.bypasses_validation;
     stage.caller = users::restricted_roles(stage, by);
     stage.is_restore = restore_limits::is_restore(stage, head, op);
-    let outcome = run(stage, op)?;
+
+    stage.transaction_tag.clone_from(&head.transaction_tag);
+    let outcome = match &head.audit {
+        Some(entry) => audit::run(stage, op, entry)?,
+        None => run(stage, op)?,
+    };
+
     // After these conflicts the node reads again and proposes a new command under the same key.
     let is_decided = match (op, &outcome.result) {
         (Op::Amend { .. } | Op::SetUser { .. }, Err(error)) => !error.has_cause(Cause::RevisionMismatch),
@@ -185,7 +192,8 @@ pub(super) fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::ClusterDeregister { id } => membership::deregister(stage, id),
         Op::ClusterStop { id } => membership::stop(stage, id),
         Op::ClusterUpdateNode { nodes } => membership::update(stage, nodes),
-        Op::Audit(entry) => journal::audit(stage, entry),
+        Op::Audit(entry) => audit::separate_entry(stage, entry),
+        Op::AuditEvents(events) => audit::events(stage, events),
         Op::ClusterEvent(event) => journal::command(stage, event),
         Op::DigestCheck => {
             stage.record_digests();

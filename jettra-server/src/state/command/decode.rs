@@ -57,7 +57,11 @@ pub(super) fn command(bytes: &Bytes) -> Result<(Command, Head)> {
         None => Models::default(),
     };
     let bypasses_validation = record.find("bypass_validation") == Some(b"true");
-    Ok((Command { request, op: op(&record)? }, Head { time_ms, by, models, bypasses_validation }))
+    let audit = record.find("audit").map(|_| record.value("audit")).transpose()?;
+    let transaction_tag = record.optional_text("txn")?.map(Into::into);
+
+    let head = Head { time_ms, by, models, bypasses_validation, audit, transaction_tag };
+    Ok((Command { request, op: op(&record)? }, head))
 }
 
 fn index_by(text: &str) -> Result<IndexBy> {
@@ -238,6 +242,7 @@ fn op(record: &Record<'_>) -> Result<Op> {
         },
         "rotate_token_key" => Op::RotateTokenKey { token_key: token_key(record)? },
         "audit" => Op::Audit(record.value("entry")?),
+        "audit_events" => Op::AuditEvents(record.value("events")?),
         "cluster_event" => Op::ClusterEvent(record.value("event")?),
         "digest_check" => Op::DigestCheck,
         "set_settings" => Op::SetSettings(record.value("settings")?),

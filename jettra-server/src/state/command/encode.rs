@@ -5,7 +5,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use bytes::Bytes;
 use serde::Serialize;
 
-use super::{Action, By, Command, Condition, NodeChange, Op, RequestKey, Write};
+use super::{Action, Command, Condition, Head, NodeChange, Op, RequestKey, Write};
 use super::{DeferredUpdate, Edit, Models, Modify};
 use crate::document::ValueModel;
 use crate::document::json::push_string;
@@ -36,15 +36,10 @@ fn push_head(out: &mut Vec<u8>, time_ms: Option<u64>) {
     }
 }
 
-pub(super) fn command(
-    command: &Command,
-    time_ms: Option<u64>,
-    by: Option<&By>,
-    models: &Models,
-    bypasses_validation: bool,
-) -> Bytes {
+pub(super) fn command(command: &Command, head: &Head) -> Bytes {
+    let Head { time_ms, by, models, bypasses_validation, audit, transaction_tag } = head;
     let mut out = Vec::with_capacity(512 + documents_bytes(&command.op));
-    push_head(&mut out, time_ms);
+    push_head(&mut out, *time_ms);
     // The head has opened the object and put its first fields.
     let mut object = Object { out: &mut out, empty: true };
     object.text("op", op_name(&command.op));
@@ -61,9 +56,13 @@ pub(super) fn command(
     if *models != Models::default() {
         object.value("models", models);
     }
-    if bypasses_validation {
+    if *bypasses_validation {
         object.raw("bypass_validation", b"true");
     }
+    if let Some(audit) = audit {
+        object.value("audit", audit);
+    }
+    object.optional_text("txn", transaction_tag.as_deref());
     op_fields(&command.op, &mut object);
     out.push(b'}');
     out.into()
@@ -125,6 +124,7 @@ fn op_name(op: &Op) -> &'static str {
         Op::TokenEnd { .. } => "token_end",
         Op::RotateTokenKey { .. } => "rotate_token_key",
         Op::Audit(_) => "audit",
+        Op::AuditEvents(_) => "audit_events",
         Op::ClusterEvent(_) => "cluster_event",
         Op::DigestCheck => "digest_check",
         Op::SetSettings(_) => "set_settings",
@@ -310,6 +310,7 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
             object.number("until", *until_ms);
         }
         Op::Audit(entry) => object.value("entry", entry),
+        Op::AuditEvents(events) => object.value("events", events),
         Op::ClusterEvent(event) => object.value("event", event),
         Op::CreateIndex { db, col, definition } => {
             object.text("db", db.as_str());

@@ -30,10 +30,13 @@ mod rejection;
 mod tests;
 mod write;
 
+use std::sync::Arc;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
+use super::model::Audit;
 use crate::error::Error;
 
 pub use collection::{CollectionAction, IndexChange};
@@ -63,6 +66,10 @@ pub struct Head {
     pub models: Models,
     /// Whether validators do not apply to the command, from [`crate::feature::COLLECTION_OPTIONS`] on.
     pub bypasses_validation: bool,
+    /// The audit entry that `apply` completes and stores, from [`crate::feature::ATOMIC_AUDIT`] on.
+    pub audit: Option<Arc<Audit>>,
+    /// Identifies a transaction in its change records, from [`crate::feature::TRANSACTION_TAGS`] on.
+    pub transaction_tag: Option<Arc<str>>,
 }
 
 /// The caller as the receiving node authenticated them. That node may lag, so the credentials are checked again when
@@ -174,17 +181,17 @@ impl Command {
     /// The form in the log, with the leader's time.
     #[cfg(test)]
     pub fn encode(&self, time_ms: u64) -> Bytes {
-        encode::command(self, Some(time_ms), None, &Models::default(), false)
+        self.encode_with(&Head { time_ms: Some(time_ms), ..Head::default() })
     }
 
     /// Encodes the command without a time, which the leader adds with [`stamp`].
     pub fn encode_unstamped(&self, by: Option<&By>) -> Bytes {
-        self.encode_with_models(by, &Models::default(), false)
+        self.encode_with(&Head { by: by.cloned(), ..Head::default() })
     }
 
-    /// Like [`Self::encode_unstamped`], with the value models that `apply` must check.
-    pub fn encode_with_models(&self, by: Option<&By>, models: &Models, bypasses_validation: bool) -> Bytes {
-        encode::command(self, None, by, models, bypasses_validation)
+    /// Encodes the command with its metadata.
+    pub fn encode_with(&self, head: &Head) -> Bytes {
+        encode::command(self, head)
     }
 
     /// Decodes a command and its metadata. Documents are slices of `bytes` and are assumed to be valid.

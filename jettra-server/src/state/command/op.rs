@@ -14,7 +14,7 @@ use crate::document::{
     CollectionName, DatabaseName, Environment, Filter, IdentifiedDocument, IndexDefinition, NodeName,
 };
 use crate::state::model::ScramVerifier;
-use crate::state::model::{Audit, NewEvent, Roles, Settings, Staging};
+use crate::state::model::{Audit, AuditEvent, NewEvent, Roles, Settings, Staging};
 use crate::storage::keys::CollectionId;
 use bytes::Bytes;
 
@@ -238,6 +238,8 @@ pub enum Op {
     },
     /// `audit`: an entry of the audit log.
     Audit(Audit),
+    /// `audit_events`: the denials, logins and exports that a node has collected.
+    AuditEvents(Vec<AuditEvent>),
     /// `cluster_event`: an entry of the cluster event log.
     ClusterEvent(NewEvent),
     /// `digest_check`: each node keeps the digests of its collections as they are at this entry.

@@ -56,6 +56,7 @@ impl Op {
             | Op::TokenEnd { .. }
             | Op::RotateTokenKey { .. }
             | Op::Audit(_)
+            | Op::AuditEvents(_)
             | Op::ClusterEvent(_)
             | Op::DigestCheck
             | Op::SetSettings(_)
@@ -198,6 +199,7 @@ impl Op {
             Op::FinishRestore { only_new: true, .. } => return feature::HISTORY,
             Op::FinishRestore { .. } => return feature::VERIFIED_RESTORES,
             Op::Audit(_) => return feature::AUDIT,
+            Op::AuditEvents(_) => return feature::ATOMIC_AUDIT,
             Op::RotateTokenKey { .. } => return feature::TOKEN_KEY,
             Op::TokenEnd { .. } => return feature::RIGHTS,
             Op::TokenIssue { .. } => return feature::LOGINS,

@@ -6,7 +6,9 @@ use crate::document::IdentifiedDocument;
 use crate::document::ValueModel;
 use crate::document::{DatabaseName, Document, DocumentId, Filter, IndexDefinition, MergePatch, NodeName};
 use crate::state::ScramVerifier;
-use crate::state::model::{Audit, BuiltInRole, NewEvent, RoleGrant, Roles, Settings, Staging, UserRole};
+use crate::state::model::{
+    Audit, AuditEvent, AuditKind, BuiltInRole, NewEvent, RoleGrant, Roles, Settings, Staging, UserRole,
+};
 use crate::storage::keys::CollectionId;
 use jettra_client::wire::{EventKind, Role, Status};
 
@@ -225,14 +227,16 @@ fn commands() -> Vec<Command> {
                 writes: vec![write(save("u1"), None)],
             },
             observed_commit(),
-            Op::Audit(Audit {
-                user: "ann".into(),
-                address: Some("192.0.2.7".into()),
-                node: "node2".into(),
-                action: "delete_db".into(),
-                target: "shop".into(),
-                outcome: "ok".into(),
-            }),
+            Op::Audit(audit_entry()),
+            Op::AuditEvents(vec![AuditEvent {
+                kind: AuditKind::Denial,
+                time: 5,
+                last_time: Some(9),
+                count: 2,
+                entry: audit_entry(),
+                protocol: "http".into(),
+                reason: Some("no role".into()),
+            }]),
             Op::RotateTokenKey { token_key: vec![1, 2, 3] },
             Op::Load {
                 db: db(),
@@ -388,7 +392,7 @@ fn collection_commands_keep_their_encoding() {
     ] {
         let command = Command::new(Op::Collection { db: "shop".parse().unwrap(), name: "c".parse().unwrap(), action });
         assert_eq!(command.op.feature_level(), crate::feature::COLLECTION_OPTIONS);
-        let written = command.encode_with_models(None, &super::Models::default(), true);
+        let written = command.encode_with(&Head { bypasses_validation: true, ..Head::default() });
         assert_eq!(
             written,
             format!(r#"{{"v":1,"op":"collection","bypass_validation":true,"db":"shop","name":"c","action":{json}}}"#)
@@ -408,13 +412,37 @@ fn models_and_the_step_of_a_session_keep_their_encoding() {
     let command = Command { request: Some(request), op };
     let mut models = super::Models { default: ValueModel::Bson, ..super::Models::default() };
     models.of.add("shop", ValueModel::Json);
-    let written = command.encode_with_models(None, &models, false);
+    let written = command.encode_with(&Head { models: models.clone(), ..Head::default() });
     let line = concat!(
         r#"{"v":1,"op":"create_collection","request":{"principal":"ann","session":"s","sequence":2,"acked":1,"key":"k"},"#,
         r#""models":{"default":"bson","of":{"shop":"json"}},"db":"shop","name":"c"}"#
     );
     assert_eq!(written, line);
     assert_eq!(Command::decode(&written).unwrap(), (command, Head { models, ..Head::default() }));
+}
+
+fn audit_entry() -> Audit {
+    Audit {
+        user: "ann".into(),
+        address: Some("192.0.2.7".into()),
+        node: "node2".into(),
+        action: "delete_db".into(),
+        target: "shop".into(),
+        outcome: "ok".into(),
+    }
+}
+
+#[test]
+fn an_audit_entry_and_a_transaction_tag_keep_their_encoding() {
+    let command = Command::new(Op::DeleteDatabase { name: "shop".parse().unwrap() });
+    let head = Head { audit: Some(audit_entry().into()), transaction_tag: Some("t".into()), ..Head::default() };
+    let line = concat!(
+        r#"{"v":1,"op":"delete_db","audit":{"user":"ann","address":"192.0.2.7","node":"node2","action":"delete_db","#,
+        r#""target":"shop","outcome":"ok"},"txn":"t","name":"shop"}"#
+    );
+
+    assert_eq!(command.encode_with(&head), line);
+    assert_eq!(Command::decode(&line.into()).unwrap(), (command, head));
 }
 
 #[test]

@@ -16,6 +16,7 @@ use bytes::Bytes;
 use jettra_client::wire::Position;
 
 use super::halt::Halt;
+use crate::document::{Value, ValueModel};
 use crate::storage::keys::{self, CollectionId};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -51,6 +52,8 @@ pub struct Changed {
     /// The saved document, if that version is still stored. If a revision writes a document twice, this is the last
     /// version.
     pub doc: Option<Bytes>,
+    /// Whether `doc` is present and this revision created it.
+    pub is_new: bool,
     /// The previous version of the document, if its collection records pre-images and the version is still retained.
     pub before: Option<Bytes>,
     /// For a document of a `bson` database, `{"op":…,"_id":…,"time":…,"update":…}`: `insert`, `update`, `replace` or `delete`,
@@ -58,7 +61,7 @@ pub struct Changed {
     /// the document again, `doc` is the version that this change wrote.
     ///
     /// With pre-images, in either value model, `beforeRev` is the revision of the previous version, or `before` is that
-    /// version if the same revision wrote it.
+    /// version if the same revision wrote it. `txn` is the tag of a driver's transaction.
     pub detail: Option<Bytes>,
 }
 
@@ -166,6 +169,25 @@ impl Saves {
 }
 
 impl Changed {
+    /// A member of [`Changed::detail`].
+    pub fn detail_member(&self, name: &str) -> Option<Value<'_>> {
+        ValueModel::Bson.value(self.detail.as_ref()?).member(name)
+    }
+
+    /// The value model of the changed document.
+    pub fn model(&self) -> ValueModel {
+        if self.detail_member("op").is_some() { ValueModel::Bson } else { ValueModel::Json }
+    }
+
+    /// The database and the collection, followed by the new names if this is a rename.
+    pub fn names(&self) -> impl Iterator<Item = (&str, &str)> {
+        let renamed = match &self.change {
+            Change::Renamed { db, col } => Some((db.as_str(), col.as_str())),
+            _ => None,
+        };
+        std::iter::once((self.db.as_str(), self.col.as_str())).chain(renamed)
+    }
+
     /// Whether a record has the legacy format without names, which cannot be delivered.
     pub(in crate::state) fn is_nameless(value: &[u8]) -> bool {
         matches!(value.get(8), Some(1 | 2))
@@ -222,6 +244,7 @@ impl Changed {
             col: col.to_owned(),
             change,
             doc: None,
+            is_new: false,
             before: None,
             detail: detail.clone(),
         });

@@ -57,7 +57,7 @@ mod user;
 mod version;
 mod window;
 
-pub use audit::{Audit, AuditDoc};
+pub use audit::{Audit, AuditDoc, AuditEvent, AuditKind, FieldChange};
 pub use bulk_writes::ReplacedVersion;
 pub use catalog::{
     Catalog, CatalogDoc, CatalogVersion, DEFAULT_ENGINE, Database, ExpiryIndex, id_text, made_at, named_at,

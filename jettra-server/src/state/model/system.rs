@@ -29,7 +29,7 @@ pub const SESSIONS: CollectionId = CollectionId(9);
 pub const SESSION_ORDER: CollectionId = CollectionId(10);
 /// The cluster event log, oldest first.
 pub const EVENTS: CollectionId = CollectionId(11);
-/// The audit log, oldest first.
+/// The audit entries of changes, oldest first.
 pub const AUDIT: CollectionId = CollectionId(12);
 
 /// The SCRAM verifier of each user who has one.
@@ -39,8 +39,17 @@ pub const DROPS: CollectionId = CollectionId(14);
 /// The retention policies, and the dropped collections that are retained.
 pub const RETENTION: CollectionId = CollectionId(15);
 
+/// The audit entries of denied requests and failed logins, oldest first.
+pub const AUDIT_DENIALS: CollectionId = CollectionId(16);
+/// The audit entries of successful logins, oldest first.
+pub const AUDIT_LOGINS: CollectionId = CollectionId(17);
+/// The audit entries of exports and backups, oldest first.
+pub const AUDIT_EXPORTS: CollectionId = CollectionId(18);
+/// The audit entries that precede membership changes, oldest first. [`AUDIT`] has only final outcomes.
+pub const AUDIT_INTENTS: CollectionId = CollectionId(19);
+
 /// Every collection of the system.
-pub const ALL: [CollectionId; 15] = [
+pub const ALL: [CollectionId; 19] = [
     CLUSTERNODES,
     CATALOG,
     USERS,
@@ -56,6 +65,10 @@ pub const ALL: [CollectionId; 15] = [
     VERIFIERS,
     DROPS,
     RETENTION,
+    AUDIT_DENIALS,
+    AUDIT_LOGINS,
+    AUDIT_EXPORTS,
+    AUDIT_INTENTS,
 ];
 
 /// The name of [`CLUSTERNODES`].
@@ -93,6 +106,10 @@ pub fn name_of(collection: CollectionId) -> &'static str {
         VERIFIERS => "_verifiers",
         DROPS => "_drops",
         RETENTION => "_retention",
+        AUDIT_DENIALS => "_auditdenials",
+        AUDIT_LOGINS => "_auditlogins",
+        AUDIT_EXPORTS => "_auditexports",
+        AUDIT_INTENTS => "_auditintents",
         _ => "_unknown",
     }
 }

@@ -3,8 +3,7 @@
 //! A record has the names that its database and collection had at its revision, so a lagging watcher sees the same
 //! events as a current one. Renames and drops are therefore changes too.
 
-use std::cell::LazyCell;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
 use bytes::Bytes;
@@ -43,30 +42,49 @@ pub struct ChangesLimit {
     pub bytes: usize,
 }
 
+/// The rights of a user who may read only some databases.
+pub struct ChangeAccess<'a> {
+    /// Whether the user may read the database that has a name now.
+    pub may_read: &'a dyn Fn(&str) -> bool,
+    /// The rights have not changed since this revision.
+    pub since: u64,
+}
+
 impl State {
-    /// Like [`State::changes`], for a user who is restricted to `db`. Omits the changes of an earlier database with
-    /// that name.
+    /// Like [`State::changes`], for a restricted user. A change that precedes the user's rights must belong to a
+    /// database that the user may read, and not to an earlier one with the same name.
     pub fn changes_within(
         &self,
-        db: &str,
+        access: &ChangeAccess<'_>,
         after: Position,
         upto: u64,
         wanted: impl Fn(&str, &str) -> bool,
         limit: ChangesLimit,
     ) -> Result<Changes, Halt> {
         let view = self.view();
-        let own = view.core.catalog.database(db);
-        let made_at = own.map_or(u64::MAX, |own| made_at(own.id));
-        let here = LazyCell::new(|| {
-            own.into_iter().flat_map(|own| own.collections.values()).copied().collect::<BTreeSet<_>>()
-        });
-        let record = own.map(|own| Versions::of(self.store(), system::CATALOG, &id_text(own.id)).current());
-        let named_at = record.transpose()?.flatten().as_ref().map_or(Ok(u64::MAX), named_at)?;
+        let mut collections = BTreeSet::new();
+        let mut revisions = BTreeMap::new();
+        if after < Position::after(access.since) {
+            for (name, database) in view.core.catalog.databases().filter(|(name, _)| (access.may_read)(name.as_str())) {
+                let record = Versions::of(self.store(), system::CATALOG, &id_text(database.id)).current()?;
+                revisions
+                    .insert(name.as_str(), (made_at(database.id), record.as_ref().map_or(Ok(u64::MAX), named_at)?));
+                collections.extend(database.collections.values().copied());
+            }
+        }
+
         self.changes_of(after, upto, wanted, limit, |collection, changed| {
-            let is_its_end = matches!(changed.change, Change::Dropped) && changed.position.rev > made_at;
-            // This includes collections that were dropped since. A database that was replaced at `named_at` has only drops there.
-            let is_own = changed.db == db && changed.position.rev >= named_at && changed.change != Change::Dropped;
-            is_own || is_its_end || here.contains(&collection)
+            let rev = changed.position.rev;
+            if rev > access.since {
+                return changed.names().any(|(db, _)| (access.may_read)(db));
+            }
+
+            // This includes collections that were dropped since. A database that was replaced at `named_at` has only
+            // drops there.
+            let is_own = revisions.get(changed.db.as_str()).is_some_and(|&(created_at, named_at)| {
+                if changed.change == Change::Dropped { rev > created_at } else { rev >= named_at }
+            });
+            is_own || collections.contains(&collection)
         })
     }
 
@@ -148,21 +166,22 @@ impl State {
             let share = value.len() / of_record.len();
             for changed in of_record.into_iter().filter(|changed| changed.position > after) {
                 let position = changed.position;
-                let renamed = matches!(&changed.change, Change::Renamed { db, col } if wanted(db, col));
-                if (renamed || wanted(&changed.db, &changed.col)) && may(collection, &changed) {
+                if changed.names().any(|(db, col)| wanted(db, col)) && may(collection, &changed) {
                     if is_purged(collection, &changed) {
                         return Ok(Changes::Compacted {
                             oldest: view.meta.redacted_below().max(view.meta.changes_floor) - 1,
                         });
                     }
-                    let doc = match &changed.change {
-                        Change::Saved { id } => self.written_at(collection, id, position.rev)?,
+                    let version = match &changed.change {
+                        Change::Saved { id } => Versions::of(self.store(), collection, id).written_at(position.rev)?,
                         _ => None,
                     };
+                    let is_new = version.as_ref().is_some_and(|new| new.created == new.rev && new.body().is_some());
+                    let doc = version.and_then(Envelope::into_body);
                     bytes += share + changed.db.len() + changed.col.len() + doc.as_ref().map_or(0, Bytes::len);
                     let before = self.pre_image(collection, &changed)?;
                     bytes += before.as_ref().map_or(0, Bytes::len);
-                    changes.push(Changed { doc, before, ..changed });
+                    changes.push(Changed { doc, is_new, before, ..changed });
                 }
                 looked_at += 1;
                 if bytes >= limit.bytes || looked_at >= limit.records {

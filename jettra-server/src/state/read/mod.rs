@@ -6,12 +6,13 @@
 //! - `documents`: documents and their versions; `collection`: a collection with its indexes, for queries
 //! - `near`: read-ahead for lookups; `positions`: documents by rank; `capped`: documents in insertion order
 //! - `system`: catalog, members, users and settings; `logins`: tokens; `journal`: the cluster event log
-//! - `changes`: the change log
+//! - `changes`: the change log; `audit`: the audit log
 //! - `as_of`: any moment in the recovery window; `history`: the extent of that window, and sizes
 //! - `backup`: the records of a backup; `past`, `past_catalog`: a backup as of an earlier moment
 //! - `snapshot`, `import`: export and import the whole state; `version_stream`: the deltas among their records
 
 mod as_of;
+mod audit;
 mod backup;
 mod capped;
 mod changes;
@@ -31,9 +32,10 @@ mod system;
 mod version_stream;
 
 pub use as_of::AsOf;
+pub use audit::AuditScan;
 pub use backup::Saved;
 pub use capped::CappedOrder;
-pub use changes::{Changes, ChangesLimit};
+pub use changes::{ChangeAccess, Changes, ChangesLimit};
 pub use collection::CollectionView;
 pub use documents::Doc;
 pub use import::{Importer, Tally};

@@ -74,6 +74,8 @@ pub struct Stage<'a> {
     pub bypasses_validation: bool,
     /// Whether this entry fills the staging area of a restore, and so may exceed limits.
     pub is_restore: bool,
+    /// The tag of the transaction that this entry commits.
+    pub transaction_tag: Option<Arc<str>>,
     /// The steps that this entry has taken.
     pub budget: StepBudget,
     /// The oversized update descriptions of this entry.
@@ -166,6 +168,7 @@ impl<'a> Stage<'a> {
             default_model: ValueModel::Json,
             bypasses_validation: false,
             is_restore: false,
+            transaction_tag: None,
             budget: StepBudget::new(u64::MAX),
             legacy_descriptions: LegacyDescriptions::default(),
             saved_bytes: 0,

@@ -70,7 +70,7 @@ impl Follower {
         assert_eq!(late.len(), self.seen.len());
         for (late, seen) in late.iter().zip(&self.seen) {
             let doc = late.doc.as_ref().or(seen.doc.as_ref());
-            assert_eq!(Changed { doc: doc.cloned(), ..late.clone() }, *seen);
+            assert_eq!(Changed { doc: doc.cloned(), is_new: late.is_new || seen.is_new, ..late.clone() }, *seen);
         }
     }
 
@@ -285,8 +285,9 @@ fn who_may_use_a_database_is_told_nothing_of_what_had_its_name() {
     replica.save("pay", "d", "y", "{}");
     replica.run(Op::DeleteCollection { db: database("pay"), name: collection("d") }).unwrap();
     let all = |db: &str, _: &str| db == "pay";
+    let access = ChangeAccess { may_read: &|db| db == "pay", since: replica.index };
     let Changes::Run { changes, .. } =
-        replica.state.changes_within("pay", Position::after(0), u64::MAX, all, ALL).unwrap()
+        replica.state.changes_within(&access, Position::after(0), u64::MAX, all, ALL).unwrap()
     else {
         panic!("nothing is compacted")
     };

@@ -162,7 +162,8 @@ fn a_dropped_collection_stays_for_the_window_with_its_changes() {
     let mut replica = replica.through_snapshot(&replica.state.pin());
     assert_eq!(replica.contents_as_of(When::Rev(rev)).unwrap().len(), 1);
     let limit = ChangesLimit { records: 100, bytes: 1 << 20 };
-    let run = replica.state.changes_within("db", Position::after(rev - 1), u64::MAX, |db, _| db == "db", limit);
+    let access = ChangeAccess { may_read: &|db| db == "db", since: replica.index };
+    let run = replica.state.changes_within(&access, Position::after(rev - 1), u64::MAX, |db, _| db == "db", limit);
     let Changes::Run { changes, .. } = run.unwrap() else { panic!("compacted") };
     assert_eq!(changes.iter().map(|change| change.doc.is_some()).collect::<Vec<_>>(), [true, false]);
     replica.pass_time(HOUR_MS);

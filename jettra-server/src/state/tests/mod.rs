@@ -1,6 +1,7 @@
 //! Tests of the whole state machine, and their shared helpers.
 
 mod array_indexes;
+mod audit;
 mod budget;
 mod catalog;
 mod changes;

@@ -1,7 +1,7 @@
-//! `watch <col> [filter]`
+//! `watch <col> [filter]` and `show changes [from=<position>] [filter]`
 
 use jettra_client::wire::ChangeOp;
-use jettra_client::{Change, WatchOptions};
+use jettra_client::{Change, Watch, WatchOptions};
 use serde_json::json;
 
 use crate::commands::command::{Argument, Command};
@@ -21,6 +21,41 @@ pub const COMMAND: Command = Command {
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
+/// Prints the changes of all databases. It is not an option of `watch`, because `--all` is a valid collection name.
+pub const ALL_DATABASES: Command = Command {
+    name: "show changes",
+    aliases: &[],
+    usage: "show changes [from=<position>] [filter]",
+    help: "print each change to any database that you may read, one per line, until Ctrl-C; from= resumes after a \
+           printed position",
+    arguments: &[],
+    run: |shell, arguments| Box::pin(run_on_all(shell, arguments)),
+};
+
+async fn run_on_all(shell: &mut Shell, mut arguments: &[&str]) -> Result<Report, Failure> {
+    let mut options = WatchOptions::new();
+    if let Some(position) = arguments.first().and_then(|first| first.strip_prefix("from=")) {
+        let invalid = |error| Failure::Message(format!("invalid position {position:?}: {error}"));
+        options = options.after(position.parse().map_err(invalid)?);
+        arguments = &arguments[1..];
+    }
+    match arguments {
+        [] => {}
+        [filter] => options = options.filter(relaxed::checked("the filter", filter)?),
+        _ => return Err(Failure::Usage(ALL_DATABASES.usage)),
+    }
+
+    let format = shell.settings.format.unwrap_or_default();
+    let with_namespace = |change: &Change| {
+        let line = line(change, format, false);
+        if matches!(format, Format::Json | Format::Ndjson) {
+            return line;
+        }
+        format!("{}/{} {line}", text::plain(&change.database), text::plain(&change.collection))
+    };
+    print_changes(shell.client.watch_all(&options).await?, with_namespace).await
+}
+
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let options = match arguments {
         [collection] => WatchOptions::new().collection(*collection),
@@ -30,14 +65,19 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
     let is_typed = shell.shows_constructors().await;
-    let mut watch = shell.client.watch_with(shell.database()?, &options).await?;
+    let format = shell.settings.format.unwrap_or_default();
+    let watch = shell.client.watch_with(shell.database()?, &options).await?;
+    print_changes(watch, |change| line(change, format, is_typed)).await
+}
+
+async fn print_changes(mut watch: Watch, line: impl Fn(&Change) -> String) -> Result<Report, Failure> {
     loop {
         tokio::select! {
             interrupted = tokio::signal::ctrl_c() => {
                 interrupted?;
                 return Ok(Report::Nothing);
             }
-            change = watch.next() => output::print_line(&line(&change?, shell.settings.format.unwrap_or_default(), is_typed))?,
+            change = watch.next() => output::print_line(&line(&change?))?,
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Users, tokens and the audit log.
 
+mod audit_search;
 pub mod change_password;
 pub mod change_user;
 pub mod create_user;

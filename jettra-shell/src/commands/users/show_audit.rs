@@ -1,9 +1,10 @@
-//! `show audit [--limit N]`
+//! `show audit [--limit N] [condition=value …]`
 
-use jettra_client::QueryOptions;
+use jettra_client::{AuditQuery, QueryOptions};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+use super::audit_search;
 use crate::commands::command::{Argument, Command};
 use crate::failure::Failure;
 use crate::output::Report;
@@ -14,10 +15,13 @@ use crate::text::time::utc;
 pub const COMMAND: Command = Command {
     name: "show audit",
     aliases: &["audit"],
-    usage: "show audit [--limit N]",
-    help: "show the audit log of changes to users, databases, indexes, rules, settings and the cluster: the latest 20 \
-           entries by default, oldest first",
-    arguments: &[Argument::OneOf(&["--limit"])],
+    usage: "show audit [--limit N] [kind=all|change|denial|login|export] [user=…] [action=…] [target=…] [outcome=…] \
+            [since=…] [until=…] [before=<id>]",
+    help: "show the latest 20 administrative changes, oldest first; with any condition, also their details, and \
+           denials, logins, exports and backups",
+    arguments: &[Argument::OneOf(&[
+        "--limit", "kind=all", "user=", "action=", "target=", "outcome=", "since=", "until=", "before=",
+    ])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
@@ -36,13 +40,28 @@ struct Entry {
 }
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
-    let limit = match arguments {
-        [] => LIMIT,
-        ["--limit", number] => number
-            .parse()
-            .map_err(|_| Failure::Message(format!("invalid limit {number:?}: expected a non-negative integer")))?,
-        _ => return Err(Failure::Usage(COMMAND.usage)),
-    };
+    let mut limit = LIMIT;
+    let mut query: Option<AuditQuery> = None;
+    let mut arguments = arguments.iter();
+    while let Some(&argument) = arguments.next() {
+        if argument == "--limit" {
+            let number = arguments.next().ok_or(Failure::Usage(COMMAND.usage))?;
+            let invalid = |_| Failure::Message(format!("invalid limit {number:?}: expected a non-negative integer"));
+            limit = number.parse().map_err(invalid)?;
+        } else {
+            let narrowed = audit_search::with_condition(query.unwrap_or_default(), argument);
+            query = Some(narrowed.ok_or(Failure::Usage(COMMAND.usage))?);
+        }
+    }
+
+    match query {
+        Some(query) => audit_search::run(shell, query, limit).await,
+        None => latest_changes(shell, limit).await,
+    }
+}
+
+/// Scripts depend on these entries and columns.
+async fn latest_changes(shell: &mut Shell, limit: u64) -> Result<Report, Failure> {
     let newest = shell.reading();
     let newest = QueryOptions::new().sort("_id:desc").limit(limit).read(newest);
     let found = shell.client.query_documents("_system", "_audit", &newest).await?;

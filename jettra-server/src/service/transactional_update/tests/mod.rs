@@ -56,8 +56,7 @@ impl Replica {
 
     fn apply(&mut self, op: Op, bypasses_validation: bool) -> Result<()> {
         assert!(op.feature_level() <= self.state.feature_level().max(1), "{op:?}");
-        let unstamped =
-            Command::new(op).encode_with_models(None, &crate::state::Models::default(), bypasses_validation);
+        let unstamped = Command::new(op).encode_with(&crate::state::Head { bypasses_validation, ..Default::default() });
         let bytes = crate::state::stamp(&unstamped, NOW_MS).unwrap();
 
         self.index += 1;

@@ -116,6 +116,7 @@ pub fn queries() -> Vec<Operation> {
                  whose position is no longer retained. `undecided` replaces a save for which `filter` exceeds a work limit, \
                  and has `db`, `col`, `id`, `rev` and `message`. `timeout` applies only to the start of the stream.",
             )
+            .parameter(name("db", "shop", "The database, or `*` for all that the user may read except `_system`."))
             .parameter(name("col", "users", "Watch only this collection."))
             .parameter(text("from", "812.0", "Start after this position, `<rev>` or `<rev>.<n>`. By default, start now.").pattern(POSITION))
             .parameter(text("filter", r#"{"city":"London"}"#, "Omit saves whose document does not match this filter."))

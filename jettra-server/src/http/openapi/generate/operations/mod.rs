@@ -1,6 +1,7 @@
 //! The description of every route. The examples follow one story and are sent to a node by a system test.
 
 mod activity;
+mod audit;
 mod catalog;
 mod cluster;
 mod documents;
@@ -31,6 +32,7 @@ pub fn by_area() -> Vec<(&'static str, &'static str, Vec<Operation>)> {
             files::backups(),
         ),
         ("Users", "Logins, tokens, passwords and users.", users::operations()),
+        ("Audit", "Changes, denials, logins, exports and backups.", audit::operations()),
         (
             "Cluster",
             "Status, health and membership. With `dry_run=true`, a membership change returns its plan.",
