@@ -58,7 +58,9 @@ async fn relayed_transactions_and_backups_have_the_roles_of_their_user() {
 
     let backup = as_eva(first, "POST /api/backup", "").await.ok();
     let file = backup["file"].as_str().unwrap();
-    assert_eq!(as_eva(second, &format!("GET /api/backup/download?file={file}"), "").await.status, 200);
+    let download = second.anonymous("GET", &format!("/api/backup/download?file={file}"));
+    let download = download.basic_auth("eva", Some(PASSWORD)).send().await.unwrap();
+    assert!(download.bytes().await.unwrap().starts_with(b"PK"));
 
     first.put("/api/users?id=eva", json!({ "roles": roles("restore read@reports") })).await.ok();
     second.catch_up().await;

@@ -31,6 +31,7 @@ async fn an_old_client_sees_the_lowest_role_and_erases_no_grant() {
     as_eva(&node, "POST /api/change-password", json!({ "oldPassword": PASSWORD, "newPassword": PASSWORD })).await.ok();
     assert_eq!(listed(&node, "eva").await["roles"], roles(all));
 
+    eva.as_object_mut().unwrap().remove("_id");
     eva["allowed_dbs"] = json!(["shop", "stock"]);
     node.put("/api/users?id=eva", &eva).await.ok();
     let edited = roles("clusterMonitor readWrite@shop reader@stock");

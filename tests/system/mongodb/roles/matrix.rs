@@ -71,20 +71,23 @@ fn members(group: &str) -> &'static str {
 }
 
 struct Case {
-    group: &'static str,
+    group: String,
     db: Option<&'static str>,
     request: String,
 }
 
 impl Case {
-    fn parse_all(text: &'static str) -> Vec<Case> {
+    fn parse_all(file: &str) -> Vec<Case> {
+        let path = format!("{}/../tests/system/mongodb/roles/{file}", env!("CARGO_MANIFEST_DIR"));
+        let text = std::fs::read_to_string(path).unwrap();
+
         let mut cases = Vec::new();
         for line in text.lines().filter(|line| !line.is_empty()) {
             let (group, request) = line.split_once(' ').unwrap();
             let databases = if request.contains("$DB") { vec![Some("own"), Some("other")] } else { vec![None] };
             for db in databases {
                 let request = request.trim().replace("$DB", db.unwrap_or_default());
-                cases.push(Case { group, db, request });
+                cases.push(Case { group: group.to_owned(), db, request });
             }
         }
         cases
@@ -93,7 +96,8 @@ impl Case {
     fn allows(&self, user: &str) -> bool {
         let is_member = |grant: &str| {
             let (role, scope) = grant.split_once('@').unwrap_or((grant, "*"));
-            let is_listed = members(self.group).split(' ').any(|member| member == role.trim_end_matches("AnyDatabase"));
+            let is_listed =
+                members(&self.group).split(' ').any(|member| member == role.trim_end_matches("AnyDatabase"));
             ADMINISTRATORS.contains(&role) || (is_listed && self.db.is_none_or(|db| scope == db || scope == "*"))
         };
         self.group == "all" || user.split_whitespace().any(is_member)
@@ -142,7 +146,7 @@ async fn node_with_users() -> Node {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_role_may_use_exactly_its_routes() {
     let node = node_with_users().await;
-    let cases = Case::parse_all(include_str!("routes.txt"));
+    let cases = Case::parse_all("routes.txt");
 
     let route = |case: &Case| case.request.split([' ', '?']).take(2).collect::<Vec<_>>().join(" ");
     let covered: BTreeSet<String> = cases.iter().map(route).collect();
@@ -197,7 +201,7 @@ async fn assert_complete(connection: &mut Connection, cases: &[Case]) {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_role_may_run_exactly_its_commands() {
     let node = node_with_users().await;
-    let cases = Case::parse_all(include_str!("commands.txt"));
+    let cases = Case::parse_all("commands.txt");
     let mut eva = connect_as(&node, "eva").await;
     assert_complete(&mut eva, &cases).await;
 
