@@ -24,7 +24,7 @@ export function backupsPage(main) {
   const head = (name, kind = "") => h("th", { scope: "col", class: kind }, name);
   const key = h("input", { type: "password", id: "backup-key", autocomplete: "off", placeholder: "AGE-SECRET-KEY-…" });
   // A pasted key file also has comments.
-  const keys = () => key.value.match(/AGE-SECRET-KEY-1[0-9A-Z]{58}/g) ?? (key.value.trim() ? [encodeURIComponent(key.value.trim())] : []);
+  const keys = () => key.value.match(/AGE-SECRET-KEY-(?:PQ-)?1[0-9A-Z]{58}/g) ?? (key.value.trim() ? [encodeURIComponent(key.value.trim())] : []);
   const keyHeader = () => (keys().length ? { "X-Jettra-Identities": keys().join(",") } : {});
   const identities = () => keys().join("\n") || undefined;
   const fromArchive = h("button", { type: "button", hidden: true, onclick: restoreArchive }, "Restore from the archive");

@@ -11,6 +11,10 @@ const TELLING_TEXT: [&str; 6] = [".auth(", "createuser", "updateuser", "passw", 
 
 /// Whether to keep a line: not if it says a password, or means to.
 pub fn is_worth_keeping(typed: &str) -> bool {
+    if typed.to_ascii_uppercase().contains("AGE-SECRET-KEY-") {
+        return false;
+    }
+
     let statements = parse::read(typed).statements;
     !typed.trim().is_empty() && !text::has_credentials(typed) && !statements.iter().any(tells_password)
 }
@@ -65,6 +69,7 @@ mod tests {
             assert!(is_worth_keeping(kept), "{kept}");
         }
         for dropped in [
+            "restore archive shop identity=AGE-SECRET-KEY-1X",
             "show dbs; LOGIN admin secret",
             "logn admin hunter3",
             "lgoin hunter3",

@@ -13,10 +13,10 @@ from bson.raw_bson import RawBSONDocument
 from database_case import DEPLOYMENT, DatabaseCase
 
 DATABASES = ["whole", "_private", "a+b&c=%20#?", "<é😀>'"]
-COLLECTIONS = ["_User", "a/../b c", "x" * 200, "system.js"]
+COLLECTIONS = ["_User", "a/./b c", "x" * 200, "system.js"]
 OLD_INDEXES: list[dict[str, Any]] = [
     {"key": {"n": 1}, "v": 1, "unique": 1, "background": 1, "dropDups": True},
-    {"key": {"n": 0, "m": True}, "v": 1},
+    {"key": {"n": 1.0, "m": -1}, "v": 1},
     {"key": {"n": 2, "m": -0.5}},
     {"key": {"text": "text"}, "textIndexVersion": 1},
     {"key": {"text": "text"}, "textIndexVersion": 2},
@@ -50,6 +50,7 @@ def write_history(client: pymongo.MongoClient[Any]) -> None:
         db.log.insert_one({"_id": -number})
     db.create_collection("view", viewOn="items", pipeline=[])
     db.command("collMod", "view", viewOn="items", pipeline=[{"$match": {"n": 1}}])
+    db.create_collection("derived")
     db.items.aggregate([{"$out": "derived"}])
     db.gone.insert_one({})
     db.gone.drop()

@@ -49,7 +49,7 @@ async fn data_that_was_created_and_dropped_after_the_full_backup_is_restored() {
         run(&node, db, "db.late.drop()").await;
         run(&node, db, "db.renamed.deleteMany({})").await;
     }
-    node.post("/api/history/purge", "").await.ok();
+    node.post("/api/history/purge?all=true", "").await.ok();
     archived(&node, insert(&node, 1).await).await;
 
     let mut other = site.node("other");

@@ -1,4 +1,5 @@
 //! `dbHash`: the MD5 of each collection's BSON in the order of `_id`, and the MD5 of these in the order of the names.
+//! A capped collection is read in insertion order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -39,8 +40,9 @@ pub async fn db_hash(request: &Request<'_>) -> Result<Reply> {
             let definition = extended(rawdoc! { "_id": format!("{db}.{name}") }, options, &[])?;
             hashers.entry(VIEWS).or_default().update(definition.as_bytes());
         } else if !is_view && is_wanted(name) {
-            hash_documents(request, db.as_str(), name, hashers.entry(name).or_default()).await?;
-            capped.extend(options.get_bool("capped").unwrap_or(false).then_some(name));
+            let is_capped = options.get_bool("capped").unwrap_or(false);
+            hash_documents(request, db.as_str(), name, is_capped, hashers.entry(name).or_default()).await?;
+            capped.extend(is_capped.then_some(name));
         }
     }
 
@@ -55,8 +57,19 @@ pub async fn db_hash(request: &Request<'_>) -> Result<Reply> {
     }))
 }
 
-async fn hash_documents(request: &Request<'_>, db: &str, collection: &str, hasher: &mut Md5) -> Result<()> {
-    let mut command = rawdoc! { "find": collection, "sort": { "_id": 1 } };
+async fn hash_documents(
+    request: &Request<'_>,
+    db: &str,
+    collection: &str,
+    is_capped: bool,
+    hasher: &mut Md5,
+) -> Result<()> {
+    let sort = if is_capped {
+        rawdoc! { "$natural": 1 }
+    } else {
+        rawdoc! { "_id": 1 }
+    };
+    let mut command = rawdoc! { "find": collection, "sort": sort };
     loop {
         let reply = run(request, db, command).await?;
         let (cursor, documents) = batch(&reply)?;

@@ -12,12 +12,18 @@ use super::hash::VIEWS;
 use super::nested::{batch, extended, run};
 use crate::document::names::shown;
 use crate::error::{Error, Result};
+use crate::mongo::client::Channel;
 use crate::mongo::decode::invalid;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request};
 
 pub async fn apply_ops(request: &Request<'_>) -> Result<Reply> {
+    // The writes of a statement would share one idempotency key, so the later ones would count as retries.
+    if matches!(request.client.channel, Channel::Statement(_)) {
+        return Err(unsupported("applyOps outside the MongoDB port"));
+    }
+
     let entries = request.documents("applyOps")?;
     for entry in &entries {
         apply(request, entry).await.map_err(|error| {
