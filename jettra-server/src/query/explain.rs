@@ -108,6 +108,10 @@ impl Collections for Recorder {
         self.plain.collation(collection)
     }
 
+    fn keeps_insertion_order(&self, collection: &str) -> bool {
+        self.plain.keeps_insertion_order(collection)
+    }
+
     fn is_scalar(&self, collection: &str, path: &Path) -> bool {
         self.plain.is_scalar(collection, path)
     }

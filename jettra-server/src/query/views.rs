@@ -107,6 +107,16 @@ impl Collections for WithViews {
         self.stored.collation(collection)
     }
 
+    fn keeps_insertion_order(&self, collection: &str) -> bool {
+        let mut name = collection.to_owned();
+        for _ in 0..MAX_VIEW_DEPTH {
+            let Some(options) = (self.options_of)(&name) else { break };
+            let Some(view) = &options.view else { break };
+            name = view.source.to_string();
+        }
+        self.stored.keeps_insertion_order(&name)
+    }
+
     fn is_scalar(&self, collection: &str, path: &Path) -> bool {
         !self.is_view(collection) && self.stored.is_scalar(collection, path)
     }

@@ -72,10 +72,16 @@ async fn the_order_of_a_new_collection_comes_from_its_option_its_database_or_the
 
 #[tokio::test(flavor = "multi_thread")]
 async fn queries_follow_insertion_order_with_every_kind_of_index() {
-    const QUERIES: [(&str, [u64; 3]); 11] = [
+    const QUERIES: [(&str, [u64; 3]); 14] = [
         ("db.c.find({g: 1}).limit(3)", [1, 4, 7]),
         ("db.c.find({g: {$gt: 0}}).sort({$natural: -1}).limit(3)", [59, 58, 56]),
         ("db.c.find().sort({g: -1}).limit(3)", [2, 5, 8]),
+        ("db.c.aggregate([{$set: {h: '$g'}}, {$sort: {h: -1}}, {$limit: 3}])", [2, 5, 8]),
+        (
+            "db.c.aggregate([{$facet: {f: [{$sort: {g: 1}}, {$limit: 3}]}}, {$unwind: '$f'}, {$set: {n: '$f.n'}}])",
+            [0, 3, 6],
+        ),
+        ("db.view.find().sort({h: 1}).limit(3)", [0, 3, 6]),
         ("SELECT n FROM c ORDER BY g LIMIT 3", [0, 3, 6]),
         ("SELECT n FROM c WHERE g IN (0, 2) LIMIT 3", [0, 2, 3]),
         ("db.c.aggregate([{$group: {_id: '$g', n: {$first: '$n'}}}])", [0, 1, 2]),
@@ -92,6 +98,7 @@ async fn queries_follow_insertion_order_with_every_kind_of_index() {
 
     let (node, _) = start_with(60).await;
     for db in DATABASES {
+        run(&node, db, "db.createView('view', 'c', [{$set: {h: '$g'}}])").await.ok();
         run(&node, db, "db.c.createIndex({t: 'text'})").await.ok();
         run_all(&node, db, &["db.c.updateMany({}, {$set: {t: 'word', p: [1, 1]}})", "db.c.createIndex({p: '2d'})"])
             .await;
@@ -148,7 +155,7 @@ async fn every_copy_of_a_collection_keeps_its_insertion_order() {
         node.post(&format!("/api/import?db={db}&col=imported&format=ndjson"), exported).await.ok();
 
         let before = node.get("/api/dbs").await.number("x-jettra-index");
-        run_all(&node, db, &["DELETE FROM c WHERE g = 0", "UPDATE c SET seen = FALSE"]).await;
+        run_all(&node, db, &["DELETE FROM c WHERE g = 0", "UPDATE c SET seen = FALSE WHERE TRUE"]).await;
         insert(&node, db, 0..10).await;
         let file = node.post("/api/backup", "").await.ok()["file"].take();
         let restore = json!({ "file": file, "db": db, "col": "c", "as": "restored", "at": before.to_string() });

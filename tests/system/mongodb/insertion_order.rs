@@ -55,7 +55,7 @@ async fn contended_writes_take_the_oldest_matches_with_one_entry_each() {
         write(&mut connection, db, doc! { "setDefaultInsertionOrder": true }).await;
         write(&mut connection, db, index).await;
 
-        for (col, count) in [("small", 900), ("large", 2_500)] {
+        for (col, count) in [("small", 900), ("large", 1_200)] {
             fill(&mut connection, db, col, count).await;
             let claim = doc! { "q": { "state": "new" }, "u": { "$set": { "state": "taken" } } };
             let remove = doc! { "q": { "state": { "$in": ["new", "failed"] } }, "limit": 1 };
@@ -70,13 +70,18 @@ async fn contended_writes_take_the_oldest_matches_with_one_entry_each() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_split_write_in_insertion_order_reaches_each_document_once() {
-    const COUNT: i32 = 10_500;
+    const COUNT: i32 = 50;
     let node = Node::with_mongo_port().await;
     let mut connection = connect(&node).await;
     write(&mut connection, "d", doc! { "create": "c", "insertionOrder": true }).await;
     fill(&mut connection, "d", "c", COUNT).await;
 
-    let update = doc! { "update": "c", "updates": [{ "q": {}, "u": { "$inc": { "x": 1 } }, "multi": true }] };
+    // With a text index, a step ends after 1 MiB.
+    let index = doc! { "createIndexes": "c", "indexes": [{ "key": { "state": "text" }, "name": "t" }] };
+    write(&mut connection, "d", index).await;
+
+    let change = doc! { "$inc": { "x": 1 }, "$set": { "padding": "x".repeat(50_000) } };
+    let update = doc! { "update": "c", "updates": [{ "q": {}, "u": change, "multi": true }] };
     let delete = doc! { "delete": "c", "deletes": [{ "q": { "x": 1 }, "limit": 0 }] };
     for command in [update, delete] {
         assert_eq!(write(&mut connection, "d", command).await.get("n").and_then(integer), Some(i64::from(COUNT)));

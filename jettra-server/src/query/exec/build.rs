@@ -62,13 +62,26 @@ fn start(mut plan: Plan, executor: &Executor) -> Result<Rows> {
         plan.pipeline.collate(&collation);
     }
     optimize(&mut plan);
-    build(plan, &Executor { collation: Some(collation), ..executor.clone() })
+
+    let has_stable_sorts = has_stable_sorts(&plan, executor);
+    build(plan, &Executor { collation: Some(collation), has_stable_sorts, ..executor.clone() })
+}
+
+/// A sort must break ties as the scan would if the sort were pushed into it.
+fn has_stable_sorts(plan: &Plan, executor: &Executor) -> bool {
+    match &plan.input {
+        _ if plan.pipeline.stages.is_empty() => false,
+        Input::Scan(scan) => executor.collections.keeps_insertion_order(&scan.collection),
+        // These may be the buffered input of `$facet`.
+        Input::Documents(_) => executor.has_stable_sorts,
+    }
 }
 
 /// Runs a plan without rewriting it.
 #[cfg(test)]
 pub fn run_as_written(plan: Plan, executor: &Executor) -> Result<Vec<Bytes>> {
-    build(plan, executor)?.map(|row| row.map(|row| metadata::detach(row.into_document()))).collect()
+    let executor = Executor { has_stable_sorts: has_stable_sorts(&plan, executor), ..executor.clone() };
+    build(plan, &executor)?.map(|row| row.map(|row| metadata::detach(row.into_document()))).collect()
 }
 
 fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
@@ -140,7 +153,7 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
         Operator::AutoBuckets(spec, buckets) => auto_buckets::run(spec, buckets, input, memory)?,
         Operator::Documents(expression) => documents::run(&expression, memory)?,
         Operator::Distinct => distinct::run(input, model, executor.collation().clone(), memory),
-        Operator::Sort { key, limit } => sort::run(key, limit, input, model, executor.collation(), memory)?,
+        Operator::Sort { key, limit } => sort::run(key, limit, input, model, executor, memory)?,
         Operator::SortNullRuns { keys, limit } => sort::null_runs(keys, limit, input, model, memory),
         Operator::Skip(count) => {
             Box::new(input.enumerate().filter_map(move |(n, row)| (n >= count || row.is_err()).then_some(row)))

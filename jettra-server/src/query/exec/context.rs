@@ -6,6 +6,7 @@ use super::row::Rows;
 use super::scan::find;
 use crate::document::path::Path;
 use crate::document::path_set::PathSet;
+use crate::document::sort::NaturalOrder;
 use crate::document::{Collate, Collation, Filter, Sort};
 use crate::error::Result;
 use crate::query::logical::{Plan, Scan};
@@ -39,6 +40,11 @@ pub trait Collections: Send + Sync {
     /// See [`Source::collation`].
     fn collation(&self, _collection: &str) -> Collation {
         Collation::default()
+    }
+
+    /// Whether the collection, or the source of the view, has the option `insertionOrder`.
+    fn keeps_insertion_order(&self, _collection: &str) -> bool {
+        false
     }
 
     /// See [`Source::is_scalar`].
@@ -81,6 +87,10 @@ impl<F: Fn(&str) -> Result<Arc<dyn Source>> + Send + Sync> Collections for Sourc
         (self.0)(collection).map(|source| source.collation()).unwrap_or_default()
     }
 
+    fn keeps_insertion_order(&self, collection: &str) -> bool {
+        (self.0)(collection).is_ok_and(|source| source.natural_order() == NaturalOrder::ByInsertion)
+    }
+
     fn is_scalar(&self, collection: &str, path: &Path) -> bool {
         (self.0)(collection).is_ok_and(|source| source.is_scalar(path))
     }
@@ -97,6 +107,8 @@ pub struct Executor {
     pub budget: Budget,
     /// The collation of the running plan, which also applies to the other collections that it reads.
     pub(super) collation: Option<Collation>,
+    /// Whether `$sort` leaves its ties in the order of its input, instead of ordering them by `_id`.
+    pub(super) has_stable_sorts: bool,
 }
 
 /// Starts a plan inside an operator.
@@ -104,7 +116,7 @@ pub(super) type StartPlan = fn(Plan, &Executor) -> Result<Rows>;
 
 impl Executor {
     pub fn new(collections: Arc<dyn Collections>, budget: Budget) -> Executor {
-        Executor { collections, budget, collation: None }
+        Executor { collections, budget, collation: None, has_stable_sorts: false }
     }
 
     pub(super) fn collation(&self) -> &Collation {

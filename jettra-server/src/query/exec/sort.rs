@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use super::context::Executor;
 use super::row::{self, Row, Rows};
 use crate::document::metadata::Meta;
-use crate::document::{Collation, ValueModel, order_key};
+use crate::document::{ValueModel, order_key};
 use crate::error::Result;
 use crate::query::logical::{OrderKey, SortKey};
 use crate::query::memory::{Reservation, Sorter};
@@ -14,7 +15,7 @@ pub(super) fn run(
     limit: Option<usize>,
     input: Rows,
     model: ValueModel,
-    collation: &Collation,
+    executor: &Executor,
     memory: Reservation,
 ) -> Result<Rows> {
     let (mut sorter, mut key) = (Sorter::new(memory, limit), Vec::new());
@@ -24,11 +25,12 @@ pub(super) fn run(
         metadata.map(|meta| meta.of(model.value(row.document()))).transpose()?;
         key.clear();
         match &mut by {
+            SortKey::Paths(sort) if executor.has_stable_sorts => sort.push_values(&mut key, row.document()),
             SortKey::Paths(sort) => {
                 sort.push_values(&mut key, row.document());
                 order_key::push(&mut key, model.value(row.document()).member("_id").as_deref(), false, model);
             }
-            SortKey::Value => collation.push_key(&mut key, Some(row.document()), false, model),
+            SortKey::Value => executor.collation().push_key(&mut key, Some(row.document()), false, model),
             SortKey::Appended => key.extend_from_slice(row.columns().last().map_or(&[], |key| key)),
             SortKey::Random { seed } => {
                 let state = seed.get_or_insert_with(fresh_seed);

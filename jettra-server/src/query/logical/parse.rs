@@ -57,7 +57,11 @@ static STAGES: &[Entry<Definition>] = &[
     entry("$set", "The same as `$addFields`", (add_fields, omits_id)),
     entry("$unset", "Removes a path or a list of paths", (unset, always)),
     entry("$group", "`{_id, field: accumulator, …}`: one document for each value of `_id`", (group, groups_by_id)),
-    entry("$sort", "`{path: 1 or -1, …}`. Ties are ordered by `_id`, or by insertion", (sort, always)),
+    entry(
+        "$sort",
+        "`{path: 1 or -1, …}`. Ties are ordered by `_id`; with insertion order, the sort is stable",
+        (sort, always),
+    ),
     entry("$limit", "Passes the first `n` documents", (limit, always)),
     entry("$skip", "Drops the first `n` documents", (skip, always)),
     entry(

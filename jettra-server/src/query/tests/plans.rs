@@ -96,6 +96,10 @@ impl Collections for Forced {
         paths.get(self.1).map_or_else(|| find(&self.0, query, budget), |path| scan::force(&self.0, query, budget, path))
     }
 
+    fn keeps_insertion_order(&self, _: &str) -> bool {
+        self.0.natural_order() == NaturalOrder::ByInsertion
+    }
+
     fn access(&self, _: &str, _: &Filter, _: &Sort) -> Result<exec::Access> {
         Ok(exec::Access { is_narrowed: true, is_ordered: true })
     }
@@ -110,6 +114,10 @@ impl Collections for Plain {
         let start = query.after.as_ref().map_or(0, |after| 1 + ids.iter().position(|id| *id == after.id).unwrap());
         let page = ids.into_iter().skip(start + query.offset).take(query.limit.unwrap_or(usize::MAX));
         Ok(Box::new(page.map(move |id| Ok(Found { body: memory.documents[&id].clone(), id }))))
+    }
+
+    fn keeps_insertion_order(&self, _: &str) -> bool {
+        self.0.natural_order() == NaturalOrder::ByInsertion
     }
 
     fn access(&self, _: &str, _: &Filter, _: &Sort) -> Result<exec::Access> {
