@@ -46,6 +46,18 @@ async fn existing_data_is_replaced_only_on_request() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_misspelled_name_is_reported() {
+    let (source, target) = Side::pair().await;
+    for (options, code, message) in [
+        (&["--check", "--exclude-index", "shop.items.i"], 0, "--exclude-index shop.items.i: matches nothing"),
+        (&["--overwrite", "--exclude", "shop.item"], 1, "problem  --exclude shop.item: matches nothing"),
+        (&["--verify", "--db", "shops"], 1, "no database shops"),
+    ] {
+        assert_has(&Migration::start(&source, &target, options).exits_with(code).await, &[message]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_collection_that_appears_later_does_not_replace_existing_data() {
     let (source, target) = Side::pair().await;
     target.insert("later", [doc! { "_id": "mine" }]).await;

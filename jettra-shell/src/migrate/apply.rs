@@ -6,16 +6,19 @@
 
 use std::collections::HashMap;
 
+use futures_util::{StreamExt, TryStreamExt, stream};
 use mongodb::bson::oid::ObjectId;
 use mongodb::bson::{Bson, Document, RawDocumentBuf, doc};
+use tokio::sync::Semaphore;
 
-use super::catalog::Definition;
+use super::catalog::{CONCURRENCY, Definition};
 use super::changes::Operation;
 use super::context::Context;
 use super::document::Id;
 use super::error::{Result, code};
 use super::journal::Record;
 use super::scan::lookup;
+use super::scope::Namespace;
 use super::write::{Write, rejection, upsert};
 
 /// The changed documents of one collection.
@@ -52,13 +55,28 @@ impl ChangeSet {
     }
 }
 
-/// Returns the deferred documents.
-pub async fn run(context: &Context<'_>, record: &Record, set: &ChangeSet) -> Result<Vec<Id>> {
+/// Returns the deferred documents. The collections are written concurrently, so that they share the target's commits.
+pub async fn run(context: &Context<'_>, work: &[(&Record, ChangeSet)]) -> Result<Vec<(Namespace, Id)>> {
+    let readers = &Semaphore::new(1);
+    let writes = stream::iter(work).map(|(record, set)| async move {
+        let deferred = collection(context, record, set, readers).await?;
+        Ok(deferred.into_iter().map(|id| (record.namespace.clone(), id)).collect::<Vec<_>>())
+    });
+    writes.buffer_unordered(CONCURRENCY).try_concat().await
+}
+
+async fn collection(context: &Context<'_>, record: &Record, set: &ChangeSet, readers: &Semaphore) -> Result<Vec<Id>> {
     let ids = set.ids();
     let mut rest = &ids[..];
     let mut deferred = Vec::new();
     while !rest.is_empty() {
+        // The size of a lookup is unknown beforehand, so only one at a time is not accounted for.
+        let reading = readers.acquire().await;
         let versions = lookup(&context.source, &record.namespace, rest).await?;
+        let bytes = versions.iter().flatten().map(|version| version.as_bytes().len()).sum();
+        let _memory = context.target.admit(bytes).await;
+        drop(reading);
+
         let chunk;
         (chunk, rest) = rest.split_at(versions.len());
 

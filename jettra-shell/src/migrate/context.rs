@@ -41,7 +41,7 @@ impl<'a> Context<'a> {
             return Err(Error::new(format!("the database {db} is internal and cannot move")));
         }
 
-        Ok(Context { options, screen, source, target: Target(target), scope })
+        Ok(Context { options, screen, source, target: Target::new(target), scope })
     }
 
     /// Whether the source has a change stream, so that its writers can continue during the copy.

@@ -5,7 +5,6 @@ use std::time::{Duration, Instant};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 use mongodb::raw_batch_cursor::RawBatch;
-use tokio::sync::Semaphore;
 
 use super::catalog;
 use super::context::Context;
@@ -19,15 +18,12 @@ use super::write::{Write, rejection};
 
 const CONCURRENT_COLLECTIONS: usize = 3;
 const CONCURRENT_INSERTS: usize = 4;
-/// The batches that are being inserted. The driver makes several copies of each.
-const MAX_BYTES_IN_FLIGHT: usize = 10 << 20;
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 
 struct Copier<'a> {
     context: &'a Context<'a>,
     journal: &'a Journal<'a>,
     meter: Meter<'a>,
-    memory: Semaphore,
 }
 
 /// Takes collections from [`Stage::Copying`] to [`Stage::Copied`].
@@ -35,7 +31,7 @@ pub async fn run(context: &Context<'_>, journal: &Journal<'_>, records: Vec<&mut
     let size = catalog::total_size(&context.source, records.iter().map(|record| &record.namespace)).await?;
     let copied: u64 = records.iter().map(|record| progress(record).1).sum();
     let meter = Meter::new(context.screen, "copy", size.bytes.saturating_sub(copied));
-    let copier = Copier { context, journal, meter, memory: Semaphore::new(MAX_BYTES_IN_FLIGHT) };
+    let copier = Copier { context, journal, meter };
 
     let copies = stream::iter(records).map(|record| copier.collection(record));
     copies.buffer_unordered(CONCURRENT_COLLECTIONS).try_collect::<()>().await?;
@@ -60,8 +56,7 @@ impl Copier<'_> {
         let scan = Scan::new(&self.context.source, namespace, order).await?;
         let batches = stream::try_unfold(scan, |mut scan| async move {
             let Some(batch) = scan.next().await? else { return Ok::<_, Error>(None) };
-            let bytes = batch.as_raw_document().as_bytes().len().min(MAX_BYTES_IN_FLIGHT);
-            let permit = self.memory.acquire_many(bytes as u32).await;
+            let permit = self.context.target.admit(batch.as_raw_document().as_bytes().len()).await;
             Ok(Some(((batch, permit), scan)))
         });
         let inserts = batches.map_ok(|(batch, permit)| async move {

@@ -53,6 +53,10 @@ async fn approach(context: &Context<'_>, verifier: &mut Verifier<'_>) -> Result<
         if is_close && verifier.mirror.is_ready() {
             return Ok(lag);
         }
+        if !is_close {
+            let limit = context.options.max_lag;
+            context.screen.status("follow", format!("lag {}; the cutover waits for --max-lag {limit}", seconds(lag)));
+        }
     }
 }
 
@@ -116,9 +120,9 @@ async fn run_script(script: &str) -> Result<()> {
 
 /// Repeats until a whole round finds nothing to write. Otherwise returns a collection that keeps changing.
 async fn drain(context: &Context<'_>, verifier: &mut Verifier<'_>) -> Result<Option<Namespace>> {
+    context.screen.status("cutover", "verifying the last changes");
     verifier.synchronize().await?;
     for _ in 0..MAX_DRAIN_ROUNDS {
-        context.screen.status("cutover", "verifying the last changes");
         verifier.mirror.last_written = None;
         let quiet = tokio::time::sleep(if context.is_live() { QUIET_PERIOD } else { Duration::ZERO });
         verifier.compare_definitions().await?;

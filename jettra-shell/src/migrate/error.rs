@@ -114,7 +114,11 @@ impl Display for Error {
 impl From<mongodb::error::Error> for Error {
     fn from(error: mongodb::error::Error) -> Error {
         match &*error.kind {
-            ErrorKind::Command(error) => Error { kind: Kind::Rejected(error.code), message: error.message.clone() },
+            ErrorKind::Command(error) => {
+                // MongoDB quotes the whole command, with its session and its signature.
+                let message = error.message.split(" to execute command {").next().unwrap_or_default();
+                Error { kind: Kind::Rejected(error.code), message: message.to_owned() }
+            }
             ErrorKind::Authentication { message, .. } => Error { kind: Kind::Login, message: message.clone() },
             ErrorKind::ServerSelection { message, .. } => {
                 // The message describes the whole topology. Only its first error is of use.

@@ -113,6 +113,15 @@ pub async fn build_indexes(target: &Target<'_>, namespace: &Namespace, definitio
 
 fn specification(index: &Document) -> Document {
     let mut index = without(index, &["expireAfterSeconds"]);
+    // MongoDB reads only the sign of a direction, and old versions accepted any value.
+    for (_, direction) in index.get_document_mut("key").into_iter().flat_map(Document::iter_mut) {
+        match direction {
+            Bson::String(_) => {}
+            Bson::Int32(..0) | Bson::Int64(..0) | Bson::Double(..0.0) => *direction = Bson::Int32(-1),
+            _ => *direction = Bson::Int32(1),
+        }
+    }
+
     // An index that is listed without a collation must not inherit that of its collection.
     if !index.contains_key("collation") {
         index.insert("collation", doc! { "locale": "simple" });
@@ -150,6 +159,14 @@ async fn modify(target: &Target<'_>, namespace: &Namespace, changes: Document) -
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_index_is_built_with_plain_directions_and_without_expiry_or_an_inherited_collation() {
+        let listed = doc! { "key": { "a": 2, "b": -0.5, "c": true, "d": "hashed" }, "expireAfterSeconds": 1 };
+        let built = doc! { "key": { "a": 1, "b": -1, "c": 1, "d": "hashed" }, "collation": { "locale": "simple" } };
+
+        assert_eq!(specification(&listed), built);
+    }
 
     #[test]
     fn the_order_of_keys_matters_but_not_that_of_options() {

@@ -4,7 +4,7 @@
 //! document. Otherwise the document is written again, and the target's stream schedules its next comparison. That
 //! stream also reveals the writes of other clients.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 use std::fmt::Display;
 use std::time::{Duration, Instant};
 
@@ -22,8 +22,10 @@ use super::mirror::{Mirror, Suspects};
 use super::scope::Namespace;
 use super::screen::{Meter, Screen, counted};
 
-/// How long a pass runs before it lets the target catch up.
-const PASS_SLICE: Duration = Duration::from_secs(1);
+/// A pass runs twice as long as the last catch-up took, within these limits, before it catches up again.
+const MIN_PASS_SLICE: Duration = Duration::from_secs(1);
+const MAX_PASS_SLICE: Duration = Duration::from_secs(20);
+const MAX_SUSPECTS: usize = 10_000;
 const MAX_SHOWN_DIFFERENCES: u64 = 20;
 
 /// Counts differences, and prints the first ones.
@@ -79,27 +81,34 @@ pub struct Verifier<'a> {
     context: &'a Context<'a>,
     /// The changes of the target since before the first comparison.
     written: Changes<'a>,
+    /// Found since the last catch-up. The next one must be given them, or it would consume their events unnoticed.
+    suspects: Suspects,
     tally: Tally,
 }
 
 impl<'a> Verifier<'a> {
     pub async fn start(mirror: Mirror<'a>) -> Result<Self> {
         let context = mirror.context;
-        Ok(Verifier { mirror, context, written: watch_target(context).await?, tally: Tally::default() })
+        let written = watch_target(context).await?;
+        Ok(Verifier { mirror, context, written, suspects: Suspects::new(), tally: Tally::default() })
     }
 
     /// Applies and verifies everything up to now, including new collections and definitions.
     pub async fn synchronize(&mut self) -> Result<()> {
+        debug_assert!(self.suspects.is_empty());
         self.mirror.synchronize().boxed_local().await?;
         self.compare_written().boxed_local().await?;
         self.compare_collections().boxed_local().await?;
+        if !self.suspects.is_empty() {
+            self.catch_up().await?;
+        }
         self.conclude()
     }
 
-    /// Applies and verifies the changes of documents up to now.
+    /// Verifies the documents that were written, and applies the changes of documents up to now.
     pub async fn follow(&mut self) -> Result<()> {
-        self.mirror.catch_up(&mut Suspects::new()).await?;
         self.compare_written().boxed_local().await?;
+        self.catch_up().await?;
         self.conclude()
     }
 
@@ -153,17 +162,19 @@ impl<'a> Verifier<'a> {
 
         let context = self.context;
         let meter = Meter::new(context.screen, "verify", catalog::total_size(&context.source, &pending).await?.bytes);
-        let mut followed = Instant::now();
+        let mut slice_end = Instant::now() + MIN_PASS_SLICE;
         for namespace in &pending {
             let mut comparison = Comparison::new(context, namespace).await?;
             while self.mirror.is_copied(namespace)
                 && let Some(differences) = comparison.step(&meter).await?
             {
-                self.resolve([(namespace.clone(), differences)].into()).await?;
-                if followed.elapsed() >= PASS_SLICE {
-                    self.mirror.catch_up(&mut Suspects::new()).await?;
+                self.suspect(namespace, differences).await?;
+
+                let paused = Instant::now();
+                if paused >= slice_end {
                     self.compare_written().await?;
-                    followed = Instant::now();
+                    self.catch_up().await?;
+                    slice_end = Instant::now() + (2 * paused.elapsed()).clamp(MIN_PASS_SLICE, MAX_PASS_SLICE);
                 }
             }
         }
@@ -193,14 +204,12 @@ impl<'a> Verifier<'a> {
                 }
             }
 
-            let mut suspects = Suspects::new();
             for (namespace, set) in sets {
                 if self.mirror.is_copied(&namespace) && self.mirror.records[&namespace].is_verified {
                     let differences = compare::by_id(self.context, &namespace, &set.ids()).await?;
-                    suspects.insert(namespace, differences);
+                    self.suspect(&namespace, differences).await?;
                 }
             }
-            self.resolve(suspects).await?;
         }
         Ok(())
     }
@@ -211,12 +220,19 @@ impl<'a> Verifier<'a> {
         }
     }
 
-    /// Reports or repairs the suspects that no change explains.
-    async fn resolve(&mut self, mut suspects: Suspects) -> Result<()> {
-        if suspects.values().all(Vec::is_empty) {
-            return Ok(());
+    async fn suspect(&mut self, namespace: &Namespace, differences: Vec<Difference>) -> Result<()> {
+        if !differences.is_empty() {
+            self.suspects.entry(namespace.clone()).or_default().extend(differences);
         }
+        if self.suspects.values().map(Vec::len).sum::<usize>() > MAX_SUSPECTS {
+            self.catch_up().await?;
+        }
+        Ok(())
+    }
 
+    /// Applies the source's changes, and reports or repairs the suspects that they do not explain.
+    async fn catch_up(&mut self) -> Result<()> {
+        let mut suspects = std::mem::take(&mut self.suspects);
         self.mirror.catch_up(&mut suspects).boxed_local().await?;
         for (namespace, differences) in suspects {
             self.report(&namespace, differences).boxed_local().await?;
@@ -232,7 +248,8 @@ impl<'a> Verifier<'a> {
 
         let mut outdated = Vec::new();
         let mut breaks_order = false;
-        for difference in differences {
+        let mut reported = HashSet::new();
+        for difference in differences.into_iter().filter(|difference| reported.insert(difference.id.clone())) {
             let is_expected = deletes_silently && difference.kind == DifferenceKind::Extra;
             if !is_expected {
                 self.tally.add(self.context.screen, namespace, &difference);

@@ -4,6 +4,7 @@ use std::ops::Deref;
 
 use mongodb::bson::raw::cstr;
 use mongodb::bson::{RawArrayBuf, RawDocument, RawDocumentBuf, rawdoc};
+use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::document::{Id, documents_in, number};
 use super::endpoint::Endpoint;
@@ -12,14 +13,19 @@ use super::scope::Namespace;
 
 /// A larger statement is sent alone.
 const MAX_COMMAND_BYTES: usize = 4 << 20;
+/// The documents that are being written. The driver makes several copies of each.
+const MAX_BYTES_IN_FLIGHT: usize = 10 << 20;
 
-pub struct Target<'a>(pub Endpoint<'a>);
+pub struct Target<'a> {
+    endpoint: Endpoint<'a>,
+    memory: Semaphore,
+}
 
 impl<'a> Deref for Target<'a> {
     type Target = Endpoint<'a>;
 
     fn deref(&self) -> &Endpoint<'a> {
-        &self.0
+        &self.endpoint
     }
 }
 
@@ -51,7 +57,16 @@ impl Write {
     }
 }
 
-impl Target<'_> {
+impl<'a> Target<'a> {
+    pub fn new(endpoint: Endpoint<'a>) -> Self {
+        Target { endpoint, memory: Semaphore::new(MAX_BYTES_IN_FLIGHT) }
+    }
+
+    /// Waits until documents of this size may be written. More than the limit is admitted alone.
+    pub async fn admit(&self, bytes: usize) -> Option<SemaphorePermit<'_>> {
+        self.memory.acquire_many(bytes.min(MAX_BYTES_IN_FLIGHT) as u32).await.ok()
+    }
+
     /// Runs statements, and returns the rejected ones by position.
     pub async fn write(
         &self,

@@ -23,7 +23,7 @@ def failures(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> None
     workload.load(source.shop, orders, random.Random(arguments.seed))
     new = stack.enter_context(deployments.jettra(arguments.server, secure=True))
     target = stack.enter_context(pymongo.MongoClient(new.uri()))
-    migrate = functools.partial(migration, arguments.shell, old.uri(user=READER), new.uri())
+    migrate = functools.partial(migration, arguments.shell, old.uri(user=READER), new.uri(), "--max-lag=10")
 
     def has_copied(fraction: float) -> bool:
         with contextlib.suppress(pymongo.errors.PyMongoError):

@@ -17,7 +17,7 @@ use super::endpoint::{Endpoint, Product};
 use super::error::{Error, Result, code, ignoring};
 use super::journal::Saved;
 use super::scan::{self, Order, Scan};
-use super::scope::Namespace;
+use super::scope::{Namespace, Scope};
 use super::screen::{Meter, counted};
 
 pub const EXISTS: &str = "already exists in the target; --overwrite replaces it";
@@ -44,6 +44,15 @@ pub async fn run(context: &Context<'_>, saved: Option<&Saved>, depth: Depth) -> 
         count += problems.len() as u64;
         problems.iter().for_each(|problem| screen.say("problem", format!("{subject}: {problem}")));
     };
+    for option in unused_exclusions(context).await? {
+        // A misspelled name must not let --overwrite replace the collection that was meant.
+        if context.options.overwrite && saved.is_none() {
+            report(&option, vec!["matches nothing in the source".to_owned()]);
+        } else {
+            screen.say("warning", format!("{option}: matches nothing in the source"));
+        }
+    }
+    report("cannot follow changes", stream_problems(context).await?);
     for db in databases {
         report(db, database_problems(context, db).await?);
     }
@@ -74,7 +83,6 @@ pub async fn run(context: &Context<'_>, saved: Option<&Saved>, depth: Depth) -> 
         return Err(Error::new(format!("found {}, and wrote nothing", counted(count, "problem"))).with_hint(HINT));
     }
 
-    check_streams(context).await?;
     screen.say("check", "found no problems");
     Ok(())
 }
@@ -125,16 +133,42 @@ async fn is_json(endpoint: &Endpoint<'_>, db: &str) -> bool {
         && endpoint.run(db, query).await.is_err_and(|error| error.has_code(code::BAD_VALUE))
 }
 
-async fn check_streams(context: &Context<'_>) -> Result<()> {
+async fn stream_problems(context: &Context<'_>) -> Result<Vec<String>> {
+    let mut problems = Vec::new();
     for endpoint in [&context.source, &context.target].into_iter().filter(|side| side.product != Product::Standalone) {
-        let Err(error) = Changes::start(endpoint, &context.scope).await else { continue };
-        let error = error.about("cannot follow changes");
-        return Err(match context.scope.databases.len() {
-            1 => error,
-            _ => error.with_hint("a single --db needs neither the role readAnyDatabase nor JettraDB 0.4"),
-        });
+        let Err(mut error) = Changes::start(endpoint, &context.scope).await else { continue };
+        if context.scope.databases.len() != 1 {
+            error = error.with_hint("move one --db at a time, which needs no stream of the whole deployment");
+        }
+        if error.is_transient() || error.has_code(code::UNAUTHORIZED) {
+            return Err(error);
+        }
+        problems.push(error.to_string());
     }
-    Ok(())
+    Ok(problems)
+}
+
+async fn unused_exclusions(context: &Context<'_>) -> Result<Vec<String>> {
+    let mut names: Vec<_> = context.scope.excluded.iter().collect();
+    let mut indexes: Vec<_> = context.scope.excluded_indexes.iter().collect();
+    if names.is_empty() && indexes.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let everything = Scope { databases: context.scope.databases.clone(), ..Scope::default() };
+    // A part may be excluded because the user cannot read it.
+    let Some(catalog) = ignoring(code::UNAUTHORIZED, catalog::read(&context.source, &everything).await)? else {
+        return Ok(Vec::new());
+    };
+    for (namespace, definition) in catalog {
+        names.retain(|name| **name != namespace.db && **name != namespace.to_string());
+        for index in &definition.indexes {
+            indexes.retain(|name| **name != format!("{namespace}.{}", catalog::index_name(index)));
+        }
+    }
+
+    let names = names.into_iter().map(|name| format!("--exclude {name}"));
+    Ok(names.chain(indexes.into_iter().map(|name| format!("--exclude-index {name}"))).collect())
 }
 
 async fn document_problems(

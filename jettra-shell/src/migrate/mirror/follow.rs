@@ -61,6 +61,7 @@ impl Mirror<'_> {
     }
 
     async fn apply(&mut self, events: Vec<Event>, suspects: &mut Suspects) -> Result<()> {
+        let mut work = Vec::new();
         for (namespace, set) in self.group(events).await? {
             // The copy of any other collection starts later, so it includes these changes.
             let Some(record) = self.records.get(&namespace).filter(|record| record.stage != Stage::Pending) else {
@@ -72,14 +73,14 @@ impl Mirror<'_> {
                 continue;
             }
 
-            let deferred = apply::run(self.context, record, &set).await?;
-            self.deferred.extend(deferred.into_iter().map(|id| (namespace.clone(), id)));
             if let Some(differences) = suspects.get_mut(&namespace) {
                 differences.retain(|difference| !set.contains(&difference.id));
             }
+            work.push((record, set));
         }
         suspects.retain(|namespace, _| self.is_copied(namespace));
 
+        self.deferred = apply::run(self.context, &work).await?;
         if self.deferred.len() > MAX_DEFERRED {
             self.drop_blocking_indexes().await?;
         }
