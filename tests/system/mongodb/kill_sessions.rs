@@ -21,6 +21,7 @@ async fn open(connection: &mut Connection, session: &Document, stage: Document) 
 async fn killing_a_session_ends_its_query_cursors_and_transaction_on_another_node() {
     let cluster = Cluster::with_mongo_ports(3).await;
     let node = &cluster.nodes[0];
+    node.post("/api/dbs", r#"{"name":"shop","model":"bson"}"#).await.ok();
     fill(node).await;
     cluster.nodes[1].catch_up().await;
     let mut client = connect(node).await;
