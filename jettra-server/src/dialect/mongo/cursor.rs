@@ -28,7 +28,8 @@ pub(super) static CURSOR_METHODS: &[Entry<CursorMethod>] = &[
     entry("maxTimeMS", "`(n)`: the time limit. Also after `aggregate`", number),
     entry(
         "explain",
-        "`(verbosity?)`: runs the query and returns its [plan](../guide/queries.md#explain). Also before or after other methods that search",
+        "`(verbosity?)`: runs the query and returns its [plan](../guide/queries.md#explain). Also before or after \
+         other methods that search",
         |call, _| verbosity(call),
     ),
     entry("count", "`()`: the number of matching documents. Not allowed with `skip` or `limit`", |_, _| Ok(())),

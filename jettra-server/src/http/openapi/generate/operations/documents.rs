@@ -95,8 +95,8 @@ pub fn queries() -> Vec<Operation> {
             .statuses(&[422]),
         operation("POST /api/cursor", "readCursor", "Return the next batch of a query")
             .describe(
-                "Continues a query that was started with `batch_rows`, on any node. A batch has about 1 MiB at most, and \
-                 can be requested once. The cursor closes after its last batch, an error, or 10 idle minutes.",
+                "Continues a query that was started with `batch_rows`, on any node. A batch has about 1 MiB at most, \
+                 and can be requested once. The cursor closes after its last batch, an error, or 10 idle minutes.",
             )
             .returns::<Vec<Value>>(json!([ada()]))
             .headers(&["X-Jettra-Cursor"])
