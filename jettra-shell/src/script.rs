@@ -142,7 +142,9 @@ pub async fn step(shell: &mut Shell, statement: &Statement, keep_going: bool) ->
         (Err(failure), _) => Err(failure),
         (_, Some(Request::Source(path))) => source(shell, &path, keep_going).await,
         (_, Some(Request::Repeat(repetition))) => repeat::run(shell, &repetition).await,
-        (Ok(report), None) if shell.is_at_prompt() => pager::show(&report, format).map(|()| 0),
+        (Ok(report), None) if shell.is_at_prompt() => {
+            pager::show(&report, format, shell.settings.has_colors).map(|()| 0)
+        }
         (Ok(report), None) => output::print(&report, format).map(|()| report.exit_code()),
     };
 

@@ -51,6 +51,8 @@ async fn everyday_screens_fit_80_and_120_columns() {
             &["Documents: 40", "lines.sku ┆ string ┆ 100%", "│ status ┆ status ┆", "Validator: {total"],
         ),
         ("help", &["federated nodes", "cluster register"]),
+        ("db.orders.updateOne.help()", &["(filter, update, options)"]),
+        ("\\d", &["│ unpaid ┆ view ┆"]),
         ("help select", &["[GROUP BY", "SELECT status"]),
     ];
     for columns in [80, 120] {

@@ -104,7 +104,9 @@ mod tests {
         let read = |name| std::fs::read_to_string(format!("{}/../docs/reference/{name}", env!("CARGO_MANIFEST_DIR")));
         let pages = read("query-language.md").unwrap() + &read("sql.md").unwrap();
         let tables: [(&str, &[&str]); _] = [
-            ("methods", &[COLLECTION_METHODS, DATABASE_METHODS, REPLICA_SET_METHODS]),
+            ("methods", &[COLLECTION_METHODS]),
+            ("database methods", &[DATABASE_METHODS]),
+            ("replica set methods", &[REPLICA_SET_METHODS]),
             ("cursor methods", &[CURSOR_METHODS]),
             ("filters", &[FILTERS, CONDITIONS]),
             ("updates", &[UPDATES, MODIFIERS]),

@@ -17,7 +17,13 @@ const LESS: &str = "FRX";
 ///
 /// # Errors
 /// [`Failure::Output`] if the output is closed, or full.
-pub fn show(report: &Report, format: Format) -> Result<(), Failure> {
+pub fn show(report: &Report, format: Format, has_colors: bool) -> Result<(), Failure> {
+    if let Report::Page(page) = report
+        && has_colors
+        && format == Format::Table
+    {
+        return std::io::stdout().write_all(output::pretty::coloured(page).as_bytes()).map_err(Failure::Output);
+    }
     // A page has its own way to continue.
     if matches!(report, Report::ClearScreen | Report::Page(_)) {
         return output::print(report, format);

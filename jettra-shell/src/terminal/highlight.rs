@@ -5,14 +5,13 @@ use jettra_client::syntax::{self, Language};
 use crate::commands::{self, Argument};
 use crate::language::{self, sql, vocabulary};
 use crate::parse::{self, Kind};
+use crate::text::colour::{self, NUMBER, STRING};
 
 /// What is longer is shown as it is: it is painted anew at each key.
 const LONGEST: usize = 16 * 1024;
 
-const COMMAND: &str = "1";
-const COMMENT: &str = "2";
-const STRING: &str = "32";
-const NUMBER: &str = "33";
+const COMMAND: &str = colour::BOLD;
+const COMMENT: &str = colour::DIM;
 const OPERATOR: &str = "35";
 const FIELD: &str = "36";
 const FUNCTION: &str = "34";
@@ -38,25 +37,17 @@ pub fn highlighted(input: &str) -> String {
             let is_file =
                 place >= named && found.is_some_and(|(command, _)| command.argument(place - named) == Argument::File);
             match word.kind() {
-                _ if is_file => colour(&mut out, text, Some(FILE)),
+                _ if is_file => colour::push(&mut out, text, Some(FILE)),
                 Kind::Json => tokens(&mut out, text, false),
                 Kind::Text => tokens(&mut out, text, true),
-                Kind::Quoted => colour(&mut out, text, Some(STRING)),
-                Kind::Plain => colour(&mut out, text, (place < named).then_some(COMMAND)),
+                Kind::Quoted => colour::push(&mut out, text, Some(STRING)),
+                Kind::Plain => colour::push(&mut out, text, (place < named).then_some(COMMAND)),
             }
             at = end;
         }
     }
     out.push_str(&input[at..]);
     out
-}
-
-fn colour(out: &mut String, text: &str, colour: Option<&str>) {
-    match colour.filter(|_| !text.is_empty()) {
-        // A new line of the terminal begins without a colour.
-        Some(colour) => out.extend(["\x1b[", colour, "m", text, "\x1b[0m"]),
-        None => out.push_str(text),
-    }
 }
 
 /// Paints JSON, or a text of a query language.
@@ -85,7 +76,7 @@ fn tokens(out: &mut String, text: &str, is_query: bool) {
             _ if text[token.end()..].starts_with('(') => Some(FUNCTION),
             _ => aliases.iter().any(|alias| alias == token.text).then_some(ALIAS),
         };
-        colour(out, token.text, painted);
+        colour::push(out, token.text, painted);
     }
 }
 

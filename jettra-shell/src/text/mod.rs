@@ -4,6 +4,7 @@
 //! characters in them. Here they are replaced by what they are called.
 
 pub mod caret;
+pub mod colour;
 pub mod encoding;
 pub mod mongosh;
 pub mod time;

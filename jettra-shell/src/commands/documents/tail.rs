@@ -35,7 +35,11 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         };
         for document in &batch.documents {
             let json = text::compact(document.as_str());
-            output::print_line(&if is_typed { text::mongosh::with_constructors(&json) } else { json })?;
+            output::print_line(&match shell.layout() {
+                Some(_) => output::pretty::line(&json, is_typed),
+                None if is_typed => text::mongosh::with_constructors(&json),
+                None => json,
+            })?;
         }
         position = Some(batch.position);
     }

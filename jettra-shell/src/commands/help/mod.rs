@@ -35,6 +35,13 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     scripted.or_else(|| pages::page(&topic, is_all)).ok_or_else(|| Failure::Message(super::unknown(&words)))
 }
 
+/// The result of `db.<path>.help()`: the page of the method that the path ends in, or else of all methods.
+pub fn of_method(path: &str) -> Report {
+    let method = path.rsplit('.').next().unwrap_or_default().to_lowercase();
+    let is_method = examples::all().iter().any(|example| example.group == "mongosh" && example.shows(&method));
+    pages::page(if is_method { &method } else { "mongosh" }, false).unwrap_or(Report::Nothing)
+}
+
 /// Whether a topic begins at any word of a name, so that `index` finds `create index`.
 fn is_mentioned(topic: &str, name: &str) -> bool {
     format!(" {name}").contains(&format!(" {topic}"))

@@ -31,7 +31,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     }
     let methods = inspect::methods(query);
     if methods.last() == Some(&"help") {
-        return (crate::commands::help::COMMAND.run)(shell, &["mongosh"]).await;
+        return Ok(crate::commands::help::of_method(&inspect::receiver_name(query).unwrap_or_default()));
     }
     if let Some(warning) = inspect::warning(query) {
         shell.confirm(&format!("{warning} Continue?"))?;

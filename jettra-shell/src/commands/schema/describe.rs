@@ -25,12 +25,19 @@ pub const COMMAND: Command = Command {
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let (collection, sample) = match arguments {
+        [] => return (super::show_collections::COMMAND.run)(shell, &[]).await,
         [collection] => (*collection, None),
         [collection, "--sample", size] => (*collection, Some(size.parse().map_err(|_| Failure::Usage(COMMAND.usage))?)),
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
     let description = match shell.outside().describe_collection(shell.database()?, collection, sample).await {
-        Err(Error::Server { code: ErrorCode::NotFound, .. }) => return Err(not_found(shell, collection).await),
+        Err(error @ Error::Server { code: ErrorCode::NotFound, .. }) => {
+            let suggestion = shell.missing_collections(&[collection], true).await.pop();
+            return Err(suggestion.map_or(error.into(), Failure::NotFound));
+        }
+        Err(Error::Server { code: ErrorCode::Unsupported, status: 404, .. }) => {
+            return Err(Failure::Message("describe needs a node that runs 0.4.0 or later; try: show indexes".into()));
+        }
         result => result?,
     };
 
@@ -45,14 +52,6 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 }
 
 const HEADER: Header = &["Field", "Type", "Present"];
-
-/// An older node reports the missing route with the same code as a missing collection.
-async fn not_found(shell: &mut Shell, collection: &str) -> Failure {
-    let notice = shell.missing_collections(&[collection], true).await.pop();
-    Failure::NotFound(notice.unwrap_or_else(|| {
-        format!("cannot describe {collection:?}: it does not exist, or the node is older than 0.4.0")
-    }))
-}
 
 fn sections(description: &CollectionDescription, fields: &[Vec<String>]) -> Vec<String> {
     let title = format!("{} ({} {})", description.name, description.model.as_str(), description.kind);

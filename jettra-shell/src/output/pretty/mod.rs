@@ -1,5 +1,6 @@
 //! Query results for people: tables that fit the terminal, and indented documents.
 
+mod colour;
 mod document;
 mod grid;
 #[cfg(test)]
@@ -11,6 +12,7 @@ use super::format::Layout;
 pub use super::frame::output_width;
 use super::row_writer::{RowKind, RowStyle};
 use crate::text::{self, counted};
+pub use colour::coloured;
 use grid::{Column, Grid};
 use value::Value;
 
@@ -27,6 +29,11 @@ pub fn rows(rows: &[&str], style: RowStyle, layout: Layout, width: usize) -> Str
 /// One indented value. The shell reads the text back as the same value.
 pub fn document(json: &str, is_typed: bool, width: usize) -> String {
     document::indented(&Value::parse(json, is_typed), is_typed, width)
+}
+
+/// One value on one line.
+pub fn line(json: &str, is_typed: bool) -> String {
+    document::inline(&Value::parse(json, is_typed), is_typed)
 }
 
 /// A table of text that fits the terminal. The columns named in `numeric` are aligned to the right.

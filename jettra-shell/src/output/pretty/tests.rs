@@ -73,3 +73,9 @@ fn nested_documents_are_indented() {
 }"#;
     assert_eq!(rows(&[json], RowStyle { kind: RowKind::Documents, ..SELECT }, Layout::Automatic, 30), expected);
 }
+
+#[test]
+fn only_values_and_headers_have_colours() {
+    assert_eq!(coloured("{a: \"\x1b\"}\n(1 row)"), "{a: \x1b[32m\"\\u{1b}\"\x1b[0m}\n(1 row)\n");
+    assert_eq!(coloured("┌\n│a│\n│int│\n│1│"), "┌\n│\x1b[1ma\x1b[0m│\n│\x1b[2mint\x1b[0m│\n│1│\n");
+}
