@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use crate::common::{Cluster, LIMIT, Node, eventually, free_ports, member_config};
 use crate::person::Person;
 
-const EXAMPLES: &str = include_str!("../../jettra-shell/src/commands/help/examples.txt");
+const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/commands/help/examples.txt");
 const PASSWORD: &str = "example-password";
 
 #[tokio::test(flavor = "multi_thread")]
@@ -32,7 +32,8 @@ async fn every_example_of_the_help_runs() {
     ];
 
     let mut failures = Vec::new();
-    for example in EXAMPLES.lines().filter(|line| line.starts_with(char::is_alphabetic)) {
+    let examples = std::fs::read_to_string(EXAMPLES).unwrap();
+    for example in examples.lines().filter(|line| line.starts_with(char::is_alphabetic)) {
         let example = example.split(" // ").next().unwrap();
         let input = actual.iter().fold(example.to_owned(), |input, (shown, actual)| input.replace(shown, actual));
         let output = run(&mut person, node, &input).await;

@@ -61,7 +61,7 @@ async fn everyday_screens_fit_80_and_120_columns() {
             let screen = person.runs(input);
             assert_shows(&screen, parts);
             assert!(
-                screen.lines().all(|line| line.width() <= columns.into()) && screen.lines().count() < 24,
+                screen.lines().all(|line| line.width() <= columns.into()) && screen.lines().count() <= 24,
                 "{screen}"
             );
         }

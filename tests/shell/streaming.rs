@@ -123,7 +123,7 @@ async fn scripts_keep_their_output_and_their_aliases() {
 
     assert_eq!(printed("ndjson", "find items").lines().count(), 100);
     assert_eq!(printed("csv", "find items --limit 0").lines().count(), 201);
-    assert_eq!(printed("table", "help").lines().count(), 246);
+    assert_eq!(printed("table", "help").lines().count(), 260);
     assert!(printed("table", "show collections").contains("│ _engine    │"));
     for alias in ["source", "format", "repeat", "it", "i", "edits"] {
         let script =

@@ -2,6 +2,8 @@
 
 use std::path::PathBuf;
 
+use jettra_client::syntax;
+
 use crate::commands::begins_like_login;
 use crate::parse::{self, Statement, Word};
 use crate::text;
@@ -33,7 +35,7 @@ fn tells_password(statement: &Statement) -> bool {
 
 fn is_telling_text(word: &Word) -> bool {
     let text = word.text.to_lowercase();
-    word.is_text() && TELLING_TEXT.iter().any(|telling| text.contains(telling))
+    word.is_text() && (syntax::has_password(&word.text) || TELLING_TEXT.iter().any(|telling| text.contains(telling)))
 }
 
 /// `user:password@host`, a URL whose scheme was left out.
@@ -81,6 +83,8 @@ mod tests {
             "db.auth(\"admin\", \"hunter3\")",
             "db.createUser({user: 'eva', pwd: 'hunter3'})",
             "ALTER USER eva PASSWORD 'hunter3'",
+            "db.auth ('admin', 'hunter3')",
+            "repeat login admin hunter3",
             "  ",
         ] {
             assert!(!is_worth_keeping(dropped), "{dropped}");

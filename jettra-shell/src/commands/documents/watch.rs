@@ -47,7 +47,7 @@ async fn run_on_all(shell: &mut Shell, mut arguments: &[&str]) -> Result<Report,
 
     let format = shell.settings.format.unwrap_or_default();
     let with_namespace = |change: &Change| {
-        let line = line(change, format, false);
+        let line = line(change, shell, false);
         if matches!(format, Format::Json | Format::Ndjson) {
             return line;
         }
@@ -65,9 +65,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
     let is_typed = shell.shows_constructors().await;
-    let format = shell.settings.format.unwrap_or_default();
     let watch = shell.client.watch_with(shell.database()?, &options).await?;
-    print_changes(watch, |change| line(change, format, is_typed)).await
+    print_changes(watch, |change| line(change, shell, is_typed)).await
 }
 
 async fn print_changes(mut watch: Watch, line: impl Fn(&Change) -> String) -> Result<Report, Failure> {
@@ -82,7 +81,7 @@ async fn print_changes(mut watch: Watch, line: impl Fn(&Change) -> String) -> Re
     }
 }
 
-fn line(change: &Change, format: Format, is_typed: bool) -> String {
+fn line(change: &Change, shell: &Shell, is_typed: bool) -> String {
     let document = change.document.as_ref().map(|document| text::compact(document.as_str()));
     let op = match change.op {
         ChangeOp::Save => "save",
@@ -91,11 +90,13 @@ fn line(change: &Change, format: Format, is_typed: bool) -> String {
         ChangeOp::RenameCollection => "rename_collection",
     };
     let to = change.renamed_to.as_ref();
-    match format {
+    match shell.settings.format.unwrap_or_default() {
         Format::Table | Format::Csv | Format::CsvRaw => {
             let what = change.id.as_deref().unwrap_or(&change.collection);
             let to = to.map(|to| format!("{}/{}", to.db, to.col));
-            let more = document.or(to).map(|more| format!(" {more}")).unwrap_or_default();
+            let laid_out =
+                |json: String| if shell.layout().is_some() { output::pretty::line(&json, is_typed) } else { json };
+            let more = document.map(laid_out).or(to).map(|more| format!(" {more}")).unwrap_or_default();
             let shown = |json: String| if is_typed { text::mongosh::with_constructors(&json) } else { json };
             format!("{} {op} {}{}", change.position, shown(text::plain(what)), shown(more))
         }

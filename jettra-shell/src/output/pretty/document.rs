@@ -29,7 +29,9 @@ pub fn indented(value: &Value, is_typed: bool, width: usize) -> String {
 }
 
 fn label(name: &str, is_typed: bool) -> String {
-    if is_typed && text::is_identifier(name) { format!("{name}: ") } else { format!("{}: ", quoted(name)) }
+    // In JavaScript, `__proto__` is not an ordinary key.
+    let is_bare = is_typed && text::is_identifier(name.trim_start_matches('$')) && name != "__proto__";
+    if is_bare { format!("{name}: ") } else { format!("{}: ", quoted(name)) }
 }
 
 struct Printer {
