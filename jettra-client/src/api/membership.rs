@@ -20,7 +20,18 @@ impl JettraClient {
     /// # Errors
     /// Code `quorum_at_risk` if it would not.
     pub async fn check_safe_to_stop(&self, node: &str) -> Result<ChangePlan> {
-        self.outside().call_json(Request::read("/api/cluster/safe-to-stop").param("node", node)).await
+        /// The response has both `allowed` and its alias `safe`, which [`ChangePlan`] would reject as a duplicate.
+        #[derive(serde::Deserialize)]
+        struct Response {
+            #[serde(default, rename = "safe")]
+            _safe: bool,
+            #[serde(flatten)]
+            plan: ChangePlan,
+        }
+
+        let request = Request::read("/api/cluster/safe-to-stop").param("node", node);
+        let response: Response = self.outside().call_json(request).await?;
+        Ok(response.plan)
     }
 
     /// Adds the node at `url` to the cluster. Registering a member again changes nothing.
