@@ -171,16 +171,19 @@ pub(crate) async fn run_until(
         }
         outcome => outcome.map(|()| Exit::Stopped),
     };
+
+    // A stopping node proposes nothing.
+    cluster.status.access_log.flush().await;
     cluster.local.lifecycle.request_stop();
     tracing::info!("stopping");
     let stop = async {
         // Leadership first, so that the requests under way can be finished by the new leader.
         cluster.hand_over_before_stop().await;
-        cluster.status.access_log.close().await;
         stop_serving.cancel();
         if let Err(e) = server.await {
             tracing::warn!(error = %e, "some requests did not finish: the HTTP server task has failed");
         }
+        cluster.status.access_log.collect_all();
         cluster.close().await;
     };
     if tokio::time::timeout(limits::STOP, stop).await.is_err() {

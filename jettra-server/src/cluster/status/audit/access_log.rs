@@ -24,7 +24,7 @@ const MAX_BATCH: usize = 100;
 /// While this many commands await replication, further events stay counted in their groups.
 const MAX_BACKLOG: usize = 100;
 /// The time that a stopping node spends on replicating its last entries.
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The events of this node that are not replicated yet.
 pub struct AccessLog {
@@ -67,12 +67,17 @@ impl AccessLog {
         }
     }
 
-    /// Logs all remaining events, and tries to replicate them.
-    pub async fn close(&self) {
+    /// Logs all counted events, whether or not they are due.
+    pub fn collect_all(&self) {
         self.groups.lock().expedite();
         self.collect();
+    }
 
-        if !matches!(tokio::time::timeout(CLOSE_TIMEOUT, self.replicate()).await, Ok(Ok(()))) {
+    /// Tries to replicate all counted events before the node stops.
+    pub async fn flush(&self) {
+        self.collect_all();
+
+        if !matches!(tokio::time::timeout(FLUSH_TIMEOUT, self.replicate()).await, Ok(Ok(()))) {
             tracing::info!("the last access events may be missing from the audit log; this log has them");
         }
     }
