@@ -176,7 +176,9 @@ impl Selection {
 /// Whether the first object of `text`, which may be incomplete, has an array at `path`.
 pub(super) fn has_array(text: &[u8], path: &str) -> bool {
     let mut selection = Selection::new(path);
-    text.iter().map_while(|byte| selection.feed(*byte).ok()).any(|is_found| is_found)
+    // A comment may precede the object.
+    let object = text.iter().skip_while(|byte| !matches!(**byte, b'{' | b'['));
+    object.map_while(|byte| selection.feed(*byte).ok()).any(|is_found| is_found)
 }
 
 /// The path of the largest array of objects in `object`, which may be incomplete. An object with an `_id` is a document

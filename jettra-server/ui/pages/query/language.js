@@ -15,7 +15,7 @@ export function kindOf(text) {
   const start = codeOf(text).trimStart();
   if (text.trim() === "" || start[0] === "{") return "filter";
   if (start[0] === "[") return "pipeline";
-  if (/^db\s*[.[]/i.test(start) || /^db?$/i.test(start)) return "shell";
+  if (/^(?:db|rs)\s*[.[]/i.test(start) || /^db?$/i.test(start)) return "shell";
   return /^(?:FIND|AGGREGATE)\b|^INSERT\s+INTO\s+\S+\s+DOC\b/i.test(start) ? "jql" : "sql";
 }
 
@@ -25,6 +25,8 @@ const CLAUSE = /^(?:ON|JOIN|INNER|LEFT|WHERE|GROUP|HAVING|ORDER|LIMIT|OFFSET|SET
 
 export function collectionsOf(text) {
   const code = codeOf(text, true);
+  // A method of the database, such as db.stats().
+  if (/^\s*db\s*\.\s*(?!getCollection\b)\w+\s*\(/i.test(code)) return new Map();
   const called = (/^\s*db\s*(?:\[|\.\s*getCollection\s*\()\s*["']([^"']+)/i.exec(code)
     ?? /^\s*db\s*\.\s*([\p{L}\p{N}_.-]+?)\s*\.\s*\w+\s*\(/iu.exec(code) ?? /^\s*db\s*\.\s*([\p{L}\p{N}_-]+)/iu.exec(code))?.[1];
   if (called) return new Map([[called, called]]);

@@ -37,8 +37,10 @@ export async function run(asked, { signal, after, limit = PAGE }) {
   const answer = await readRows("POST", "/api/command", { query: { db, ...here }, body: { command: text }, signal }, MOST);
   if (answer.rows) return answer;
   // One document, or none: everything else that is no array tells something.
-  if (/\.\s*findOne(?:And\w+)?\s*\(/.test(codeOf(text))) return { rows: answer.text === "null" ? [] : [answer.text], isWhole: true, next: null, warning: answer.warning };
+  if (/\.\s*(?:findOne(?:And\w+)?|findAndModify)\s*\(/.test(codeOf(text))) return { rows: answer.text === "null" ? [] : [answer.text], isWhole: true, next: null, warning: answer.warning };
   const told = JSON.parse(answer.text);
+  // The reply of a helper, such as db.stats().
+  if (answer.text[0] === "{" && !told.plan && told.message === undefined) return { ...answer, rows: [answer.text] };
   return told?.plan ? { plan: answer.text } : { message: told?.message ?? answer.text, count: told?.count, warning: answer.warning };
 }
 

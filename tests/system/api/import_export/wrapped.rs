@@ -65,6 +65,8 @@ async fn a_wrapper_may_exceed_the_size_of_a_document() {
     assert!(report.replaced == 59 && report.warnings[0].contains("key=none"), "{report:?}");
     assert_eq!(collection.import(&file, &ImportOptions::geojson().generate_ids()).await.unwrap().inserted, 60);
 
+    assert_eq!(import(&node, "col=c&format=geojson", r#"/* zones */ {"features":[{},{}]}"#).await.ok()["count"], 2);
+
     let point = r#"{"_id":"p","type":"Point","coordinates":[1,2]}"#;
     import(&node, "col=p&format=geojson&key=none", point).await.ok();
     assert_eq!(stored(&node, "p").await, point);
