@@ -101,7 +101,7 @@ class WholeServer(DatabaseCase):
             self.source.whole[f"old{number}"].insert_one({"n": 1, "text": "old words", "at": [1, 2]})
             self.source.whole.command("createIndexes", f"old{number}", indexes=[{**index, "name": "old"}])
         for name in ["view", "another"]:
-            self.source.whole.create_collection(name, viewOn="items", pipeline=[], collation={"locale": "de"})
+            self.source.whole.create_collection(name, viewOn="items", pipeline=[{"$limit": 1}])
 
         for arguments in ([], ["--archive=archive"]):
             with self.subTest(arguments=arguments):
