@@ -9,6 +9,7 @@ import { count } from "./format.js";
  */
 
 const MAX_ROWS = 200;
+const MAX_CODE_LENGTH = 180;
 
 /**
  * Replaces content only if its text has changed, so that a refresh keeps the focus and the selection.
@@ -49,6 +50,16 @@ export function panel(id, title, columns, key) {
 
 /** @type {(text: string, kind?: string) => HTMLElement} */
 export const chip = (text, kind = "") => h("span", { class: `chip ${kind}` }, text);
+
+/**
+ * Long text is collapsed, so that it does not push the other rows off the screen.
+ * @type {(text: string) => HTMLElement}
+ */
+export function codeView(text) {
+  const whole = h("code", null, text);
+  if (text.length <= MAX_CODE_LENGTH) return whole;
+  return h("details", null, h("summary", null, h("code", null, `${text.slice(0, MAX_CODE_LENGTH / 2)}…`)), whole);
+}
 
 /** @param {{database: string, collection: string}} namespace */
 export function link({ database, collection }) {

@@ -4,7 +4,7 @@ import { api, pause, session } from "../api.js";
 import { confirm, failure } from "../dialog.js";
 import { fill, h } from "../dom.js";
 import { ago, bytes, count, dateOf, duration } from "../format.js";
-import { chip, link, panel, update } from "../panel.js";
+import { chip, codeView, link, panel, update } from "../panel.js";
 
 /**
  * @typedef {{database: string, collection: string, kind: string, shape: string}} Shape
@@ -27,7 +27,6 @@ import { chip, link, panel, update } from "../panel.js";
  */
 
 const REFRESH_MS = 2000;
-const MAX_SHAPE_LENGTH = 180;
 
 /** @param {HTMLElement} main */
 export function activityPage(main) {
@@ -78,17 +77,7 @@ export function activityPage(main) {
 }
 
 /** @type {(query: Shape, ...chips: unknown[]) => unknown} */
-const queryCell = (query, ...chips) => [h("div", { class: "row" }, link(query), chips), shapeView(`${query.kind} ${query.shape}`)];
-
-/**
- * A long shape is collapsed, so that it does not push the other queries off the screen.
- * @type {(text: string) => HTMLElement}
- */
-function shapeView(text) {
-  const whole = h("code", null, text);
-  if (text.length <= MAX_SHAPE_LENGTH) return whole;
-  return h("details", null, h("summary", null, h("code", null, `${text.slice(0, MAX_SHAPE_LENGTH / 2)}…`)), whole);
-}
+const queryCell = (query, ...chips) => [h("div", { class: "row" }, link(query), chips), codeView(`${query.kind} ${query.shape}`)];
 
 /** @type {(perform: Perform) => Column<Operation>[]} */
 function operationColumns(perform) {

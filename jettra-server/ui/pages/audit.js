@@ -6,7 +6,7 @@ import { button, failure } from "../dialog.js";
 import { fill, h } from "../dom.js";
 import { count, dateOf, withZone } from "../format.js";
 import { seen } from "../json.js";
-import { chip, panel } from "../panel.js";
+import { chip, codeView, panel } from "../panel.js";
 
 /**
  * @typedef {{field: string, from?: string, to?: string}} Change
@@ -101,7 +101,7 @@ function columns() {
   /** @type {(text: string) => HTMLElement} */
   const note = (text) => h("div", { class: "muted small-text" }, seen(text));
   /** @type {(text?: string) => HTMLElement} */
-  const value = (text) => (text === undefined ? h("span", { class: "muted" }, "none") : h("code", null, seen(text)));
+  const value = (text) => (text === undefined ? h("span", { class: "muted" }, "none") : codeView(seen(text)));
   /** @type {(change: Change) => HTMLElement} */
   const change = ({ field, from, to }) => h("div", null, `${seen(field)}: `, value(from), " → ", value(to));
   const users = new Map([["", "(no credentials)"], ["*", "(several)"]]);
@@ -110,10 +110,10 @@ function columns() {
   return [
     { name: "Time", class: "activity-short", cell: (entry) =>
       [dateOf(entry.time), entry.count > 1 && note(`${count(entry.count)} times, until ${dateOf(entry.lastTime)}`)] },
-    { name: "User", cell: ({ user, address, protocol, node }) => h("div", null,
+    { name: "User", class: "activity-user", cell: ({ user, address, protocol, node }) => h("div", null,
       h("bdi", null, users.get(user) ?? seen(user)), note([address, protocol, node].filter(Boolean).join(" · "))) },
     { name: "Action", class: "activity-short", cell: ({ action }) => h("code", null, seen(action)) },
-    { name: "Target", cell: ({ target }) => h("bdi", null, seen(target)) },
+    { name: "Target", cell: ({ target }) => value(target) },
     { name: "Outcome", cell: ({ outcome }) => chip(outcome, tones.get(outcome) ?? "bad") },
     { name: "Details", class: "activity-query", cell: ({ changes = [], reason }) =>
       h("div", { class: "small-text" }, changes.map(change), reason && seen(reason)) },
