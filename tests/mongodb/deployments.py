@@ -169,9 +169,9 @@ def mongod(*options: str) -> Iterator[Deployment]:
 
 
 @contextlib.contextmanager
-def replica_set() -> Iterator[Deployment]:
+def replica_set(*options: str) -> Iterator[Deployment]:
     """Runs `mongod` as a replica set of one member, which transactions and change streams need."""
-    with mongod("--replSet", "reference") as deployment:
+    with mongod("--replSet", "reference", *options) as deployment:
         with pymongo.MongoClient(deployment.uri(), directConnection=True) as client:
             members = [{"_id": 0, "host": f"{HOST}:{deployment.ports[0]}"}]
             client.admin.command("replSetInitiate", {"_id": "reference", "members": members})

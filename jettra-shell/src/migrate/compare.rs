@@ -57,6 +57,7 @@ impl Matcher {
         match self.unmatched[1 - side].remove(&id) {
             Some(other) if other == hash => {}
             Some(_) => self.differing.push(id),
+            None if self.unmatched[side].contains_key(&id) => self.differing.push(id),
             None => drop(self.unmatched[side].insert(id, hash)),
         }
         Ok(())
@@ -152,6 +153,16 @@ mod tests {
     use mongodb::bson::rawdoc;
 
     use super::*;
+
+    #[test]
+    fn an_id_that_two_shards_return_is_a_candidate() {
+        let mut matcher = Matcher::default();
+        for side in [SOURCE, SOURCE, TARGET] {
+            matcher.add(side, &rawdoc! { "_id": 1 }).unwrap();
+        }
+
+        assert_eq!(matcher.take_candidates(true).len(), 1);
+    }
 
     #[test]
     fn only_changed_missing_and_extra_documents_are_candidates_in_any_order() {

@@ -37,6 +37,8 @@ pub struct Endpoint<'a> {
     pub cluster_id: Option<String>,
     /// The cluster id, or else all known addresses. Any of them identifies the deployment in a later run.
     pub identities: BTreeSet<String>,
+    /// Different shards can store the same `_id`.
+    pub is_sharded: bool,
     pub max_document_bytes: usize,
     /// `source` or `target`.
     side: &'static str,
@@ -87,6 +89,7 @@ impl<'a> Endpoint<'a> {
             description: format!("{name} at {}", seeds.join(",")),
             cluster_id,
             identities,
+            is_sharded: product == Product::MongoDb && !hello.contains_key("setName"),
             max_document_bytes: number(&hello, "maxBsonObjectSize") as usize,
             side,
             screen,

@@ -69,7 +69,7 @@ impl Error {
     }
 
     pub fn with_hint(self, hint: impl Display) -> Error {
-        Error { message: format!("{}; {hint}", self.message), ..self }
+        Error { message: format!("{}; {hint}", self.message.trim_end_matches('.')), ..self }
     }
 
     pub fn has_code(&self, code: i32) -> bool {

@@ -196,7 +196,8 @@ impl<'a> Journal<'a> {
 
     /// The sequence number after that of the last stored batch.
     pub async fn backlog_end(&self) -> Result<i64> {
-        let command = doc! { "find": &self.namespace.name, "filter": { "_id": { "$gte": 0 } }, "sort": { "_id": -1 }, "limit": 1 };
+        let batches = doc! { "_id": { "$gte": 0 } };
+        let command = doc! { "find": &self.namespace.name, "filter": batches, "sort": { "_id": -1 }, "limit": 1 };
         let last = self.target.list(JOURNAL_DATABASE, command).await?.pop();
         Ok(last.map_or(0, |last| number(&last, "_id") as i64 + 1))
     }

@@ -114,7 +114,9 @@ pub async fn lookup(endpoint: &Endpoint<'_>, namespace: &Namespace, ids: &[Id]) 
                         ids = &ids[..found.len()];
                         continue 'request;
                     }
-                    found.insert(Id::of(document)?, document.to_owned());
+                    if found.insert(Id::of(document)?, document.to_owned()).is_some() && endpoint.is_sharded {
+                        return Err(Error::new(format!("{namespace} has {} on several shards", Id::of(document)?)));
+                    }
                 }
             }
             return Ok(ids.iter().map(|id| found.remove(id)).collect());

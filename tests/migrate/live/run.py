@@ -81,6 +81,32 @@ def order(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> None:
     assert_identical(source, target, is_ordered=True)
 
 
+def oplog(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> None:
+    """A migration whose position has left the oplog fails, and can be restarted."""
+    old = stack.enter_context(deployments.replica_set("--oplogSize", "1", "--syncdelay", "1"))
+    new = stack.enter_context(deployments.jettra(arguments.server, 1))
+    source = stack.enter_context(pymongo.MongoClient(old.uri()))
+    target = stack.enter_context(pymongo.MongoClient(new.uri()))
+    migrate = functools.partial(migration, arguments.shell, old.uri(), new.uri())
+
+    source.shop.items.insert_many([{"_id": 1}, {"_id": 2}])
+    with migrate() as run:
+        run.wait_until_ready()
+    source.shop.items.delete_one({"_id": 1})
+    deleted = source.admin.command("ping")["operationTime"]
+
+    def overwrite_oplog() -> bool:
+        source.shop.items.replace_one({"_id": 2}, {"filler": random.randbytes(1 << 18)})
+        return source.local.oplog.rs.find_one()["ts"] > deleted
+
+    deployments.wait_until("the oplog has wrapped", overwrite_oplog)
+    with migrate() as run:
+        run.finish(1, "start again with --restart")
+    with migrate("--restart") as run:
+        run.finish(0)
+    assert_identical(source, target)
+
+
 def standalone(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> None:
     """The check lists everything that cannot move, and the rest moves without a change stream."""
     old = stack.enter_context(deployments.mongod())
@@ -118,7 +144,7 @@ def standalone(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> No
 
 
 def main() -> None:
-    scenarios = {scenario.__name__: scenario for scenario in (standalone, order, failures)}
+    scenarios = {scenario.__name__: scenario for scenario in (standalone, oplog, order, failures)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--server", type=os.path.abspath, required=True)
     parser.add_argument("--shell", type=os.path.abspath, required=True, help="built with the feature migrate")

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use mongodb::bson::{Bson, doc};
 
-use self::documents::Limits;
+use self::documents::{Fault, Limits};
 use super::catalog::{self, Catalog, Definition};
 use super::changes::Changes;
 use super::context::Context;
@@ -179,11 +179,17 @@ async fn document_problems(
 ) -> Result<Vec<String>> {
     let limits = Limits::new(definition, context.target.max_document_bytes);
     let mut found = BTreeMap::<_, (u64, Vec<String>)>::new();
+    let mut previous = None;
     let mut scan = Scan::new(&context.source, namespace, Order::Id { after: None }).await?;
     while let Some(batch) = scan.next().await.map_err(|error| error.about(namespace))? {
         let documents = scan::documents(&batch)?;
         for document in &documents {
-            for fault in limits.faults(document) {
+            let mut faults = limits.faults(document);
+            if context.source.is_sharded && previous.replace(Id::of(document)?) == previous {
+                faults.insert(Fault::DuplicateId);
+            }
+
+            for fault in faults {
                 let (count, examples) = found.entry(fault).or_default();
                 *count += 1;
                 if examples.len() < MAX_EXAMPLES {
