@@ -100,6 +100,8 @@ pub struct Auth {
     logins: UserRateLimit,
     /// Limits how often a user revokes all tokens, because every revocation is audited.
     ends: UserRateLimit,
+    /// Changes of users retry one at a time, since concurrent retries would conflict again.
+    retry_queue: tokio::sync::Semaphore,
 }
 
 /// The time limit for catching up with the leader to learn of newer credentials.
@@ -125,6 +127,7 @@ impl Auth {
             verifier_checks: VerifierChecks::default(),
             logins,
             ends,
+            retry_queue: tokio::sync::Semaphore::new(1),
         })
     }
 

@@ -123,6 +123,7 @@ impl Auth {
         change: UserChange,
     ) -> Result<()> {
         let mut new_hash = None;
+        let mut permit = None;
         loop {
             self.cluster.ready_to_read(call.0, Consistency::Linearizable, None).await?;
             let level = self.cluster.state()?.feature_level();
@@ -149,9 +150,14 @@ impl Auth {
                 Ok(()) => break,
                 Err(error) if !error.has_cause(Cause::RevisionMismatch) => return Err(error),
                 Err(error) if call.0.left().is_zero() => return Err(Error::busy(error.message())),
+                Err(error) if permit.is_none() => {
+                    let queued = tokio::time::timeout(call.0.left(), self.retry_queue.acquire()).await;
+                    permit = Some(queued.map_err(|_| Error::busy(error.message()))?);
+                }
                 Err(_) => {}
             }
         }
+        drop(permit);
 
         if let Some((secret, password_hash)) = change.password.zip(new_hash) {
             self.store_verifier(name, &secret, password_hash).await;

@@ -11,7 +11,8 @@ fn basic(name: &str, password: &str) -> String {
 }
 
 /// Routes that touch no database, or what all see of every one. A new route is one of them, or says which database it touches.
-const OF_NO_DATABASE: [&str; 18] = [
+const OF_NO_DATABASE: [&str; 20] = [
+    "DELETE /api/cursor",
     "DELETE /api/operations",
     "GET /api/cluster",
     "GET /api/cluster/doctor",
@@ -26,6 +27,7 @@ const OF_NO_DATABASE: [&str; 18] = [
     "GET /federated/node-leader",
     "GET /federated/status",
     "POST /api/change-password",
+    "POST /api/cursor",
     "POST /api/logout",
     "POST /api/tx/begin",
     "POST /api/tx/commit",

@@ -41,7 +41,7 @@ pub async fn convert(
     let mut writer = Writer::new(service, context, namespace.clone(), model)?;
     // Documents may be older than the validator.
     writer.call.bypasses_validation = true;
-    let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, namespace) };
+    let scope = Scope { is_full_scan: true, is_inspection: true, ..Scope::parsed_in(model, namespace) };
     let converted = view::compute(service, context, scope, Subject::Other("command"), move |_, executor| {
         let (state, _) = writer.snapshot()?;
         writer.check_target(&state)?;

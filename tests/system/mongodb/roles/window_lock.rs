@@ -63,7 +63,7 @@ async fn a_full_disk_names_the_lock_and_shortens_the_window_once_it_is_lifted() 
     for digit in ["1", "2"] {
         node.post("/api/doc?db=shop&col=orders", json!({ "_id": "x", "text": digit.repeat(200_000) })).await.ok();
     }
-    node.configure("DiskReserveBytes", 1_u64 << 50);
+    node.configure("DiskReserveBytes", 1_u64 << 40);
     node.restart().await;
 
     eventually(LIMIT, "the error of a write names the lock", async || {
