@@ -57,7 +57,7 @@ keys! {
     MONGO_ADVERTISE = "MongoAdvertise", "JETTRA_MONGO_ADVERTISE", Some("mongo-advertise"), Kind::Text,
         "host:port at which drivers reach this member of the replica set [default: the host of AdvertiseUrl, and MongoPort]";
     MONGO_VERSION = "MongoVersion", "JETTRA_MONGO_VERSION", Some("mongo-version"), Kind::Text,
-        "MongoDB version to report, for applications that require a newer one; it enables no features";
+        "MongoDB version to report, for applications that require a newer one; it enables no features [default: 7.0.0]";
     PROBE_PORT = "ProbePort", "JETTRA_PROBE_PORT", Some("probe-port"), Kind::Number(1..=65_535),
         "Additional port without TLS for /livez, /readyz and, with MetricsPublic, /metrics [default: none]";
     DATA_DIR = "DataDir", "JETTRA_DATA_DIR", Some("data-dir"), Kind::Text,

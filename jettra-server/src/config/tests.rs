@@ -73,6 +73,7 @@ fn every_key_can_come_from_the_environment_and_all_but_secrets_from_flags() {
     let sample = |key: &Key| match (&key.kind, key.name) {
         (_, "AdvertiseUrl") => "https://h:1".to_owned(),
         (_, "MongoAdvertise") => "h:2".to_owned(),
+        (_, "MongoVersion") => "8.0".to_owned(),
         (_, "LogFormat") => "json".to_owned(),
         (_, "StorageEngine") => "sled".to_owned(),
         (_, "LogLevel") => "debug".to_owned(),

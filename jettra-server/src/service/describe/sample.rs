@@ -22,8 +22,8 @@ const SCANNED_DOCUMENTS: u64 = 2_000;
 const SCANNED_BYTES: u64 = 1 << 20;
 /// The rows of a view that are read per requested document.
 const VIEW_ROWS: u64 = 20;
-/// The consecutive documents that are read from each range of a collection that is too large to scan.
-const RUN_LENGTH: usize = 10;
+/// A collection that is too large to scan is sampled in about this many runs of consecutive documents.
+const RUNS: usize = 100;
 
 pub(super) struct Sample {
     pub documents: Items<Bytes>,
@@ -107,10 +107,11 @@ fn spread_ids(source: &dyn Source, size: usize, budget: &Budget) -> Result<Vec<S
         Ok(source.documents(from, to, order).next().transpose()?.map(|found| found.id).unwrap_or_default())
     };
 
+    let run_length = size.div_ceil(RUNS);
     let all = (seek(Unbounded, Unbounded, Order::Ascending)?, seek(Unbounded, Unbounded, Order::Descending)?);
     let mut ranges = VecDeque::from([all]);
     let mut ids = Vec::new();
-    while ids.len() + ranges.len() * RUN_LENGTH < size
+    while ids.len() + ranges.len() * run_length < size
         && let Some((first, last)) = ranges.pop_front()
     {
         let Some(middle) = between(&first, &last) else {
@@ -123,7 +124,7 @@ fn spread_ids(source: &dyn Source, size: usize, budget: &Budget) -> Result<Vec<S
 
     for (first, last) in ranges {
         budget.check()?;
-        for found in source.documents(Included(&first), Included(&last), Order::Descending).take(RUN_LENGTH) {
+        for found in source.documents(Included(&first), Included(&last), Order::Descending).take(run_length) {
             ids.push(found?.id);
         }
     }
