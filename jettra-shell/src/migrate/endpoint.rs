@@ -16,6 +16,8 @@ use super::uri;
 /// The driver has no timeout for a response.
 const MAX_ATTEMPT: Duration = Duration::from_secs(600);
 const MAX_OUTAGE: Duration = Duration::from_secs(300);
+/// Long enough for an election.
+const MAX_FIRST_CONTACT: Duration = Duration::from_secs(20);
 const FIRST_PAUSE: Duration = Duration::from_millis(50);
 const MAX_PAUSE: Duration = Duration::from_secs(1);
 
@@ -48,7 +50,7 @@ pub struct Endpoint<'a> {
 }
 
 impl<'a> Endpoint<'a> {
-    /// Connects without retries, so that a wrong address or password fails at once.
+    /// A wrong password fails at once, and a wrong address after [`MAX_FIRST_CONTACT`].
     pub async fn connect(uri: &str, side: &'static str, screen: &'a Screen) -> Result<Self> {
         let options = uri::client_options(uri, side).await.map_err(|error| error.about(side))?;
         let seeds: Vec<String> = options.hosts.iter().map(ToString::to_string).collect();
@@ -66,7 +68,17 @@ impl<'a> Endpoint<'a> {
             Ok(reply) => reply.map_err(failed),
             Err(_) => Err(Error::unreachable(format!("the {side} does not respond"))),
         };
-        let hello = ask("isMaster").await?;
+
+        let started = Instant::now();
+        let hello = loop {
+            match ask("isMaster").await {
+                Err(error) if error.kind == Kind::Unreachable && started.elapsed() < MAX_FIRST_CONTACT => {
+                    screen.status("retry", error);
+                    tokio::time::sleep(MAX_PAUSE).await;
+                }
+                reply => break reply?,
+            }
+        };
         let build = ask("buildInfo").await?;
         let cluster_id = ask("connectionStatus").await?.get_str("jettradbCluster").ok().map(str::to_owned);
 
