@@ -125,7 +125,7 @@ async fn scripts_keep_their_output_and_their_aliases() {
     assert_eq!(printed("csv", "find items --limit 0").lines().count(), 201);
     assert_eq!(printed("table", "help").lines().count(), 260);
     assert!(printed("table", "show collections").contains("│ _engine    │"));
-    for alias in ["source", "format", "repeat", "it", "i", "edits"] {
+    for alias in ["source", "timing", "repeat", "it", "i", "edits"] {
         let script =
             format!("SELECT n FROM items\n{alias} WHERE {alias}.n = 7; SELECT MAX(n) AS n FROM items\n{alias}");
         assert_eq!(printed("csv", &script), "n\n7\nn\n199\n", "{alias}");
