@@ -9,6 +9,7 @@ use crate::person::Person;
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/commands/help/examples.txt");
 const PASSWORD: &str = "example-password";
+const ENVIRONMENT: &[(&str, &str)] = &[("JETTRA_NEW_PASSWORD", PASSWORD), ("VISUAL", "true")];
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_example_of_the_help_runs() {
@@ -17,7 +18,7 @@ async fn every_example_of_the_help_runs() {
     cluster.add("node4", member_config("node4", false)).start().await;
     let node = &cluster.nodes[0];
 
-    let mut person = Person::at_prompt(&node.url(), &[("JETTRA_NEW_PASSWORD", PASSWORD), ("VISUAL", "true")]);
+    let mut person = Person::at_prompt(&node.url(), ENVIRONMENT);
     person.runs("create db shop --model bson; use shop; insert customers {_id: 'ada', name: 'Ada'}");
     let order = |n| json!({"customer": "ada", "status": "open", "total": n, "shipTo": {"city": "Oslo"}});
     node.post("/api/docs?db=shop&col=orders", (0..20).map(order).collect::<Value>()).await.ok();
@@ -38,7 +39,8 @@ async fn every_example_of_the_help_runs() {
         let input = actual.iter().fold(example.to_owned(), |input, (shown, actual)| input.replace(shown, actual));
         let output = run(&mut person, node, &input).await;
         if output.contains("error: ") {
-            failures.push(format!("> {input}\n{output}"));
+            eprintln!("> {input}\n{output}");
+            failures.push(input);
         }
 
         let word = |part: &str| output.split([' ', ':', ',']).find(|word| word.contains(part)).unwrap().to_owned();
@@ -59,6 +61,12 @@ async fn run(person: &mut Person, node: &Node, input: &str) -> String {
             person.types(&format!("{input}\r"));
             person.sees("LEADER");
             person.interrupts()
+        }
+        ["exit"] => {
+            person.types("exit\r");
+            person.session.expect(expectrl::Eof).unwrap();
+            *person = Person::at_prompt(&node.url(), ENVIRONMENT);
+            person.runs("use shop")
         }
         ["login", _] | ["change", "password", ..] => {
             person.types(&format!("{input}\r"));
