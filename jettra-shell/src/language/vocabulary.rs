@@ -40,7 +40,7 @@ pub const DATABASE_METHODS: &str = "adminCommand aggregate changeUserPassword cr
     killOp listCommands revokeRolesFromUser runCommand serverBuildInfo serverCmdLineOpts serverStatus stats \
     updateUser version";
 pub const CURSOR_METHODS: &str = "allowDiskUse allowPartialResults batchSize collation comment count explain hint \
-    itcount limit maxTimeMS noCursorTimeout pretty projection readConcern readPref size skip sort toArray";
+    itcount limit maxTimeMS noCursorTimeout pretty projection size skip sort toArray";
 pub const REPLICA_SET_METHODS: &str = "conf hello status stepDown";
 /// The constants and constructors of both value models.
 pub const LITERALS: &str = "Decimal128( Double( ISODate( Int32( Long( NumberDecimal( NumberInt( NumberLong( \

@@ -70,9 +70,11 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 }
 
 async fn print_changes(mut watch: Watch, line: impl Fn(&Change) -> String) -> Result<Report, Failure> {
+    // One listener for all changes, or a Ctrl-C during the printing of one would be missed.
+    let mut interrupt = std::pin::pin!(tokio::signal::ctrl_c());
     loop {
         tokio::select! {
-            interrupted = tokio::signal::ctrl_c() => {
+            interrupted = &mut interrupt => {
                 interrupted?;
                 return Ok(Report::Nothing);
             }

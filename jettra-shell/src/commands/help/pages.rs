@@ -86,7 +86,13 @@ fn group_of(command: &Command, examples: &[Example]) -> &'static str {
 }
 
 fn examples_of(command: &Command, examples: &[Example]) -> Vec<&'static str> {
-    examples.iter().filter(|example| example.is_of(command.name)).map(|example| example.text).collect()
+    let mut texts = Vec::new();
+    for example in examples {
+        if example.is_of(command.name) && !texts.contains(&example.text) {
+            texts.push(example.text);
+        }
+    }
+    texts
 }
 
 fn entry(command: &Command, examples: &[Example]) -> Value {
