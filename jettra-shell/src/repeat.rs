@@ -10,24 +10,11 @@ use crate::output::{self, Report};
 use crate::shell::{Repetition, Shell};
 use crate::text;
 
-/// Returns the exit code of the last run. In a script, Ctrl-C ends the program instead.
+/// Returns the exit code of the last run. Ctrl-C cancels the future at the prompt, and ends a script.
 ///
 /// # Errors
 /// If the statement fails in a way that waiting cannot fix.
 pub async fn run(shell: &mut Shell, repetition: &Repetition) -> Result<u8, Failure> {
-    if !shell.is_interactive {
-        return run_rounds(shell, repetition).await;
-    }
-
-    let result = tokio::select! {
-        result = run_rounds(shell, repetition) => result,
-        interrupted = tokio::signal::ctrl_c() => interrupted.map(|()| 0).map_err(Failure::Io),
-    };
-    shell.close_cursor().await;
-    result
-}
-
-async fn run_rounds(shell: &mut Shell, repetition: &Repetition) -> Result<u8, Failure> {
     let words: Vec<&str> = repetition.words.iter().map(String::as_str).collect();
     let mut ticks = tokio::time::interval(repetition.interval);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);

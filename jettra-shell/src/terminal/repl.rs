@@ -162,8 +162,8 @@ fn step(runtime: &Runtime, shell: &mut Shell, statement: &Statement) -> Result<b
             result = script::step(shell, statement, false) => result,
             interrupted = &mut interrupted => {
                 interrupted?;
-                let caveat = if is_query(statement) { "" } else { "; a write in progress may still have been applied" };
-                Err(Failure::Message(format!("cancelled{caveat}")))
+                shell.close_cursor().await;
+                interruption(statement).map_or(Ok(0), |message| Err(Failure::Message(message.into())))
             }
         }
     });
@@ -175,21 +175,22 @@ fn step(runtime: &Runtime, shell: &mut Shell, statement: &Statement) -> Result<b
         Ok(code) => Ok(code == 0),
         Err(Failure::Output(error)) => Err(Failure::Output(error)),
         Err(failure) => {
-            runtime.block_on(shell.close_cursor());
             output::print_error(&failure, format);
             Ok(false)
         }
     }
 }
 
-/// Whether a statement certainly writes nothing.
-fn is_query(statement: &Statement) -> bool {
+/// The error for a statement that Ctrl-C has ended; `None` if that is its normal end.
+fn interruption(statement: &Statement) -> Option<&'static str> {
     let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
-    match commands::find(&words).map(|(command, arguments)| (command.name, arguments)) {
-        Some(("sql", [query])) => inspect::first_word(query) == "select" || inspect::methods(query).contains(&"find"),
-        Some((name, _)) => matches!(name, "find" | "count" | "it" | "describe" | "explain"),
-        None => false,
-    }
+    let (command, arguments) = commands::find(&words)?;
+    let is_query = match (command.name, arguments) {
+        ("repeat" | "watch" | "tail" | "show changes", _) | ("cluster status", ["--watch"]) => return None,
+        ("sql", [query]) => inspect::first_word(query) == "select" || inspect::methods(query).contains(&"find"),
+        (name, _) => matches!(name, "find" | "count" | "it" | "describe" | "explain"),
+    };
+    Some(if is_query { "cancelled" } else { "cancelled; a write in progress may still have been applied" })
 }
 
 /// The node that the shell asks.
