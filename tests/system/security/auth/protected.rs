@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use super::{PASSWORD, ask, basic, login, set_password};
-use crate::common::{Cluster, Node, SECOND, eventually, send};
+use crate::common::{Cluster, Http, Node, SECOND, eventually, send};
 
 /// This machine's address towards others, if it has one.
 fn outer_address() -> Option<std::net::IpAddr> {
@@ -135,13 +135,17 @@ async fn a_starting_node_does_not_take_itself_to_be_in_protected_mode() {
     for (method, path) in [("POST", "/api/login"), ("POST", "/federated/login"), ("GET", "/readyz"), ("GET", "/")] {
         node.kill();
         node.launch();
+
+        // No pooled connections: hyper can lose a request that it queues while the connection closes (hyper#4122).
+        let http = Http::new(30 * SECOND);
+        let url = format!("{}{path}", node.url());
         let body = if method == "POST" { credentials.as_str() } else { "" };
         // Staggered clients, so that one connects as soon as the node listens. Protected mode would reject their host name.
         let requests = (0..8).map(async |client| {
             tokio::time::sleep(SECOND / 400 * client).await;
             eventually(30 * SECOND, "the node has started", async || {
-                let answer =
-                    send(node.anonymous(method, path).header("Host", "db.example").body(body.to_owned())).await?;
+                let request = http.request(method.parse().unwrap(), &url);
+                let answer = send(request.header("Host", "db.example").body(body.to_owned())).await?;
                 if answer.status == 503 { Err(answer.shown()) } else { Ok(answer) }
             })
             .await
