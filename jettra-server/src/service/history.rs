@@ -17,7 +17,8 @@ pub async fn report(service: &Service, context: &Context, db: Option<&DatabaseNa
     let principal = &context.principal;
     db.map_or(Ok(()), |db| access::check_inspect(principal, db))?;
     let index = service.wait_until_readable(context).await?;
-    let (state, is_admin) = (service.cluster.state()?, principal.has(ADMINISTER));
+    let state = service.cluster.state()?;
+    let is_admin = principal.has(ADMINISTER);
     let mut report = HistoryReport::default();
     report.window = state.recovery_window();
     report.collections = state.usage(|name, exists| {
@@ -40,7 +41,8 @@ pub async fn set_retention(
 ) -> Result<u64> {
     access::check_schema_change(&context.principal, db, col)?;
     // `apply` exempts staging areas from the lock of the recovery window.
-    if staging_name(db.as_str()).is_some() || staging_name(col.as_str()).is_some() {
+    let is_staging = staging_name(db.as_str()).is_some() || staging_name(col.as_str()).is_some();
+    if is_staging && service.cluster.state()?.settings().is_window_locked() {
         context.principal.require(ADMINISTER)?;
     }
 
