@@ -38,7 +38,8 @@ impl Person {
 
     fn begins(directory: tempfile::TempDir, arguments: &[&str], variables: &[(&str, &str)]) -> Person {
         // Without a URL the shell must not reach a real node on the default port.
-        let (default_node, config) = (FakeNode::start().unwrap(), directory.path().join("config.toml"));
+        let default_node = FakeNode::start().unwrap();
+        let config = directory.path().join("config.toml");
         let connection = format!("connection = 'test'\n[connections.test]\nurl = '{}'\n", default_node.url());
         std::fs::write(&config, connection).unwrap();
         let mut command = Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));

@@ -17,7 +17,8 @@ pub(crate) fn unique_violation(
     document: Option<&[u8]>,
     key: Option<&[u8]>,
 ) -> Error {
-    let (name, model) = (&index.name, index.model);
+    let name = &index.name;
+    let model = index.model;
     let message = format!(
         "document {} has the same {} as {}, and the index {} is unique: change one of them",
         super::names::shown_in(id, model),

@@ -24,7 +24,8 @@ pub async fn reserve_message(
     if bytes <= SMALL_MESSAGE_BYTES {
         return Ok(None);
     }
-    let (service, limit) = (&server.service, server.max_message_bytes());
+    let service = &server.service;
+    let limit = server.max_message_bytes();
     if bytes > limit {
         return Err(Error::too_large(format!("the message has {bytes} bytes, and the limit is {limit}")));
     }

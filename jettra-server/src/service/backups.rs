@@ -202,7 +202,9 @@ async fn run_restore(
     let call = Call { deadline: Instant::now() + service.config.request_timeout, ..context.call.clone() };
     service.cluster.ready_to_read(&call, Consistency::Linearizable, None).await?;
     let (_waiting, is_cancelled) = Waiting::new();
-    let (service, call, key) = (service.clone(), context.call.clone(), context.key()?);
+    let service = service.clone();
+    let call = context.call.clone();
+    let key = context.key()?;
     blocking(move || {
         let options = RestoreOptions { key, ..options };
         service.cluster.status.audit.job(&call, ("restore_db", options.to_string()), |steps| {

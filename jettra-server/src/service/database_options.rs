@@ -15,7 +15,7 @@ pub async fn insertion_order(service: &Service, context: &Context, db: &Database
 
     let state = service.cluster.state()?;
     if state.value_model(db).is_none() {
-        return Err(Error::not_found(format!("there is no database {db}")));
+        return Err(Error::not_found(format!("database {db} does not exist")));
     }
     Ok((state.default_insertion_order(db), index))
 }

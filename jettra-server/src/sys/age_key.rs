@@ -79,7 +79,7 @@ impl Recipients {
         }
 
         if recipients.is_empty() && !text.is_empty() {
-            return Err(format!("there is no key; {KEY_ADVICE}"));
+            return Err(format!("no key was found; {KEY_ADVICE}"));
         }
         Ok(recipients)
     }

@@ -142,7 +142,8 @@ impl Hint {
         let condition = &mut modification.condition;
         if let Some(members) = self.members.filter(|members| !condition.filter().implies(members)) {
             // Under a double negation, it neither seeds an upsert nor selects the element for the positional operator.
-            let (model, collation) = (members.model(), condition.collation.take());
+            let model = members.model();
+            let collation = condition.collation.take();
             let members = Filter::new(Test::Not(Box::new(Test::Not(Box::new(members.test)))), model);
             *condition = condition.filter().clone().and(members).into();
             condition.collation = collation;

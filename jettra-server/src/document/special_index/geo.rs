@@ -75,7 +75,8 @@ impl GeoIndex {
     }
 
     pub(super) fn keys_of(&self, document: Value<'_>, version: KeyVersion) -> Result<Vec<Vec<u8>>> {
-        let (mut partitions, mut keys) = (self.partition.of_document(document, version)?, Keys::default());
+        let mut partitions = self.partition.of_document(document, version)?;
+        let mut keys = Keys::default();
         partitions.extend((!self.partition.0.is_empty()).then(Vec::new));
         for (field, SortPart { path, .. }) in self.fields.iter().enumerate() {
             for value in self.locations(path, document) {

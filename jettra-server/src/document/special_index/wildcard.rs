@@ -68,7 +68,8 @@ impl WildcardIndex {
     }
 
     pub(super) fn keys_of(&self, document: Value<'_>, version: KeyVersion) -> Result<Vec<Vec<u8>>> {
-        let (partitions, mut keys) = (self.partition.of_document(document, version)?, Keys::default());
+        let partitions = self.partition.of_document(document, version)?;
+        let mut keys = Keys::default();
         self.visit(document, "", false, &mut |path, value| {
             if value.kind() == Kind::Array {
                 return Ok(());

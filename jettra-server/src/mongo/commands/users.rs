@@ -153,7 +153,8 @@ pub async fn info(request: &Request<'_>) -> Result<Reply> {
     let db = request.database()?;
     let (db, all) = (db.as_str(), selected_users(request, db.as_str()).await?);
     let entry = |user: &UserSummary| {
-        let (name, roles) = (&user.name, roles::describe(&user.roles));
+        let name = &user.name;
+        let roles = roles::describe(&user.roles);
         json!({ "_id": format!("{db}.{name}"), "user": name, "db": db, "roles": roles, "mechanisms": [MECHANISM] })
     };
     let (mut reply, rows) = (Reply::empty(), super::catalog::filtered(request, all.iter().map(entry))?);

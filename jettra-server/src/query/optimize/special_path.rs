@@ -64,7 +64,8 @@ pub fn unordered(
     residual: Filter,
 ) -> IndexAccess {
     let range = |(from, to)| Range { from: Vec::new(), to: None, shown: [format!("[{from}"), format!("{to}]")] };
-    let (index, bounds) = (as_index_on(index, path, Multikey::Anywhere), vec![shown.into_iter().map(range).collect()]);
+    let index = as_index_on(index, path, Multikey::Anywhere);
+    let bounds = vec![shown.into_iter().map(range).collect()];
     IndexAccess { index, bounds, equalities: 0, ranges, key_filters: Vec::new(), residual, order: None, key_offset: 0 }
 }
 

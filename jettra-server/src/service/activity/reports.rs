@@ -52,7 +52,8 @@ pub async fn kill(service: &Service, context: &Context, id: &str) -> Result<bool
             format!("invalid operation id {}: use an id from the list of operations, such as node1:42", shown(id));
         return Err(Error::bad_request(message));
     };
-    let (user, is_admin) = (context.principal.name.clone(), context.principal.has(KILL_OPERATIONS));
+    let user = context.principal.name.clone();
+    let is_admin = context.principal.has(KILL_OPERATIONS);
     match node::call_one(service, context, node, Request::Kill { number, user, is_admin }).await?.kill {
         KillResult::Killing => {
             // Any reader can kill their own queries, and could otherwise displace the entries of the audit log.

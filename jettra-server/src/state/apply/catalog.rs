@@ -44,7 +44,7 @@ pub(super) fn alter_database(
 ) -> Result<Answer> {
     check_database(stage, name)?;
     let Some(old) = stage.core.catalog.database(name.as_str()) else {
-        return Err(Error::not_found(format!("there is no database {name}: create it first")).into());
+        return Err(Error::not_found(format!("database {name} does not exist: create it first")).into());
     };
     if old.insertion_order == insertion_order {
         return Ok(UNCHANGED);
@@ -104,7 +104,8 @@ pub(super) fn rename_database(
     if catalog.database(to.as_str()).is_some() {
         return Err(Error::conflict(format!("a database {to} exists already; choose another name")).into());
     }
-    let (id, doc) = (database.id, database_doc(to, database, None));
+    let id = database.id;
+    let doc = database_doc(to, database, None);
     let collections = database.collections.clone();
     Arc::make_mut(&mut stage.core.catalog).rename_database(from.as_str(), to.clone());
     save_doc(stage, id, &doc)?;

@@ -19,6 +19,6 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [] = exactly(arguments, &COMMAND)?;
     match shell.cursor.take() {
         Some(cursor) => shell.show_page(cursor).await,
-        None => Err(Failure::Message("there are no more results; run a query first".into())),
+        None => Err(Failure::Message("no more results; run a query first".into())),
     }
 }
