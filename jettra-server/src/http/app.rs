@@ -9,8 +9,11 @@ use super::cluster_feed::ClusterFeed;
 use super::sse;
 use crate::auth::host_of;
 use crate::service::Service;
+use crate::service::response_budget::ResponseBudget;
 use crate::service::watch::Watches;
 use crate::{limits, mongo};
+
+const METRICS_BYTES: usize = 4 << 20;
 
 /// The service, and the resources that only HTTP needs.
 pub struct App {
@@ -19,6 +22,8 @@ pub struct App {
     pub(super) mongo: Arc<mongo::Server>,
     /// Renders `/metrics`.
     pub(super) prometheus: PrometheusHandle,
+    /// Memory that is reserved for responses of `/metrics`, so that an overloaded node can be monitored.
+    pub(super) metrics_budget: ResponseBudget,
     /// The memory budget of unauthenticated request bodies, in KiB. It is separate so that they cannot block users.
     pub(super) public_bodies: Arc<Semaphore>,
     /// The memory budget of the bodies of reads, in KiB. It is separate so that they cannot block writes.
@@ -42,6 +47,7 @@ impl App {
         Arc::new(App {
             mongo,
             prometheus,
+            metrics_budget: ResponseBudget::new(METRICS_BYTES),
             public_bodies: Arc::new(Semaphore::new(limits::STRANGERS_KIB)),
             read_bodies: Arc::new(Semaphore::new(read_bytes.div_ceil(1024))),
             cluster_feed,

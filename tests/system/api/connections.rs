@@ -114,6 +114,7 @@ async fn stalled_clients_are_disconnected_and_slow_clients_are_served() {
 /// Memory that the node's process has.
 async fn resident_bytes(node: &Node) -> u64 {
     let metrics = node.get("/metrics").await;
+    assert_eq!(metrics.status, 200, "{}", metrics.shown());
     let line = metrics.body.lines().find(|line| line.starts_with("process_resident_memory_bytes "));
     line.unwrap().rsplit(' ').next().unwrap().parse::<f64>().unwrap() as u64
 }

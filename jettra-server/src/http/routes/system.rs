@@ -54,7 +54,10 @@ pub async fn readiness_report(app: &App, shows_details: bool) -> Result<String, 
 
 async fn prometheus(app: &Arc<App>, _: &Request) -> Result<Response> {
     health::update_gauges(&app.service).await;
-    Ok(Response::raw("text/plain; version=0.0.4; charset=utf-8", app.prometheus.render().into()))
+
+    let text = app.prometheus.render();
+    let permit = app.metrics_budget.try_acquire(text.len());
+    Ok(Response::raw("text/plain; version=0.0.4; charset=utf-8", text.into()).permit(permit))
 }
 
 async fn machine(app: &Arc<App>, _: &Request) -> Result<Response> {
