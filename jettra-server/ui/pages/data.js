@@ -37,7 +37,7 @@ export function dataPage(main, { route }) {
     const hasOtherQuery = isList && list && !list.matchesAddress() && (!list.element.hidden || readParameters().size > 0);
     const isOther = db !== at.db || col !== at.col || hasOtherQuery;
     const before = at;
-    at = { db, col, id: id || (more === "new" ? null : undefined) };
+    at = { db, col, id: id || (more === "new" ? null : undefined), drawn: context.known?.join() };
     element.classList.toggle("inside", Boolean(col));
     doc?.leave();
     tab?.leave();
