@@ -29,7 +29,8 @@ fn batch(number: usize) -> Value {
 
 /// Saves a batch. Returns false if the disk is full.
 async fn try_save(node: &Node, collection: &str, number: usize) -> bool {
-    let answer = node.post(&format!("/api/docs?db=shop&col={collection}"), batch(number)).await;
+    // On a busy machine, a checkpoint of sled takes longer than the default timeout.
+    let answer = node.post(&format!("/api/docs?db=shop&col={collection}&timeout=35"), batch(number)).await;
     assert!([200, 507].contains(&answer.status), "{}", answer.shown());
     answer.status == 200
 }
