@@ -14,6 +14,7 @@ use super::model::ValueModel;
 use super::names::shown;
 use super::sort::{Sort, SortPart};
 use super::special_index::text::TextIndex;
+use super::special_index::vector::{self, VectorIndex};
 use super::special_index::{Layout, SpecialIndex};
 use super::text::ANALYZER;
 use super::unicode;
@@ -58,6 +59,9 @@ pub const EXTENDED_OPTIONS: &[&str] = &[
     "min",
     "max",
     "wildcardProjection",
+    vector::FIELDS,
+    vector::DIMENSIONS,
+    vector::SIMILARITY,
 ];
 /// Characters in the longest name of an index.
 const LONGEST_NAME: usize = 360;
@@ -67,9 +71,9 @@ const LONGEST_NAME: usize = 360;
 pub struct IndexDefinition {
     /// Its name, unique in its collection.
     pub name: String,
-    /// The paths by which it is ordered. A wildcard, text or geospatial index has none.
+    /// The paths by which it is ordered. A wildcard, text, geospatial or vector index has none.
     pub keys: Vec<SortPart>,
-    /// Present for a hashed, wildcard, text or geospatial index.
+    /// Present for a hashed, wildcard, text, geospatial or vector index.
     pub special: Option<Arc<SpecialIndex>>,
     /// Whether queries ignore it. Writes still maintain and enforce it.
     pub hidden: bool,
@@ -297,6 +301,11 @@ impl IndexDefinition {
     /// The fields and languages of a text index.
     pub fn text(&self) -> Option<&Arc<TextIndex>> {
         if let Layout::Text(text) = self.layout()? { Some(text) } else { None }
+    }
+
+    /// The fields of a vector index.
+    pub fn vector(&self) -> Option<&VectorIndex> {
+        if let Layout::Vector(index) = self.layout()? { Some(index) } else { None }
     }
 
     /// Those of [`EXTENDED_OPTIONS`] that it has, with their values as JSON. They are stored and listed.

@@ -42,7 +42,7 @@ impl IndexDefinition {
     pub fn with_default_collation(&self, default: Collation) -> Result<IndexDefinition> {
         // MongoDB rejects a text or `2d` index that has a collation.
         let inherits = match self.layout() {
-            Some(Layout::Text(_)) => false,
+            Some(Layout::Text(_) | Layout::Vector(_)) => false,
             Some(Layout::Geo(layout)) => layout.is_spherical,
             _ => true,
         };

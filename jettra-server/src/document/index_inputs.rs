@@ -35,7 +35,7 @@ impl IndexDefinition {
         match self.layout() {
             Some(Layout::Text(index)) => index.has_same_strings(old, new),
             Some(Layout::Wildcard(index)) => index.has_same_subtrees(old, new, ""),
-            Some(Layout::Geo(_) | Layout::Hashed(_)) | None => true,
+            Some(Layout::Geo(_) | Layout::Hashed(_) | Layout::Vector(_)) | None => true,
         }
     }
 
@@ -121,7 +121,7 @@ impl IndexDefinition {
             Some(Layout::Text(index)) => &index.ordinary.0,
             Some(Layout::Wildcard(index)) => &index.partition.0,
             Some(Layout::Geo(index)) => &index.partition.0,
-            Some(Layout::Hashed(_)) | None => &self.keys,
+            Some(Layout::Hashed(_) | Layout::Vector(_)) | None => &self.keys,
         }
     }
 

@@ -23,6 +23,7 @@ pub enum KeyType {
     Text,
     Sphere,
     Plane,
+    Vector,
 }
 
 impl KeyType {
@@ -30,7 +31,7 @@ impl KeyType {
         match json.integer() {
             Some(1) => Some(KeyType::Ascending),
             Some(-1) => Some(KeyType::Descending),
-            _ => [KeyType::Hashed, KeyType::Text, KeyType::Sphere, KeyType::Plane]
+            _ => [KeyType::Hashed, KeyType::Text, KeyType::Sphere, KeyType::Plane, KeyType::Vector]
                 .into_iter()
                 .find(|known| known.name() == json.text()),
         }
@@ -44,6 +45,7 @@ impl KeyType {
             KeyType::Text => "text",
             KeyType::Sphere => "2dsphere",
             KeyType::Plane => "2d",
+            KeyType::Vector => "vector",
         }
     }
 

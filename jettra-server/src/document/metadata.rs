@@ -25,15 +25,16 @@ pub enum Meta {
     TextScore,
     Distance,
     Point,
+    VectorScore,
 }
 
 impl Meta {
-    const ALL: [Meta; 3] = [Meta::TextScore, Meta::Distance, Meta::Point];
+    const ALL: [Meta; 4] = [Meta::TextScore, Meta::VectorScore, Meta::Distance, Meta::Point];
 
     pub fn parse(operand: Value<'_>) -> Result<Meta> {
         Meta::ALL.into_iter().find(|meta| meta.name() == operand.text()).ok_or_else(|| {
             Error::bad_request(format!(
-                "$meta takes textScore, geoNearDistance or geoNearPoint, not {}",
+                "$meta takes textScore, vectorSearchScore, geoNearDistance or geoNearPoint, not {}",
                 quoted(operand)
             ))
         })
@@ -44,6 +45,7 @@ impl Meta {
             Meta::TextScore => "textScore",
             Meta::Distance => "geoNearDistance",
             Meta::Point => "geoNearPoint",
+            Meta::VectorScore => "vectorSearchScore",
         }
     }
 
@@ -51,7 +53,7 @@ impl Meta {
     pub fn sort_part(self, model: ValueModel) -> Result<SortPart> {
         Ok(SortPart {
             path: Path::parse(&format!("{FIELD}.{}", self.name()), model)?,
-            is_descending: self == Meta::TextScore,
+            is_descending: matches!(self, Meta::TextScore | Meta::VectorScore),
         })
     }
 
@@ -71,7 +73,11 @@ impl Meta {
     }
 
     pub fn unavailable(self) -> Error {
-        let search = if self == Meta::TextScore { "$text" } else { "$near or $geoNear" };
+        let search = match self {
+            Meta::TextScore => "$text",
+            Meta::VectorScore => "$vectorSearch",
+            Meta::Distance | Meta::Point => "$near or $geoNear",
+        };
         IndexFault::NoMetadata.error(format!("{} is not available: it needs a query with {search}", self.name()))
     }
 }

@@ -21,7 +21,7 @@
 //! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
 //! - `index_elements`, [`multikey`]: indexes over arrays; `duplicate_key`: the errors of unique indexes
 //! - [`index_pattern`], [`special_index`], `index_fault`: the other index types; [`text`]: terms; [`geo`]: geometry
-//! - [`metadata`]: the score or distance of a search result
+//! - [`metadata`]: the score or distance of a search result; [`vector`]: vectors and their distances
 //! - `patch`, [`update`]: a change of some of its fields, as in RFC 7396 and as in MongoDB
 //! - [`collation`]: the order of strings in a language; `index_collation`: that of an index
 //! - `reshape`: the stages that change one document; [`environment`]: the collation, time and seed in a command
@@ -97,6 +97,7 @@ pub mod update;
 pub mod validator;
 pub mod value;
 mod value_order;
+pub mod vector;
 mod work;
 pub mod zero_names;
 mod zone;

@@ -58,6 +58,7 @@ causes! {
     COMMAND_NOT_FOUND = "command_not_found", 59, "CommandNotFound";
     IMMUTABLE_FIELD = ValueFault::ImmutableField.id(), 66, "ImmutableField";
     CANNOT_CREATE_INDEX = IndexFault::InvalidDefinition.id(), 67, "CannotCreateIndex";
+    INDEX_EXISTS = "index_exists", 68, "IndexAlreadyExists";
     INVALID_OPTIONS = "invalid_options", 72, "InvalidOptions";
     INVALID_NAMESPACE = "invalid_namespace", 73, "InvalidNamespace";
     INDEX_OPTIONS_CONFLICT = IndexFault::SecondTextIndex.id(), 85, "IndexOptionsConflict";

@@ -20,6 +20,7 @@ use super::source::{Found, Items, Source};
 use super::view::Database;
 use crate::document::index::PRIMARY;
 use crate::document::path::Path;
+use crate::document::vector::VectorField;
 use crate::document::{Collation, Filter, Sort};
 use crate::error::{Error, Result};
 use crate::storage::Order;
@@ -71,6 +72,17 @@ struct OtherScan {
     plan: Box<RawValue>,
 }
 
+#[derive(Serialize)]
+struct VectorStage<'a> {
+    stage: &'static str,
+    index: &'a str,
+    path: &'a str,
+    limit: Option<usize>,
+    /// The plan of the filter.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    input: Option<Box<RawValue>>,
+}
+
 /// Collections that record their scans.
 struct Recorder {
     database: Arc<Database>,
@@ -112,6 +124,10 @@ impl Collections for Recorder {
         self.plain.keeps_insertion_order(collection)
     }
 
+    fn vector_fields(&self, collection: &str) -> Vec<(String, VectorField)> {
+        self.plain.vector_fields(collection)
+    }
+
     fn is_scalar(&self, collection: &str, path: &Path) -> bool {
         self.plain.is_scalar(collection, path)
     }
@@ -147,6 +163,12 @@ fn record(
     let Some(((scan, choice), others)) = scans.split_first() else {
         return Err(Error::bad_request("there is nothing to explain: the statement reads no collection"));
     };
+    let winner = plan(&choice.path, scan)?;
+    // The alternatives of a vector search are those of its filter.
+    let vector_query = scan.filter.vector_query();
+    let prefilter = vector_query.map(|query| scan::prefilter(scan, query));
+    let scan = prefilter.as_ref().unwrap_or(scan);
+
     let source = database.source(&scan.collection);
     let planner = Planner::new(&*source, scan);
     let (paths, sorts) =
@@ -164,9 +186,15 @@ fn record(
     let others = others.iter().map(|(scan, choice)| {
         Ok(OtherScan { collection: scan.collection.to_string(), plan: plan(&choice.path, scan)? })
     });
+
+    let mut candidates = candidates(&*source, scan, choice, &paths);
+    if let Some(query) = vector_query {
+        candidates.retain(|candidate| candidate["index"] != query.index);
+        candidates.insert(0, json!({ "index": query.index, "taken": true, "why": "ranks the vectors" }));
+    }
     Ok(Report {
-        plan: plan(&choice.path, scan)?,
-        candidates: candidates(&*source, scan, choice, &paths),
+        plan: winner,
+        candidates,
         keys_examined,
         documents_examined,
         returned,
@@ -216,6 +244,19 @@ fn join_access(join: &Join, executor: &Executor) -> Result<Value> {
 }
 
 fn plan(path: &Access, scan: &Scan) -> Result<Box<RawValue>> {
+    if let Some(query) = scan.filter.vector_query() {
+        let prefilter = scan::prefilter(scan, query);
+        let input = if prefilter.filter.is_all() { None } else { Some(plan(path, &prefilter)?) };
+        let stage = VectorStage {
+            stage: "vectorSearch",
+            index: &query.index,
+            path: query.path.text(),
+            limit: scan.end(),
+            input,
+        };
+        return serde_json::value::to_raw_value(&stage).map_err(|error| Error::internal(error.to_string()));
+    }
+
     let mut input = input(path);
     if path.natural_direction(&scan.sort).is_some() {
         input["index"] = "$natural".into();

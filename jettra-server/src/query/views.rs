@@ -15,6 +15,7 @@ use crate::document::index_fault::IndexFault;
 use crate::document::options::{CollectionOptions, ViewDefinition};
 use crate::document::path::Path;
 use crate::document::path_set::PathSet;
+use crate::document::vector::VectorField;
 use crate::document::{Collation, Filter, Sort, ValueModel};
 use crate::error::{CollectionFault, Error, Result, ValueFault};
 
@@ -121,6 +122,10 @@ impl Collections for WithViews {
         !self.is_view(collection) && self.stored.is_scalar(collection, path)
     }
 
+    fn vector_fields(&self, collection: &str) -> Vec<(String, VectorField)> {
+        self.stored.vector_fields(collection)
+    }
+
     fn is_observed(&self, collection: &str) -> bool {
         self.stored.is_observed(collection)
     }
@@ -150,7 +155,7 @@ fn expand(scan: &Scan, view: &ViewDefinition, pipeline: Pipeline) -> Result<Plan
     if scan.filter.has_search() && !pipeline.stages.iter().all(|stage| matches!(stage.operator, Operator::Match(_))) {
         let fault = if scan.filter.has_near() { IndexFault::NearInPipeline } else { IndexFault::IndexRequired };
         return Err(fault.error(format!(
-            "$text and $near work on a view only if all of its stages are $match: search {}",
+            "$vectorSearch, $text and $near work on a view only if all of its stages are $match: search {}",
             view.source
         )));
     }

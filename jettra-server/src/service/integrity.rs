@@ -48,7 +48,9 @@ pub async fn check(service: &Service, context: &Context, (db, col): Namespace) -
         }
 
         let mut indexes = state.indexes(&db, &col);
-        indexes.retain(|(index, _)| index.is_ready() && !index.definition.is_built_in());
+        indexes.retain(|(index, _)| {
+            index.is_ready() && !index.definition.is_built_in() && index.definition.vector().is_none()
+        });
         Ok(IntegrityReport {
             documents: state.count(&db, &col),
             indexes: indexes.into_iter().map(|(index, entries)| (index.definition.name.clone(), entries)).collect(),

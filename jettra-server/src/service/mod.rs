@@ -61,6 +61,7 @@ pub mod relay;
 pub mod response_budget;
 pub mod restore;
 mod rules;
+pub mod search_indexes;
 pub mod sessions;
 mod shared;
 mod snapshots;

@@ -183,7 +183,8 @@ fn index_change(
         let wanted = "name or keyPattern, with expireAfterSeconds (a non-negative integer) or hidden (a boolean)";
         CollectionFault::InvalidOptions.error(format!("index takes {wanted}, not {}", quoted(json)))
     };
-    let (mut selector, mut change) = (None, IndexChange { name: String::new(), expire_after: None, hidden: None });
+    let mut selector = None;
+    let mut change = IndexChange::default();
     for (name, value) in json.members() {
         match (&*name, value.kind()) {
             ("name", Kind::String) | ("keyPattern", Kind::Object) if selector.is_none() => selector = Some(value),

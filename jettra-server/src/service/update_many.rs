@@ -350,7 +350,10 @@ impl UpdateSpec {
             document_limit.check(new, old).and_then(|()| Document::parse_unlimited(new, self.model))
         };
         let source = database.source(col.as_str());
-        let is_densely_indexed = source.indexes().iter().any(|index| index.definition.keys.is_empty());
+        let is_densely_indexed = source
+            .indexes()
+            .iter()
+            .any(|index| index.definition.keys.is_empty() && index.definition.vector().is_none());
         let part = self.part.map(|part| if is_densely_indexed { part.within(DENSELY_INDEXED_BYTES) } else { part });
         source.options().map_or(Ok(()), |options| options.check_stored(col.as_str()))?;
         let executor = Arc::new(database).executor(budget.clone());

@@ -3,7 +3,7 @@
 use super::call::Call;
 use super::helpers::{self, administer, change_database, constant};
 use super::target::Target;
-use super::{collections, indexes, reads, users, writes};
+use super::{collections, indexes, reads, search_indexes, users, writes};
 use crate::dialect::action::{Action, Catalog};
 use crate::dialect::operation::Statement;
 use crate::document::table::{Entry, entry};
@@ -22,7 +22,7 @@ pub(super) static COLLECTION_METHODS: &[Entry<CollectionMethod>] = &[
     entry(
         "aggregate",
         "`(pipeline, {explain?})`: the results of the [stages](#pipeline-stages). The first may also be \
-         `$indexStats` or `$collStats`",
+         `$indexStats`, `$listSearchIndexes` or `$collStats`",
         reads::aggregate,
     ),
     entry("insertOne", "`(document)`", writes::insert),
@@ -85,6 +85,15 @@ pub(super) static COLLECTION_METHODS: &[Entry<CollectionMethod>] = &[
         collections::hide_index,
     ),
     entry("unhideIndex", "`(name or keys)`", collections::hide_index),
+    entry(
+        "createSearchIndex",
+        "`(name?, type?, {fields})`: creates a [vector index](../guide/vector-search.md)",
+        search_indexes::create,
+    ),
+    entry("createSearchIndexes", "`([{name?, type?, definition}, …])`", search_indexes::create_many),
+    entry("getSearchIndexes", "`(name?)`: the vector indexes, and the documents that they skip", search_indexes::list),
+    entry("updateSearchIndex", "`(name, {fields})`", search_indexes::update),
+    entry("dropSearchIndex", "`(name)`", search_indexes::drop),
     entry("renameCollection", "`(name, dropTarget?)`", collections::rename),
     entry("convertToCapped", "`(bytes)`", helpers::convert_to_capped),
     entry("drop", "`()`: drops the collection", collections::drop),

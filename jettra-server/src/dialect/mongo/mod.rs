@@ -15,6 +15,7 @@ mod indexes;
 mod methods;
 mod options;
 mod reads;
+mod search_indexes;
 mod target;
 mod unsupported;
 mod users;

@@ -14,7 +14,7 @@ use crate::document::value::Kind;
 use crate::error::Result;
 
 /// The first stages that the `aggregate` command evaluates instead of the query engine.
-const COMMAND_STAGES: [&str; 4] = ["$indexStats", "$collStats", "$currentOp", "$changeStream"];
+const COMMAND_STAGES: [&str; 5] = ["$indexStats", "$listSearchIndexes", "$collStats", "$currentOp", "$changeStream"];
 
 /// `find` and `findOne`.
 pub(super) fn find(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {

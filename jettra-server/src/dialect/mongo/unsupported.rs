@@ -18,8 +18,6 @@ const EQUIVALENTS: &[(&str, &str)] = &[
     ("exists", "use db.getCollectionInfos({name: …})"),
     ("runCommand", "use db.runCommand"),
     ("getPlanCache", "use explain"),
-    ("createSearchIndex createSearchIndexes updateSearchIndex", "use createIndex with a text key"),
-    ("getSearchIndexes dropSearchIndex", "use getIndexes and dropIndex"),
     ("min max", "use a filter with $gte and $lt"),
     ("returnKey showRecordId", "use a projection"),
     ("readPref readConcern", "reads are linearizable unless the request sets another consistency"),

@@ -14,9 +14,10 @@ mod tests;
 pub(super) use crate::document::expression::sql::{Arithmetic as Operator, Constants, FUNCTIONS, Like, Relation, Type};
 pub(super) use superset::superset;
 
-use crate::document::expression::sql::Definition;
+use crate::document::expression::sql::{Definition, similarity_of};
 use crate::document::path::Path;
 use crate::document::table::Entry;
+use crate::document::vector::Similarity;
 use crate::document::{Value, ValueModel};
 use crate::error::Result;
 
@@ -146,6 +147,11 @@ impl Scalar {
     pub fn size(&self) -> usize {
         let own = if let Scalar::Literal(Some(json)) = self { json.len() } else { 0 };
         size_of::<Scalar>() + own + self.operands().iter().map(Scalar::size).sum::<usize>()
+    }
+
+    /// How it compares two vectors, if it is a call of such a function.
+    pub fn similarity(&self) -> Option<Similarity> {
+        if let Scalar::Call(Function::Named(function), _) = self { similarity_of(function.name) } else { None }
     }
 
     /// Whether it is the `_id` of a document.

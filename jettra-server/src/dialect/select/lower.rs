@@ -43,6 +43,8 @@ impl Select {
         let is_scalar = |path: &Path| executor.collections.is_scalar(&scan.collection, path);
         let is_filtered = select.sources.len() == 1
             && select.condition.as_ref().is_some_and(|condition| condition.is_filter(&is_scalar, self.model));
+        select.narrow_to_nearest(&mut scan, is_filtered, executor)?;
+
         let mut plan = select.lower(Plan::scan(scan), is_ordered.then_some(&paths[..]));
         if is_filtered {
             // The first stage is `WHERE`, which would keep the limit and the counts from the scan.

@@ -1,10 +1,11 @@
 //! A `SELECT` whose names are resolved.
 //!
 //! - `subquery`: replaces subqueries by their results
-//! - `lower`: turns the statement into a plan of the query engine
+//! - `lower`: turns the statement into a plan of the query engine; `nearest`: with a vector index
 //! - `redact`: the statement without its values
 
 mod lower;
+mod nearest;
 mod redact;
 mod subquery;
 

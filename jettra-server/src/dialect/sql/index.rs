@@ -1,12 +1,12 @@
 //! `CREATE INDEX` and `DROP INDEX`.
 
 use sqlparser::ast::{
-    CreateIndex, Expr, IndexColumn, ObjectName, ObjectType, OrderByExpr, OrderByOptions, OrderBySort,
+    CreateIndex, Expr, IndexColumn, IndexType, ObjectName, ObjectType, OrderByExpr, OrderByOptions, OrderBySort,
 };
 
 use super::binder::Binder;
 use crate::dialect::operation::{Index, IndexChoice, Statement};
-use crate::document::index_pattern::KeyPattern;
+use crate::document::index_pattern::{KeyPattern, KeyType};
 use crate::document::sort::{self, SortPart};
 use crate::error::Result;
 
@@ -28,13 +28,18 @@ impl Binder<'_> {
             index_options,
             alter_options,
         } = create;
+        let is_vector = matches!(using, Some(IndexType::Custom(name)) if name.value.eq_ignore_ascii_case("vector"));
         self.refuse(&[
-            (using.is_some(), "USING", "use db.c.createIndex({a: 'text'}) for other index types"),
+            (
+                using.is_some() && !is_vector,
+                "this index type after USING",
+                "use USING vector, or db.c.createIndex({a: 'text'}) for other index types",
+            ),
             (*concurrently || *r#async, "CONCURRENTLY", "building an index never stops writes"),
             (*if_not_exists, "IF NOT EXISTS", "creating an existing index succeeds"),
             (!include.is_empty(), "INCLUDE", ""),
             (nulls_distinct.is_some(), "NULLS", "use db.c.createIndex({a: 1}, {unique: true, sparse: true})"),
-            (!with.is_empty(), "WITH", ""),
+            (!with.is_empty() && !is_vector, "WITH", ""),
             (
                 predicate.is_some(),
                 "WHERE in CREATE INDEX",
@@ -48,10 +53,14 @@ impl Binder<'_> {
         if keys.len() > sort::MOST {
             return Err(self.error(format!("an index takes {} fields at most", sort::MOST)));
         }
-        Ok(Statement::CreateIndex {
-            collection,
-            index: Index { name, is_unique: *unique, ..Index::of(KeyPattern::of_parts(&keys)) },
-        })
+
+        let mut index = Index { name, is_unique: *unique, ..Index::of(KeyPattern::of_parts(&keys)) };
+        if is_vector {
+            self.refuse(&[(index.keys.has(KeyType::Descending), "DESC in a vector index", "")])?;
+            index.keys.0.iter_mut().for_each(|key| key.kind = KeyType::Vector);
+            index.options = self.vector_options(with)?;
+        }
+        Ok(Statement::CreateIndex { collection, index })
     }
 
     fn key(&mut self, column: &IndexColumn) -> Result<SortPart> {

@@ -12,6 +12,7 @@ mod list;
 mod select;
 mod subquery;
 mod syntax;
+mod vector;
 mod write;
 
 use sqlparser::ast::{DescribeAlias, Statement as Tree};

@@ -186,7 +186,9 @@ impl Binder<'_> {
         ])?;
         let is_descending = matches!(sort, Some(OrderBySort::Desc));
         let by = self.column_or(expr)?;
-        Ok(Order { by, is_descending, has_nulls_first: nulls_first.unwrap_or(!is_descending) })
+        // A document without a vector must not be the nearest one.
+        let has_nulls_first = nulls_first.unwrap_or(!is_descending && by.similarity().is_none());
+        Ok(Order { by, is_descending, has_nulls_first })
     }
 
     /// Where there are groups, all that comes after them reads their values.

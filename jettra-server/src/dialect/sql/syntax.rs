@@ -45,6 +45,10 @@ impl Dialect for Sql {
         is_joined.then(|| Ok(self.prec_value(Precedence::Pipe)))
     }
 
+    fn supports_create_index_with_clause(&self) -> bool {
+        true
+    }
+
     /// `lines.0.sku`
     fn supports_tuple_element_access(&self) -> bool {
         true

@@ -1,4 +1,4 @@
-//! `$text` and `$near`: conditions that need an index, and that rank their documents.
+//! `$text`, `$near` and `$vectorSearch`: conditions that need an index, and that rank their documents.
 
 use std::sync::Arc;
 
@@ -8,6 +8,7 @@ use crate::document::geo::near::Near;
 use crate::document::index_fault::IndexFault;
 use crate::document::metadata::Meta;
 use crate::document::text::{TextMatcher, TextQuery};
+use crate::document::vector::VectorQuery;
 use crate::document::{Sort, Value};
 use crate::error::{Error, Result};
 
@@ -24,6 +25,7 @@ pub(crate) enum SearchForm {
     /// A text search after a scan has found its index.
     BoundText(TextMatcher),
     Near(Near),
+    Vector(Box<VectorQuery>),
 }
 
 impl SearchForm {
@@ -52,6 +54,11 @@ impl Search {
 
     /// The error for a search that does not read a collection directly.
     pub fn misplaced(&self) -> Error {
+        if matches!(self.form, SearchForm::Vector(_)) {
+            return IndexFault::GeoNearNotFirst
+                .error("$vectorSearch must be the first stage of a pipeline on a collection");
+        }
+
         if self.is_near() {
             IndexFault::NearInPipeline.error("$near and $nearSphere are not allowed here: use $geoWithin, or begin a pipeline on a collection with $geoNear")
         } else {
@@ -64,6 +71,7 @@ impl Search {
         match &self.form {
             SearchForm::Near(Near { path: Some(path), .. }) => format!("{path}: {{$near: ?}}"),
             SearchForm::Near(_) => "$geoNear: ?".to_owned(),
+            SearchForm::Vector(query) => format!("{}: {{$vectorSearch: ?}}", query.path),
             SearchForm::Text(_) | SearchForm::BoundText(_) => "$text: ?".to_owned(),
         }
     }
@@ -119,6 +127,11 @@ impl Filter {
     /// Whether its documents are ordered by distance unless the query has a sort.
     pub fn has_near(&self) -> bool {
         self.test.search().is_some_and(|search| search.is_near())
+    }
+
+    /// The search for the nearest vectors among the documents that match its other conditions.
+    pub(crate) fn vector_query(&self) -> Option<&VectorQuery> {
+        if let SearchForm::Vector(query) = &self.test.search()?.form { Some(query) } else { None }
     }
 
     /// The order of a query with this filter and `sort`.

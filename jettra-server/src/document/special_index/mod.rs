@@ -1,4 +1,4 @@
-//! Hashed, wildcard, text and geospatial indexes: their definitions and keys. All of this is replicated logic.
+//! Hashed, wildcard, text, geospatial and vector indexes: their definitions and keys. All of this is replicated logic.
 //!
 //! A hashed index is stored like an ascending one. In the other kinds, the ordinary fields of a compound index form a
 //! *partition*: a hash of their values precedes the key, so a query can use them if it has an equality on each.
@@ -9,12 +9,14 @@ mod keys;
 #[allow(clippy::unwrap_used)]
 mod tests;
 pub mod text;
+pub mod vector;
 pub mod wildcard;
 
 use std::sync::Arc;
 
 use self::geo::GeoIndex;
 use self::text::TextIndex;
+use self::vector::VectorIndex;
 use self::wildcard::WildcardIndex;
 use super::index_fault::IndexFault;
 use super::index_key::KeyVersion;
@@ -25,7 +27,7 @@ use super::value::Value;
 use crate::error::{Error, Result};
 
 /// The options that belong to one type of key.
-pub const TYPED_OPTIONS: [(&str, KeyType); 9] = [
+pub const TYPED_OPTIONS: [(&str, KeyType); 12] = [
     ("weights", KeyType::Text),
     ("default_language", KeyType::Text),
     ("language_override", KeyType::Text),
@@ -35,6 +37,9 @@ pub const TYPED_OPTIONS: [(&str, KeyType); 9] = [
     ("bits", KeyType::Plane),
     ("min", KeyType::Plane),
     ("max", KeyType::Plane),
+    (vector::FIELDS, KeyType::Vector),
+    (vector::DIMENSIONS, KeyType::Vector),
+    (vector::SIMILARITY, KeyType::Vector),
 ];
 
 /// An index with a key that is not simply ascending or descending.
@@ -51,6 +56,7 @@ pub enum Layout {
     Wildcard(WildcardIndex),
     Text(Arc<TextIndex>),
     Geo(GeoIndex),
+    Vector(VectorIndex),
 }
 
 impl SpecialIndex {
@@ -65,11 +71,12 @@ impl SpecialIndex {
             return Err(Error::bad_request("the option wildcardProjection applies only to a wildcard index"));
         }
         let Some(kind) = special.first().map(|key| key.kind) else { return Ok(None) };
-        let may_repeat = matches!(kind, KeyType::Text | KeyType::Sphere);
+        let may_repeat = matches!(kind, KeyType::Text | KeyType::Sphere | KeyType::Vector);
         if let Some(other) = special[1..].iter().find(|key| key.kind != kind || !may_repeat) {
             return Err(invalid(format!("{} and {} need separate indexes", special[0].path, other.path)));
         }
         let layout = match kind {
+            KeyType::Vector => Layout::Vector(VectorIndex::parse(pattern, options)?),
             KeyType::Hashed => Layout::Hashed(parts(&pattern.0, options)?),
             KeyType::Text => Layout::Text(Arc::new(TextIndex::parse(pattern, options)?)),
             KeyType::Sphere | KeyType::Plane => Layout::Geo(GeoIndex::parse(pattern, options)?),
@@ -82,6 +89,7 @@ impl SpecialIndex {
     fn check_common_options(&self, options: Value<'_>) -> Result<()> {
         let unsupported: &[&str] = match self.layout {
             Layout::Hashed(_) => &["unique"],
+            Layout::Vector(_) => &["unique", "sparse", "expireAfterSeconds", "filter", "hidden", "collation"],
             Layout::Wildcard(_) => &["unique", "sparse", "expireAfterSeconds"],
             Layout::Geo(_) if self.pattern.0.len() > 1 => &["unique", "expireAfterSeconds"],
             Layout::Text(_) | Layout::Geo(_) => &["expireAfterSeconds"],
@@ -97,6 +105,7 @@ impl SpecialIndex {
             Layout::Hashed(_) => "hashed",
             Layout::Wildcard(_) => "wildcard",
             Layout::Text(_) => "text",
+            Layout::Vector(_) => "vector",
             Layout::Geo(index) if index.is_spherical => "2dsphere",
             Layout::Geo(_) => "2d",
         }
@@ -106,6 +115,7 @@ impl SpecialIndex {
     pub(super) fn options(&self) -> Vec<(&'static str, Vec<u8>)> {
         match &self.layout {
             Layout::Hashed(_) => Vec::new(),
+            Layout::Vector(index) => vec![(vector::FIELDS, index.json.clone())],
             Layout::Wildcard(index) => index.options(),
             Layout::Text(index) => index.options(),
             Layout::Geo(index) => index.options.clone(),
@@ -116,7 +126,7 @@ impl SpecialIndex {
     pub(crate) fn key_fault(&self) -> IndexFault {
         match &self.layout {
             Layout::Hashed(_) => IndexFault::ArrayInHashedIndex,
-            Layout::Wildcard(_) => IndexFault::InvalidDefinition,
+            Layout::Wildcard(_) | Layout::Vector(_) => IndexFault::InvalidDefinition,
             Layout::Text(_) => IndexFault::UnknownLanguage,
             Layout::Geo(index) if index.is_spherical => IndexFault::InvalidGeometry,
             Layout::Geo(_) => IndexFault::InvalidPair,
@@ -127,6 +137,7 @@ impl SpecialIndex {
     pub(super) fn keys_of(&self, document: Value<'_>, version: KeyVersion) -> Result<Option<Vec<Vec<u8>>>> {
         match &self.layout {
             Layout::Hashed(parts) => keys::reject_arrays(parts, document, self.key_fault()).map(|()| None),
+            Layout::Vector(_) => Ok(Some(Vec::new())),
             Layout::Wildcard(index) => index.keys_of(document, version).map(Some),
             Layout::Text(index) => index.keys_of(document).map(Some),
             Layout::Geo(index) => index.keys_of(document, version).map(Some),
@@ -140,6 +151,7 @@ impl SpecialIndex {
         };
         let traversal = shape.traversal();
         match &self.layout {
+            Layout::Vector(_) => Ok(()),
             Layout::Hashed(parts) => charge_paths(parts),
             Layout::Wildcard(index) => charge_paths(&index.partition.0).and_then(|()| budget.charge(2 * traversal)),
             Layout::Geo(index) => charge_paths(&index.partition.0).and_then(|()| charge_paths(&index.fields)),

@@ -11,9 +11,9 @@ use crate::document::DocumentId;
 use crate::document::compose::ObjectWriter;
 use crate::document::duplicate_key::{duplicate_entry, duplicate_key};
 use crate::document::index::EXTENDED_OPTIONS;
-use crate::document::index_pattern::KeyPattern;
+use crate::document::index_pattern::{KeyPattern, KeyType};
 use crate::document::json::push_string;
-use crate::document::special_index::TYPED_OPTIONS;
+use crate::document::special_index::{TYPED_OPTIONS, vector};
 use crate::document::{IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::batch::Batch;
@@ -71,7 +71,14 @@ pub fn check_primary(fields: &Fields<'_>) -> Result<()> {
 
 /// `ignores_unknown` does not extend to the options that MongoDB would enforce.
 fn check_options(fields: &Fields<'_>, ignores_unknown: bool) -> Result<()> {
-    let is_known = |name: &str| [OPTIONS, INDEX_OPTIONS, EXTENDED_OPTIONS].iter().any(|names| names.contains(&name));
+    if keys(fields, "key").is_ok_and(|keys| keys.has(KeyType::Vector)) {
+        return Err(fail(Cause::CANNOT_CREATE_INDEX, "use createSearchIndexes to create a vector index"));
+    }
+
+    let is_known = |name: &str| {
+        !vector::OPTIONS.contains(&name)
+            && [OPTIONS, INDEX_OPTIONS, EXTENDED_OPTIONS].iter().any(|names| names.contains(&name))
+    };
     fields.check_known("an index", |name| !matches!(name, "clustered" | "prepareUnique"))?;
     fields
         .check_known("an index", |name| ignores_unknown || is_known(name))
@@ -103,7 +110,7 @@ fn definition(fields: &Fields<'_>, model: ValueModel, default: &Collation) -> Re
     index.definition(model)?.map(|definition| definition.settled()).transpose()
 }
 
-/// The indexes that exist or are being built.
+/// The indexes that exist or are being built. As in Atlas, only the search index commands see vector indexes.
 pub(super) async fn existing(
     request: &Request<'_>,
     context: &Context,
@@ -113,7 +120,7 @@ pub(super) async fn existing(
     Ok(list
         .indexes
         .iter()
-        .filter(|(index, _)| index.is_kept())
+        .filter(|(index, _)| index.is_kept() && index.definition.vector().is_none())
         .map(|(index, _)| IndexDefinition::clone(&index.definition))
         .collect())
 }

@@ -16,6 +16,7 @@ mod plan_stages;
 mod read;
 mod replica_set;
 mod roles;
+mod search_indexes;
 mod statistics;
 mod tailable;
 mod timestamps;
@@ -83,7 +84,7 @@ commands! {
     "killCursors", Read, read::kill_cursors, ["cursors"], "";
     "aggregate", Read, explain::aggregate_or_explain,
         ["pipeline", "cursor", "explain", "hint", "collation", "let", "allowDiskUse", "bypassDocumentValidation"],
-        "The first stage may also be `$changeStream`, `$collStats`, `$currentOp`, `$documents` or `$indexStats`";
+        "The first stage may also be `$changeStream`, `$collStats`, `$currentOp`, `$documents`, `$indexStats` or `$listSearchIndexes`";
     "count", Read, read::count, ["query", "skip", "limit", "hint", "collation", "fields"], "";
     "distinct", Read, read::distinct, ["key", "query", "hint", "collation"], "";
     "explain", Other, explain::explain, ["verbosity"],
@@ -114,6 +115,10 @@ commands! {
         "Starts the builds in order. If the documents violate one index, the others may remain";
     "dropIndexes", Other, indexes::drop, ["index"], "";
     "listIndexes", Other, indexes::list, ["cursor"], "";
+    "createSearchIndexes", Other, search_indexes::create, ["indexes"],
+        "Only [vector indexes](vector-search.md). They are ready when the command returns";
+    "updateSearchIndex", Other, search_indexes::update, ["name", "id", "definition"], "";
+    "dropSearchIndex", Other, search_indexes::drop, ["name", "id"], "";
     "applyOps", Other, dumps::apply_ops, ["bypassDocumentValidation"],
         "For `mongorestore --oplogReplay`. It is neither atomic nor isolated from other writers";
     "_mergeAuthzCollections", Other, dumps::merge_users, ["tempUsersCollection", "tempRolesCollection", "drop", "db"],

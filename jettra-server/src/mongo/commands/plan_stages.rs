@@ -35,13 +35,32 @@ impl Stages<'_> {
             out.string("stage", stage);
             out.document("inputStage");
         }
-        self.documents(out, report)?;
+
+        let plan = report.member("plan").ok_or_else(|| Error::internal("the report has no plan"))?;
+        if text(plan, "stage") == "vectorSearch" {
+            self.vectors(out, report, plan)?;
+        } else {
+            self.documents(out, report, plan)?;
+        }
         outer.iter().flatten().for_each(|_| out.end());
         Ok(())
     }
 
-    fn documents(self, out: &mut Writer, report: Value<'_>) -> Result<()> {
-        let plan = report.member("plan").ok_or_else(|| Error::internal("the report has no plan"))?;
+    fn vectors(self, out: &mut Writer, report: Value<'_>, plan: Value<'_>) -> Result<()> {
+        out.string("stage", "VECTOR_SEARCH");
+        out.string("indexName", &text(plan, "index"));
+        out.string("path", &text(plan, "path"));
+        out.count("limit", count(plan, "limit"));
+
+        if let Some(filter) = plan.member("input") {
+            out.document("inputStage");
+            self.documents(out, report, filter)?;
+            out.end();
+        }
+        Ok(())
+    }
+
+    fn documents(self, out: &mut Writer, report: Value<'_>, plan: Value<'_>) -> Result<()> {
         let (step, filter) = (plan.member("input").unwrap_or(plan), plan.member("filter"));
         // The totals belong to these stages only if no other collection was read.
         let examined = |name| (self.has_statistics && report.member("scans").is_none()).then(|| count(report, name));

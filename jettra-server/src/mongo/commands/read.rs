@@ -5,7 +5,7 @@ use futures_util::StreamExt;
 
 use super::arguments::admit;
 use super::hint::hinted_index;
-use super::{activity, change_stream, statistics, tailable};
+use super::{activity, change_stream, search_indexes, statistics, tailable};
 use crate::dialect::Operation;
 use crate::dialect::command::{
     Hint, Parser, collation, parse_aggregate, parse_count, parse_distinct, parse_find, pipeline_json,
@@ -84,7 +84,7 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     let (cost, _permit) = admit(request).await?;
     let json = cost.run(|| pipeline_json(&parser, fields))?;
     match first.as_ref().and_then(|stage| Some((stage.first()?.0, stage))) {
-        Some((name @ ("$changeStream" | "$currentOp" | "$indexStats" | "$collStats"), _))
+        Some((name @ ("$changeStream" | "$currentOp" | "$indexStats" | "$collStats" | "$listSearchIndexes"), _))
             if collation(fields)?.is_some_and(|collation| !collation.is_simple()) =>
         {
             return Err(unsupported(format!("a collation for {name}")));
@@ -97,6 +97,9 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
         }
         Some((name @ "$indexStats", stage)) => {
             return activity::index_stats(request, &stage.nested(name)?, &json).await;
+        }
+        Some((name @ "$listSearchIndexes", stage)) => {
+            return search_indexes::list(request, &stage.nested(name)?, &json).await;
         }
         Some((name @ "$collStats", stage)) => return statistics::stage(request, &stage.nested(name)?, &json).await,
         Some(("$documents", _)) if request.namespace().is_ok() => {

@@ -7,6 +7,7 @@ use super::scan::find;
 use crate::document::path::Path;
 use crate::document::path_set::PathSet;
 use crate::document::sort::NaturalOrder;
+use crate::document::vector::VectorField;
 use crate::document::{Collate, Collation, Filter, Sort};
 use crate::error::Result;
 use crate::query::logical::{Plan, Scan};
@@ -52,6 +53,11 @@ pub trait Collections: Send + Sync {
         false
     }
 
+    /// The fields of the vector indexes, each with the name of its index.
+    fn vector_fields(&self, _collection: &str) -> Vec<(String, VectorField)> {
+        Vec::new()
+    }
+
     /// Whether [`Scan::reads`] matters for a collection.
     fn is_observed(&self, _collection: &str) -> bool {
         false
@@ -93,6 +99,16 @@ impl<F: Fn(&str) -> Result<Arc<dyn Source>> + Send + Sync> Collections for Sourc
 
     fn is_scalar(&self, collection: &str, path: &Path) -> bool {
         (self.0)(collection).is_ok_and(|source| source.is_scalar(path))
+    }
+
+    fn vector_fields(&self, collection: &str) -> Vec<(String, VectorField)> {
+        let Ok(source) = (self.0)(collection) else { return Vec::new() };
+        let mut all = Vec::new();
+        for index in source.indexes() {
+            let fields = index.definition.vector().into_iter().flat_map(|layout| &layout.fields);
+            all.extend(fields.map(|field| (index.definition.name.clone(), field.clone())));
+        }
+        all
     }
 
     fn is_observed(&self, collection: &str) -> bool {

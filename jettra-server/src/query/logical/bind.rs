@@ -71,8 +71,8 @@ fn stages(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> Res
                 "restrictSearchWithMatch" => filter(argument, variables, out),
                 _ => append(out, &argument),
             }),
-            "$geoNear" => members(operand, out, |name, argument, out| match name {
-                "query" => filter(argument, variables, out),
+            "$geoNear" | "$vectorSearch" => members(operand, out, |name, argument, out| match name {
+                "query" | "filter" => filter(argument, variables, out),
                 _ => expression(argument, variables, out),
             }),
             "$lookup" | "$unionWith" => lookup(operand, variables, out),

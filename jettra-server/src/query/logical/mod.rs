@@ -5,7 +5,7 @@
 //! - `parse`: the table of pipeline stages; `bind`: variables of `let`
 //! - `projection`, `columns`: the fields of a result; `positions`: of those that are removed and set again
 //! - `group`, `accumulator`, `ranking`: groups and their values
-//! - `order`, `join`, `lookup`, `graph`, `unwind`, `geo_near`: the operands of those stages
+//! - `order`, `join`, `lookup`, `graph`, `unwind`, `geo_near`, `vector_search`: the operands of those stages
 //! - `reads`: the paths that a transaction must validate
 //! - `target`: the operands of `$out` and `$merge`
 //! - `redact`: a plan without its values; `collate`: a plan under a collation
@@ -31,6 +31,7 @@ mod reads;
 mod redact;
 mod target;
 mod unwind;
+mod vector_search;
 
 pub(super) use crate::document::reshape::placed;
 pub use accumulator::{Accumulator, Summary};

@@ -15,6 +15,7 @@ use super::plan::{Input, Lookup, Operator, Pipeline, Plan, Stage};
 use super::positions;
 use super::target::Target;
 use super::unwind::Unwind;
+use super::vector_search;
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Place, quoted};
@@ -51,6 +52,12 @@ static STAGES: &[Entry<Definition>] = &[
         "$geoNear",
         "`{near, distanceField?, …}`: the [nearest points](../guide/search.md#nearest-points) first. Only as the first stage",
         (geo_near::parse, always),
+    ),
+    entry(
+        "$vectorSearch",
+        "`{index, path, queryVector, limit, filter?}`: the [nearest vectors](../guide/vector-search.md) first. Only as \
+         the first stage",
+        (vector_search::parse, always),
     ),
     entry("$project", "Includes (`1`), excludes (`0`) or computes fields", (project, projects_id)),
     entry("$addFields", "Adds or replaces fields", (add_fields, omits_id)),
@@ -257,6 +264,7 @@ fn check_search(stage: &str, operators: &[Operator], is_first: bool) -> Result<(
         _ if stage == "$geoNear" && !is_first => {
             Err(IndexFault::GeoNearNotFirst.error("$geoNear must be the first stage"))
         }
+        Some(search) if stage == "$vectorSearch" && !is_first => Err(search.misplaced()),
         Some(search) if stage == "$match" && (search.is_near() || !is_first) => Err(search.misplaced()),
         _ => Ok(()),
     }
@@ -429,6 +437,8 @@ fn count(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
 
 fn unknown(name: &str, at: &Place) -> Error {
     at.error(match nearest(name, table::names(STAGES).into_iter().chain(table::names(TARGETS))) {
+        _ if let Some(advice) = vector_search::alternative(name) => format!("{name} is not supported: {advice}"),
+        _ if name == "$listSearchIndexes" => format!("{name} must be the first stage of db.<collection>.aggregate()"),
         Some(near) => format!("unknown stage {}; did you mean {near}?", shown(name)),
         _ => format!("unknown stage {}; expected one of {}", shown(name), table::names(STAGES).join(" ")),
     })

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use super::namespaces::next_id;
-use super::{indexes, rules};
+use super::{indexes, rules, size_limits};
 use crate::document::names::shown;
-use crate::document::{CollectionName, DatabaseName, IndexDefinition};
-use crate::error::CollectionFault;
+use crate::document::{CollectionName, DatabaseName, IndexDefinition, json};
+use crate::error::{CollectionFault, Error};
 use crate::state::command::IndexChange;
 use crate::state::model::{AnswerOrHalt, Index, Note, Stats};
 use crate::state::stage::Stage;
@@ -24,6 +24,11 @@ pub(super) fn alter(
         CollectionFault::IndexNotFound.error(format!("{db}/{col} has no index {} that is ready", shown(&change.name)))
     })?;
     let mut definition = IndexDefinition::clone(&old.definition);
+    if let Some(fields) = &change.vector_fields {
+        definition = with_vector_fields(&old.definition, fields)?;
+        let added = definition.memory_bytes().saturating_sub(old.definition.memory_bytes());
+        size_limits::check_options(&stage.core.catalog, (db, col), added)?;
+    }
     definition.expire_after = change.expire_after.or(definition.expire_after);
     definition.hidden = change.hidden.unwrap_or(definition.hidden);
     let definition = definition.settled().map_err(|error| CollectionFault::InvalidOptions.error(error.message()))?;
@@ -45,4 +50,15 @@ pub(super) fn alter(
     Arc::make_mut(&mut stage.core.catalog).remove_index(collection, index.id);
     indexes::set(stage, index)?;
     Ok(true)
+}
+
+/// A vector index has no entries, so any part of its definition can change.
+fn with_vector_fields(old: &IndexDefinition, text: &str) -> Result<IndexDefinition, Error> {
+    if old.vector().is_none() {
+        return Err(CollectionFault::IndexNotFound.error(format!("{} is not a vector index", shown(&old.name))));
+    }
+
+    let fields = json::compact(text.as_bytes(), old.model)
+        .map_err(|error| Error::bad_request(format!("the fields are not JSON: {error}")))?;
+    IndexDefinition::of_vector_fields(&old.name, old.model.value(&fields))
 }

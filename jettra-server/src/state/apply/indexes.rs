@@ -92,6 +92,7 @@ pub(super) fn create(
     let due = if definition.expire_after.is_some() { Some(CollectionId(next_id(stage)?)) } else { None };
     let state = match stage.stats(collection).count {
         0 => IndexState::Ready,
+        _ if definition.vector().is_some() => IndexState::Ready,
         _ => IndexState::Building { after: String::new(), looked_at: 0 },
     };
     let contents = (stage.core.feature_level >= feature::INDEX_CONTENTS).then_some(Contents::NONE);

@@ -35,9 +35,12 @@ pub enum CollectionAction {
 }
 
 /// New settings for an index; `None` leaves one as it is.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IndexChange {
     pub name: String,
     pub expire_after: Option<u64>,
     pub hidden: Option<bool>,
+    /// The `fields` of a vector index, as JSON text.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub vector_fields: Option<String>,
 }

@@ -139,6 +139,12 @@ impl Op {
             Op::CreateIndex { definition, .. } if definition.key_version == KeyVersion::PerElement => {
                 return feature::ELEMENT_KEYS;
             }
+            Op::CreateIndex { definition, .. } if definition.vector().is_some() => return feature::VECTOR_INDEXES,
+            Op::Collection { action: CollectionAction::Alter { index: Some(change), .. }, .. }
+                if change.vector_fields.is_some() =>
+            {
+                return feature::VECTOR_INDEXES;
+            }
             Op::SetUser { user, .. } if user.keeps_logins || !user.roles.is_uniform() => {
                 return feature::DATABASE_ROLES;
             }

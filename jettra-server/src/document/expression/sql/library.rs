@@ -6,7 +6,7 @@ use super::cast::text_of;
 use super::logic::{coalesce, null_if};
 use super::numbers::{rounded, unary};
 use super::operands::{Operands, Returned, Strict, unless_null};
-use super::{Definition, Parameter, dates, unprepared};
+use super::{Definition, Parameter, dates, unprepared, vectors};
 use crate::document::compose;
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::decimal::Rounding;
@@ -82,6 +82,13 @@ pub(crate) static FUNCTIONS: &[Entry<Definition>] = &[
         "`(number)`: the absolute value",
         strict(1, 1, |args| number(unary(args.number(0)?, Numeric::absolute)?)),
     ),
+    function(
+        "COSINE_DISTANCE",
+        "`(vector, vector)`: 1 minus the cosine. See [vector search](../guide/vector-search.md#sql)",
+        strict(2, 2, vectors::compare),
+    ),
+    function("L2_DISTANCE", "`(vector, vector)`: the Euclidean distance", strict(2, 2, vectors::compare)),
+    function("INNER_PRODUCT", "`(vector, vector)`: the dot product", strict(2, 2, vectors::compare)),
     function("COALESCE", "`(value, …)`: the first value that is not NULL", lazy(1, MANY, coalesce)),
     function("IFNULL", "`(value, fallback)`", lazy(2, 2, coalesce)),
     function("NULLIF", "`(a, b)`: NULL if they are equal, otherwise `a`", lazy(2, 2, null_if)),

@@ -4,7 +4,7 @@
 //!
 //! - `logic`: three-valued logic and `CASE`; `compare`: comparisons; `like`: patterns
 //! - `numbers`: literals and arithmetic; `cast`: conversions; `exact`: both with exact decimals in a `bson` database
-//! - `library`, `dates`: the named functions; `operands`: the arguments of a strict function
+//! - `library`, `dates`, `vectors`: the named functions; `operands`: the arguments of a strict function
 //! - `replicated`: the subset that `apply` evaluates, with its form in the log and its cost
 
 mod cast;
@@ -17,6 +17,7 @@ pub(crate) mod logic;
 pub(crate) mod numbers;
 mod operands;
 mod replicated;
+mod vectors;
 
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
@@ -29,6 +30,7 @@ pub(crate) use like::{LIKE, Like};
 pub(crate) use numbers::Arithmetic;
 #[cfg(test)]
 pub(crate) use replicated::names as replicated_names;
+pub(crate) use vectors::similarity_of;
 
 use super::arguments::{Arguments, Operator, Run, Takes, list};
 use super::{Call, Coercion, Evaluated, Expression, Node, Prepared};

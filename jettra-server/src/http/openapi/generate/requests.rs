@@ -32,8 +32,8 @@ pub struct CreateIndexRequest {
     database: String,
     /// The collection. `col` is an alias.
     collection: String,
-    /// The paths, each with 1 (ascending) or -1 (descending), or with `text`, `2dsphere`, `2d` or `hashed`. A path that
-    /// ends in `$**` makes a wildcard index.
+    /// The paths, each with 1 (ascending) or -1 (descending), or with `text`, `2dsphere`, `2d`, `hashed` or `vector`.
+    /// A path that ends in `$**` makes a wildcard index.
     keys: Option<Vec<(String, IndexKeyType)>>,
     /// The paths as text, such as `city,born:desc`.
     field: Option<String>,
@@ -66,6 +66,13 @@ pub struct CreateIndexRequest {
     max: Option<f64>,
     /// Wildcard: the paths to include (1) or to exclude (0).
     wildcard_projection: Option<std::collections::BTreeMap<String, u8>>,
+    /// Vector: the length of the vectors.
+    #[schemars(range(min = 1, max = 8_192))]
+    num_dimensions: Option<u32>,
+    /// Vector: `cosine`, `dotProduct` or `euclidean`.
+    similarity: Option<String>,
+    /// Vector: the fields as in `createSearchIndexes`, in place of `numDimensions` and `similarity`.
+    fields: Option<Vec<serde_json::Map<String, serde_json::Value>>>,
 }
 
 /// The direction or the type of an index key.

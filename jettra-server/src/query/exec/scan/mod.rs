@@ -6,7 +6,7 @@
 //! - `race`: the choice between paths; `alternatives`: filters with a large `$or`
 //! - `covered`: scans that read no documents
 //! - `observed`: scans whose results a transaction records
-//! - `search`: scans with `$text` or `$near`
+//! - `search`: scans with `$text`, `$near` or `$vectorSearch`
 
 mod alternatives;
 mod covered;
@@ -30,6 +30,7 @@ use self::entries::Entries;
 use self::race::{Outcome, Progress};
 pub use self::reader::Work;
 use self::reader::{FETCH_COST, Hit, Reader, items};
+pub use self::search::vector::prefilter;
 use self::unordered::Collector;
 use super::sort::{fresh_seed, next_random};
 use crate::document::Sort;
@@ -91,6 +92,10 @@ pub(in crate::query) fn start(
     let scan = &*resolved(&**source, scan)?;
     search::check_sort(scan)?;
     let Some(condition) = scan.filter.test.search() else { return start_planned(source, scan, budget) };
+    if let Some(query) = scan.filter.vector_query() {
+        return search::vector::start(source, scan, query, budget);
+    }
+
     let (reader, hits, path) = search::start(source, scan, condition, budget)?;
     Ok(page(reader, hits, path, Vec::new()))
 }

@@ -1,9 +1,13 @@
 //! Scans with `$text` or `$near`. The index supplies a rank for each document, its score or its distance, so only the
 //! documents of the requested page are read.
+//!
+//! A search for the nearest vectors has no entries to read: see `vector` and `top_vectors`.
 
 mod nearest;
 mod postings;
 mod text;
+mod top_vectors;
+pub mod vector;
 
 use std::sync::Arc;
 
@@ -46,7 +50,11 @@ enum Ranker {
 
 /// Rejects a sort by metadata that the scan does not have.
 pub fn check_sort(scan: &Scan) -> Result<()> {
-    let is_missing = |meta: &Meta| !scan.filter.has_search() || scan.filter.has_near() == (*meta == Meta::TextScore);
+    let is_missing = |meta: &Meta| match meta {
+        // A sort follows the limit of `$vectorSearch`, so it is never part of that scan.
+        Meta::VectorScore => true,
+        _ => !scan.filter.has_search() || scan.filter.has_near() == (*meta == Meta::TextScore),
+    };
     scan.sort.parts.iter().filter_map(Meta::of_sort).find(is_missing).map_or(Ok(()), |meta| Err(meta.unavailable()))
 }
 
@@ -65,7 +73,7 @@ pub fn start(
     let Candidates { ranked, is_ordered, path, checks } = match &search.form {
         SearchForm::Text(query) => text::candidates(&reader, search, query)?,
         SearchForm::Near(near) => nearest::candidates(&reader, near)?,
-        SearchForm::BoundText(_) => return Err(search.misplaced()),
+        SearchForm::BoundText(_) | SearchForm::Vector(_) => return Err(search.misplaced()),
     };
     let is_wanted = scan.has_metadata && scan.demand != Demand::Count;
     let is_sorted_by = reader.scan.sort.parts.iter().any(|part| Meta::of_sort(part).is_some());

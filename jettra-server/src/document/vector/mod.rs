@@ -1,0 +1,51 @@
+//! Vectors and their distances. `apply` computes none of this.
+//!
+//! - `read`: arrays and BSON binary vectors as numbers
+//! - `similarity`: distances and scores
+//! - `query`: a search for the nearest vectors
+
+mod query;
+mod read;
+mod similarity;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests;
+
+pub use self::query::{Ranking, VectorQuery};
+pub use self::read::{Defect, read};
+pub use self::similarity::Similarity;
+use super::path::Path;
+use super::value::Value;
+
+/// The length of the longest vector.
+pub const MAX_DIMENSIONS: usize = 8_192;
+
+/// A path of a vector index.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VectorField {
+    pub path: Path,
+    pub dimensions: usize,
+    pub similarity: Similarity,
+}
+
+impl VectorField {
+    /// Replaces `out` with the vector of a document.
+    ///
+    /// # Errors
+    /// The reason that searches skip the document.
+    pub fn read(&self, document: Value<'_>, out: &mut Vec<f64>) -> Result<(), Defect> {
+        read(self.path.value(document).ok_or(Defect::Missing)?, out)?;
+        self.check(out)
+    }
+
+    /// Checks that a vector has a distance to the others of this field.
+    pub fn check(&self, vector: &[f64]) -> Result<(), Defect> {
+        if vector.len() != self.dimensions {
+            return Err(Defect::Length { found: vector.len(), expected: self.dimensions });
+        }
+        if self.similarity == Similarity::Cosine && vector.iter().all(|component| *component == 0.0) {
+            return Err(Defect::Zero);
+        }
+        Ok(())
+    }
+}

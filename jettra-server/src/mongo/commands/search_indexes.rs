@@ -1,0 +1,144 @@
+//! The search index commands of Atlas, for indexes of the type `vectorSearch`.
+
+use bytes::Bytes;
+use futures_util::FutureExt as _;
+use serde_json::{Value, json};
+
+use super::statistics::run_later_stages;
+use crate::document::names::shown;
+use crate::document::special_index::vector::FIELDS;
+use crate::document::{IndexDefinition, ValueModel};
+use crate::error::{Error, Result};
+use crate::mongo::decode::Target;
+use crate::mongo::failure::{Cause, fail};
+use crate::mongo::fields::{Fields, missing};
+use crate::mongo::request::{Reply, Request, find_collection};
+use crate::service::search_indexes::{self, Selector, Status, id_text};
+use crate::service::{Context, Namespace, access, indexes};
+use crate::state::IndexBy;
+
+const TYPE: &str = "vectorSearch";
+const DEFAULT_NAME: &str = "default";
+
+pub async fn create(request: &Request<'_>) -> Result<Reply> {
+    let namespace = request.namespace()?;
+    access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
+    let specifications = request.documents("indexes")?;
+    let model = request.ensure_database(&namespace.0).await?;
+    let existing = indexes::list(request.service, &request.context, &namespace).await?.indexes;
+
+    // Nothing is created unless all definitions are acceptable.
+    let mut wanted: Vec<IndexDefinition> = Vec::new();
+    for specification in specifications {
+        let fields = Fields::of(specification)?;
+        fields.check_known("a search index", |name| matches!(name, "name" | "type" | "definition"))?;
+        let new = definition(&fields, fields.text("name")?.unwrap_or(DEFAULT_NAME), model)?;
+
+        let mut others = existing.iter().map(|(index, _)| &*index.definition).chain(&wanted);
+        if others.any(|other| other.name == new.name && *other != new) {
+            let name = shown(&new.name);
+            let message = format!("the index {name} already exists with another definition: update or drop it");
+            return Err(fail(Cause::INDEX_EXISTS, message));
+        }
+        wanted.push(new);
+    }
+
+    // An idempotency key covers one command. None is needed, since creating an existing index succeeds.
+    let context = Context { idempotency_key: Ok(None), ..request.context.clone() };
+    let mut created = Vec::new();
+    for definition in wanted {
+        let selector = Selector { name: Some(definition.name.clone()), id: None };
+        indexes::create(request.service, &context, namespace.clone(), Some(definition), false).boxed().await?;
+        let (id, name) = find(request, &namespace, &selector).await?;
+        created.push(json!({ "id": id_text(id), "name": name }));
+    }
+    Reply::of(&json!({ "indexesCreated": created }))
+}
+
+pub async fn update(request: &Request<'_>) -> Result<Reply> {
+    let (namespace, name) = target(request).await?;
+    let definition = definition(request.fields, &name, request.model(&namespace.0).await)?;
+
+    let mut reply = Reply::empty();
+    reply.index = search_indexes::update(request.service, &request.context, namespace, &definition).await?;
+    Ok(reply)
+}
+
+pub async fn drop(request: &Request<'_>) -> Result<Reply> {
+    let (namespace, name) = target(request).await?;
+
+    let mut reply = Reply::empty();
+    (_, reply.index) = indexes::drop(request.service, &request.context, namespace, name, IndexBy::Name).await?;
+    Ok(reply)
+}
+
+/// A pipeline that begins with `$listSearchIndexes`.
+pub async fn list(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
+    options.check_known("$listSearchIndexes", |name| matches!(name, "name" | "id"))?;
+    let namespace = request.namespace()?;
+    let name = format!("{}.{}", namespace.0, namespace.1);
+
+    let listed = search_indexes::list(request.service, &request.context, namespace, selector(options)?).boxed().await?;
+    let rows: Vec<Bytes> = listed.iter().map(describe).collect();
+    run_later_stages(request, &name, &rows, stages)
+}
+
+fn describe(Status { index, vectors }: &Status) -> Bytes {
+    let fields = index.definition.vector().and_then(|layout| serde_json::from_slice::<Value>(&layout.json).ok());
+    let row = json!({
+        "id": id_text(index.id),
+        "name": index.definition.name,
+        "type": TYPE,
+        "status": "READY",
+        "queryable": true,
+        "latestDefinition": { "fields": fields },
+        "vectors": vectors,
+    });
+    row.to_string().into()
+}
+
+/// Parses the members `definition` and `type`. Older drivers cannot send a type, so the definition implies it.
+fn definition(owner: &Fields<'_>, name: &str, model: ValueModel) -> Result<IndexDefinition> {
+    let definition = Fields::of(owner.document("definition")?.ok_or_else(|| missing("definition"))?)?;
+    let kind = owner.text("type")?.unwrap_or(if definition.get("mappings").is_some() { "search" } else { TYPE });
+    if kind != TYPE {
+        let message = format!(
+            "a search index of the type {} is not supported by JettraDB: use {TYPE}, or a text index and $text in \
+             place of $search",
+            shown(kind)
+        );
+        return Err(fail(Cause::NOT_SUPPORTED, message));
+    }
+
+    definition.check_known("a vector index", |name| name == FIELDS)?;
+    let fields = definition.json(FIELDS, Target::of(model))?.ok_or_else(|| missing(FIELDS))?;
+    IndexDefinition::of_vector_fields(name, model.value(&fields))?.settled()
+}
+
+fn selector(fields: &Fields<'_>) -> Result<Selector> {
+    Ok(Selector { name: fields.text("name")?.map(String::from), id: fields.text("id")?.map(String::from) })
+}
+
+/// The collection and the name of the index that a command changes.
+async fn target(request: &Request<'_>) -> Result<(Namespace, String)> {
+    let namespace = request.namespace()?;
+    access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
+    let selector = selector(request.fields)?;
+    if selector.name.is_none() && selector.id.is_none() {
+        return Err(Error::bad_request("specify the name or the id of the search index"));
+    }
+
+    find_collection(request, &namespace).await?;
+    let (_, name) = find(request, &namespace, &selector).await?;
+    Ok((namespace, name))
+}
+
+/// The id and the name of an index.
+async fn find(request: &Request<'_>, namespace: &Namespace, selector: &Selector) -> Result<(u64, String)> {
+    let all = indexes::list(request.service, &request.context, namespace).await?.indexes;
+    let Some((index, _)) = all.iter().find(|(index, _)| selector.matches(index.id.0, &index.definition)) else {
+        let wanted = shown(selector.name.as_deref().or(selector.id.as_deref()).unwrap_or_default());
+        return Err(fail(Cause::INDEX_NOT_FOUND, format!("{} has no search index {wanted}", namespace.1)));
+    };
+    Ok((index.id.0, index.definition.name.clone()))
+}
