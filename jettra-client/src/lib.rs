@@ -133,7 +133,8 @@ mod transport;
 #[cfg(feature = "http")]
 pub use api::{
     AuditQuery, BatchOperation, BulkOperation, Change, Collection, CommandOutput, Database, Download, Find,
-    FindAndModifyOptions, Found, RowStream, StatementOutput, Transaction, Watch,
+    FindAndModifyOptions, Found, RowStream, Scored, StatementOutput, Transaction, VectorCounts, VectorIndexStatus,
+    Watch,
 };
 #[cfg(all(feature = "bson", feature = "http"))]
 pub use api::{BsonChange, BsonCollection, BsonWatch};
@@ -156,8 +157,8 @@ pub use options::{
 };
 #[cfg(feature = "http")]
 pub use spec::{
-    ColumnType, Compression, CsvOptions, ExportOptions, ImportMode, ImportOptions, IndexSpec, NewUser, UserRole,
-    UserUpdate,
+    ColumnType, Compression, CsvOptions, ExportOptions, ImportMode, ImportOptions, IndexSpec, NewUser, Similarity,
+    UserRole, UserUpdate, VectorSearch,
 };
 #[cfg(feature = "tls")]
 pub use tls::{Tls, TlsError};

@@ -1,4 +1,5 @@
-"""Runs a program on each application, or on those named: parse, payload, mikro-orm, beanie, celery, django.
+"""Runs a program on each application, or on those named: parse, payload, mikro-orm, beanie, celery, django,
+langchain, llama-index.
 
 Each program gets three new nodes. It does its work, has the leader killed, and continues at once in the same process,
 with the driver's default retries. It runs twice: with the nodes as a replica set, and as routers.
@@ -29,6 +30,8 @@ PROGRAMS = {
     "beanie": "beanie_library.py",
     "celery": "celery_jobs.py",
     "django": "django_shop.py",
+    "langchain": "langchain_store.py",
+    "llama-index": "llama_index_store.py",
 }
 TOPOLOGIES = ["replica-set", "routers"]
 # A program prints this line, and reads a line when the leader is dead.
@@ -116,6 +119,9 @@ def main() -> int:
             print(f"== {name}", flush=True)
             if (application, topology) == ("payload", "routers"):
                 print("skipped: Payload uses transactions only on a replica set")
+                continue
+            if topology == "reference" and application in ("langchain", "llama-index"):
+                print("skipped: mongod alone has no vector search")
                 continue
             try:
                 run_application(application, topology, options)

@@ -145,3 +145,24 @@ async fn the_insertion_order_can_be_chosen_again_with_a_restart() {
         assert_eq!(target.list("shop", doc! { "find": name }).await.pop(), Some(doc! { "_id": 0 }));
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn vector_indexes_move_and_follow_their_changes() {
+    let (source, target) = Side::pair().await;
+    let definition = |length: i32| {
+        doc! { "fields": [{ "type": "vector", "path": "v", "numDimensions": length, "similarity": "cosine" }] }
+    };
+    let indexes = ["changed", "dropped"].map(|name| doc! { "name": name, "definition": definition(2) });
+    source.run(doc! { "createSearchIndexes": "notes", "indexes": indexes.to_vec() }).await;
+    let list = doc! { "aggregate": "notes", "pipeline": [{ "$listSearchIndexes": {} }], "cursor": {} };
+
+    let migration = Migration::ready(&source, &target, &[]).await;
+    assert_eq!(target.list("shop", list.clone()).await.len(), 2);
+    source.run(doc! { "updateSearchIndex": "notes", "name": "changed", "definition": definition(3) }).await;
+    source.run(doc! { "dropSearchIndex": "notes", "name": "dropped" }).await;
+    migration.cut_over(0).await;
+
+    let listed = target.list("shop", list).await;
+    assert_eq!(listed.len(), 1);
+    assert_eq!(listed[0].get_document("latestDefinition").unwrap(), &definition(3));
+}

@@ -36,6 +36,7 @@ mod transfer;
 mod typed;
 mod undo;
 mod users;
+mod vector_search;
 mod versions;
 mod watch;
 
@@ -54,4 +55,5 @@ pub use find_and_modify::FindAndModifyOptions;
 pub use rows::{RowStream, StatementOutput};
 pub use transaction::Transaction;
 pub use transfer::Download;
+pub use vector_search::{Scored, VectorCounts, VectorIndexStatus};
 pub use watch::{Change, Watch};

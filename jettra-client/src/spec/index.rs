@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
+use super::vector::Similarity;
 use crate::options::IndexOptions;
 use crate::wire::IndexDetails;
 
@@ -94,6 +95,12 @@ impl IndexSpec {
     /// Adds a `hashed` key.
     pub fn then_hashed(self, path: &str) -> Self {
         self.then_typed(path, "hashed")
+    }
+
+    /// Describes a vector index. Its default name is the path followed by `_vector`.
+    pub fn vector(path: &str, dimensions: u32, similarity: Similarity) -> Self {
+        let index = Self::empty().then_typed(path, "vector");
+        index.option("numDimensions", dimensions).option("similarity", similarity.name())
     }
 
     /// Sets the weight of a text field, from 1 (the default) to 99,999.

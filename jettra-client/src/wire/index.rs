@@ -124,7 +124,7 @@ pub struct IndexDetails {
     /// The properties that every index has.
     #[serde(flatten)]
     pub index: IndexView,
-    /// `text`, `2dsphere`, `2d` or `hashed`, for each path that has such a type.
+    /// `text`, `2dsphere`, `2d`, `hashed` or `vector`, for each path that has such a type.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub types: BTreeMap<String, String>,
     /// Further options, such as `hidden` and `weights`.

@@ -117,6 +117,8 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Stored length of a key; longer keys are truncated, and results stay exact", Bytes(size(crate::document::index_key::CUT))),
         ("Length of `$search`", Bytes(size(crate::document::text::query::MAX_SEARCH_BYTES))),
         ("Phrases in `$search`", Count(size(crate::document::text::matcher::MAX_PHRASES))),
+        ("Dimensions of a vector", Count(size(crate::document::vector::MAX_DIMENSIONS))),
+        ("Fields of a vector index, as JSON", Bytes(size(crate::document::special_index::vector::MAX_FIELDS_BYTES))),
         ("Vertices of a region", Count(size(crate::document::geo::region::MAX_VERTICES))),
         ("Concurrent index builds", Count(Reported("indexBuilds"))),
         ("Wait for a new index before its build continues in the background", time(limits::INDEX_BUILD)),

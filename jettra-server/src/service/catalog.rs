@@ -108,7 +108,7 @@ impl CollectionSize {
 
         let history_bytes = state.collection_usage(db.as_str(), name.as_str())?.history_bytes;
         let stats = state.stats(db, name);
-        let indexes = state.indexes(db, name).into_iter();
+        let indexes = state.indexes(db, name).into_iter().filter(|(index, _)| index.definition.vector().is_none());
         let indexes = indexes.map(|(index, _)| (index.definition.name.clone(), state.index_bytes(&index))).collect();
         Some(CollectionSize { name: name.clone(), history_bytes, documents: stats.count, bytes: stats.bytes, indexes })
     }

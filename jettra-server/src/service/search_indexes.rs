@@ -57,11 +57,13 @@ pub struct Status {
     pub vectors: Vec<VectorCounts>,
 }
 
+/// The selected vector indexes. Unless `is_counted`, no document is read and [`Status::vectors`] is empty.
 pub async fn list(
     service: &Service,
     context: &Context,
     namespace: Namespace,
     selector: Selector,
+    is_counted: bool,
 ) -> Result<Vec<Status>> {
     let collection = namespace.1.clone();
     let subject = Subject::Collection("listSearchIndexes", collection.clone());
@@ -74,7 +76,7 @@ pub async fn list(
 
         let mut listed = Vec::new();
         for index in source.indexes().iter().filter(|index| selector.matches(index.id, &index.definition)) {
-            let fields = index.definition.vector().into_iter().flat_map(|layout| &layout.fields);
+            let fields = index.definition.vector().filter(|_| is_counted).into_iter().flat_map(|layout| &layout.fields);
             let vectors = fields.map(|field| count(&source, field, deadline, &executor.budget));
             listed.push(Status { index: index.clone(), vectors: vectors.collect::<Result<_>>()? });
         }

@@ -54,8 +54,8 @@ pub fn warning(query: &str) -> Option<&'static str> {
     actions.extend(command.map(|call| unquoted(if call[2].is("{") { &call[3] } else { &call[2] })));
     actions.push(&verb);
     actions.into_iter().find_map(|action| match action {
-        "delete" | "drop" | "dropIndex" | "dropIndexes" | "convertToCapped" | "deleteMany" | "deleteOne"
-        | "findOneAndDelete" | "remove" => Some("This statement deletes data."),
+        "delete" | "drop" | "dropIndex" | "dropIndexes" | "dropSearchIndex" | "convertToCapped" | "deleteMany"
+        | "deleteOne" | "findOneAndDelete" | "remove" => Some("This statement deletes data."),
         "update" | "findAndModify" | "updateMany" | "updateOne" | "replaceOne" | "findOneAndUpdate"
         | "findOneAndReplace" => Some("This statement modifies the documents that it matches."),
         "dropDatabase" => Some("This statement deletes the database and all its collections."),

@@ -11,7 +11,7 @@ const UPDATES: &str = "$addToSet $bit $currentDate $inc $max $min $mul $pop $pul
 const MODIFIERS: &str = "$each $position $slice $sort";
 const STAGES: &str = "$addFields $bucket $bucketAuto $count $documents $facet $geoNear $graphLookup $group $limit \
     $lookup $match $merge $out $project $redact $replaceRoot $replaceWith $sample $set $skip $sort $sortByCount \
-    $unionWith $unset $unwind";
+    $unionWith $unset $unwind $vectorSearch";
 const ACCUMULATORS: &str = "$addToSet $avg $bottom $bottomN $count $first $firstN $last $lastN $max $maxN \
     $mergeObjects $min $minN $push $stdDevPop $stdDevSamp $sum $top $topN";
 const EXPRESSIONS: &str = "$abs $acos $acosh $add $allElementsTrue $and $anyElementTrue $arrayElemAt $arrayToObject \
@@ -29,11 +29,11 @@ const EXPRESSIONS: &str = "$abs $acos $acosh $add $allElementsTrue $and $anyElem
     $type $unsetField $week $year $zip";
 
 pub const COLLECTION_METHODS: &str = "aggregate bulkWrite convertToCapped count countDocuments createIndex \
-    createIndexes dataSize deleteMany deleteOne distinct drop dropIndex dropIndexes ensureIndex \
-    estimatedDocumentCount explain find findAndModify findOne findOneAndDelete findOneAndReplace findOneAndUpdate \
-    getFullName getIndexSpecs getIndexes getIndices getName hideIndex insert insertMany insertOne isCapped \
-    latencyStats remove renameCollection replaceOne stats storageSize totalIndexSize totalSize unhideIndex \
-    updateMany updateOne validate";
+    createIndexes createSearchIndex createSearchIndexes dataSize deleteMany deleteOne distinct drop dropIndex \
+    dropIndexes dropSearchIndex ensureIndex estimatedDocumentCount explain find findAndModify findOne \
+    findOneAndDelete findOneAndReplace findOneAndUpdate getFullName getIndexSpecs getIndexes getIndices getName \
+    getSearchIndexes hideIndex insert insertMany insertOne isCapped latencyStats remove renameCollection replaceOne \
+    stats storageSize totalIndexSize totalSize unhideIndex updateMany updateOne updateSearchIndex validate";
 pub const DATABASE_METHODS: &str = "adminCommand aggregate changeUserPassword createCollection createUser createView \
     currentOp dropAllUsers dropDatabase dropUser getCollection getCollectionInfos getCollectionNames getName \
     getProfilingStatus getRole getRoles getSiblingDB getUser getUsers grantRolesToUser hello hostInfo isMaster \
@@ -46,9 +46,10 @@ pub const REPLICA_SET_METHODS: &str = "conf hello status stepDown";
 pub const LITERALS: &str = "Decimal128( Double( ISODate( Int32( Long( NumberDecimal( NumberInt( NumberLong( \
     ObjectId( RegExp( UUID( false null true";
 
-pub const SQL_FUNCTIONS: &str = "ABS AVG CAST CEILING CHARACTER_LENGTH CHAR_LENGTH COALESCE CONCAT COUNT DATE \
-    DATETIME DAY EXTRACT FLOOR HOUR IFNULL JULIANDAY LCASE LENGTH LOWER LTRIM MAX MIN MINUTE MONTH NOW NULLIF \
-    REPLACE ROUND RTRIM SECOND STRFTIME SUBSTRING SUM TIME TRIM TRY_CAST UCASE UNIXEPOCH UPPER YEAR";
+pub const SQL_FUNCTIONS: &str = "ABS AVG CAST CEILING CHARACTER_LENGTH CHAR_LENGTH COALESCE CONCAT COSINE_DISTANCE \
+    COUNT DATE DATETIME DAY EXTRACT FLOOR HOUR IFNULL INNER_PRODUCT JULIANDAY L2_DISTANCE LCASE LENGTH LOWER LTRIM \
+    MAX MIN MINUTE MONTH NOW NULLIF REPLACE ROUND RTRIM SECOND STRFTIME SUBSTRING SUM TIME TRIM TRY_CAST UCASE \
+    UNIXEPOCH UPPER YEAR";
 /// The keywords that begin an expression.
 pub const SQL_OPERANDS: &str = "CASE CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP EXISTS FALSE NOT NULL TRUE";
 const SQL_KEYWORDS: &str = "AGGREGATE AND AS ASC BETWEEN BY CASE CREATE CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP \
@@ -84,6 +85,7 @@ pub fn keys(role: Role, owner: &str) -> &'static str {
         (Role::Expression, _) => EXPRESSIONS,
         (_, "$lookup") => "from localField foreignField as let pipeline",
         (_, "$sample") => "size",
+        (_, "$vectorSearch") => "index path queryVector limit filter",
         (_, "$text") => "$search",
         (_, "collation") => "locale strength",
         (_, "updateOne" | "updateMany") => "upsert arrayFilters collation hint",

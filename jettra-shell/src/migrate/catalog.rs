@@ -10,6 +10,7 @@ use super::document::{documents_in, flag, number};
 use super::endpoint::Endpoint;
 use super::error::{Error, Result, code, ignoring};
 use super::scope::{Namespace, Scope};
+use super::search_indexes;
 
 /// Concurrent requests about different collections.
 pub const CONCURRENCY: usize = 16;
@@ -36,7 +37,7 @@ pub type Catalog = BTreeMap<Namespace, Definition>;
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub struct Definition {
     pub options: Document,
-    /// Without the index on `_id`.
+    /// Without the index on `_id`, and with the [`search_indexes`].
     pub indexes: Vec<Document>,
 }
 
@@ -79,6 +80,9 @@ pub async fn read(endpoint: &Endpoint<'_>, scope: &Scope) -> Result<Catalog> {
     let add_indexes = async |(namespace, mut definition): (Namespace, Definition)| {
         if !definition.is_view() {
             definition.indexes = indexes(endpoint, &namespace).await?;
+            if !definition.options.contains_key("timeseries") {
+                definition.indexes.extend(search_indexes::list(endpoint, &namespace).await?);
+            }
             definition.indexes.retain(|index| scope.has_index(&namespace, index_name(index)));
         }
         Ok::<_, Error>((namespace, definition))

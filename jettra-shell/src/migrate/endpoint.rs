@@ -42,6 +42,9 @@ pub struct Endpoint<'a> {
     /// Different shards can store the same `_id`.
     pub is_sharded: bool,
     pub max_document_bytes: usize,
+    /// Set once the server has responded that it does not support search indexes.
+    pub lacks_search: Cell<bool>,
+    has_warned: Cell<bool>,
     /// `source` or `target`.
     side: &'static str,
     screen: &'a Screen,
@@ -106,6 +109,8 @@ impl<'a> Endpoint<'a> {
             side,
             screen,
             observed: Cell::new(None),
+            lacks_search: Cell::new(false),
+            has_warned: Cell::new(false),
         })
     }
 
@@ -129,6 +134,13 @@ impl<'a> Endpoint<'a> {
             self.screen.status("retry", error);
             tokio::time::sleep(pause).await;
             pause = (2 * pause).min(MAX_PAUSE);
+        }
+    }
+
+    /// Reports only the first failure of a request that is polled.
+    pub fn warn_once(&self, error: Error) {
+        if !self.has_warned.replace(true) {
+            self.screen.say("warning", error);
         }
     }
 

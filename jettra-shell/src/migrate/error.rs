@@ -26,6 +26,8 @@ pub mod code {
     pub const CURSOR_LOST: [i32; 6] = [43, 136, 175, 234, 237, 239];
     /// A write conflict, an internal timeout or a full queue.
     pub const OVERLOAD: [i32; 3] = [112, 262, 365];
+    /// The server has no search indexes: it does not know their stage, or runs without a search process.
+    pub const NO_SEARCH: [i32; 5] = [59, 115, 31_082, 40_324, 6_047_401];
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

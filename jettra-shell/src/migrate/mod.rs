@@ -43,6 +43,7 @@ mod scan;
 mod schema;
 mod scope;
 mod screen;
+mod search_indexes;
 mod start;
 mod uri;
 mod verify;

@@ -9,6 +9,7 @@ use super::catalog::{self, Definition, index_name, without};
 use super::document::{flag, number};
 use super::error::{Result, code, ignoring};
 use super::scope::Namespace;
+use super::search_indexes::is_search_index;
 use super::write::Target;
 
 const MAX_CAPPED_BYTES: i64 = 1 << 50;
@@ -96,13 +97,25 @@ pub async fn alter(target: &Target<'_>, namespace: &Namespace, old: &Definition,
 }
 
 pub async fn drop_index(target: &Target<'_>, namespace: &Namespace, index: &Document) -> Result<()> {
-    let command = doc! { "dropIndexes": &namespace.name, "index": index_name(index) };
+    let command = if is_search_index(index) {
+        doc! { "dropSearchIndex": &namespace.name, "name": index_name(index) }
+    } else {
+        doc! { "dropIndexes": &namespace.name, "index": index_name(index) }
+    };
     ignoring(code::INDEX_NOT_FOUND, target.run(&namespace.db, command).await).map(drop)
 }
 
 /// Builds the missing indexes.
 pub async fn build_indexes(target: &Target<'_>, namespace: &Namespace, definition: &Definition) -> Result<()> {
-    let mut indexes: Vec<Document> = definition.indexes.iter().map(specification).collect();
+    let (search, ordinary): (Vec<_>, Vec<_>) = definition.indexes.iter().cloned().partition(is_search_index);
+    if !search.is_empty() {
+        target.run(&namespace.db, doc! { "createSearchIndexes": &namespace.name, "indexes": search }).await?;
+    }
+    if ordinary.is_empty() {
+        return Ok(());
+    }
+
+    let mut indexes: Vec<Document> = ordinary.iter().map(specification).collect();
     // The indexes before a unique one share a pass over the collection, and remain if that one fails.
     indexes.sort_by_key(|index| flag(index, "unique"));
 

@@ -7,4 +7,5 @@ mod queries;
 mod row_streams;
 mod search;
 mod typed;
+mod vector_search;
 mod writes;

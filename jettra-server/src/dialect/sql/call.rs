@@ -11,6 +11,7 @@ use super::binder::{Binder, Clause};
 use crate::dialect::scalar::{FUNCTIONS, Function, Scalar, Type};
 use crate::dialect::select::{Aggregate, Summary};
 use crate::document::date_literal;
+use crate::document::expression::sql::similarity_of;
 use crate::document::table::{self, Entry, entry};
 use crate::error::Result;
 
@@ -152,6 +153,9 @@ impl Binder<'_> {
                 Some(Scalar::Literal(Some(text))) if text.eq_ignore_ascii_case(b"\"now\"") => operands[position] = now,
                 Some(_) => {}
             }
+        }
+        if let Some(similarity) = similarity_of(name) {
+            self.vector_constants(name, similarity, &mut operands)?;
         }
         Ok(Scalar::Call(Function::Named(function), operands))
     }

@@ -5,6 +5,7 @@ use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 
 use super::statistics::run_later_stages;
+use crate::dialect::ParseCost;
 use crate::document::names::shown;
 use crate::document::special_index::vector::FIELDS;
 use crate::document::{IndexDefinition, ValueModel};
@@ -13,6 +14,7 @@ use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request, find_collection};
+use crate::query::logical::Pipeline;
 use crate::service::search_indexes::{self, Selector, Status, id_text};
 use crate::service::{Context, Namespace, access, indexes};
 use crate::state::IndexBy;
@@ -78,7 +80,12 @@ pub async fn list(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) ->
     let namespace = request.namespace()?;
     let name = format!("{}.{}", namespace.0, namespace.1);
 
-    let listed = search_indexes::list(request.service, &request.context, namespace, selector(options)?).boxed().await?;
+    let later = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, ValueModel::Bson))?;
+    let is_counted = later.reads_field("vectors");
+    let selector = selector(options)?;
+
+    let listed =
+        search_indexes::list(request.service, &request.context, namespace, selector, is_counted).boxed().await?;
     let rows: Vec<Bytes> = listed.iter().map(describe).collect();
     run_later_stages(request, &name, &rows, stages)
 }
@@ -111,7 +118,7 @@ fn definition(owner: &Fields<'_>, name: &str, model: ValueModel) -> Result<Index
     }
 
     definition.check_known("a vector index", |name| name == FIELDS)?;
-    let fields = definition.json(FIELDS, Target::of(model))?.ok_or_else(|| missing(FIELDS))?;
+    let fields = definition.json(FIELDS, Target::data(model))?.ok_or_else(|| missing(FIELDS))?;
     IndexDefinition::of_vector_fields(name, model.value(&fields))?.settled()
 }
 

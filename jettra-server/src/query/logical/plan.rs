@@ -268,6 +268,12 @@ impl Pipeline {
         })
     }
 
+    /// Whether its result may depend on this top-level field of its input.
+    pub fn reads_field(&self, name: &str) -> bool {
+        let fields = self.stages.iter().rev().fold(FieldSet::ALL, |fields, stage| stage.operator.inputs(fields));
+        fields.names().is_none_or(|names| names.iter().any(|read| &**read == name))
+    }
+
     /// Applies a projection to one document.
     ///
     /// # Errors

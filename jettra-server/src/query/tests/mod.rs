@@ -5,6 +5,7 @@ mod costs;
 mod insertion_order;
 mod plans;
 mod search;
+mod vector_search;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

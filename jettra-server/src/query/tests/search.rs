@@ -6,7 +6,7 @@ use super::*;
 use crate::document::geo::near::Near;
 use crate::query::logical::{Pipeline, Plan};
 
-const MODELS: [ValueModel; 2] = [ValueModel::Json, ValueModel::Bson];
+pub(super) const MODELS: [ValueModel; 2] = [ValueModel::Json, ValueModel::Bson];
 const TEXT: &str = r#"{"keys":[["a","text"]]}"#;
 const BY_SCORE: &str = r#"{"s":{"$meta":"textScore"}}"#;
 
@@ -28,7 +28,7 @@ fn run(memory: &Arc<Memory>, scan: &Scan) -> (Vec<usize>, (u64, u64)) {
     (found.map(|found| position(found.unwrap()).unwrap()).collect(), choice.work.examined())
 }
 
-fn aggregate(memory: &Arc<Memory>, stages: &Value) -> Result<Value> {
+pub(super) fn aggregate(memory: &Arc<Memory>, stages: &Value) -> Result<Value> {
     let plan = Plan::aggregate("c", Pipeline::parse(stages.to_string().as_bytes(), memory.model)?);
     let rows = exec::run(plan, &memory.database().executor(Budget::standalone(|| Ok(()))))?;
     rows.map(|row| Ok(serde_json::from_slice::<Value>(&row?).unwrap())).collect()

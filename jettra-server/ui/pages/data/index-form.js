@@ -14,9 +14,10 @@ export async function newIndex({ db, col }, { paths = [""], fields = [] } = {}) 
   const addKey = (path = "") => {
     const input = h("input", { type: "text", value: path, list: known.id, "aria-label": "Field", placeholder: "customer or address.city", autocomplete: "off", spellcheck: "false" });
     const order = h("select", { "aria-label": "Order" }, h("option", { value: 1 }, "ascending"), h("option", { value: -1 }, "descending"),
-      ["text", "2dsphere", "2d", "hashed"].map((type) => h("option", { value: type }, type)));
+      ["text", "2dsphere", "2d", "hashed", "vector"].map((type) => h("option", { value: type }, type)));
     const row = h("li", null, input, order, h("button", { type: "button", class: "small ghost", "aria-label": "Remove this field", onclick: () => {
       row.remove();
+      list.dispatchEvent(new Event("change"));
       if (!list.children.length) addKey();
       list.querySelector("input").focus();
     } }, "Remove"));
@@ -38,9 +39,14 @@ export async function newIndex({ db, col }, { paths = [""], fields = [] } = {}) 
   const filter = field("Partial index: include only documents that match this filter", { placeholder: "{\"paid\": true}", class: "mono" });
   const expires = field("TTL: delete documents this many seconds after the time in the field", { inputmode: "numeric", placeholder: "never" });
   const name = field("Name", { placeholder: "defaults to the field names" });
+  const dimensions = field("Dimensions", { inputmode: "numeric", placeholder: "384" });
+  const similarity = h("select", null, ["cosine", "dotProduct", "euclidean"].map((value) => h("option", { value }, value)));
+  const vector = h("div");
+  const isVector = () => [...list.querySelectorAll("select")].some((select) => select.value === "vector");
+  list.addEventListener("change", () => fill(vector, isVector() ? [dimensions, h("label", { class: "field" }, h("span", null, "Similarity"), similarity)] : []));
   const more = h("details", null, h("summary", null, "More options"), filter, expires, name);
   const outcome = h("div", { "aria-live": "polite" });
-  const form = h("form", { novalidate: true, id: "index-form" }, known, list, button("Add a field", () => addKey().focus(), "small ghost"), unique, sparse, more, outcome);
+  const form = h("form", { novalidate: true, id: "index-form" }, known, list, button("Add a field", () => addKey().focus(), "small ghost"), vector, unique, sparse, more, outcome);
   const dialog = openDialog({ title: `New index on ${col}`, content: form });
   const cancel = button("Cancel", () => dialog.close(), "ghost");
 
@@ -50,6 +56,7 @@ export async function newIndex({ db, col }, { paths = [""], fields = [] } = {}) 
     if (keys.length === 0) throw new Error("Enter at least one field.");
     const given = { database: db, collection: col, keys, unique: unique.input.checked, sparse: sparse.input.checked };
     if (name.input.value.trim()) given.name = name.input.value.trim();
+    if (isVector()) Object.assign(given, { numDimensions: Number(dimensions.input.value), similarity: similarity.value });
     const seconds = expires.input.value.trim();
     if (seconds && !/^\d{1,12}$/.test(seconds)) throw new Error("The TTL must be a whole number of seconds.");
     if (seconds) given.expireAfterSeconds = Number(seconds);

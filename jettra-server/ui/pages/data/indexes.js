@@ -72,7 +72,7 @@ export function indexesView(place, context) {
     fill(ways, h("span", { class: "index-list" }, keys.map(([path, order]) => h("span", { class: "chip" }, h("bdi", { class: "mono" }, seen(path, 80)),
       Object.hasOwn(types, path) ? h("span", null, `(${types[path]})`) : h("span", { title: order < 0 ? "descending" : "ascending" }, order < 0 ? "↓" : "↑")))));
     fill(properties, h("span", { class: "index-list" }, propertiesOf(index, place.db)));
-    setText(figures, figure(entries));
+    setText(figures, Object.values(types).includes("vector") ? "–" : figure(entries));
     fill(standing, h("span", { class: "index-state" }, h("span", { class: `chip ${KINDS[state] ?? ""}` }, state),
       state === "building" ? [h("progress", { value: progress ?? 0, max: 1, "aria-label": `${seen(index.name, 100)} is being built` }), h("span", { class: "muted" }, percent((progress ?? 0) * 100))] : null,
       error ? h("span", { class: "index-error" }, seen(error, 500)) : null));
@@ -110,6 +110,7 @@ function propertiesOf({ unique, sparse, filter, expireAfterSeconds, options }, d
   const all = [unique ? chip("unique") : null, sparse ? chip("sparse") : null, options?.hidden ? chip("hidden") : null,
     options?.collation ? chip(`collation ${options.collation.locale}, strength ${options.collation.strength ?? 3}`) : null,
     options?.default_language ? chip(`language ${options.default_language}`) : null,
+    ...(options?.fields ?? []).map(({ numDimensions, similarity }) => (similarity ? chip(`${numDimensions} dimensions, ${similarity}`) : null)),
     ...Object.entries(options?.weights ?? {}).map(([path, weight]) => (weight === 1 ? null : chip(`${seen(path, 40)} has weight ${weight}`))),
     options?.wildcardProjection ? h("code", null, seen(JSON.stringify(options.wildcardProjection), 300)) : null,
     expireAfterSeconds === undefined ? null : chip(`documents expire after ${duration(expireAfterSeconds * 1000)}`),

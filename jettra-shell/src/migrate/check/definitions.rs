@@ -7,6 +7,7 @@ use crate::migrate::catalog::{Definition, index_name};
 use crate::migrate::endpoint::Endpoint;
 use crate::migrate::error::{Result, code};
 use crate::migrate::scope::{JOURNAL_DATABASE, Namespace};
+use crate::migrate::search_indexes::{self, is_search_index};
 
 const RESERVED_NAMES: [&str; 3] = ["_engine", "_info", "_rules"];
 const MAX_OPTION_BYTES: usize = 256 << 10;
@@ -58,7 +59,11 @@ pub async fn problems(target: &Endpoint<'_>, namespace: &Namespace, definition: 
     problems.extend(query_problems(target, options).await?);
 
     for index in &definition.indexes {
-        let mut found = index_problems(index);
+        let mut found = if is_search_index(index) { search_indexes::problems(index) } else { index_problems(index) };
+        let namesakes = definition.indexes.iter().filter(|other| index_name(other) == index_name(index));
+        if is_search_index(index) && namesakes.count() > 1 {
+            found.push("a search index cannot have the name of another index".to_owned());
+        }
         if definition.is_capped() && index.contains_key("expireAfterSeconds") {
             found.push("a capped collection cannot have a TTL index".to_owned());
         }
