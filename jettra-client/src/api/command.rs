@@ -203,7 +203,10 @@ fn only_reads(command: &str) -> bool {
             .map(|(_, method)| method);
         // A report about a node must come from the node that serves reads, not from the leader.
         return matches!(method, Some("find" | "findOne" | "countDocuments" | "distinct" | "aggregate" | "explain"))
-            || matches!(method, Some("stats" | "hello" | "isMaster" | "serverStatus" | "hostInfo"));
+            || matches!(
+                method,
+                Some("stats" | "hello" | "isMaster" | "serverStatus" | "hostInfo" | "getSearchIndexes")
+            );
     }
     let first = command.split_whitespace().next().unwrap_or_default();
     ["select", "explain", "find", "aggregate"].iter().any(|word| first.eq_ignore_ascii_case(word))

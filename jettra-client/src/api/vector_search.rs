@@ -62,7 +62,7 @@ impl<T> Collection<T> {
     /// # Errors
     /// Code `bad_request` from a node that is too old.
     pub async fn vector_indexes(&self) -> Result<Vec<VectorIndexStatus>> {
-        let statement = format!("db.getCollection({}).getSearchIndexes()", json!(self.name()));
+        let statement = format!("db[{}].getSearchIndexes()", json!(self.name()));
         self.client.outside().command(self.database_name(), &statement).await?.parse()
     }
 }

@@ -127,7 +127,7 @@ async fn every_node_finds_an_acknowledged_write_also_after_a_leader_kill() {
     connection.run("db", insert(doc! { "_id": "moving" })).await.ok();
     write_and_search(&Vec::from_iter(&cluster.nodes), 0..6).await;
 
-    cluster.nodes[leader].kill().await;
+    cluster.nodes[leader].kill();
     cluster.leader_other_than(leader).await;
     write_and_search(&[1, 2].map(|n| &cluster.nodes[(leader + n) % 3]), 6..12).await;
 

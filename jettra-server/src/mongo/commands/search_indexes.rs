@@ -5,7 +5,6 @@ use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 
 use super::statistics::run_later_stages;
-use crate::dialect::ParseCost;
 use crate::document::names::shown;
 use crate::document::special_index::vector::FIELDS;
 use crate::document::{IndexDefinition, ValueModel};
@@ -15,6 +14,7 @@ use crate::mongo::failure::{Cause, fail};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request, find_collection};
 use crate::query::logical::Pipeline;
+use crate::service::parsing::ParseCost;
 use crate::service::search_indexes::{self, Selector, Status, id_text};
 use crate::service::{Context, Namespace, access, indexes};
 use crate::state::IndexBy;

@@ -408,6 +408,9 @@ fn facet(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
         match facet.stages.iter().find(|stage| matches!(stage.operator, Operator::Facet(_))) {
             Some(inner) => Err(Place::of(inner.label.name(), at.model).error("$facet cannot be nested in $facet")),
             None if facet.has_own_documents() => Err(at.below(&name).error("$documents cannot be used in $facet")),
+            None if stages.elements().any(|stage| stage.member("$vectorSearch").is_some()) => {
+                Err(at.below(&name).error("$vectorSearch cannot be used in $facet: use $unionWith"))
+            }
             None => Ok((name.into(), facet)),
         }
     });

@@ -69,6 +69,7 @@ fn an_invalid_search_is_rejected_with_its_cause() {
         (with(json!({"filter": {"$text": {"$search": "cats"}}})), "cannot contain $text"),
         (json!([{"$match": {}}, search(&json!({}))]), "first stage"),
         (json!([{"$sort": {"s": {"$meta": "vectorSearchScore"}}}]), "needs a query with $vectorSearch"),
+        (json!([{"$facet": {"f": with(json!({}))}}]), "cannot be used in $facet"),
         (json!([{"$search": {}}]), "$search is not supported"),
         (json!([{"$rerank": {}}]), "$rerank is not supported"),
     ] {

@@ -376,9 +376,20 @@ fn every_command_is_read_back_and_each_line_is_json() {
 }
 
 #[test]
+fn a_change_of_a_vector_index_keeps_its_encoding_and_needs_its_level() {
+    let json =
+        r#"{"alter":{"changes":"{}","index":{"name":"v","expire_after":null,"hidden":null,"vector_fields":"[]"}}}"#;
+    let action: super::CollectionAction = serde_json::from_str(json).unwrap();
+    assert_eq!(serde_json::to_string(&action).unwrap(), json);
+
+    let op = Op::Collection { db: "shop".parse().unwrap(), name: "c".parse().unwrap(), action };
+    assert_eq!(op.feature_level(), crate::feature::VECTOR_INDEXES);
+}
+
+#[test]
 fn collection_commands_keep_their_encoding() {
     use super::{CollectionAction, IndexChange};
-    let index = Some(IndexChange { name: "t".into(), expire_after: Some(5), hidden: None });
+    let index = Some(IndexChange { name: "t".into(), expire_after: Some(5), ..IndexChange::default() });
     for (action, json) in [
         (CollectionAction::Create { options: "{}".into(), validator_level: None }, r#"{"create":{"options":"{}"}}"#),
         (

@@ -28,10 +28,11 @@ export function planView(text, { advise }) {
   // As texts, so that numbers in filters stay as they were written.
   const all = membersOf(text);
   const { keysExamined: keys, documentsExamined: documents, returned, sortInMemory: sorts, ms, revision, candidates, advice } = JSON.parse(text);
-  const isWasteful = Boolean(advice) || Math.max(keys, documents) > WASTE * Math.max(returned, 1);
+  const isRanked = JSON.parse(all.plan).stage === "vectorSearch";
+  const isWasteful = Boolean(advice) || (!isRanked && Math.max(keys, documents) > WASTE * Math.max(returned, 1));
   // An index that leads to an eighth of the documents is left for reading all of them.
   const isLeft = keys > 0 && documents > keys;
-  const costly = isWasteful ? (/"stage":"scan"/.test(all.plan) ? "scan" : "fetch") : sorts ? "sort" : null;
+  const costly = isWasteful ? (/"stage":"scan"/.test(all.plan) ? "scan" : "fetch") : sorts && !isRanked ? "sort" : null;
   const verdict = costly === "scan" ? ["warn", `Full collection scan: ${counted(documents, "document")} read, ${count(returned)} returned.`]
     : costly === "fetch" && isLeft ? ["warn", `The index is not selective enough, so the collection was scanned: ${counted(documents, "document")} read, ${count(returned)} returned.`]
       : costly === "fetch" ? ["warn", `The index selects ${counted(documents, "document")}, of which ${count(returned)} ${returned === 1 ? "matches" : "match"}.`]
@@ -66,6 +67,7 @@ function tree(plan, { costly, sorts, documents, returned, keys, isLeft }) {
     switch (JSON.parse(stage)) {
       case "fetch": return step("fetch", "Fetch and filter documents", [h("code", { class: "query-condition" }, seen(filter, 1000)), text(`${count(returned)} of ${count(documents)} matched`)], costly, [draw(input)]);
       case "scan": return step("scan", "Scan the collection", text(`${counted(documents, "document")} by _id${way}`), costly);
+      case "vectorSearch": return step("vector", ["Rank by the vector index ", h("bdi", { class: "mono" }, seen(name, 120))], null, costly, input ? [draw(input)] : []);
       case "union": return step("union", "Union, without duplicates", null, costly, elementsOf(inputs).map(draw));
       case "index": return step("index", ["Scan the index ", h("bdi", { class: "mono" }, seen(name, 120))], [
         range ? h("code", { class: "query-condition" }, shown(range)) : null,

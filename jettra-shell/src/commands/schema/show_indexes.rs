@@ -48,7 +48,7 @@ pub fn row(details: &IndexDetails) -> Vec<String> {
         index.name.clone(),
         index.keys.iter().map(path).collect::<Vec<_>>().join(","),
         kind(details),
-        index.entries.to_string(),
+        if details.types.values().any(|kind| kind == "vector") { "-".to_owned() } else { index.entries.to_string() },
         state,
     ]
 }
