@@ -117,7 +117,7 @@ fn a_new_ttl_applies_to_existing_documents_while_the_index_stays_unique() {
         replica.save("db", "c", &seconds.to_string(), &aged(seconds));
     }
     for (seconds, elapsed, left) in [(100, 0, 2), (1_000, 500, 2), (520, 500, 1)] {
-        let index = Some(IndexChange { name: "t".to_owned(), expire_after: Some(seconds), hidden: None });
+        let index = Some(IndexChange { name: "t".to_owned(), expire_after: Some(seconds), ..IndexChange::default() });
         replica.run(op(CollectionAction::Alter { changes: "{}".to_owned(), index })).unwrap();
         assert!(replica.run(Op::Write(write("db", "c", save("twin", &aged(0))))).unwrap_err().is_duplicate_key());
         replica = Replica { now_ms: start + elapsed * 1_000, ..Replica::on(replica.state.store().clone()) };
