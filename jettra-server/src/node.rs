@@ -295,6 +295,7 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
             engine: config.storage_engine,
             cache_bytes: config.cache_bytes,
             buffer_bytes: config.write_buffer_bytes,
+            vector_cache_bytes: config.vector_cache_bytes,
         },
         retain_bytes: config.log_retain_bytes,
         peers: config.peers.iter().map(|p| p.as_str().to_owned()).collect(),

@@ -22,8 +22,8 @@ pub struct JobList {
 pub struct BackgroundJob {
     /// The node that runs it.
     pub node: String,
-    /// `reclaim`, `history_sweep`, `purge`, `space_release`, `scrub`, `backup`, `snapshot`, `index_build`, `expiry` or
-    /// `large_write`. Later versions may add kinds.
+    /// `reclaim`, `history_sweep`, `purge`, `space_release`, `scrub`, `backup`, `snapshot`, `index_build`, `expiry`,
+    /// `large_write` or `vector_cache`. Later versions may add kinds.
     pub kind: String,
     /// The file, member or collection that it works on; empty if there is no single one.
     pub subject: String,

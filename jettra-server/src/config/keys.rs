@@ -132,6 +132,8 @@ keys! {
         "Storage engine of a new data directory, fjall or sled; an existing directory keeps its engine [default: fjall]";
     CACHE_BYTES = "CacheBytes", "JETTRA_CACHE_BYTES", Some("cache-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
         "Maximum size of the document cache in bytes, in addition to the operating system's page cache [default: a 32nd of the container's or machine's memory, at least 24 MiB; 24 MiB with sled]";
+    VECTOR_CACHE_BYTES = "VectorCacheBytes", "JETTRA_VECTOR_CACHE_BYTES", Some("vector-cache-bytes"), Kind::Number(0..=BYTES_MAX),
+        "Maximum size of the cache for vector indexes in bytes; a search reads the documents that do not fit [default: an eighth of the container's or machine's memory, and at least 32 MiB]";
     WRITE_BUFFER_BYTES = "WriteBufferBytes", "JETTRA_WRITE_BUFFER_BYTES", Some("write-buffer-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
         "Size in bytes of the buffer that holds writes until the next checkpoint [default: a 512th of the container's or machine's memory, from 64 to 256 MiB]";
     LOG_RETAIN_ENTRIES = "LogRetainEntries", "JETTRA_LOG_RETAIN_ENTRIES", Some("log-retain-entries"), Kind::Number(1..=100_000_000),

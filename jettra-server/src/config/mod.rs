@@ -141,6 +141,8 @@ pub struct Config {
     pub storage_engine: EngineKind,
     /// Memory for cached documents, in bytes.
     pub cache_bytes: usize,
+    /// Memory for the quantized vectors of vector indexes, in bytes.
+    pub vector_cache_bytes: usize,
     /// Memory for what was written and waits for its turn on the disk, in bytes.
     pub write_buffer_bytes: usize,
     /// How many log entries are retained for followers that are behind.

@@ -89,6 +89,11 @@ impl Cursor {
         Cursor { values: Values::Position(position.to_be_bytes()), id: String::new(), inserted: None }
     }
 
+    /// The place after an id, for a scan without a sort.
+    pub(super) fn after_id(id: String) -> Cursor {
+        Cursor { values: Values::Whole(Vec::new()), id, inserted: None }
+    }
+
     pub(super) fn position(&self) -> Option<u64> {
         if let Values::Position(bytes) = self.values { Some(u64::from_be_bytes(bytes)) } else { None }
     }
@@ -143,7 +148,7 @@ impl Cursor {
             } else {
                 text.to_owned()
             };
-            return Ok(Cursor { values: Values::Whole(Vec::new()), id, inserted: None });
+            return Ok(Cursor::after_id(id));
         }
         Err(Error::bad_request(format!(
             "after: {} does not belong to this filter and sort: use X-Jettra-Next from a response to the same query",

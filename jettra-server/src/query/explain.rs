@@ -73,11 +73,14 @@ struct OtherScan {
 }
 
 #[derive(Serialize)]
+#[serde(rename_all = "camelCase")]
 struct VectorStage<'a> {
     stage: &'static str,
     index: &'a str,
     path: &'a str,
     limit: Option<usize>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cached_vectors_examined: Option<u64>,
     /// The plan of the filter.
     #[serde(skip_serializing_if = "Option::is_none")]
     input: Option<Box<RawValue>>,
@@ -163,7 +166,7 @@ fn record(
     let Some(((scan, choice), others)) = scans.split_first() else {
         return Err(Error::bad_request("there is nothing to explain: the statement reads no collection"));
     };
-    let winner = plan(&choice.path, scan)?;
+    let winner = chosen_plan(choice, scan)?;
     // The alternatives of a vector search are those of its filter.
     let vector_query = scan.filter.vector_query();
     let prefilter = vector_query.map(|query| scan::prefilter(scan, query));
@@ -184,7 +187,7 @@ fn record(
         Ok(RejectedPlan { plan: plan(&path, scan)?, keys_examined, documents_examined, sort_in_memory: sorts(&path) })
     });
     let others = others.iter().map(|(scan, choice)| {
-        Ok(OtherScan { collection: scan.collection.to_string(), plan: plan(&choice.path, scan)? })
+        Ok(OtherScan { collection: scan.collection.to_string(), plan: chosen_plan(choice, scan)? })
     });
 
     let mut candidates = candidates(&*source, scan, choice, &paths);
@@ -243,20 +246,21 @@ fn join_access(join: &Join, executor: &Executor) -> Result<Value> {
     Ok(json!({ "collection": join.collection.as_str(), "field": join.field.text(), "access": access }))
 }
 
-fn plan(path: &Access, scan: &Scan) -> Result<Box<RawValue>> {
-    if let Some(query) = scan.filter.vector_query() {
-        let prefilter = scan::prefilter(scan, query);
-        let input = if prefilter.filter.is_all() { None } else { Some(plan(path, &prefilter)?) };
-        let stage = VectorStage {
-            stage: "vectorSearch",
-            index: &query.index,
-            path: query.path.text(),
-            limit: scan.end(),
-            input,
-        };
-        return serde_json::value::to_raw_value(&stage).map_err(|error| Error::internal(error.to_string()));
-    }
+fn chosen_plan(choice: &Choice, scan: &Scan) -> Result<Box<RawValue>> {
+    let Some(query) = scan.filter.vector_query() else { return plan(&choice.path, scan) };
+    let prefilter = scan::prefilter(scan, query);
+    let stage = VectorStage {
+        stage: "vectorSearch",
+        index: &query.index,
+        path: query.path.text(),
+        limit: scan.end(),
+        cached_vectors_examined: Some(choice.work.vectors()).filter(|count| *count > 0),
+        input: if prefilter.filter.is_all() { None } else { Some(plan(&choice.path, &prefilter)?) },
+    };
+    serde_json::value::to_raw_value(&stage).map_err(|error| Error::internal(error.to_string()))
+}
 
+fn plan(path: &Access, scan: &Scan) -> Result<Box<RawValue>> {
     let mut input = input(path);
     if path.natural_direction(&scan.sort).is_some() {
         input["index"] = "$natural".into();

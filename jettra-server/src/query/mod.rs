@@ -32,7 +32,7 @@ mod view;
 pub mod views;
 
 pub use cursor::Cursor;
-pub use exec::scan::{count, find};
+pub use exec::scan::{count, count_vectors, find};
 pub use explain::{explain, explain_select};
 pub use memory::Budget;
 pub use optimize::Search;

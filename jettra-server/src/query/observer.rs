@@ -24,6 +24,10 @@ pub trait Observer {
     /// `too_large` if the transaction has read too much.
     fn record(self: Box<Self>, matches: Items<Found>, candidates: Candidates<'_>) -> Result<Items<Found>>;
 
+    /// Records a scan without its matches, so that any write that leaves a document matching is a conflict. The caller
+    /// must record the documents whose removal would change its result.
+    fn record_unread_matches(&self);
+
     /// Records that the scan has failed, which any document may have caused.
     fn record_failure(&self);
 }

@@ -15,9 +15,10 @@ use crate::document::multikey::Multikey;
 use crate::document::options::CollectionOptions;
 use crate::document::path::Path;
 use crate::document::sort::NaturalOrder;
+use crate::document::vector::VectorField;
 use crate::document::{Collation, ValueModel};
 use crate::error::Result;
-use crate::state::{CappedOrder, InsertPosition};
+use crate::state::{CappedOrder, InsertPosition, VectorReader};
 use crate::storage::{Order, Screen, Screened};
 
 /// An index as a query finds it.
@@ -163,6 +164,16 @@ pub trait Source: Send + Sync {
     /// The ids at ascending positions in the order of ids; `None` if only a scan can find them.
     fn at_positions(&self, _positions: &[u64], _budget: &Budget) -> Result<Option<Vec<String>>> {
         Ok(None)
+    }
+
+    /// The node's cached vectors of the stored documents, unless reads are recorded.
+    fn vectors(&self, _field: &VectorField) -> Option<VectorReader> {
+        None
+    }
+
+    /// The ids that a transaction has written or deleted.
+    fn uncommitted_ids(&self) -> Box<dyn Iterator<Item = &str> + '_> {
+        Box::new(std::iter::empty())
     }
 
     /// A plan relies on no further path of `index` being multikey. Without that assumption it would read `otherwise`.

@@ -16,9 +16,10 @@ use super::views::WithViews;
 use crate::document::index_contents::Contents;
 use crate::document::options::CollectionOptions;
 use crate::document::sort::NaturalOrder;
+use crate::document::vector::VectorField;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
-use crate::state::{CappedOrder, CollectionView, Doc, Halt, InsertPosition, Pin, State};
+use crate::state::{CappedOrder, CollectionView, Doc, Halt, InsertPosition, Pin, State, VectorReader};
 use crate::storage::keys::{CollectionId, after_prefix};
 use crate::storage::{Order, Screen, Screened};
 
@@ -131,6 +132,10 @@ impl Source for Pinned {
 
     fn at_positions(&self, positions: &[u64], budget: &Budget) -> Result<Option<Vec<String>>> {
         self.view.ids_at(positions, &|| budget.step())
+    }
+
+    fn vectors(&self, field: &VectorField) -> Option<VectorReader> {
+        self.view.vectors(field, self.model)
     }
 
     fn document(&self, id: &str) -> Result<Option<Bytes>> {

@@ -107,6 +107,8 @@ pub async fn update_gauges(service: &Service) {
     metrics::gauge!("jettra_query_memory_bytes", "holder" => "cursors").set(suspended as f64);
     metrics::gauge!("jettra_query_spill_bytes")
         .set(service.query_memory.spill().map_or(0, |file| file.used_bytes()) as f64);
+    metrics::gauge!("jettra_vector_cache_bytes")
+        .set(service.cluster.state().map_or(0, |state| state.vector_cache_bytes()) as f64);
     metrics::gauge!("jettra_queries").set(service.running_scans() as f64);
     metrics::gauge!("jettra_cursors").set(service.cursors.count() as f64);
     if let Some(bytes) = crate::sys::host_metrics::resident_bytes() {

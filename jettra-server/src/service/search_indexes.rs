@@ -86,6 +86,12 @@ pub async fn list(
 }
 
 fn count(source: &Arc<dyn Source>, field: &VectorField, deadline: Instant, budget: &Budget) -> Result<VectorCounts> {
+    let path = field.path.to_string();
+    if let Some(indexed_documents) = query::count_vectors(source, field, budget)? {
+        let skipped_documents = source.count().saturating_sub(indexed_documents);
+        return Ok(VectorCounts { path, indexed_documents, skipped_documents, uncounted_documents: 0 });
+    }
+
     let model = source.model();
     let scan = Scan { sort: Sort::by_id(model).ignoring_insertion(), ..Scan::new("", Filter::all(model)) };
 
@@ -100,7 +106,7 @@ fn count(source: &Arc<dyn Source>, field: &VectorField, deadline: Instant, budge
     }
 
     let uncounted_documents = source.count().saturating_sub(indexed_documents + skipped_documents);
-    Ok(VectorCounts { path: field.path.to_string(), indexed_documents, skipped_documents, uncounted_documents })
+    Ok(VectorCounts { path, indexed_documents, skipped_documents, uncounted_documents })
 }
 
 /// Replaces the vector index of the same name in one step. Returns the log index of the change.

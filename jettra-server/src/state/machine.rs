@@ -17,6 +17,7 @@ use super::pins::{Pin, PinScope, Pins, RunKind};
 use super::positions::DirectoryCache;
 use super::stage::{ExpirySchedule, Gaps, ScanCache, Stage};
 use super::timeline::Timeline;
+use super::vectors::VectorCache;
 use super::view::View;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::Error;
@@ -43,6 +44,7 @@ struct Inner {
     writer: Mutex<()>,
     pins: Arc<Pins>,
     directories: DirectoryCache,
+    vector_cache: VectorCache,
     timeline: Mutex<Timeline>,
     feed: Arc<ChangeFeed>,
     /// The results of the last `digest_check` commands, oldest first.
@@ -79,6 +81,7 @@ impl State {
         let mut timeline = Timeline::default();
         timeline.record(view.rev(), view.meta.time_ms / 1000);
         Ok(State(Arc::new(Inner {
+            vector_cache: VectorCache::new(store.vector_cache_bytes),
             store,
             view: RwLock::new(Arc::new(view)),
             writer: Mutex::new(()),
@@ -372,6 +375,10 @@ impl State {
 
     pub(super) fn directories(&self) -> &DirectoryCache {
         &self.0.directories
+    }
+
+    pub(super) fn vector_cache(&self) -> &VectorCache {
+        &self.0.vector_cache
     }
 
     pub(super) fn unreclaimed(&self) -> &Mutex<WriteVolume> {

@@ -38,6 +38,7 @@
 //! - `view`, `pins`: the in-memory state at one revision, and the revisions that readers hold
 //! - `versions`: finds the versions of a document and expands deltas
 //! - `positions`, `timeline`: caches of the ranks of documents and the times of revisions
+//! - `vectors`: the cache of quantized vectors
 //! - `stage`: buffers the writes of consecutive entries; `apply`: executes commands on a stage
 //! - `machine`: [`State`], the interface for the rest of the node; `prefetch`: warms the caches for `apply`
 //! - `feed`: wakes the readers of the change log
@@ -61,6 +62,7 @@ mod stage;
 mod tests;
 mod timeline;
 mod upkeep;
+mod vectors;
 mod versions;
 mod view;
 
@@ -87,8 +89,11 @@ pub use prefetch::Prefetch;
 pub use read::{
     AsOf, CappedOrder, Changes, ChangesLimit, CollectionView, Doc, Expander, Importer, Past, Saved, Tally, Wanted,
 };
-pub use read::{AuditScan, ChangeAccess};
+pub use read::{AuditScan, CachedVectors, ChangeAccess, VectorReader};
 pub use salvage::{Loss, SalvagedLog, salvage};
-pub use upkeep::{Backlog, Difference, Erasure, HistorySweep, Replay, SCRUB_STEP, Scrub, Scrubbed, compare};
+pub use upkeep::{
+    Backlog, Difference, Erasure, HistorySweep, Replay, SCRUB_STEP, Scrub, Scrubbed, VectorWarmer, compare,
+};
+pub use vectors::{Candidate, Extent, QuantizedQuery, RowSet};
 
 pub use crate::storage::keys::CollectionId;

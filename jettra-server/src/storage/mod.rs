@@ -59,7 +59,7 @@ use crate::sys::fatal::Kind;
 pub use batch::Batch;
 pub use format::{detect_engine, record_engine};
 pub use open::{EngineKind, Options};
-pub use parallel::{CorePermit, ParallelScan, Screen, Screened};
+pub use parallel::{CorePermit, Cores, ParallelScan, Screen, Screened};
 pub use salvage::Remains;
 pub use scan::{Scan, as_slice, read_ahead_bytes};
 pub use store::Store;

@@ -50,11 +50,13 @@ pub struct Options {
     pub cache_bytes: usize,
     /// Memory for what was written and is not on disk yet, in bytes.
     pub buffer_bytes: usize,
+    /// Memory for the quantized vectors that the state derives from this store, in bytes.
+    pub vector_cache_bytes: usize,
 }
 
 impl Default for Options {
     fn default() -> Self {
-        Options { engine: EngineKind::Fjall, cache_bytes: 24 << 20, buffer_bytes: 64 << 20 }
+        Options { engine: EngineKind::Fjall, cache_bytes: 24 << 20, buffer_bytes: 64 << 20, vector_cache_bytes: 0 }
     }
 }
 
@@ -79,6 +81,9 @@ impl Store {
                 Box::new(SledEngine::open(&SledConfig { cache_bytes: options.cache_bytes, ..SledConfig::new(path) })?)
             }
         };
-        Ok(Store::new(engine, options.buffer_bytes))
+
+        let mut store = Store::new(engine, options.buffer_bytes);
+        store.vector_cache_bytes = options.vector_cache_bytes;
+        Ok(store)
     }
 }

@@ -59,6 +59,8 @@ type ReadChunk<'a> = &'a dyn Fn(Bound<&[u8]>, Bound<&[u8]>, ChunkLimit) -> Resul
 pub struct Store {
     /// The cores that queries and parallel scans share.
     pub cores: Cores,
+    /// See [`Options::vector_cache_bytes`](super::Options::vector_cache_bytes).
+    pub vector_cache_bytes: usize,
     engine: Box<dyn Engine>,
     cold_reads: ColdReads,
     buffer: RwLock<Buffer>,
@@ -100,6 +102,7 @@ impl Store {
         let churn = WORTH_RELEASING_IF_QUIET + engine.backlog().stored_bytes;
         Store {
             cores: Cores::default(),
+            vector_cache_bytes: 0,
             engine,
             cold_reads: ColdReads::default(),
             buffer: RwLock::default(),

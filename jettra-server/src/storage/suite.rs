@@ -280,7 +280,10 @@ fn on_disk(engine: EngineKind) -> (tempfile::TempDir, Arc<Store>) {
 }
 
 fn open(path: &Path, engine: EngineKind) -> Arc<Store> {
-    Arc::new(Store::open(path, &Options { engine, cache_bytes: 1 << 20, buffer_bytes: BUFFER }).unwrap())
+    Arc::new(
+        Store::open(path, &Options { engine, cache_bytes: 1 << 20, buffer_bytes: BUFFER, ..Options::default() })
+            .unwrap(),
+    )
 }
 
 fn what_was_durable_is_there_after_reopening(engine: EngineKind) {

@@ -99,6 +99,17 @@ impl Observer for ScanObserver {
         })))
     }
 
+    fn record_unread_matches(&self) {
+        // `apply` ignores a document if another read shows that it is unchanged at the paths of the query.
+        let query = ObservedQuery { paths: self.used.clone(), ..self.query.clone() };
+        self.noting.record(|reads| {
+            if !self.own.is_empty() {
+                reads.scan_own(&query.paths);
+            }
+            reads.query(query, &self.equalities, self.source.model());
+        });
+    }
+
     fn record_failure(&self) {
         self.noting.record(|reads| reads.read_collection());
     }

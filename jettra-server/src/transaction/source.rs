@@ -19,13 +19,14 @@ use crate::document::index_contents::Contents;
 use crate::document::options::CollectionOptions;
 use crate::document::path_set::PathSet;
 use crate::document::sort::NaturalOrder;
+use crate::document::vector::VectorField;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::feature;
 use crate::query::observer::Observable;
 use crate::query::source::{Entry, Found, Index, Items, Source};
 use crate::query::{Database, Held, Pinned};
-use crate::state::InsertPosition;
+use crate::state::{InsertPosition, VectorReader};
 use crate::storage::Order;
 use crate::sys::random::to_hex;
 
@@ -190,6 +191,14 @@ impl Source for Within {
 
     fn unrecorded(&self) -> Option<Arc<dyn Source>> {
         Some(self.stored.clone())
+    }
+
+    fn vectors(&self, field: &VectorField) -> Option<VectorReader> {
+        if self.is_recorded { None } else { self.stored.vectors(field) }
+    }
+
+    fn uncommitted_ids(&self) -> Box<dyn Iterator<Item = &str> + '_> {
+        Box::new(self.own.keys().map(String::as_str))
     }
 
     fn observable(&self) -> Option<&dyn Observable> {

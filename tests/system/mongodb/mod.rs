@@ -64,6 +64,7 @@ mod update_many;
 mod user_changes;
 mod users;
 mod validation;
+mod vector_cache;
 mod vector_search;
 
 use bson::{Bson, Document, doc};

@@ -6,7 +6,7 @@
 //! - `digests`: compares the members' data; `scrub`: verifies the data on this node's disk
 //! - `repairs`: reports repaired corruption in the event log
 //! - `sampler`: collects throughput, latency and lag
-//! - `indexes`: advances index builds; `expiry`: deletes expired documents
+//! - `indexes`: advances index builds; `expiry`: deletes expired documents; `vectors`: fills the vector cache
 //! - `cleanup`: deletes garbage, expired history and purged data, and frees their space
 //! - `history`: advances the recovery window, and shortens it if a disk is nearly full
 //! - `backups`: creates scheduled backups; `copies`: uploads them; `missing_backups`: raises an alarm if one disappears
@@ -60,6 +60,7 @@ pub mod sampler;
 pub mod schedule;
 mod scrub;
 mod store_job;
+mod vectors;
 
 use std::sync::Arc;
 
@@ -94,6 +95,7 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     store_job::spawn::<cleanup::Sweeper>(cx, consensus);
     store_job::spawn::<cleanup::Purger>(cx, consensus);
     store_job::spawn::<cleanup::SpaceRelease>(cx, consensus);
+    store_job::spawn::<vectors::Warmer>(cx, consensus);
     runner::spawn(cx, consensus, health_check::HealthCheck);
     runner::spawn(cx, consensus, progress::ProgressCheck);
 }

@@ -51,6 +51,9 @@ impl Stages<'_> {
         out.string("indexName", &text(plan, "index"));
         out.string("path", &text(plan, "path"));
         out.count("limit", count(plan, "limit"));
+        if self.has_statistics {
+            out.count("cachedVectorsExamined", count(plan, "cachedVectorsExamined"));
+        }
 
         if let Some(filter) = plan.member("input") {
             out.document("inputStage");

@@ -10,10 +10,12 @@ use parking_lot::Mutex;
 use super::documents::DocScan;
 use super::near::Near;
 use super::positions::PositionReader;
+use super::vectors::{IndexedField, VectorReader};
 use crate::document::Collation;
 use crate::document::options::CollectionOptions;
 use crate::document::sort::NaturalOrder;
-use crate::document::{CollectionName, DatabaseName};
+use crate::document::vector::VectorField;
+use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Error;
 use crate::state::machine::State;
 use crate::state::model::{Envelope, Halt, Index, IndexState, InsertPosition, Lives, StoredOptions};
@@ -234,6 +236,11 @@ impl CollectionView {
     ) -> Result<Option<Vec<String>>, Error> {
         let Some(collection) = self.collection else { return Ok(None) };
         PositionReader { state: &self.state, collection, pin: &self.pin, step }.ids_at(positions)
+    }
+
+    /// The cached vectors of a field, if it has a vector index and the cache serves it.
+    pub fn vectors(&self, field: &VectorField, model: ValueModel) -> Option<VectorReader> {
+        VectorReader::new(&self.state, &self.pin, IndexedField::new(self.collection?, field, model))
     }
 
     /// The documents whose ids lie between the bounds.

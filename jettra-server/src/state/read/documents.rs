@@ -213,6 +213,16 @@ impl DocScan {
         DocScan { store, scan, pin }
     }
 
+    /// An ascending scan that neither uses nor fills the engine's cache.
+    pub(super) fn uncached(store: Arc<Store>, collection: CollectionId, after: Option<&str>, pin: Pin) -> Self {
+        let from = match after {
+            Some(id) => Bound::Excluded(keys::current(collection, id)),
+            None => Bound::Included(keys::current_prefix(collection)),
+        };
+        let scan = Scan::uncached(Arc::clone(&store), from, Bound::Excluded(keys::current_end(collection)));
+        DocScan { store, scan: Some((collection, ParallelScan::new(scan, None))), pin }
+    }
+
     /// Applies `screen` to the bodies, on several threads if the scan is long. Documents that were written after the
     /// pinned revision remain undecided.
     pub fn screened(mut self, screen: Option<Screen>) -> impl Iterator<Item = Result<Screened<Doc>, Halt>> {

@@ -6,7 +6,7 @@
 //! - `documents`: documents and their versions; `collection`: a collection with its indexes, for queries
 //! - `near`: read-ahead for lookups; `positions`: documents by rank; `capped`: documents in insertion order
 //! - `system`: catalog, members, users and settings; `logins`: tokens; `journal`: the cluster event log
-//! - `changes`: the change log; `audit`: the audit log
+//! - `changes`: the change log; `audit`: the audit log; `vectors`: the vector cache at a revision
 //! - `as_of`: any moment in the recovery window; `history`: the extent of that window, and sizes
 //! - `backup`: the records of a backup; `past`, `past_catalog`: a backup as of an earlier moment
 //! - `snapshot`, `import`: export and import the whole state; `version_stream`: the deltas among their records
@@ -29,6 +29,7 @@ mod past_catalog;
 mod positions;
 mod snapshot;
 mod system;
+mod vectors;
 mod version_stream;
 
 pub use as_of::AsOf;
@@ -40,4 +41,6 @@ pub use collection::CollectionView;
 pub use documents::Doc;
 pub use import::{Importer, Tally};
 pub use past::{Past, Wanted};
+pub(super) use vectors::IndexedField;
+pub use vectors::{CachedVectors, VectorReader};
 pub use version_stream::Expander;

@@ -38,6 +38,7 @@ mod unchanged_indexes;
 mod upkeep;
 mod validator_levels;
 mod value_models;
+mod vectors;
 mod window;
 
 use std::sync::Arc;

@@ -9,6 +9,7 @@
 //! - `verify`: checks an offline store; `begin`: prepares an offline store for a new cluster
 //! - `backlog`, `replay`: the redo records of the continuous backup, on a node and during a restore
 //! - `replay_space`: frees disk space during a replay
+//! - `vectors`: keeps the vector cache ready
 
 mod backlog;
 mod begin;
@@ -19,6 +20,7 @@ mod reclaim;
 mod replay;
 mod replay_space;
 mod scrub;
+mod vectors;
 mod verify;
 
 pub use backlog::Backlog;
@@ -26,3 +28,4 @@ pub use digests::{Difference, compare};
 pub use history::{Erasure, HistorySweep};
 pub use replay::Replay;
 pub use scrub::{SCRUB_STEP, Scrub, Scrubbed};
+pub use vectors::VectorWarmer;

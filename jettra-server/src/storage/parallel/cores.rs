@@ -29,6 +29,9 @@ impl Default for Cores {
 }
 
 impl Cores {
+    /// The workers of one scan. Its consumer, or the memory, cannot keep up with more.
+    pub const MAX_WORKERS: usize = 7;
+
     pub(super) fn new(total: usize) -> Cores {
         Cores { total, queries: Arc::default(), workers: Arc::default(), active_workers: Arc::default() }
     }
@@ -37,6 +40,45 @@ impl Cores {
     pub fn occupy(&self) -> CorePermit {
         self.queries.fetch_add(1, Relaxed);
         CorePermit(self.queries.clone())
+    }
+
+    /// Calls `work` once for each number below `parts`, on this thread and on up to `workers` idle cores. Returns the
+    /// accumulator of each thread. A worker ends early when a query needs its core.
+    pub fn fold<T: Send>(
+        &self,
+        parts: usize,
+        workers: usize,
+        init: impl Fn() -> T + Sync,
+        work: impl Fn(&mut T, usize) + Sync,
+    ) -> Vec<T> {
+        let next = AtomicUsize::new(0);
+        let take = || Some(next.fetch_add(1, Relaxed)).filter(|part| *part < parts);
+        let serve = &|_worker: CorePermit| {
+            let mut accumulator = init();
+            while let Some(_core) = self.try_activate()
+                && let Some(part) = take()
+            {
+                work(&mut accumulator, part);
+            }
+            accumulator
+        };
+
+        std::thread::scope(|scope| {
+            let start = |_| {
+                let permit = self.try_add_worker()?;
+                std::thread::Builder::new().name("scan".to_owned()).spawn_scoped(scope, move || serve(permit)).ok()
+            };
+            let workers: Vec<_> = (0..workers.min(Cores::MAX_WORKERS)).map_while(start).collect();
+
+            let mut accumulators = vec![init()];
+            while let Some(part) = take() {
+                work(&mut accumulators[0], part);
+            }
+            for worker in workers {
+                accumulators.push(worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)));
+            }
+            accumulators
+        })
     }
 
     pub(super) fn try_add_worker(&self) -> Option<CorePermit> {

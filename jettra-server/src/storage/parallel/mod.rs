@@ -22,8 +22,6 @@ use super::{Pair, Result, Scan, Store};
 /// A scan starts workers after this many chunks. The delay doubles whenever its consumer has paused.
 const FIRST_DELAY: usize = 8;
 const MAX_DELAY: usize = 256;
-/// One consumer cannot keep up with more workers.
-const MAX_WORKERS: usize = 7;
 
 /// Decides on any thread whether a value is wanted. `None` leaves the decision, and any error, to the consumer.
 pub type Screen = Arc<dyn Fn(&[u8]) -> Option<bool> + Send + Sync>;
@@ -96,7 +94,7 @@ impl ParallelScan {
             self.delay = (2 * self.delay).min(MAX_DELAY);
         }
         self.chunks += 1;
-        if self.chunks > self.delay && self.workers.len() < MAX_WORKERS {
+        if self.chunks > self.delay && self.workers.len() < Cores::MAX_WORKERS {
             self.add_worker();
         }
 

@@ -102,3 +102,23 @@ fn a_scan_leaves_the_cores_to_other_queries() {
     assert_eq!(all.len(), scan(&store, Order::Ascending).count());
     assert_eq!(by_workers.load(Relaxed), 0);
 }
+
+#[test]
+fn a_fold_visits_each_part_once_and_takes_only_idle_cores() {
+    let cores = Cores::new(4);
+    for (queries, workers, threads) in [(1, 9, 4), (1, 1, 2), (3, 9, 2), (4, 9, 1)] {
+        let _queries: Vec<_> = (0..queries).map(|_| cores.occupy()).collect();
+        // No worker may end and return its core before all have been started.
+        let started = std::sync::Barrier::new(threads);
+        let init = || {
+            started.wait();
+            Vec::new()
+        };
+        let visited = cores.fold(1_000, workers, init, Vec::push);
+        assert_eq!(visited.len(), threads);
+
+        let mut parts = visited.concat();
+        parts.sort_unstable();
+        assert_eq!(parts, Vec::from_iter(0..1_000));
+    }
+}

@@ -13,10 +13,11 @@ pub enum JobKind {
     Expiry,
     /// An update or delete that takes many commands.
     LargeWrite,
+    VectorCache,
 }
 
 impl JobKind {
-    pub const ALL: [JobKind; 10] = [
+    pub const ALL: [JobKind; 11] = [
         JobKind::Reclaim,
         JobKind::HistorySweep,
         JobKind::Purge,
@@ -27,6 +28,7 @@ impl JobKind {
         JobKind::IndexBuild,
         JobKind::Expiry,
         JobKind::LargeWrite,
+        JobKind::VectorCache,
     ];
 
     /// The name in the API and in metrics.
@@ -42,6 +44,7 @@ impl JobKind {
             JobKind::IndexBuild => "index_build",
             JobKind::Expiry => "expiry",
             JobKind::LargeWrite => "large_write",
+            JobKind::VectorCache => "vector_cache",
         }
     }
 
@@ -50,7 +53,7 @@ impl JobKind {
         match self {
             JobKind::Reclaim | JobKind::Scrub => "keys",
             JobKind::HistorySweep | JobKind::Backup => "records",
-            JobKind::Purge | JobKind::SpaceRelease | JobKind::Expiry => "steps",
+            JobKind::Purge | JobKind::SpaceRelease | JobKind::Expiry | JobKind::VectorCache => "steps",
             JobKind::Snapshot => "bytes",
             JobKind::IndexBuild | JobKind::LargeWrite => "documents",
         }

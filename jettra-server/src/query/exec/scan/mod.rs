@@ -30,6 +30,7 @@ use self::entries::Entries;
 use self::race::{Outcome, Progress};
 pub use self::reader::Work;
 use self::reader::{FETCH_COST, Hit, Reader, items};
+pub use self::search::quantized::count_vectors;
 pub use self::search::vector::prefilter;
 use self::unordered::Collector;
 use super::sort::{fresh_seed, next_random};
@@ -218,16 +219,7 @@ fn page(
     path: Access,
     losers: Vec<(Access, (u64, u64))>,
 ) -> (Items<Found>, Choice) {
-    let index_of = |branch: &Access| match branch.as_index() {
-        Some(access) => Some(access.index.id),
-        None if branch.is_narrowed()
-            || (branch.is_ordered() && !reader.scan.sort.is_natural() && reader.id_order().is_some()) =>
-        {
-            reader.source.primary_index()
-        }
-        None => None,
-    };
-    path.branches().iter().filter_map(index_of).for_each(|index| reader.budget.used_index(index));
+    reader.record_use(&path);
     let choice = Choice { path: path.clone(), work: reader.work.clone(), losers };
     let mut positions = 0..reader.scan.end().unwrap_or(usize::MAX);
     let found = items(move || {

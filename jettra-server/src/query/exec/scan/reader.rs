@@ -56,6 +56,7 @@ pub struct Work {
     keys: AtomicU64,
     documents: AtomicU64,
     returned: AtomicU64,
+    vectors: AtomicU64,
     cost: AtomicU64,
     /// The cost at which a trial ends, or 0.
     limit: AtomicU64,
@@ -77,6 +78,23 @@ impl Work {
 
     pub fn count_returned(&self) {
         add(&self.returned, 1);
+    }
+
+    /// The number of cached vectors that were compared.
+    pub fn vectors(&self) -> u64 {
+        self.vectors.load(Relaxed)
+    }
+
+    pub fn count_vectors(&self, count: u64) {
+        add(&self.vectors, count);
+    }
+
+    /// Adds the keys and documents of a scan that has ended.
+    pub fn include(&self, other: &Work) {
+        let (keys, documents) = other.examined();
+        add(&self.keys, keys);
+        add(&self.documents, documents);
+        add(&self.returned, other.returned());
     }
 
     pub fn cost(&self) -> u64 {
@@ -164,6 +182,20 @@ impl Reader {
         let parts = &self.scan.sort.parts;
         let (paths, rest) = parts.split_at(parts.iter().take_while(|part| !self.scan.sort.is_id(part)).count());
         (paths, direction(rest.first().is_some_and(|id| id.is_descending)))
+    }
+
+    /// Counts a use of the indexes of the chosen path.
+    pub fn record_use(&self, path: &Access) {
+        let index_of = |branch: &Access| match branch.as_index() {
+            Some(access) => Some(access.index.id),
+            None if branch.is_narrowed()
+                || (branch.is_ordered() && !self.scan.sort.is_natural() && self.id_order().is_some()) =>
+            {
+                self.source.primary_index()
+            }
+            None => None,
+        };
+        path.branches().iter().filter_map(index_of).for_each(|index| self.budget.used_index(index));
     }
 
     pub fn charge(&self, cost: u64) -> Result<()> {

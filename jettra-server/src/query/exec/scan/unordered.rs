@@ -28,13 +28,44 @@ enum Branch {
     Documents(Items<Hit>),
 }
 
-/// The hits of a path so far. Collecting can pause, so that paths can be compared.
-pub struct Collector {
-    pub reader: Arc<Reader>,
-    path: Access,
+/// Reads the branches of a path one after the other, without verifying their hits.
+pub struct PathCursor {
+    reader: Arc<Reader>,
+    pub path: Access,
     /// The current branch, and the number of those that have been started.
     branch: Option<Branch>,
     started: usize,
+}
+
+impl PathCursor {
+    pub fn new(reader: Arc<Reader>, path: Access) -> PathCursor {
+        PathCursor { reader, path, branch: None, started: 0 }
+    }
+
+    pub fn step(&mut self) -> Result<Step> {
+        let step = match &mut self.branch {
+            Some(Branch::Index(entries)) => entries.step()?,
+            Some(Branch::Documents(hits)) => hits.next().transpose()?.map_or(Step::End, Step::Hit),
+            None => Step::End,
+        };
+        if !matches!(step, Step::End) {
+            return Ok(step);
+        }
+
+        self.branch = Some(match self.path.branches().get(self.started) {
+            Some(Access::Index(access)) => Branch::Index(Entries::all(&self.reader, access).into()),
+            Some(Access::Documents { ids, .. }) => Branch::Documents(self.reader.documents(ids.clone())),
+            Some(Access::Union(_)) | None => return Ok(Step::End),
+        });
+        self.started += 1;
+        Ok(Step::Rejected)
+    }
+}
+
+/// The hits of a path so far. Collecting can pause, so that paths can be compared.
+pub struct Collector {
+    pub reader: Arc<Reader>,
+    cursor: PathCursor,
     /// `None` once there are too many.
     hits: Option<Vec<Hit>>,
     max_hits: u64,
@@ -54,10 +85,8 @@ impl Collector {
         // A scan may have to evaluate every branch for each document.
         let max_hits = max_ids(&reader).saturating_mul(1 + (path.branches().len() / MIN_BRANCHES) as u64);
         Collector {
+            cursor: PathCursor::new(reader.clone(), path.clone()),
             reader,
-            path: path.clone(),
-            branch: None,
-            started: 0,
             hits: Some(Vec::new()),
             max_hits,
             needed,
@@ -69,7 +98,7 @@ impl Collector {
     pub fn cost(&self) -> u64 {
         let Some(hits) = &self.hits else { return u64::MAX };
         let fetches = match self.reader.scan.demand {
-            Demand::Count if self.path.is_covered() => 0,
+            Demand::Count if self.cursor.path.is_covered() => 0,
             _ => hits.len().min(self.needed.unwrap_or(usize::MAX)),
         };
         self.reader.work.cost() + FETCH_COST * fetches as u64
@@ -78,22 +107,10 @@ impl Collector {
     /// Continues until the [cost](Self::cost) reaches `limit`. Returns whether the path has ended before that.
     pub fn advance(&mut self, limit: u64) -> Result<bool> {
         while self.cost() < limit {
-            let step = match &mut self.branch {
-                Some(Branch::Index(entries)) => entries.step()?,
-                Some(Branch::Documents(hits)) => hits.next().transpose()?.map_or(Step::End, Step::Hit),
-                None => Step::End,
-            };
-            match step {
+            match self.cursor.step()? {
                 Step::Hit(hit) => self.add(hit)?,
                 Step::Rejected => {}
-                Step::End => {
-                    self.branch = Some(match self.path.branches().get(self.started) {
-                        Some(Access::Index(access)) => Branch::Index(Entries::all(&self.reader, access).into()),
-                        Some(Access::Documents { ids, .. }) => Branch::Documents(self.reader.documents(ids.clone())),
-                        Some(Access::Union(_)) | None => return Ok(true),
-                    });
-                    self.started += 1;
-                }
+                Step::End => return Ok(true),
             }
         }
         Ok(false)
@@ -106,7 +123,7 @@ impl Collector {
         }
 
         if hit.pending == Pending::Residual {
-            hit.pending = Pending::Branch(self.started as u32 - 1);
+            hit.pending = Pending::Branch(self.cursor.started as u32 - 1);
         }
 
         // A key would keep its whole block in memory.
@@ -131,7 +148,7 @@ impl Collector {
 
     /// The matching documents, in the order of the scan.
     pub fn finish(mut self) -> Result<Items<Hit>> {
-        let (reader, path) = (self.reader.clone(), self.path.clone());
+        let (reader, path) = (self.reader.clone(), self.cursor.path.clone());
         let mut order = reader.id_order();
         let hits = match &path {
             Access::Documents { ids, .. } => reader.screened_documents(ids.clone()),

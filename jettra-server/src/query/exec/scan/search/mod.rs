@@ -1,10 +1,11 @@
 //! Scans with `$text` or `$near`. The index supplies a rank for each document, its score or its distance, so only the
 //! documents of the requested page are read.
 //!
-//! A search for the nearest vectors has no entries to read: see `vector` and `top_vectors`.
+//! A search for the nearest vectors has no entries to read: see `vector`, `top_vectors` and `quantized`.
 
 mod nearest;
 mod postings;
+pub mod quantized;
 mod text;
 mod top_vectors;
 pub mod vector;

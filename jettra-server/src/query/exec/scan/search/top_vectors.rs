@@ -50,8 +50,8 @@ impl Eq for Neighbor {}
 
 pub struct TopVectors<'a> {
     reader: &'a Reader,
-    query: &'a VectorQuery,
-    field: &'a VectorField,
+    pub query: &'a VectorQuery,
+    pub field: &'a VectorField,
     /// That of the query, under the collation of the scan.
     condition: Option<Expression>,
     /// The farthest is on top.

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use super::other_conditions;
 use super::top_vectors::{Neighbor, TopVectors};
+use super::{other_conditions, quantized};
 use crate::document::Sort;
 use crate::document::compose::ObjectWriter;
 use crate::document::geo::float_json;
@@ -48,6 +48,11 @@ pub fn start(
 
 /// Offers every matching document that may be among the results.
 fn rank(reader: &Reader, prefilter: &Scan, top: &mut TopVectors<'_>) -> Result<Choice> {
+    if let Some(choice) = quantized::rank(reader, prefilter, top)? {
+        return Ok(choice);
+    }
+
+    metrics::counter!("jettra_vector_searches_total", "cached" => "none").increment(1);
     let (mut matches, choice) = scan::start(&reader.source, prefilter, &reader.budget)?;
     matches.try_for_each(|found| top.offer(found?))?;
     Ok(choice)

@@ -1,0 +1,28 @@
+//! A node-local cache of quantized vectors. It only bounds distances, so its contents never change a result.
+//!
+//! `apply` does not know the cache. Readers update it from the change log (`read::vectors`).
+//!
+//! - `quantize`: vectors as small integers, and the bounds that follow from their rounding errors
+//! - `segment`: the vectors of consecutive ids; `rows`: sets of them
+//! - `table`: an immutable sequence of segments for one field of an index
+//! - `nearest`: the scan for the lowest bounds
+//! - `cache`: the tables of a node, within its memory limit
+
+mod cache;
+mod nearest;
+mod quantize;
+mod rows;
+mod segment;
+mod table;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests;
+
+pub(super) use self::cache::{CacheKey, VectorCache};
+pub use self::nearest::Candidate;
+pub use self::quantize::QuantizedQuery;
+pub(super) use self::quantize::quantize;
+pub use self::rows::RowSet;
+pub(super) use self::segment::{Row, max_rows};
+pub(super) use self::table::RowChange;
+pub use self::table::{Extent, VectorTable};
