@@ -73,6 +73,8 @@ pub const SCRUB_INTERVAL: u64 = 10;
 pub const INDEX_TYPES: u64 = 9;
 /// From this level on, there are vector indexes, and a command can replace their fields.
 pub const VECTOR_INDEXES: u64 = 10;
+/// From this level on, a `2dsphere` index accepts lines, polygons and the other GeoJSON geometries.
+pub const STORED_SHAPES: u64 = 10;
 /// From this level on, a `bson` database records each write of a transaction, with the versions that the same command
 /// supersedes, and records the end of its collections before its own.
 pub const BSON_EVENTS: u64 = 9;

@@ -72,7 +72,7 @@ impl IndexSpec {
         self.then_typed(path, "text")
     }
 
-    /// Starts a `2dsphere` index on points of the earth.
+    /// Starts a `2dsphere` index on GeoJSON points and shapes.
     pub fn sphere(path: &str) -> Self {
         Self::empty().then_typed(path, "2dsphere")
     }

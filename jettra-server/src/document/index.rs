@@ -355,7 +355,7 @@ impl IndexDefinition {
             return Ok(Vec::new());
         }
         if let Some(special) = &self.special
-            && let Some(keys) = special.keys_of(document, self.key_version)?
+            && let Some(keys) = special.keys_of(document, self.key_version, level)?
         {
             return Ok(keys);
         }

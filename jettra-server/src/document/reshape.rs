@@ -161,6 +161,13 @@ impl Shape {
         shape
     }
 
+    /// Like [`Shape::add_fields`], but each value is stored as by [`Shape::putting`].
+    pub fn putting_fields(json: Value<'_>, at: &Place) -> Result<Shape> {
+        let mut parts = Vec::new();
+        collect(json, "", at, false, &mut parts)?;
+        Shape { replaces_arrays: true, ..Shape::new(true, at.model) }.with(parts)
+    }
+
     /// Takes a member away.
     pub fn without(path: Path, model: ValueModel) -> Shape {
         let mut shape = Shape::new(true, model);

@@ -123,16 +123,14 @@ def standalone(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> No
     source.shop.command("createUser", "eva", pwd=deployments.PASSWORD, roles=["readWrite"])
     bad = source.bad
     bad.documents.insert_many([{"_id": "x" * 2049}, {"a": {"$date": 1}}, nested(98)])
-    bad.roads.insert_one({"at": {"type": "LineString", "coordinates": [[0, 0], [1, 1]]}})
-    bad.roads.create_index([("at", "2dsphere")])
     bad.roads.create_index([(f"f{n}", 1) for n in range(17)], name="wide")
     bad.create_collection("_rules")
     bad.create_collection("series", timeseries={"timeField": "at"})
     bad.create_collection("filled", viewOn="roads", pipeline=[{"$fill": {"output": {"a": {"value": 0}}}}])
 
     with migrate() as run:
-        problems = ["too long", "$date", "nesting", "a shape", "index wide", "bad._rules", "time-series", "$fill"]
-        run.finish(1, *problems, "8 problems", 'roles: [{role: "readWrite", db: "shop"}]')
+        problems = ["too long", "$date", "nesting", "index wide", "bad._rules", "time-series", "$fill"]
+        run.finish(1, *problems, f"{len(problems)} problems", 'roles: [{role: "readWrite", db: "shop"}]')
     with migration(arguments.shell, new.uri(), old.uri(), "--overwrite") as run:
         run.finish(1, "the target is not JettraDB")
     assert target.list_database_names() == []

@@ -43,6 +43,7 @@ def load(db: Database, orders: int, draw: random.Random) -> None:
 
     db.create_collection("places", collation={"locale": "sv", "strength": 1})
     db.places.insert_many([{"_id": name, "at": [n, n], "title": name} for n, name in enumerate("zÅaBö")])
+    db.places.insert_one({"_id": "road", "at": {"type": "LineString", "coordinates": [[0, 0], [1, 1]]}})
     db.places.create_index([("at", "2dsphere")])
     db.places.create_index([("title", "text")], collation={"locale": "simple"})
 

@@ -6,6 +6,7 @@ mod examples;
 mod queries;
 mod row_streams;
 mod search;
+mod shapes;
 mod typed;
 mod vector_search;
 mod writes;

@@ -47,6 +47,7 @@ scripts!(
     inserts,
     joins,
     projections,
+    shapes,
     sorts,
     text_search,
     typed_sql,

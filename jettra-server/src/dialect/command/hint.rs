@@ -59,7 +59,7 @@ fn unambiguous<'a>(indexes: &[&'a IndexDefinition]) -> Result<Option<&'a IndexDe
 fn members(index: &IndexDefinition) -> Option<Filter> {
     let mut present: Vec<_> = match index.special.as_ref().map(|special| &special.layout) {
         Some(Layout::Geo(layout)) => {
-            layout.fields.iter().filter_map(|field| has_point(&field.path, index.model)).collect()
+            layout.fields.iter().filter_map(|field| has_geometry(&field.path, index.model)).collect()
         }
         _ if index.sparse => index.keys.iter().map(|key| Test::At(key.path.clone(), Condition::Exists(true))).collect(),
         _ => Vec::new(),
@@ -69,8 +69,8 @@ fn members(index: &IndexDefinition) -> Option<Filter> {
     sparse.into_iter().chain(index.filter.clone()).reduce(Filter::and)
 }
 
-/// A geospatial index admits no other array or object at its path than points and empty ones.
-fn has_point(path: &Path, model: ValueModel) -> Option<Test> {
+/// A geospatial index admits no other array or object at its path than geometries and empty ones.
+fn has_geometry(path: &Path, model: ValueModel) -> Option<Test> {
     let filter = json!({ path.text(): { "$type": ["object", "array"], "$nin": [[], {}] } });
     Filter::parse(filter.to_string().as_bytes(), model).ok().map(|filter| filter.test)
 }

@@ -308,7 +308,7 @@ impl Expression {
     }
 }
 
-fn is_true(value: Value<'_>) -> bool {
+pub(crate) fn is_true(value: Value<'_>) -> bool {
     match value.kind() {
         Kind::Null | Kind::Undefined | Kind::False => false,
         Kind::Number => !Number::of(&value).is_zero(),

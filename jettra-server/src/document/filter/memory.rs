@@ -38,7 +38,7 @@ fn of_condition(condition: &Condition) -> usize {
             Condition::Bits(test) => test.memory(),
             Condition::Regex(pattern) => pattern.bytes,
             Condition::All(conditions) | Condition::Any(conditions) => conditions.iter().map(of_condition).sum(),
-            Condition::Within(region) => PARSED_BYTES_PER_BYTE * region.json.len(),
+            Condition::Within(region) => region.memory(),
             Condition::Not(condition) => of_condition(condition),
             Condition::Element(element) => match &**element {
                 ElementTest::Value(condition) => of_condition(condition),

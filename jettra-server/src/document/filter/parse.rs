@@ -115,9 +115,11 @@ static QUERY_LOGICAL: &[LogicalOperator] = &[entry(
 )];
 
 static QUERY_FIELD: &[FieldOperator] = &[
-    entry("$geoWithin", "A point lies in a [region](../guide/search.md#regions)", |_, op| within("$geoWithin", op)),
+    entry("$geoWithin", "A point or shape lies in a [region](../guide/search.md#regions)", |_, op| {
+        within("$geoWithin", op)
+    }),
     entry("$within", "The same as `$geoWithin`", |_, op| within("$geoWithin", op)),
-    entry("$geoIntersects", "`{$geometry}`: a point lies in or on a GeoJSON shape", |_, op| {
+    entry("$geoIntersects", "`{$geometry}`: a point or shape intersects a GeoJSON geometry", |_, op| {
         within("$geoIntersects", op)
     }),
     entry("$near", "The [nearest points](../guide/search.md#nearest-points) first", |_, op| {
@@ -131,7 +133,9 @@ fn query_operator<T>(operators: &'static [Entry<T>], name: &str, at: &Place) -> 
 }
 
 fn within(operator: &'static str, op: Use<'_>) -> Result<Condition> {
-    op.here.count_parts(op.operand.len())?;
+    // A vertex counts as at most six values, however many digits it has.
+    let separators = op.operand.iter().filter(|byte| **byte == b',').count();
+    op.here.count_parts(op.operand.len().min(3 * separators))?;
     Ok(Condition::Within(Region::parse(operator, op.operand).map_err(|error| op.here.error(error.message()))?.into()))
 }
 

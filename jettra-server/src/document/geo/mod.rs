@@ -1,12 +1,30 @@
-//! Points, and the geometry that queries apply to them.
+//! Points and shapes, and the geometry that queries apply to them.
+//!
+//! - `sphere`, `edge`, `outline`, `polygon`, [`geometry`]: from vectors up to the relations between shapes
+//! - [`geojson`], `validate`, `sweep`, `skip_list`: parsing and validation; `effort` limits their work
+//! - [`grid`], `bounds`: the cells and rectangles in index keys
+//! - [`region`], [`near`]: the query operators
+//!
+//! `apply` parses, validates and bounds stored shapes, so those results, error texts and counts of tests are replicated
+//! logic. They use only `libm`, `robust` and the operations that IEEE 754 defines exactly.
 
+mod bounds;
+mod edge;
+mod effort;
+pub mod geojson;
+pub mod geometry;
 pub mod grid;
 pub mod near;
 mod outline;
+mod polygon;
 pub mod region;
+mod skip_list;
 mod sphere;
+mod sweep;
+#[cfg(test)]
+mod tests;
+mod validate;
 
-use super::index_fault::IndexFault;
 use super::model::ValueModel;
 use super::numeric::Numeric;
 use super::place::quoted;
@@ -16,10 +34,6 @@ use crate::error::{Error, Result};
 /// On the sphere, `x` is the longitude and `y` the latitude, in degrees.
 pub type Point = geo::Coord<f64>;
 
-/// The types of RFC 7946 other than `Point`.
-const SHAPES: [&str; 6] =
-    ["LineString", "Polygon", "MultiPoint", "MultiLineString", "MultiPolygon", "GeometryCollection"];
-
 /// A finite number as a float, without a negative zero.
 pub fn float(json: Value<'_>) -> Option<f64> {
     let value = match json.kind() {
@@ -28,6 +42,12 @@ pub fn float(json: Value<'_>) -> Option<f64> {
         _ => return None,
     };
     value.is_finite().then_some(value + 0.0)
+}
+
+/// A non-negative number, which may be infinite.
+fn length(json: Value<'_>) -> Option<f64> {
+    let is_infinite = matches!(json.bytes(), br#"{"$numberDouble":"Infinity"}"# | br#"{"$numberDecimal":"Infinity"}"#);
+    if is_infinite { Some(f64::INFINITY) } else { float(json).filter(|value| *value >= 0.0) }
 }
 
 /// A float as a value of the model; null if the model cannot represent it.
@@ -41,25 +61,24 @@ pub fn pair(json: Value<'_>) -> Option<Point> {
     Some(Point { x: float(values.next()?)?, y: float(values.next()?)? })
 }
 
-/// A coordinate pair or a GeoJSON point in a document; `None` for a value that is not a geometry.
-///
-/// # Errors
-/// `bad_request` for another GeoJSON shape.
-pub fn stored_point(json: Value<'_>) -> Result<Option<Point>> {
+/// A coordinate pair or a GeoJSON point in a document.
+pub fn stored_point(json: Value<'_>) -> Option<Point> {
     if let Some(point) = pair(json) {
-        return Ok(Some(point));
+        return Some(point);
     }
-    match json.member("type").map(Value::text).as_deref() {
-        Some("Point") => {
-            Ok(json.member("coordinates").and_then(pair).filter(|point| grid::Grid::EARTH.contains(*point)))
-        }
-        Some(shape) if SHAPES.contains(&shape) => Err(IndexFault::InvalidGeometry
-            .error(format!("a stored {shape} is not supported: geospatial indexes and queries work on points only"))),
-        _ => Ok(None),
+    if json.member("type")?.text() != "Point" {
+        return None;
     }
+    json.member("coordinates").and_then(pair).filter(|point| grid::Grid::EARTH.contains(*point))
 }
 
-/// A longitude and a latitude in a query.
+/// Any other GeoJSON geometry in a document, unless it is malformed.
+fn stored_shape(json: Value<'_>) -> Option<geometry::Geometry> {
+    geojson::shape_type(json)?;
+    geometry::Geometry::stored(json).ok()
+}
+
+/// A longitude and a latitude.
 fn earth_point(json: Value<'_>) -> Result<Point> {
     let point = pair(json).filter(|point| grid::Grid::EARTH.contains(*point));
     point.ok_or_else(|| {

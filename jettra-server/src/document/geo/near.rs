@@ -1,4 +1,4 @@
-//! A search for the nearest points: `$near`, `$nearSphere` and `$geoNear`.
+//! A search for the nearest points and shapes: `$near`, `$nearSphere` and `$geoNear`.
 
 use std::f64::consts::PI;
 
@@ -6,7 +6,7 @@ use geo::Rect;
 
 use super::grid::Grid;
 use super::sphere::{self, EARTH_METERS, Vector};
-use super::{Point, earth_point, flat_distance, float, pair, stored_point};
+use super::{Point, earth_point, flat_distance, length, pair, stored_point, stored_shape};
 use crate::document::names::shown;
 use crate::document::path::Path;
 use crate::document::place::quoted;
@@ -117,18 +117,24 @@ impl Near {
         }
     }
 
-    /// The distance and the value of the nearest point in a document.
+    /// The distance and the value of the nearest point or shape in a document.
     pub fn nearest<'a>(&self, document: Value<'a>) -> Option<(f64, Value<'a>)> {
         let values = self.path.as_ref()?.values(document).into_iter();
         let values = values.flat_map(|value| std::iter::once(value).chain(value.elements()));
-        let measured = values.filter_map(|value| Some((self.distance(stored_point(value).ok()??)?, value)));
+        let measured = values.filter_map(|value| Some((self.distance_of(value)?, value)));
         measured.min_by(|a, b| a.0.total_cmp(&b.0))
+    }
+
+    fn distance_of(&self, value: Value<'_>) -> Option<f64> {
+        match stored_point(value) {
+            Some(point) => self.distance(point),
+            None if self.unit == Unit::Flat => None,
+            None => Some(self.of_angle(stored_shape(value)?.distance(self.axis))),
+        }
     }
 }
 
 /// The value of an option that is a distance or a factor.
 pub fn non_negative(name: &str, json: Value<'_>) -> Result<f64> {
-    let value = float(json).filter(|value| *value >= 0.0);
-    let value = value.or((json == br#"{"$numberDouble":"Infinity"}"#).then_some(f64::INFINITY));
-    value.ok_or_else(|| Error::bad_request(format!("{name} takes a non-negative number, not {}", quoted(json))))
+    length(json).ok_or_else(|| Error::bad_request(format!("{name} takes a non-negative number, not {}", quoted(json))))
 }

@@ -1,109 +1,179 @@
-//! A line or ring on the sphere, with a hierarchy of bounding caps, so that a point is tested only against nearby edges.
+//! The edges of some lines or rings in a strip tree (Ballard, 1981), which finds those near a point or another edge.
 //!
-//! Seen from outside its cap, a chain of edges differs from the single edge between its ends by a constant area.
+//! Unlike boxes, strips stay narrow around the long, nearly parallel edges of a jagged border.
 
-use std::ops::RangeInclusive;
+use super::edge::Edge;
+use super::effort::Effort;
+use super::grid::Grid;
+use super::sphere::Vector;
 
-use super::sphere::{Vector, antipode};
-
-/// A chain with at most this many edges is not divided.
 const LEAF_EDGES: usize = 4;
-/// Widens each cap far beyond any rounding error.
-const MARGIN: f64 = 1e-9;
+/// Widens each strip far beyond any rounding error.
+const MARGIN: f64 = 1e-12;
 
-#[derive(Debug)]
-pub struct Outline {
-    pub vertices: Vec<Vector>,
-    root: Chain,
+/// An edge, with the position of its line or ring in the input.
+#[derive(Debug, Clone, Copy)]
+pub struct Link {
+    pub edge: Edge,
+    pub chain: usize,
 }
 
-#[derive(Debug)]
-struct Chain {
-    vertices: RangeInclusive<usize>,
+#[derive(Debug, Default)]
+pub struct Outline {
+    /// Each chain is contiguous, and follows one that is close to it.
+    pub links: Vec<Link>,
+    /// The leaves first. A strip encloses two of the previous level.
+    levels: Vec<Vec<Strip>>,
+}
+
+/// A ball in space.
+#[derive(Debug, Clone, Copy)]
+pub struct Ball {
     center: Vector,
-    /// The squared chord from the center to the rim of the cap.
-    reach: f64,
-    /// The signed area between the chain and the edge that joins its ends.
-    area: f64,
-    halves: Option<Box<[Chain; 2]>>,
+    pub radius: f64,
+}
+
+/// Encloses edges whose vertices are within `width` of the chord of `axis`.
+#[derive(Debug)]
+struct Strip {
+    axis: Edge,
+    normal: Vector,
+    width: f64,
+    ball: Ball,
 }
 
 impl Outline {
-    pub fn new(vertices: Vec<Vector>) -> Outline {
-        debug_assert!(vertices.len() >= 2);
-        Outline { root: Chain::new(&vertices, 0, vertices.len() - 1), vertices }
+    /// No edge may be [long](Edge::is_long).
+    pub fn new(chains: &[Vec<Vector>]) -> Outline {
+        let mut order = Vec::from_iter(0..chains.len());
+        order.sort_by_cached_key(|chain| Grid::EARTH.code(chains[*chain][0].point()));
+
+        let mut links = Vec::with_capacity(chains.iter().map(|vertices| vertices.len() - 1).sum());
+        for chain in order {
+            links.extend(Edge::along(&chains[chain]).map(|edge| Link { edge, chain }));
+        }
+        debug_assert!(links.iter().all(|link| !link.edge.is_long()));
+
+        let leaves = links.chunks(LEAF_EDGES).map(|links| Strip::around(links, |link| (link.edge, MARGIN)));
+        let mut levels = vec![Vec::from_iter(leaves)];
+        while let Some(level) = levels.last().filter(|level| level.len() > 1) {
+            let parents = level.chunks(2).map(|pair| Strip::around(pair, |strip| (strip.axis, strip.width))).collect();
+            levels.push(parents);
+        }
+        Outline { links, levels }
     }
 
-    /// [`Vector::opposite_area`] for a ring.
-    pub fn opposite_area(&self, point: Vector) -> f64 {
-        let mut area = 0.0;
-        self.root.simplify(&self.vertices, point, &mut |line, omitted| area += point.opposite_area(line) + omitted);
-        area
+    pub fn edges(&self) -> impl Iterator<Item = Edge> {
+        self.links.iter().map(|link| link.edge)
     }
 
-    /// Whether a point lies on one of the edges.
-    pub fn touches(&self, point: Vector) -> bool {
-        let mut touches = false;
-        self.root.simplify(&self.vertices, point, &mut |line, _| touches |= point.is_on(line));
-        touches
+    pub fn chains(&self) -> impl Iterator<Item = &[Link]> {
+        self.links.chunk_by(|a, b| a.chain == b.chain)
+    }
+
+    /// A ball around all edges, if there are any.
+    pub fn ball(&self) -> Option<Ball> {
+        Some(self.levels.last()?.first()?.ball)
+    }
+
+    pub fn touches(&self, point: Vector, effort: &Effort) -> bool {
+        self.any_near(Edge::at(point), effort, |link| link.edge.touches(point))
+    }
+
+    /// Whether `test` accepts one of the edges that may meet `probe`.
+    pub fn any_near(&self, probe: Edge, effort: &Effort, mut test: impl FnMut(Link) -> bool) -> bool {
+        let Some(root) = self.levels.len().checked_sub(1) else { return false };
+        let probe = Strip { axis: probe, normal: probe.normal(), width: MARGIN, ball: Ball::around(probe) };
+        let enters = |strip: &Strip| effort.spend() && strip.may_meet(&probe);
+        self.search(root, 0, &enters, &mut |link| effort.spend() && test(link))
+    }
+
+    /// The edges that may reach into a ball, in their order.
+    pub fn edges_in(&self, ball: Ball, effort: &Effort) -> Vec<Edge> {
+        let mut edges = Vec::new();
+        if let Some(root) = self.levels.len().checked_sub(1) {
+            self.search(root, 0, &|strip| effort.spend() && strip.ball.meets(ball), &mut |link| {
+                edges.push(link.edge);
+                false
+            });
+        }
+        edges
+    }
+
+    fn search(
+        &self,
+        level: usize,
+        position: usize,
+        enters: &impl Fn(&Strip) -> bool,
+        test: &mut impl FnMut(Link) -> bool,
+    ) -> bool {
+        if !self.levels[level].get(position).is_some_and(enters) {
+            return false;
+        }
+        if level == 0 {
+            return self.links[position * LEAF_EDGES..].iter().take(LEAF_EDGES).any(|link| test(*link));
+        }
+        self.search(level - 1, 2 * position, enters, test) || self.search(level - 1, 2 * position + 1, enters, test)
     }
 }
 
-impl Chain {
-    fn new(all: &[Vector], first: usize, last: usize) -> Chain {
-        let own = &all[first..=last];
-        let mean = Vector::mean(own.iter());
-        let center = Vector::of(mean);
-        let radius = own.iter().map(|vertex| center.squared_chord(*vertex)).fold(0.0, f64::max).sqrt() + MARGIN;
-        // Only a cap that is smaller than a hemisphere contains the edges between its points.
-        let reach = if radius < 1.0 { radius * radius } else { f64::INFINITY };
+impl Ball {
+    /// Contains the whole sphere.
+    pub const ALL: Ball = Ball { center: Vector::ZERO, radius: 2.0 };
 
-        let outside = Vector::of(antipode(mean));
-        let area = outside.opposite_area(own) - outside.opposite_area(&[all[first], all[last]]);
-
-        let middle = first.midpoint(last);
-        let divide = || Box::new([Chain::new(all, first, middle), Chain::new(all, middle, last)]);
-        Chain { vertices: first..=last, center, reach, area, halves: (last - first > LEAF_EDGES).then(divide) }
+    fn around(edge: Edge) -> Ball {
+        Ball { center: (edge.from + edge.to) * 0.5, radius: edge.chord().length() / 2.0 }
     }
 
-    /// Visits the parts of a line that is exact only near `point`, each with the area that it omits.
-    fn simplify(&self, all: &[Vector], point: Vector, visit: &mut impl FnMut(&[Vector], f64)) {
-        if self.center.squared_chord(point) > self.reach {
-            visit(&[all[*self.vertices.start()], all[*self.vertices.end()]], self.area);
-        } else if let Some(halves) = &self.halves {
-            halves.iter().for_each(|half| half.simplify(all, point, visit));
-        } else {
-            visit(&all[self.vertices.clone()], 0.0);
-        }
+    pub fn contains(self, point: Vector) -> bool {
+        self.meets(Ball { center: point, radius: 0.0 })
+    }
+
+    fn meets(self, other: Ball) -> bool {
+        let reach = self.radius + other.radius;
+        self.center.squared_chord(other.center) <= reach * reach
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::document::geo::Point;
+impl Strip {
+    /// The strip around parts, each of which has an axis and a width.
+    fn around<T>(parts: &[T], extent: impl Fn(&T) -> (Edge, f64)) -> Strip {
+        let ends = || parts.iter().map(&extent).flat_map(|(axis, width)| [(axis.from, width), (axis.to, width)]);
+        let farthest = |start: Vector| {
+            ends().fold(
+                start,
+                |best, (end, _)| {
+                    if start.squared_chord(end) > start.squared_chord(best) { end } else { best }
+                },
+            )
+        };
+        let from = farthest(extent(&parts[0]).0.from);
+        let axis = Edge { from, to: farthest(from) };
 
-    #[test]
-    fn a_point_is_tested_against_few_edges_with_the_same_result() {
-        for size in [0.001, 1.0, 65.0] {
-            let at = |n: u32, scale: f64| {
-                let angle = f64::from(n % 3_000) * std::f64::consts::TAU / 3_000.0;
-                let radius = scale * size * (1.0 + 0.2 * libm::sin(9.0 * angle));
-                Vector::of(Point { x: 179.5 + radius * libm::cos(angle), y: 10.0 + radius * libm::sin(angle) })
-            };
-            let ring = Outline::new((0..=3_000).map(|n| at(n, 1.0)).collect());
+        let chord = axis.chord();
+        let offset = |end: Vector| {
+            let share = (end - from).dot(chord) / chord.dot(chord).max(f64::MIN_POSITIVE);
+            (end - from - chord * share.clamp(0.0, 1.0)).length()
+        };
+        let width = ends().map(|(end, width)| offset(end) + width).fold(0.0, f64::max);
 
-            for n in (0..3_000).step_by(125) {
-                assert!(ring.touches(at(n, 1.0)));
-                for point in [0.3, 0.999, 1.001, 2.5].map(|scale| at(n, scale)) {
-                    assert!((ring.opposite_area(point) - point.opposite_area(&ring.vertices)).abs() < 1e-6);
-                    assert!(!ring.touches(point));
+        // An arc rises above its chord by less than the square of half that chord.
+        let mut ball = Ball::around(axis);
+        ball.radius += width;
+        ball.radius += ball.radius * ball.radius;
+        Strip { axis, normal: axis.normal(), width, ball }
+    }
 
-                    let mut edges = 0;
-                    ring.root.simplify(&ring.vertices, point, &mut |line, _| edges += line.len() - 1);
-                    assert!(edges < 60, "{edges}");
-                }
-            }
-        }
+    fn may_meet(&self, probe: &Strip) -> bool {
+        let is_beside = |edge: Edge, normal: Vector, gap: f64| {
+            let from = normal.dot(edge.from);
+            let to = normal.dot(edge.to);
+            from.min(to) > gap || from.max(to) < -gap
+        };
+
+        // An arc that is not long is at most twice as far from a plane as its chord.
+        self.ball.meets(probe.ball)
+            && !is_beside(self.axis, probe.normal, self.width)
+            && !is_beside(probe.axis, self.normal, 2.0 * self.width)
     }
 }

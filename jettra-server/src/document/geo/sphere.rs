@@ -1,6 +1,8 @@
-//! Distances and polygons on the unit sphere. Edges are arcs of great circles, and angles are in radians.
+//! Points and distances on the unit sphere. Angles are in radians.
 
 use std::f64::consts::{FRAC_PI_2, PI};
+use std::fmt;
+use std::ops::{Add, Mul, Neg, Sub};
 
 use geo::Rect;
 
@@ -8,82 +10,108 @@ use super::Point;
 
 /// The radius that MongoDB assumes.
 pub const EARTH_METERS: f64 = 6_378_100.0;
-/// A point within this angle of an edge lies on it.
-const TOLERANCE: f64 = 1e-15;
+/// An arbitrary direction. Unlike a pole, it is not a vertex of real data, and no edge points at it.
+pub const AXIS: Vector = Vector { x: -0.36201292282867537, y: -0.5490300133721253, z: -0.7533343800210126 };
+/// Perpendicular to [`AXIS`] and to each other.
+pub const AXIS_NORMALS: [Vector; 2] = [
+    Vector { x: 0.44008649189512405, y: -0.8130777432030791, z: 0.38108852404556964 },
+    Vector { x: -0.8217484550374783, y: -0.19357331408123307, z: 0.5359653428339615 },
+];
 
 #[derive(Debug, Clone, Copy, PartialEq)]
-pub struct Vector([f64; 3]);
+pub struct Vector {
+    pub x: f64,
+    pub y: f64,
+    pub z: f64,
+}
 
 impl Vector {
+    pub const ZERO: Vector = Vector { x: 0.0, y: 0.0, z: 0.0 };
+
+    // `to_radians` and `to_degrees` do not specify their precision.
     pub fn of(point: Point) -> Vector {
-        let ((sin_x, cos_x), (sin_y, cos_y)) = (libm::sincos(point.x.to_radians()), libm::sincos(point.y.to_radians()));
-        Vector([cos_x * cos_y, sin_x * cos_y, sin_y])
+        let (sin_x, cos_x) = libm::sincos(point.x * (PI / 180.0));
+        let (sin_y, cos_y) = libm::sincos(point.y * (PI / 180.0));
+        Vector { x: cos_x * cos_y, y: sin_x * cos_y, z: sin_y }
     }
 
-    /// The point in the direction of the sum.
-    pub fn mean<'a>(vectors: impl Iterator<Item = &'a Vector>) -> Point {
-        let [x, y, z] = vectors.fold([0.0; 3], |sum, vector| std::array::from_fn(|n| sum[n] + vector.0[n]));
-        Point { x: libm::atan2(y, x).to_degrees(), y: libm::atan2(z, libm::hypot(x, y)).to_degrees() }
+    pub fn point(self) -> Point {
+        let Vector { x, y, z } = self;
+        Point { x: libm::atan2(y, x), y: libm::atan2(z, (x * x + y * y).sqrt()) } * (180.0 / PI)
     }
 
-    fn minus(self, other: Vector) -> Vector {
-        Vector(std::array::from_fn(|n| self.0[n] - other.0[n]))
+    /// Equal for equal vectors.
+    pub fn bits(self) -> [u64; 3] {
+        [(self.x + 0.0).to_bits(), (self.y + 0.0).to_bits(), (self.z + 0.0).to_bits()]
     }
 
-    fn dot(self, Vector([x, y, z]): Vector) -> f64 {
-        self.0[0] * x + self.0[1] * y + self.0[2] * z
+    pub fn dot(self, other: Vector) -> f64 {
+        self.x * other.x + self.y * other.y + self.z * other.z
     }
 
-    fn cross(self, Vector([x, y, z]): Vector) -> Vector {
-        let [a, b, c] = self.0;
-        Vector([b * z - c * y, c * x - a * z, a * y - b * x])
+    pub fn cross(self, Vector { x, y, z }: Vector) -> Vector {
+        Vector { x: self.y * z - self.z * y, y: self.z * x - self.x * z, z: self.x * y - self.y * x }
     }
 
-    fn length(self) -> f64 {
+    pub fn length(self) -> f64 {
         self.dot(self).sqrt()
+    }
+
+    /// Zero stays zero.
+    pub fn unit(self) -> Vector {
+        self * (1.0 / self.length().max(f64::MIN_POSITIVE))
     }
 
     /// The square of the straight distance.
     pub fn squared_chord(self, other: Vector) -> f64 {
-        self.minus(other).dot(self.minus(other))
+        let chord = self - other;
+        chord.dot(chord)
     }
 
     pub fn angle(self, other: Vector) -> f64 {
         libm::atan2(self.cross(other).length(), self.dot(other))
     }
+}
 
-    /// Positive to the left of the edge from `a` to `b`. The differences keep it accurate for short edges.
-    fn side(self, a: Vector, b: Vector) -> f64 {
-        self.dot(a.minus(self).cross(b.minus(self)))
-    }
+impl Add for Vector {
+    type Output = Vector;
 
-    /// Whether it lies on a line through these vertices.
-    pub fn is_on(self, line: &[Vector]) -> bool {
-        edges(line).any(|(a, b)| {
-            a.minus(self).dot(b.minus(self)) <= 0.0 && self.side(a, b).abs() <= TOLERANCE * a.minus(b).length()
-        })
-    }
-
-    /// The area of the side of a closed ring that does not contain this point; negative if the point is on the left. It is
-    /// the sum of the triangles between each edge and the antipode (Van Oosterom and Strackee, 1983).
-    pub fn opposite_area(self, ring: &[Vector]) -> f64 {
-        edges(ring).map(|(a, b)| -2.0 * libm::atan2(self.side(a, b), a.minus(self).dot(b.minus(self)))).sum()
+    fn add(self, other: Vector) -> Vector {
+        Vector { x: self.x + other.x, y: self.y + other.y, z: self.z + other.z }
     }
 }
 
-fn edges(line: &[Vector]) -> impl Iterator<Item = (Vector, Vector)> {
-    line.windows(2).map(|pair| (pair[0], pair[1]))
+impl Sub for Vector {
+    type Output = Vector;
+
+    fn sub(self, other: Vector) -> Vector {
+        Vector { x: self.x - other.x, y: self.y - other.y, z: self.z - other.z }
+    }
 }
 
-/// Whether two edges of a ring cross.
-pub fn crosses_itself(ring: &[Vector]) -> bool {
-    edges(ring).enumerate().any(|(n, (a, b))| {
-        let (normal, length) = (a.cross(b.minus(a)), a.minus(b).length());
-        edges(&ring[n + 1..]).filter(|(c, d)| normal.dot(*c) * normal.dot(*d) < 0.0).any(|(c, d)| {
-            let sides = [c.side(a, b), -d.side(a, b), -a.side(c, d), b.side(c, d)];
-            sides.iter().all(|side| side * sides[0].signum() > TOLERANCE * length)
-        })
-    })
+impl Mul<f64> for Vector {
+    type Output = Vector;
+
+    fn mul(self, factor: f64) -> Vector {
+        Vector { x: self.x * factor, y: self.y * factor, z: self.z * factor }
+    }
+}
+
+impl Neg for Vector {
+    type Output = Vector;
+
+    fn neg(self) -> Vector {
+        Vector { x: -self.x, y: -self.y, z: -self.z }
+    }
+}
+
+/// The GeoJSON position, rounded to nine decimals.
+impl fmt::Display for Vector {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let rounded = |degrees: f64| libm::round(degrees * 1e9) / 1e9 + 0.0;
+        let Point { x, y } = self.point();
+        write!(f, "[{},{}]", rounded(x), rounded(y))
+    }
 }
 
 pub fn antipode(point: Point) -> Point {
@@ -118,7 +146,7 @@ fn least_angle(point: Point, rect: Rect) -> f64 {
     let gap = (west - point.x).rem_euclid(360.0).min((point.x - east).rem_euclid(360.0));
     // With the nearer side rotated to longitude 0, the point projects onto it at this latitude.
     let rotated = Vector::of(Point { x: gap, y: point.y });
-    let nearest = libm::atan2(rotated.0[2], rotated.0[0]).to_degrees();
+    let nearest = libm::atan2(rotated.z, rotated.x).to_degrees();
     let angle = |y: f64| rotated.angle(Vector::of(Point { x: 0.0, y }));
     if (south..=north).contains(&nearest) { angle(nearest) } else { angle(south).min(angle(north)) }
 }

@@ -1,11 +1,13 @@
-//! `2dsphere` and `2d` indexes over points. A key is `section | partition | cell | x | y`.
+//! `2dsphere` indexes over points and shapes, and `2d` indexes over points. [`geo_key`] has the format of their keys.
 //!
-//! The coordinates are exact, so queries test and rank points without reading documents. Each geospatial field has one
-//! section without a partition, and in a compound index a second one with it.
+//! The coordinates of a point are exact, so queries test and rank points without reading documents. Each geospatial
+//! field has its sections once without a partition, and in a compound index a second time with it.
 
 use super::keys::{Keys, Partition};
-use super::{invalid, option, parts};
+use super::{geo_key, invalid, option, parts};
 use crate::document::filter::Test;
+use crate::document::geo::geojson::shape_type;
+use crate::document::geo::geometry::Geometry;
 use crate::document::geo::grid::Grid;
 use crate::document::geo::{self, Point, float, float_json};
 use crate::document::index_fault::IndexFault;
@@ -16,6 +18,7 @@ use crate::document::place::quoted;
 use crate::document::sort::SortPart;
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
+use crate::feature;
 
 #[derive(Debug)]
 pub struct GeoIndex {
@@ -67,30 +70,30 @@ impl GeoIndex {
         Some(GeoIndex::prefix(field, &self.partition.of_query(conjuncts, true).unwrap_or_default()))
     }
 
-    /// The cell code and the point of a key.
-    pub fn decode(key: &[u8]) -> (u64, Point) {
-        let [code, x, y] =
-            key.as_rchunks::<8>().1.last_chunk::<3>().copied().unwrap_or_default().map(u64::from_be_bytes);
-        (code, Point { x: f64::from_bits(x), y: f64::from_bits(y) })
-    }
-
-    pub(super) fn keys_of(&self, document: Value<'_>, version: KeyVersion) -> Result<Vec<Vec<u8>>> {
+    pub(super) fn keys_of(&self, document: Value<'_>, version: KeyVersion, level: u64) -> Result<Vec<Vec<u8>>> {
         let mut partitions = self.partition.of_document(document, version)?;
-        let mut keys = Keys::default();
         partitions.extend((!self.partition.0.is_empty()).then(Vec::new));
+
+        let mut keys = Keys::default();
         for (field, SortPart { path, .. }) in self.fields.iter().enumerate() {
             for value in self.locations(path, document) {
-                let point = self.checked_point(path, value)?;
-                let suffix = [self.grid.code(point), point.x.to_bits(), point.y.to_bits()].map(u64::to_be_bytes);
+                let shape = shape_type(value).filter(|_| self.is_spherical && geo::pair(value).is_none());
+                let suffixes = match shape {
+                    Some(kind) => geo_key::shape_suffixes(&checked_shape(kind, path, value, level)?),
+                    None => vec![geo_key::point_suffix(self.grid, self.checked_point(path, value, level)?)],
+                };
+
                 for partition in &partitions {
-                    keys.add(&[&GeoIndex::prefix(field, partition), suffix.as_flattened()])?;
+                    let prefix = GeoIndex::prefix(field, partition);
+                    let prefix = if shape.is_some() { geo_key::shape_prefix(&prefix) } else { prefix };
+                    suffixes.iter().try_for_each(|suffix| keys.add(&[&prefix, suffix]))?;
                 }
             }
         }
         Ok(keys.sorted())
     }
 
-    /// The values that must be points. A `2d` index also takes arrays of points, and skips scalars.
+    /// The values that must be geometries. A `2d` index also takes arrays of points, and skips scalars.
     fn locations<'a>(&self, path: &Path, document: Value<'a>) -> Vec<Value<'a>> {
         let is_container = |value: Value<'_>| matches!(value.kind(), Kind::Array | Kind::Object);
         let mut locations = Vec::new();
@@ -105,14 +108,31 @@ impl GeoIndex {
         locations
     }
 
-    fn checked_point(&self, path: &Path, value: Value<'_>) -> Result<Point> {
-        let point = if self.is_spherical { geo::stored_point(value)? } else { geo::pair(value) };
+    fn checked_point(&self, path: &Path, value: Value<'_>, level: u64) -> Result<Point> {
+        let point = if self.is_spherical { geo::stored_point(value) } else { geo::pair(value) };
+        let is_typed_point = || value.member("type").is_some_and(|kind| kind.text() == "Point");
         let (fault, expected) = match point {
             Some(point) if self.grid.contains(point) => return Ok(point),
+            None if self.is_spherical && level >= feature::STORED_SHAPES && !is_typed_point() => {
+                (IndexFault::InvalidGeometry, "a coordinate pair or a GeoJSON geometry of a known type")
+            }
             _ if self.is_spherical => (IndexFault::InvalidGeometry, "a point with a valid longitude and latitude"),
             Some(_) => (IndexFault::OutOfBounds, "between min and max of the 2d index"),
             None => (IndexFault::InvalidPair, "a coordinate pair"),
         };
         Err(fault.error(format!("Can't extract geo keys: {} at {path} is not {expected}", quoted(value))))
     }
+}
+
+fn checked_shape(kind: &str, path: &Path, value: Value<'_>, level: u64) -> Result<Geometry> {
+    if level < feature::STORED_SHAPES {
+        let message = format!("a stored {kind} is not supported: geospatial indexes and queries work on points only");
+        return Err(IndexFault::InvalidGeometry.error(message));
+    }
+
+    let shape = Geometry::stored(value).and_then(|shape| shape.validate().map(|()| shape));
+    shape.map_err(|cause| {
+        let message = format!("Can't extract geo keys: invalid {kind} at {path}: {}", cause.message());
+        IndexFault::InvalidGeometry.error(message)
+    })
 }

@@ -4,6 +4,7 @@
 //! *partition*: a hash of their values precedes the key, so a query can use them if it has an equality on each.
 
 pub mod geo;
+pub mod geo_key;
 mod keys;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
@@ -134,13 +135,13 @@ impl SpecialIndex {
     }
 
     /// The sorted keys of a document; `None` if they are those of an ordinary index.
-    pub(super) fn keys_of(&self, document: Value<'_>, version: KeyVersion) -> Result<Option<Vec<Vec<u8>>>> {
+    pub(super) fn keys_of(&self, document: Value<'_>, version: KeyVersion, level: u64) -> Result<Option<Vec<Vec<u8>>>> {
         match &self.layout {
             Layout::Hashed(parts) => keys::reject_arrays(parts, document, self.key_fault()).map(|()| None),
             Layout::Vector(_) => Ok(Some(Vec::new())),
             Layout::Wildcard(index) => index.keys_of(document, version).map(Some),
             Layout::Text(index) => index.keys_of(document).map(Some),
-            Layout::Geo(index) => index.keys_of(document, version).map(Some),
+            Layout::Geo(index) => index.keys_of(document, version, level).map(Some),
         }
     }
 

@@ -37,7 +37,7 @@ fn documents_that_cannot_be_indexed_are_rejected() {
         ("hashed", r#""a":[1]"#, "array"),
         ("text", r#""language":"xx""#, "language override"),
         ("2dsphere", r#""a":[0,100]"#, "latitude"),
-        ("2dsphere", r#""a":{"type":"LineString","coordinates":[[0,0],[1,1]]}"#, "LineString"),
+        ("2dsphere", r#""a":{"type":"LineString","coordinates":[[0,0]]}"#, "fewer than two"),
         ("2d", r#""a":[200,0]"#, "min and max"),
     ] {
         let index = definition(&format!(r#"{{"keys":[["a","{kind}"]]}}"#));

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::plan::Operator;
 use crate::document::compose::ObjectWriter;
-use crate::document::expression::Expression;
+use crate::document::expression::{Expression, is_true};
 use crate::document::filter::{Filter, Place, SearchForm, quoted};
 use crate::document::geo::near::{Near, non_negative};
 use crate::document::metadata::Meta;
@@ -16,7 +16,7 @@ use crate::error::Result;
 
 pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     let center = json.member("near").ok_or_else(|| at.error("$geoNear requires the option near"))?;
-    let is_spherical = json.member("spherical").is_some_and(|flag| flag != b"false" && flag.integer() != Some(0));
+    let is_spherical = json.member("spherical").is_some_and(is_true);
     let mut near = Near::around(at.model.value(&constant(center, b"[0,0]", at)?), is_spherical)?;
     let (mut query, mut fields) = (Filter::all(at.model), Vec::new());
     let mut added = ObjectWriter::new(&mut fields);
@@ -24,12 +24,14 @@ pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
         let number = || non_negative(&name, at.model.value(&constant(value, b"0", at)?));
         let mut add = |meta: Meta| added.key(&value.text()).extend(format!(r#"{{"$meta":"{}"}}"#, meta.name()).bytes());
         match (&*name, value.kind()) {
-            ("near", _) | ("spherical", Kind::True | Kind::False | Kind::Number) => {}
+            ("near" | "spherical", _) => {}
             ("minDistance", _) => near.min_distance = number()?,
             ("maxDistance", _) => near.max_distance = number()?,
             ("distanceMultiplier", _) => near.multiplier = number()?,
             ("query", _) => query = Filter::parse_beside(&value, at)?,
             ("key", Kind::String) => near.path = Some(Path::parse(&value.text(), at.model)?),
+            // The location would overwrite it.
+            ("distanceField", Kind::String) if json.member("includeLocs").map(Value::text) == Some(value.text()) => {}
             ("distanceField", Kind::String) => add(Meta::Distance),
             ("includeLocs", Kind::String) => add(Meta::Point),
             _ => {
@@ -42,7 +44,8 @@ pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     filter.test.check_search()?;
     let mut operators = vec![Operator::Match(Arc::new(filter))];
     if fields != b"{}" {
-        operators.push(Operator::Shape(Arc::new(Shape::add_fields(at.model.value(&fields), at)?)));
+        let shape = if at.model.is_bson() { Shape::putting_fields } else { Shape::add_fields };
+        operators.push(Operator::Shape(Arc::new(shape(at.model.value(&fields), at)?)));
     }
     Ok(operators)
 }

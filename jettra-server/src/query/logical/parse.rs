@@ -247,7 +247,12 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
         has_text_ids &= keeps_id(operand);
         let label = Consumer::Stage(here.text.as_str().into());
         let operators = parse(operand, &here)?;
-        check_search(&name, &operators, first + n == 0).map_err(|error| error.with_location(&*here.text))?;
+        let is_noop = |stage: &Stage| matches!(&stage.operator, Operator::Match(filter) if filter.is_all());
+        let is_first = first == 0 && (n == 0 || (name == "$geoNear" && stages.iter().all(is_noop)));
+        if is_first {
+            stages.clear();
+        }
+        check_search(&name, &operators, is_first).map_err(|error| error.with_location(&*here.text))?;
         stages.extend(operators.into_iter().map(|operator| Stage { label: label.clone(), operator }));
     }
     if at.model.is_bson() {

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use super::range::Range;
 use crate::document::filter::{Filter, Pattern};
-use crate::document::geo::region::Region;
 use crate::document::index::PRIMARY;
 use crate::document::key_parts::{self, KeyPart};
 use crate::document::sort::{Sort, SortPart};
 use crate::document::special_index::Layout;
+use crate::document::special_index::geo_key::RegionKeys;
 use crate::query::source::Index;
 use crate::storage::Order;
 
@@ -46,7 +46,7 @@ pub struct IndexAccess {
     pub ranges: Vec<KeyRange>,
     /// Conditions that `ranges` do not express, and that a key can be tested for.
     pub key_filters: Vec<KeyFilter>,
-    /// The conditions that need the document. For a truncated key, the whole filter is evaluated instead.
+    /// The conditions that need the document. For a truncated key or a shape, the whole filter is evaluated instead.
     pub residual: Filter,
     pub order: Option<IndexOrder>,
     /// The bytes before the first value of each key: the partition and the path in a wildcard index.
@@ -65,8 +65,8 @@ pub enum KeyTest {
     /// In the encoding and order of the index.
     Within(Vec<Range>),
     Matches(Pattern),
-    /// The point of a geospatial key.
-    Inside(Arc<Region>),
+    /// The point or the rectangle of a geospatial key.
+    Inside(Box<RegionKeys>),
 }
 
 /// How an index gives the order of a query.

@@ -17,6 +17,7 @@ use crate::document::path::Path;
 use crate::document::sort::SortPart;
 use crate::document::special_index::Layout;
 use crate::document::special_index::geo::GeoIndex;
+use crate::document::special_index::geo_key::{RegionKeys, shape_prefix};
 use crate::document::special_index::text::{TERM_KEY, term_key};
 use crate::document::special_index::wildcard::WildcardIndex;
 use crate::document::text::TextMatcher;
@@ -113,12 +114,23 @@ fn within(
     layout: &GeoIndex,
     (n, path, condition): (usize, &Path, &Condition),
 ) -> Option<IndexAccess> {
-    let (region, prefix) = (region(condition)?, layout.prefix_of_query(path, request.conjuncts)?);
-    let ranges = layout.grid.cover(&region.bounds).into_iter().map(|codes| cell_keys(&prefix, codes)).collect();
+    let region = region(condition)?;
+    let prefix = layout.prefix_of_query(path, request.conjuncts)?;
+
+    let cells = layout.grid.cover(&region.bounds);
+    let mut ranges: Vec<_> = cells.into_iter().map(|codes| cell_keys(&prefix, codes)).collect();
+    if layout.is_spherical && region.is_spherical() {
+        let shapes = shape_prefix(&prefix);
+        ranges.push((shapes.clone(), after_prefix(&shapes)));
+    }
+
     let shown = region.bounds.iter().map(|rect| (format!("{:?}", rect.min().x_y()), format!("{:?}", rect.max().x_y())));
     let is_served = matches!(condition, Condition::Within(_)) && !path.ends_in_position();
     Some(IndexAccess {
-        key_filters: vec![KeyFilter { position: 0, test: KeyTest::Inside(region.clone()) }],
+        key_filters: vec![KeyFilter {
+            position: 0,
+            test: KeyTest::Inside(RegionKeys::new(region.clone(), &prefix).into()),
+        }],
         ..unordered(index, path, shown, ranges, residual(request, is_served.then_some(n)))
     })
 }

@@ -5,6 +5,7 @@ mod costs;
 mod insertion_order;
 mod plans;
 mod search;
+mod shapes;
 mod vector_search;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -10,18 +10,18 @@ pub(super) const MODELS: [ValueModel; 2] = [ValueModel::Json, ValueModel::Bson];
 const TEXT: &str = r#"{"keys":[["a","text"]]}"#;
 const BY_SCORE: &str = r#"{"s":{"$meta":"textScore"}}"#;
 
-fn collection(model: ValueModel, values: impl IntoIterator<Item = Value>, indexes: &[&str]) -> Arc<Memory> {
+pub(super) fn collection(model: ValueModel, values: impl IntoIterator<Item = Value>, indexes: &[&str]) -> Arc<Memory> {
     let documents: Vec<_> = values.into_iter().map(|value| json!({ "a": value }).to_string()).collect();
     Arc::new(Memory::in_model(model, &documents, indexes))
 }
 
-fn scan(memory: &Memory, filter: &Value, sort: &str) -> Scan {
+pub(super) fn scan(memory: &Memory, filter: &Value, sort: &str) -> Scan {
     let filter = Filter::parse(filter.to_string().as_bytes(), memory.model).unwrap();
     scan_of(&filter, &Sort::parse(sort, memory.model).unwrap(), None)
 }
 
 /// The positions of the results, and the numbers of keys and documents that were examined.
-fn run(memory: &Arc<Memory>, scan: &Scan) -> (Vec<usize>, (u64, u64)) {
+pub(super) fn run(memory: &Arc<Memory>, scan: &Scan) -> (Vec<usize>, (u64, u64)) {
     let (found, choice) = exec::scan::start(&memory.source(), scan, &Budget::standalone(|| Ok(()))).unwrap();
     let position =
         |found: Found| serde_json::from_slice::<Value>(&found.body).unwrap()["_id"].as_str().unwrap().parse();

@@ -43,7 +43,6 @@ pub enum Fault<'a> {
     ReservedField(&'static str),
     DuplicateField,
     Malformed,
-    Shape { index: &'a str },
     ManyEntries { index: &'a str },
 }
 
@@ -57,7 +56,6 @@ impl fmt::Display for Fault<'_> {
             Fault::ReservedField(name) => write!(f, "the reserved field name {name}"),
             Fault::DuplicateField => write!(f, "a duplicate field name"),
             Fault::Malformed => write!(f, "invalid UTF-8 or BSON"),
-            Fault::Shape { index } => write!(f, "a shape other than a point in the index {index}"),
             Fault::ManyEntries { index } => write!(f, "more than {MAX_INDEX_ENTRIES} entries in the index {index}"),
         }
     }
@@ -66,7 +64,6 @@ impl fmt::Display for Fault<'_> {
 struct IndexedPath<'a> {
     index: &'a str,
     path: Vec<&'a str>,
-    is_spherical: bool,
 }
 
 /// The limits for the documents of one collection.
@@ -79,9 +76,8 @@ impl<'a> Limits<'a> {
     pub fn new(definition: &'a Definition, max_bytes: usize) -> Self {
         let mut indexed = Vec::new();
         for index in &definition.indexes {
-            for (path, kind) in index.get_document("key").into_iter().flatten() {
-                let is_spherical = kind.as_str() == Some("2dsphere");
-                indexed.push(IndexedPath { index: index_name(index), path: path.split('.').collect(), is_spherical });
+            for (path, _) in index.get_document("key").into_iter().flatten() {
+                indexed.push(IndexedPath { index: index_name(index), path: path.split('.').collect() });
             }
         }
         Limits { max_bytes, indexed }
@@ -106,11 +102,8 @@ impl<'a> Limits<'a> {
         };
         faults.extend(has_long_id.then_some(Fault::LongId));
 
-        for IndexedPath { index, path, is_spherical } in &self.indexed {
-            if *is_spherical && count_at(root, path, is_shape) > 0 {
-                faults.insert(Fault::Shape { index });
-            }
-            if is_large && count_at(root, path, |_| true) > MAX_INDEX_ENTRIES {
+        for IndexedPath { index, path } in &self.indexed {
+            if is_large && count_at(root, path) > MAX_INDEX_ENTRIES {
                 faults.insert(Fault::ManyEntries { index });
             }
         }
@@ -184,22 +177,16 @@ fn text_bytes(value: RawBsonRef<'_>) -> usize {
     }
 }
 
-/// Counts the values at a path that satisfy `test`, through arrays.
-fn count_at(value: RawBsonRef<'_>, path: &[&str], test: fn(RawBsonRef<'_>) -> bool) -> usize {
+/// Counts the values at a path, through arrays.
+fn count_at(value: RawBsonRef<'_>, path: &[&str]) -> usize {
     match (value, path) {
-        (RawBsonRef::Array(array), _) => array.into_iter().flatten().map(|value| count_at(value, path, test)).sum(),
-        (_, []) => test(value).into(),
+        (RawBsonRef::Array(array), _) => array.into_iter().flatten().map(|value| count_at(value, path)).sum(),
+        (_, []) => 1,
         (RawBsonRef::Document(fields), [name, rest @ ..]) => {
-            fields.get(name).ok().flatten().map_or(0, |value| count_at(value, rest, test))
+            fields.get(name).ok().flatten().map_or(0, |value| count_at(value, rest))
         }
         _ => 0,
     }
-}
-
-fn is_shape(value: RawBsonRef<'_>) -> bool {
-    let Some(fields) = value.as_document() else { return false };
-    let is_geojson = fields.get_array("coordinates").is_ok() || fields.get_array("geometries").is_ok();
-    is_geojson && fields.get_str("type").is_ok_and(|kind| kind != "Point")
 }
 
 #[cfg(test)]
@@ -214,7 +201,9 @@ mod tests {
         let definition = Definition { options: doc! {}, indexes };
         let limits = Limits::new(&definition, 4_000);
         let nested = |depth| (1..depth).fold(rawdoc! { "a": 1 }, |inner, _| rawdoc! { "a": inner });
-        let stop = |kind: &str| rawdoc! { "stops": [{ "at": { "type": kind, "coordinates": [] } }] };
+
+        let road = rawdoc! { "stops": [{ "at": { "type": "LineString", "coordinates": [[0, 0], [1, 1]] } }] };
+        assert_eq!(limits.faults(&road), [].into());
 
         for (accepted, rejected, fault) in [
             (nested(97), nested(98), Fault::TooDeep),
@@ -227,7 +216,6 @@ mod tests {
             (rawdoc! { "a": "x".repeat(3_987) }, rawdoc! { "a": "x".repeat(3_988) }, Fault::TooLarge),
             (rawdoc! { "a": [{ "$ref": 1 }] }, rawdoc! { "a": [{ "$date": 1 }] }, Fault::ReservedField("$date")),
             (rawdoc! { "a": { "b": 1 }, "b": 1 }, rawdoc! { "a": 1, "b": {}, "a": 2 }, Fault::DuplicateField),
-            (stop("Point"), stop("Polygon"), Fault::Shape { index: "geo" }),
         ] {
             assert_eq!(limits.faults(&accepted), [].into());
             assert_eq!(limits.faults(&rejected), [fault].into());

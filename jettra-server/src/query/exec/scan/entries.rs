@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::reader::{Hit, Pending, Reader, SEEK_COST};
 use crate::document::index_key::KEPT;
 use crate::document::key_parts::KeyPart;
-use crate::document::special_index::geo::GeoIndex;
+use crate::document::special_index::geo_key::{self, RegionKeys, Verdict};
 use crate::document::value::Kind;
 use crate::error::Result;
 use crate::query::optimize::access::{IndexAccess, KeyFilter, KeyRange, KeyTest};
@@ -73,6 +73,8 @@ impl Entries {
             Pending::Filter
         } else if !self.access.key_filters.is_empty() && !self.accepts(&key)? {
             return Ok(Step::Rejected);
+        } else if self.is_shape(&key) {
+            Pending::Filter
         } else if self.access.residual.is_all() {
             Pending::Nothing
         } else {
@@ -152,7 +154,7 @@ impl Entries {
     fn accepts(&mut self, key: &[u8]) -> Result<bool> {
         for KeyFilter { position, test } in &self.access.clone().key_filters {
             let is_accepted = match test {
-                KeyTest::Inside(region) => region.contains(GeoIndex::decode(key).1),
+                KeyTest::Inside(region) => self.is_inside(key, region),
                 KeyTest::Within(ranges) => self.part(key, *position).is_none_or(|part| self.is_within(&part, ranges)),
                 KeyTest::Matches(pattern) => match self
                     .part(key, *position)
@@ -169,6 +171,27 @@ impl Entries {
         }
         self.skipped = 0;
         Ok(true)
+    }
+
+    /// Whether a key has only the bounds of a shape, so that the document must decide.
+    fn is_shape(&self, key: &[u8]) -> bool {
+        matches!(self.access.key_filters[..], [KeyFilter { test: KeyTest::Inside(_), .. }]) && geo_key::is_shape(key)
+    }
+
+    fn is_inside(&mut self, key: &[u8], region: &RegionKeys) -> bool {
+        debug_assert!(self.direction == Order::Ascending);
+        match region.test(key) {
+            Verdict::Accept => return true,
+            Verdict::Reject => self.skipped = 0,
+            Verdict::RejectUntil(next) => {
+                self.skipped += 1;
+                // A transaction depends on every entry that it reads.
+                if self.skipped >= MAX_SKIPPED || self.reader.source.unrecorded().is_some() {
+                    self.seek(Some(next));
+                }
+            }
+        }
+        false
     }
 
     fn is_within(&mut self, part: &KeyPart<'_>, ranges: &[Range]) -> bool {

@@ -1,0 +1,72 @@
+//! Stored polygons through the typed client: feature levels, unique indexes, backups and transactions.
+
+use jettra_client::{Collection, ErrorCode, IndexSpec, JettraClient, Restore};
+use serde_json::{Value, json};
+
+use crate::common::Node;
+use crate::compatibility::levels::node_at_level;
+
+fn zone(id: &str, west: f64, east: f64) -> Value {
+    let ring = json!([[west, -1], [east, -1], [east, 1], [west, 1], [west, -1]]);
+    json!({"_id": id, "area": {"type": "Polygon", "coordinates": [ring]}})
+}
+
+fn at(operator: &str, longitude: f64) -> Value {
+    json!({"area": {operator: {"$geometry": {"type": "Point", "coordinates": [longitude, 0]}}}})
+}
+
+async fn indexed_zones(node: &Node) -> (JettraClient, Collection<Value>) {
+    let client = JettraClient::builder().url(node.url()).discover(false).build().unwrap();
+    let zones = client.collection::<Value>("map", "zones");
+    zones.save(&json!({"_id": "point", "area": [175, 0]})).await.unwrap();
+    zones.ensure_index(&IndexSpec::sphere("area").unique()).await.unwrap();
+    (client, zones)
+}
+
+async fn ids(zones: &Collection<Value>, filter: &Value) -> Vec<Value> {
+    zones.find(filter).page(2).all().await.unwrap().iter().map(|zone| zone["_id"].clone()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_existing_index_accepts_shapes_from_level_10_and_is_restored_with_them() {
+    let root = tempfile::tempdir().unwrap();
+    let node = node_at_level(root.path(), 9).await;
+    let (client, zones) = indexed_zones(&node).await;
+    let error = zones.save(&zone("fiji", 177.0, -178.0)).await.unwrap_err().to_string();
+    assert!(error.contains("a stored Polygon is not supported: geospatial indexes and queries work on points only"));
+
+    node.post("/api/cluster/upgrade", json!({"featureLevel": 10})).await.ok();
+    zones.save_many(&[zone("fiji", 177.0, -178.0), zone("east", -178.0, -170.0), zone("far", 0.0, 1.0)]).await.unwrap();
+
+    // Equal bounds are not a duplicate.
+    zones.save(&zone("similar", 0.0, 1.0 + 1e-12)).await.unwrap();
+    let error = zones.save(&zone("equal", 0.0, 1.0)).await.unwrap_err().to_string();
+    assert!(error.contains("unique"), "{error}");
+    zones.delete("similar").await.unwrap();
+
+    let backup = client.backup(Some("map")).await.unwrap();
+    client.restore(&backup.file, &Restore::new("copy").from("map")).await.unwrap();
+    for zones in [zones, client.collection("copy", "zones")] {
+        assert_eq!(ids(&zones, &at("$geoIntersects", -178.0)).await, ["east", "fiji"]);
+        assert_eq!(ids(&zones, &at("$near", 178.0)).await, ["fiji", "point", "east", "far"]);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_transaction_sees_its_shapes_and_conflicts_with_a_new_one_of_any_size() {
+    let node = Node::standalone(json!({})).await;
+    let (client, zones) = indexed_zones(&node).await;
+
+    for operator in ["$geoIntersects", "$near"] {
+        for reach in [0.5, 40.0] {
+            let transaction = client.begin().await.unwrap();
+            let inside = transaction.client().collection::<Value>("map", "zones");
+            inside.save(&zone("own", 5.0, 15.0)).await.unwrap();
+            assert_eq!(inside.find_one(&at(operator, 10.0)).await.unwrap().unwrap()["_id"], "own");
+
+            zones.save(&zone("new", 10.0 - reach, 10.0 + reach)).await.unwrap();
+            assert_eq!(transaction.commit().await.unwrap_err().code(), Some(ErrorCode::Conflict));
+            zones.delete("new").await.unwrap();
+        }
+    }
+}
