@@ -116,10 +116,18 @@ pub const COLLECTION_OPTIONS: u64 = 9;
 pub const VALIDATOR_LEVELS: u64 = 10;
 /// From this level on, a collection may keep insertion order, and a database and the cluster have a default for that.
 pub const INSERTION_ORDER: u64 = 10;
+/// From this level on, a copy of a collection can take a new name, and its unchanged source can be dropped.
+pub const COLLECTION_COPIES: u64 = 10;
+/// From this level on, an index can reject new duplicates, and be replaced with a unique one.
+pub const UNIQUE_CONVERSION: u64 = 10;
 /// From this level on, replicated expressions convert the common notations of dates and numbers in strings.
 pub const TEXT_CONVERSIONS: u64 = 10;
 /// From this level on, a number in the path of a replicated expression in a `bson` database is a field name.
 pub const NUMERIC_FIELD_NAMES: u64 = 10;
+/// From this level on, replicated operators follow MongoDB for unusual operands, such as distant dates and offsets.
+pub const UNUSUAL_OPERANDS: u64 = 10;
+/// From this level on, the positional `$` of a replicated update may refer to an `$or` or to a parallel array.
+pub const INDIRECT_POSITIONS: u64 = 10;
 /// From this level on, a loop in a replicated expression evaluates its invariants once, and is charged accordingly.
 pub const LOOP_INVARIANTS: u64 = 10;
 /// From this level on, a replicated update in a `bson` database appends fields with numeric names in numeric order.

@@ -2,7 +2,8 @@
 
 use super::collation::{Collate, Collation};
 use super::compose::{ArrayWriter, ObjectWriter};
-use super::filter::{ElementTest, Filter};
+use super::filter::ElementTest;
+use super::filter::position::Positions;
 use super::json::Fields;
 use super::path::Path;
 use super::place::{Place, quoted, unknown};
@@ -52,7 +53,7 @@ pub(crate) fn reference() -> Vec<[String; 2]> {
 
 fn slice(json: Value<'_>, at: &Place) -> Result<Selection> {
     let length = |n: i64| usize::try_from(n.unsigned_abs()).unwrap_or(usize::MAX);
-    match (json.integer(), &json.elements().take(3).map(Value::integer).collect::<Vec<_>>()[..]) {
+    match (json.coerced_integer(), &json.elements().take(3).map(Value::coerced_integer).collect::<Vec<_>>()[..]) {
         (Some(n), _) => Ok(Selection::Slice { start: n.min(0), length: length(n) }),
         (_, &[Some(start), Some(n @ 1..)]) => Ok(Selection::Slice { start, length: length(n) }),
         _ => Err(at.error(format!("$slice takes an integer or [start, positive count], not {}", quoted(json)))),
@@ -113,15 +114,15 @@ impl ArrayProjection {
         matches!(self.selection, Selection::Matched)
     }
 
-    /// The document with the array reduced. `filter` is that of the query.
-    pub fn apply(&self, document: &[u8], filter: &Filter) -> Result<Vec<u8>> {
+    /// The document with the array reduced.
+    pub fn apply(&self, document: Value<'_>, positions: &Positions<'_>) -> Result<Vec<u8>> {
         let mut out = Vec::with_capacity(document.len());
-        self.write(&self.path.names().collect::<Vec<_>>(), filter.model().value(document), filter, &mut out)?;
+        self.write(&self.path.names().collect::<Vec<_>>(), document, positions, &mut out)?;
         Ok(out)
     }
 
     /// Copies a value in which the array is at `names`. Recursion is limited by the length of the path.
-    fn write(&self, names: &[&str], json: Value<'_>, filter: &Filter, out: &mut Vec<u8>) -> Result<()> {
+    fn write(&self, names: &[&str], json: Value<'_>, positions: &Positions<'_>, out: &mut Vec<u8>) -> Result<()> {
         match (json.kind(), names) {
             (Kind::Object, [name, rest @ ..]) => {
                 let (mut object, mut last) = (ObjectWriter::new(out), None);
@@ -129,17 +130,17 @@ impl ArrayProjection {
                     match &self.selection {
                         _ if !field.is_called(name) => object.raw_key(field.raw_key()).extend_from_slice(field.value),
                         Selection::Passing(test) if self.moves_last => {
-                            last = first_passing(test, filter.model().value(field.value))?
+                            last = first_passing(test, json.model().value(field.value))?
                         }
                         Selection::Passing(test) => {
-                            if let Some(element) = first_passing(test, filter.model().value(field.value))? {
+                            if let Some(element) = first_passing(test, json.model().value(field.value))? {
                                 write_array(std::iter::once(element), object.raw_key(field.raw_key()));
                             }
                         }
                         _ => self.write(
                             rest,
-                            filter.model().value(field.value),
-                            filter,
+                            json.model().value(field.value),
+                            positions,
                             object.raw_key(field.raw_key()),
                         )?,
                     }
@@ -152,8 +153,12 @@ impl ArrayProjection {
             (Kind::Array, []) => {
                 let (start, length) = match self.selection {
                     Selection::Slice { start, length } => (offset(start, json), length),
-                    _ => (filter.position(self.path.text(), json)?, 1),
+                    _ => (positions.find(self.path.text(), json)?, 1),
                 };
+                if self.is_positional() && json.elements().nth(start).is_none() {
+                    let message = format!("fields: {} has no element at the matched position {start}", self.path);
+                    return Err(Error::bad_request(message));
+                }
                 write_array(json.elements().skip(start).take(length), out);
             }
             (Kind::Array, _) if self.is_positional() => {
@@ -165,7 +170,7 @@ impl ArrayProjection {
                 let mut array = ArrayWriter::new(out);
                 for element in json.elements() {
                     match element.kind() {
-                        Kind::Object => self.write(names, element, filter, array.element())?,
+                        Kind::Object => self.write(names, element, positions, array.element())?,
                         _ => array.push(&element),
                     }
                 }

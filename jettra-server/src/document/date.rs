@@ -33,6 +33,22 @@ impl Moment {
         in_range.then(|| Moment { ms: days_of(months.div_euclid(12), months.rem_euclid(12) + 1, 1) * DAY })
     }
 
+    /// The Monday on which a year of ISO 8601 weeks begins. Its first week contains the 4th of January.
+    pub fn of_week_year(year: i64) -> Option<Moment> {
+        let fourth = Moment::of_month(year, 1)?.plus(3 * DAY)?;
+        fourth.plus((1 - fourth.iso_day_of_week()) * DAY)
+    }
+
+    /// Moves any time into the years 370 to 9569 by whole cycles of the calendar, which repeats every 400 years.
+    /// Also returns the years that must be added to those of the result.
+    pub fn folded(ms: i64) -> (Moment, i64) {
+        const CYCLE: i64 = 146_097 * DAY;
+
+        let cycle = ms.div_euclid(CYCLE);
+        let nearest = cycle.clamp(-4, 18);
+        (Moment { ms: nearest * CYCLE + ms.rem_euclid(CYCLE) }, (cycle - nearest) * 400)
+    }
+
     /// The same time so many months later. A day that the month lacks becomes its last day.
     pub fn plus_months(self, months: i64) -> Option<Moment> {
         let (year, month, day) = self.date();

@@ -32,6 +32,7 @@ const MEMBERS: &[&str] = &[
     KEY_VERSION,
     "background",
     "listsSparse",
+    "prepareUnique",
     "model",
     "keys",
     "field",
@@ -85,6 +86,8 @@ pub struct IndexDefinition {
     pub lists_sparse: bool,
     /// Whether no two documents may have an equal key.
     pub unique: bool,
+    /// Whether writes may not add a duplicate key, although stored documents may have some.
+    pub prepares_unique: bool,
     /// Whether documents are left out in which every path is missing.
     pub sparse: bool,
     /// Which documents it has; none: all.
@@ -238,6 +241,10 @@ impl IndexDefinition {
         check_name(&name)?;
         let (unique, sparse, sequential) = (flag("unique")?, flag("sparse")?, flag("sequential")?);
         let hidden = flag("hidden")?;
+        let prepares_unique = flag("prepareUnique")? && !unique;
+        if prepares_unique && special.is_some() {
+            return Err(Error::bad_request("prepareUnique needs an index with only ascending and descending keys"));
+        }
         let background = given("background").map(|_| flag("background")).transpose()?;
         let declared_collation = index_collation::parse(json)?;
         if let (Some(filter), Some(collation)) = (&mut filter, &declared_collation) {
@@ -256,6 +263,7 @@ impl IndexDefinition {
             hidden,
             background,
             lists_sparse: flag("listsSparse")?,
+            prepares_unique,
             unique,
             sparse,
             filter,
@@ -264,6 +272,11 @@ impl IndexDefinition {
             model,
             key_version,
         })
+    }
+
+    /// The unique index that can replace this one.
+    pub fn as_unique(&self, name: &str) -> IndexDefinition {
+        IndexDefinition { name: name.to_owned(), unique: true, prepares_unique: false, ..self.clone() }
     }
 
     /// The name of an index on these paths that was given none.
@@ -311,6 +324,7 @@ impl IndexDefinition {
     /// Those of [`EXTENDED_OPTIONS`] that it has, with their values as JSON. They are stored and listed.
     pub fn extended_options(&self) -> Vec<(&'static str, Vec<u8>)> {
         let mut options = Vec::from_iter(self.hidden.then(|| ("hidden", b"true".to_vec())));
+        options.extend(self.prepares_unique.then(|| ("prepareUnique", b"true".to_vec())));
         options.extend(self.background.map(|flag| ("background", flag.to_string().into_bytes())));
         options.extend(self.declared_collation.iter().map(|collation| ("collation", collation.json().into())));
         options.extend(self.special.iter().flat_map(|special| special.options()));

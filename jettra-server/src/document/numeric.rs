@@ -7,7 +7,7 @@ use super::extended::{Digits, Typed};
 use super::model::ValueModel;
 use super::number::Number;
 use super::place::quoted;
-use super::value::Value;
+use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// A number. In a `bson` database a result has the wider type of its operands, or the next one if it overflows.
@@ -102,6 +102,14 @@ impl Numeric {
         Number::of(&self.to_json()).to_i64()
     }
 
+    /// As MongoDB reads a count: a decimal128 is rounded, any other number is truncated, and the result saturates.
+    /// `None` for NaN.
+    pub fn coerced(self) -> Option<i64> {
+        let rounding = if matches!(self, Numeric::Decimal(_)) { Rounding::HalfEven } else { Rounding::ToZero };
+        let nearest = self.to_f64();
+        (!nearest.is_nan()).then(|| self.rounded(0, rounding).to_i64().unwrap_or(nearest as i64))
+    }
+
     /// The stored form.
     pub fn to_json(self) -> Vec<u8> {
         match self {
@@ -129,7 +137,7 @@ impl Numeric {
         }
     }
 
-    fn integer(value: i128, may_be_int: bool) -> Numeric {
+    pub(super) fn integer(value: i128, may_be_int: bool) -> Numeric {
         match (i32::try_from(value), i64::try_from(value)) {
             (Ok(value), _) if may_be_int => Numeric::Int(value),
             (_, Ok(value)) => Numeric::Long(value),
@@ -204,6 +212,11 @@ impl Numeric {
         }
     }
 
+    /// A decimal128 with trailing zeros up to 34 digits.
+    pub fn padded(self) -> Numeric {
+        Numeric::Decimal(self.to_decimal() + decimal("0E-6176"))
+    }
+
     /// Rounded to `places` after the point, or before it if negative. The type stays the same.
     pub fn rounded(self, places: i32, how: Rounding) -> Numeric {
         match self {
@@ -220,6 +233,16 @@ impl Numeric {
                 rounded.to_i64().map_or_else(|| Numeric::Double(rounded.to_f64()), as_integer)
             }
         }
+    }
+}
+
+impl Value<'_> {
+    /// Any number as an integer, by [`Numeric::coerced`]. NaN counts as 0.
+    pub(crate) fn coerced_integer(self) -> Option<i64> {
+        if self.kind() != Kind::Number {
+            return None;
+        }
+        Some(Numeric::of(self).ok()?.coerced().unwrap_or(0))
     }
 }
 

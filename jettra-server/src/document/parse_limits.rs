@@ -37,7 +37,7 @@ impl ParseLimits {
         filter_bytes: 16 << 20,
         conditions: 50_000,
         list_values: 1_000_000,
-        expression_bytes: 16 << 20,
+        expression_bytes: 17 << 20,
         expression_parts: 200_000,
         total_parts: 2_200_000,
         pattern_bytes: 32 << 10,

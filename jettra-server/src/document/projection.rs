@@ -7,12 +7,14 @@ use bytes::{BufMut, Bytes, BytesMut};
 use super::array_projection::ArrayProjection;
 use super::collation::{Collate, Collation};
 use super::filter::Filter;
+use super::filter::position::Positions;
 use super::json::{self, Fields};
 use super::model::{ValueModel, caused_by};
 use super::names::shown;
 use super::path::Path;
 use super::path_set::{self, PathSet};
 use super::place::Place;
+use super::semantics::Semantics;
 use super::unicode;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result, ValueFault};
@@ -227,7 +229,15 @@ impl ArrayProjections {
     /// # Errors
     /// `bad_request` if the filter selects no element for `$`.
     pub fn narrow(&self, document: Bytes, filter: &Filter) -> Result<Bytes> {
-        self.0.iter().try_fold(document, |document, array| array.apply(&document, filter).map(Bytes::from))
+        if self.0.is_empty() {
+            return Ok(document);
+        }
+
+        let model = filter.model();
+        let positions = Positions::new(filter, model.value(&document), Semantics::Latest);
+        let apply =
+            |narrowed: Bytes, array: &ArrayProjection| array.apply(model.value(&narrowed), &positions).map(Bytes::from);
+        self.0.iter().try_fold(document.clone(), apply)
     }
 }
 

@@ -198,7 +198,9 @@ impl Sort {
         if json.kind() != Kind::Object {
             return Err(Error::bad_request("sort is an object such as {\"age\":-1,\"name\":1}"));
         }
-        let parts = json.members().map(|(path, direction)| match direction.integer() {
+        // Only queries have metadata, and `apply` must not accept fractions.
+        let integer = if has_metadata { Value::coerced_integer } else { Value::integer };
+        let parts = json.members().map(|(path, direction)| match integer(direction) {
             Some(direction @ (1 | -1)) => Ok((Path::parse(&path, json.model())?, direction < 0)),
             None if has_metadata && let Some(operand) = direction.member("$meta") => {
                 Meta::parse(operand)?.sort_part(json.model()).map(|part| (part.path, part.is_descending))

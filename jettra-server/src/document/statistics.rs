@@ -14,6 +14,9 @@ pub(crate) struct Sum {
     decimals: Option<Numeric>,
     /// The rounding error of a sum of doubles (Neumaier's compensated summation).
     error: f64,
+    /// The types among the terms, which decide the type of the total.
+    has_long: bool,
+    has_double: bool,
     model: ValueModel,
 }
 
@@ -27,7 +30,16 @@ fn conversion_error(number: Numeric) -> f64 {
 
 impl Sum {
     pub fn new(model: ValueModel) -> Self {
-        Sum { count: 0, whole: 0, others: Numeric::of_i64(0, model), decimals: None, error: 0.0, model }
+        Sum {
+            count: 0,
+            whole: 0,
+            others: Numeric::of_i64(0, model),
+            decimals: None,
+            error: 0.0,
+            has_long: false,
+            has_double: false,
+            model,
+        }
     }
 
     pub fn add(&mut self, value: &[u8]) -> Result<()> {
@@ -45,6 +57,8 @@ impl Sum {
                     self.decimals = Some(self.decimals.unwrap_or(Numeric::Int(0)).add(value)?);
                     return Ok(());
                 }
+                self.has_long |= matches!(value, Numeric::Long(_));
+                self.has_double |= matches!(value, Numeric::Double(_));
                 self.others = old.add(value)?;
                 if let Numeric::Double(sum) = self.others
                     && sum.is_finite()
@@ -62,7 +76,19 @@ impl Sum {
         self.count == 0
     }
 
+    /// The sum. Its type is wider than that of every term only if its value requires that.
     pub fn total(&self) -> Result<Numeric> {
+        let exact = match self.others {
+            _ if self.has_double || self.decimals.is_some() => return self.widened_total(),
+            Numeric::Long(sum) => sum.into(),
+            Numeric::Double(sum) => sum as i128 + self.error as i128,
+            _ => return self.widened_total(),
+        };
+        Ok(Numeric::integer(exact, !self.has_long))
+    }
+
+    /// The sum in the widest type of any partial sum.
+    pub fn widened_total(&self) -> Result<Numeric> {
         match (self.others, self.decimals) {
             (Numeric::Double(sum), Some(decimals)) => {
                 decimals.add(Numeric::decimal_of(sum).add(Numeric::decimal_of(self.error))?)
@@ -74,7 +100,7 @@ impl Sum {
 
     /// The mean; `None` without values.
     pub fn average(&self) -> Result<Option<Numeric>> {
-        Ok(self.total()?.divide(Numeric::of_i64(self.count, self.model)))
+        Ok(self.widened_total()?.divide(Numeric::of_i64(self.count, self.model)))
     }
 }
 

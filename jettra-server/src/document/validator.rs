@@ -18,6 +18,7 @@ use super::place::{Place, quoted};
 use super::steps::{Shape, StepBudget};
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
+use crate::feature;
 
 /// Operators whose result does not follow from the document alone.
 const FORBIDDEN: [&str; 5] = ["$rand", "$sampleRate", "$text", "$near", "$nearSphere"];
@@ -53,7 +54,11 @@ impl Validator {
         let mut filter = Filter::parse_beside(&json, &at)?;
         filter.collate(collation);
         if at.together.now_ms.get().is_some() {
-            return Err(forbidden("$$NOW"));
+            return Err(forbidden(if at.semantics.has(feature::UNUSUAL_OPERANDS) {
+                "$$NOW or $$CLUSTER_TIME"
+            } else {
+                "$$NOW"
+            }));
         }
         let pattern_bytes = at.together.regexes.load(std::sync::atomic::Ordering::Relaxed) as u64;
         Ok(Validator { root: Clause::of(&filter.test, &at)?, level, pattern_bytes })

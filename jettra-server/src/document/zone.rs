@@ -20,6 +20,15 @@ impl Zone {
 
     /// Parses an IANA name such as `Europe/Berlin`, or an offset: `+02`, `+0200` or `+02:00`.
     pub fn parse(text: &str) -> Option<Zone> {
+        Zone::parse_within(text, 23, 59)
+    }
+
+    /// Like [`Zone::parse`], but an offset may have any digits, as in MongoDB.
+    pub fn parse_leniently(text: &str) -> Option<Zone> {
+        Zone::parse_within(text, 99, 99)
+    }
+
+    fn parse_within(text: &str, max_hours: i64, max_minutes: i64) -> Option<Zone> {
         if matches!(text, "UTC" | "GMT" | "Z") {
             return Some(Zone::UTC);
         }
@@ -34,7 +43,7 @@ impl Zone {
             _ => return None,
         };
         let sign = if text.starts_with('-') { -1 } else { 1 };
-        (hours < 24 && minutes < 60).then_some(Zone::Fixed(sign * (hours * HOUR + minutes * MINUTE)))
+        (hours <= max_hours && minutes <= max_minutes).then_some(Zone::Fixed(sign * (hours * HOUR + minutes * MINUTE)))
     }
 
     /// Milliseconds by which local time is ahead of UTC at an instant.

@@ -151,8 +151,7 @@ async fn run(
     service.cluster.local.check_not_fenced()?;
     let principal = if command.kind == Kind::Public { Principal::nobody() } else { client.principal(service).await? };
     progress.user = principal.name.as_str().into();
-    // The other fields of `currentOp` are a filter; those of the other two select parts of the reply.
-    if command.kind != Kind::Public && !matches!(command.name, "currentOp" | "serverStatus" | "getParameter") {
+    if !command.accepts_any_field() {
         check_options(command, fields)?;
     }
     if let Some((name, _)) =
@@ -185,6 +184,12 @@ async fn run(
         }
         (Some(_), _) => return Err(fail(Cause::INVALID_OPTIONS, format!("{} is not a retryable write", command.name))),
     }
+    if command.kind != Kind::Public
+        && let Some(lsid) = fields.document("lsid")?
+    {
+        server.sessions.record(&progress.user, lsid);
+    }
+
     let request = Request { server, service, client, context, session: session.as_ref(), fields, message };
     let result = run_counted(command, &request).await;
     // A failed statement leaves its transaction open, and its error keeps the service's code.
@@ -344,7 +349,9 @@ fn inherit(context: &mut Context, statement: &Context, command: &Command, fields
 fn check_read_arguments(fields: &Fields<'_>) -> Result<()> {
     const LEVELS: [&str; 5] = ["local", "available", "majority", "linearizable", "snapshot"];
     const MODES: [&str; 5] = ["primary", "primaryPreferred", "secondary", "secondaryPreferred", "nearest"];
-    fields.nested("readConcern")?.check_known("readConcern", |name| matches!(name, "level" | "afterClusterTime"))?;
+    fields
+        .nested("readConcern")?
+        .check_known("readConcern", |name| matches!(name, "level" | "afterClusterTime" | "provenance"))?;
     for (argument, field, known) in [("readConcern", "level", LEVELS), ("$readPreference", "mode", MODES)] {
         if let Some(unknown) = fields.nested(argument)?.text(field)?.filter(|value| !known.contains(value)) {
             let message = format!("{argument}.{field} must be one of {}, not '{}'", known.join(", "), cut(unknown));

@@ -6,6 +6,8 @@ use super::decode::{self, Target};
 use super::failure::{Cause, fail, unsupported};
 pub use crate::dialect::command::missing;
 use crate::dialect::command::{Argument, Arguments, Usage};
+use crate::document::extended::Typed;
+use crate::document::numeric::Numeric;
 use crate::document::place::cut;
 use crate::document::{ValueModel, json};
 use crate::error::{Error, Result};
@@ -68,6 +70,7 @@ impl<'a> Fields<'a> {
     pub fn check_known(&self, owner: &str, is_known: impl Fn(&str) -> bool) -> Result<()> {
         let is_neutral = |name: &str, value: RawBsonRef<'_>| match value {
             RawBsonRef::Null => true,
+            _ if name == "clusteredIndex" => self.flag(name) == Ok(Some(false)),
             RawBsonRef::Document(collation) if name == "collation" => {
                 collation.is_empty() || collation.get_str("locale").is_ok_and(|locale| locale == "simple")
             }
@@ -81,13 +84,14 @@ impl<'a> Fields<'a> {
                 "showPrivileges"
                     | "showCredentials"
                     | "showAuthenticationRestrictions"
+                    | "targetAllNodes"
                     | "prepareUnique"
+                    | "stayTemp"
+                    | "includeBuildUUIDs"
                     | "commitmentStatus"
                     | "lock"
-                    | "stayTemp"
                     | "temp"
                     | "recordPreImages"
-                    | "includeBuildUUIDs"
                     | "snapshot"
                     | "rawData"
                     | "capped"
@@ -136,6 +140,10 @@ impl<'a> Fields<'a> {
         Arguments::count(self, name)
     }
 
+    pub fn coerced_count(&self, name: &str) -> Result<Option<usize>> {
+        Arguments::coerced_count(self, name)
+    }
+
     pub fn document(&self, name: &str) -> Result<Option<&'a RawDocument>> {
         self.typed(name, "a document", RawBsonRef::as_document)
     }
@@ -177,7 +185,12 @@ impl Arguments for Fields<'_> {
             RawBsonRef::String(text) => Argument::Text(text.into()),
             RawBsonRef::Document(_) => Argument::Document,
             RawBsonRef::Array(_) => Argument::Array,
-            RawBsonRef::Double(number) if number.fract() != 0.0 => Argument::Fraction(number),
+            RawBsonRef::Double(number) if number.fract() != 0.0 => {
+                Argument::Fraction(Numeric::Double(number).coerced())
+            }
+            RawBsonRef::Decimal128(number) => {
+                Argument::of_number(ValueModel::Bson.value(&Typed::Decimal(number).to_json()))
+            }
             value => integer(value).map_or(Argument::Other, Argument::Integer),
         })
     }

@@ -10,6 +10,7 @@
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
 //! - `first_write`: identifies the write that begins a transaction; `transaction_tag`: its session in change events
 //! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`, `duplicate_key`: error codes and labels
+//! - `recent_sessions`: the sessions in use; `listing_state`: a cursor over collections or indexes
 //! - `statement`: commands that arrive as mongosh text
 //! - `advice`: the remedies in error messages; `audit`: denials and exports
 
@@ -31,8 +32,10 @@ mod fields;
 mod first_write;
 mod frame;
 mod listener;
+mod listing_state;
 mod memory;
 mod monitoring;
+mod recent_sessions;
 mod request;
 mod server;
 mod sessions;

@@ -3,8 +3,10 @@
 use std::time::{Duration, Instant};
 
 use bson::{RawBsonRef, RawDocument};
+use futures_util::FutureExt as _;
 
 use super::client::Client;
+use super::cluster_time::ClusterTime;
 use super::encode::Writer;
 use super::failure::{Cause, fail};
 use super::fields::{Fields, missing};
@@ -12,6 +14,7 @@ use super::frame::{MAX_DOCUMENTS, Message};
 use super::server::Server;
 use super::sessions::Session;
 use crate::dialect::Operation;
+use crate::dialect::command::Parser;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::service::execute::{Delivery, Outcome, execute};
@@ -80,6 +83,29 @@ impl<'a> Request<'a> {
     /// The value model for reading a database. A missing one is read as an empty `bson` database.
     pub async fn model(&self, db: &DatabaseName) -> ValueModel {
         self.service.model(&self.context, db).await.unwrap_or(ValueModel::Bson)
+    }
+
+    /// A parser with the variables of `command`. `$$CLUSTER_TIME` is at least the time of every acknowledged write.
+    pub async fn parser(&self, model: ValueModel, command: &Fields<'_>) -> Result<Parser> {
+        if model.is_json() || !self.mentions_cluster_time() {
+            return Parser::new(model, command);
+        }
+
+        self.service.wait_until_readable(&self.context).boxed().await?;
+        let consensus = self.service.cluster.consensus()?;
+        let time = ClusterTime::recent(&consensus.state(), consensus.applied_index());
+        Parser::at_time(model, command, Some(time.typed().to_json()))
+    }
+
+    fn mentions_cluster_time(&self) -> bool {
+        if self.fields.get("insert").is_some() {
+            return false;
+        }
+
+        let statements = self.message.sequences.iter().flat_map(|(_, documents)| documents);
+        statements.chain([&self.message.body]).any(|document| {
+            document.as_bytes().split(|byte| *byte == b'$').any(|rest| rest.starts_with(b"CLUSTER_TIME"))
+        })
     }
 
     /// The value model of a database that the command may add to. A missing one is created as a `bson` database.

@@ -9,6 +9,8 @@ use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 
 use super::counters::Counters;
+use super::listing_state::Listing;
+use super::recent_sessions::RecentSessions;
 use super::sessions::Transactions;
 use super::stream_state::ChangeStream;
 use super::tail_state::TailableCursor;
@@ -36,6 +38,8 @@ pub struct Server {
     pub transactions: Transactions,
     pub streams: Registry<ChangeStream>,
     pub tails: Registry<TailableCursor>,
+    pub listings: Registry<Listing>,
+    pub sessions: RecentSessions,
     /// The memory of finished replies that wait for a part of `MaxAnswerBytes`.
     pub waiting_replies: ResponseBudget,
     /// The memory by which messages grow unusually as JSON.
@@ -59,6 +63,8 @@ impl Server {
             transactions: Transactions::default(),
             streams: Registry::default(),
             tails: Registry::default(),
+            listings: Registry::default(),
+            sessions: RecentSessions::default(),
             started: Instant::now(),
             process_id: ObjectId::from_bytes(crate::sys::random::bytes()),
             leader_seen: Mutex::default(),
@@ -94,6 +100,7 @@ impl Server {
         cursors::close_sessions(&self.service, sessions);
         self.streams.remove_sessions(sessions);
         self.tails.remove_sessions(sessions);
+        self.listings.remove_sessions(sessions);
     }
 
     pub async fn maintain(&self) {
@@ -109,6 +116,8 @@ impl Server {
             if tick.is_multiple_of(EXPIRY_TICKS) {
                 self.streams.expire(false);
                 self.tails.expire(false);
+                self.listings.expire(false);
+                self.sessions.expire();
                 self.transactions.expire();
             }
         }

@@ -127,7 +127,9 @@ impl Advice {
             match &stage.operator {
                 Operator::Lookup(lookup) => {
                     let operands = &lookup.operands;
-                    advice.extend(foreign_field(operands).and_then(|field| Advice::for_join(&operands.from, &field)));
+                    advice.extend(
+                        foreign_field(operands).and_then(|field| Advice::for_join(operands.from.as_deref()?, &field)),
+                    );
                     advice.extend(Advice::for_stages(&lookup.pipeline));
                 }
                 Operator::GraphLookup(graph) => advice.extend(Advice::for_join(&graph.from, &graph.connect_to)),

@@ -8,14 +8,12 @@ use super::context::{Context, Namespace};
 use super::parsing::off_runtime;
 use super::shared::Service;
 use super::ttl_report::ExpiryReport;
-use super::{access, catalog, output};
+use super::{access, catalog, index_change, output};
 use crate::document::compose::ObjectWriter;
-use crate::document::index_pattern::KeyPattern;
 use crate::document::json::{self, push_string};
 use crate::document::options::{CollectionOptions, INSERTION_ORDER};
 use crate::document::place::quoted;
-use crate::document::value::Kind;
-use crate::document::{CollectionName, DatabaseName, IndexDefinition, Value, ValueModel};
+use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{CollectionFault, Error, Result};
 use crate::feature;
 use crate::query::views::check_view;
@@ -94,7 +92,7 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
     }
     let mut changes = Vec::new();
     let mut object = ObjectWriter::new(&mut changes);
-    for (option, value) in model.value(&json).members().filter(|(option, _)| option != "index") {
+    for (option, value) in model.value(&json).members().filter(|(option, _)| option != "index" && option != "dryRun") {
         object.key(&option).extend_from_slice(&value);
     }
     object.end();
@@ -103,18 +101,35 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
         CollectionOptions::changed(current.as_deref(), model.value(&changes), options_level(&state))
     })?;
     let index = model.value(&json).member("index").filter(|index| !index.is_null());
-    let index_change = index.map(|index| index_change(&state, (&db, &name), index)).transpose()?;
+    let index_change = index.map(|index| index_change::parse(&state, (&db, &name), index)).transpose()?;
     if let Some((old, change)) = &index_change
         && (old.expire_after.is_none() && change.expire_after.is_some())
     {
         let definition = IndexDefinition { expire_after: change.expire_after, ..IndexDefinition::clone(old) };
         ExpiryReport::scan(service, (db.clone(), name.clone()), definition, context.call.left()).await?.check()?;
     }
+
+    let is_dry_run = model.value(&json).member("dryRun").map_or(Some(false), index_change::flag);
+    let is_conversion = changes == b"{}" && index.is_some_and(|index| index.member("unique").is_some());
+    let Some(is_dry_run) = is_dry_run.filter(|is_dry_run| is_conversion || !is_dry_run) else {
+        return Err(CollectionFault::InvalidOptions.error("dryRun is a boolean, and applies only to unique: true"));
+    };
+
+    let mut context = context.clone();
+    if let Some((old, IndexChange { replacement: Some(new), .. })) = &index_change {
+        let namespace = (db.clone(), name.clone());
+        index_change::build_replacement(service, &context, namespace, old.as_unique(new), is_dry_run).boxed().await?;
+        context = context.renewed(service);
+    }
+    if is_dry_run {
+        return Ok(Altered { index: service.cluster.consensus()?.applied_index(), index_change: None });
+    }
+
     let action = CollectionAction::Alter {
         changes: String::from_utf8_lossy(&changes).into_owned(),
         index: index_change.as_ref().map(|(_, change)| change.clone()),
     };
-    Ok(Altered { index: catalog::change(service, context, Op::Collection { db, name, action }).await?, index_change })
+    Ok(Altered { index: catalog::change(service, &context, Op::Collection { db, name, action }).await?, index_change })
 }
 
 /// Renames a collection. With `drops_target`, it replaces one that has the new name in the same step.
@@ -171,50 +186,4 @@ fn checked(
         check_view(name.as_str(), &options, &move |other| state.collection_options(&db, other))?;
         Ok(options)
     })
-}
-
-/// Parses `{name or keyPattern, expireAfterSeconds?, hidden?}`, and finds the index.
-fn index_change(
-    state: &State,
-    (db, col): (&DatabaseName, &CollectionName),
-    json: Value<'_>,
-) -> Result<(Arc<IndexDefinition>, IndexChange)> {
-    let invalid = || {
-        let wanted = "name or keyPattern, with expireAfterSeconds (a non-negative integer) or hidden (a boolean)";
-        CollectionFault::InvalidOptions.error(format!("index takes {wanted}, not {}", quoted(json)))
-    };
-    let mut selector = None;
-    let mut change = IndexChange::default();
-    for (name, value) in json.members() {
-        match (&*name, value.kind()) {
-            ("name", Kind::String) | ("keyPattern", Kind::Object) if selector.is_none() => selector = Some(value),
-            ("hidden", Kind::True | Kind::False) => change.hidden = Some(value == b"true"),
-            ("expireAfterSeconds", _) => {
-                change.expire_after =
-                    Some(value.integer().and_then(|seconds| seconds.try_into().ok()).ok_or_else(invalid)?);
-            }
-            _ => return Err(invalid()),
-        }
-    }
-    let selector = selector.filter(|_| change.expire_after.is_some() || change.hidden.is_some()).ok_or_else(invalid)?;
-    if matches!(selector.bytes(), br#""_id_""# | br#""_id""# | br#"{"_id":1}"#) {
-        return Err(Error::bad_request("the _id index is built in and cannot be changed"));
-    }
-    let pattern = selector.is_object().then(|| KeyPattern::of_json(selector)).transpose()?;
-    let mut found = state
-        .indexes(db, col)
-        .into_iter()
-        .map(|(index, _)| index.definition.clone())
-        .filter(|index| !index.is_built_in())
-        .filter(|index| {
-            pattern.as_ref().map_or_else(|| index.name == selector.text(), |pattern| index.has_pattern(pattern))
-        });
-    match (found.next(), found.next()) {
-        (Some(index), None) => Ok((index.clone(), IndexChange { name: index.name.clone(), ..change })),
-        (None, _) => Err(CollectionFault::IndexNotFound.error(format!("{db}/{col} has no index {}", quoted(selector)))),
-        _ => {
-            Err(CollectionFault::InvalidOptions
-                .error(format!("several indexes are on {}: give a name", quoted(selector))))
-        }
-    }
 }

@@ -23,17 +23,23 @@ impl fmt::Display for SessionId {
     }
 }
 
-/// Sessions of one user.
+/// A selection of sessions.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct SessionSet {
-    pub user: String,
-    /// `None` selects all of the user's sessions.
+    /// `None` selects all users.
+    pub users: Option<HashSet<String>>,
+    /// `None` selects all of their sessions.
     pub ids: Option<HashSet<SessionId>>,
 }
 
 impl SessionSet {
+    pub fn of_user(user: &str, ids: Option<HashSet<SessionId>>) -> SessionSet {
+        SessionSet { users: Some([user.to_owned()].into()), ids }
+    }
+
     pub fn contains(&self, user: &str, session: Option<SessionId>) -> bool {
-        user == self.user && session.is_some_and(|id| self.ids.as_ref().is_none_or(|ids| ids.contains(&id)))
+        self.users.as_ref().is_none_or(|users| users.contains(user))
+            && session.is_some_and(|id| self.ids.as_ref().is_none_or(|ids| ids.contains(&id)))
     }
 }
 

@@ -135,7 +135,7 @@ impl Service {
     /// # Errors
     /// `bad_request`, `no_leader`, `unavailable` (too far behind), `timeout` (`min_index` not reached),
     /// `conflict` (the request was parsed in an outdated value model).
-    pub(super) async fn wait_until_readable(&self, context: &Context) -> Result<u64> {
+    pub async fn wait_until_readable(&self, context: &Context) -> Result<u64> {
         let options = context.read_options.clone()?;
         let index = self.cluster.ready_to_read(&context.call, options.consistency(), options.min_index).await?;
         self.check_models(context)?;

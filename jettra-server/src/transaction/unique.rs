@@ -16,7 +16,9 @@ impl Session {
         for run in writes.chunk_by(|a, b| a.db == b.db && a.col == b.col) {
             let (place, model) = ((run[0].db.clone(), run[0].col.clone()), self.model(&run[0].db));
             let stored = Pinned::new(self.state.collection_at(&place.0, place.1.as_str(), &self.pin), model);
-            for index in stored.indexes().iter().filter(|index| index.is_ready && index.definition.unique) {
+            let is_enforced =
+                |index: &&Index| index.is_ready && (index.definition.unique || index.definition.prepares_unique);
+            for index in stored.indexes().iter().filter(is_enforced) {
                 run.iter()
                     .try_for_each(|write| self.check_keys((&place, &stored), index, write.action.id().as_str()))?;
             }
@@ -26,7 +28,16 @@ impl Session {
 
     fn check_keys(&self, collection: (&Place, &Pinned), index: &Index, id: &str) -> Result<()> {
         let Some(body) = self.work.lock().writes.document(collection.0, id).flatten() else { return Ok(()) };
-        for key in index.definition.keys_of(&body)? {
+        let mut keys = index.definition.keys_of(&body)?;
+        // A prepared index tolerates the duplicates that it already has.
+        if index.definition.prepares_unique
+            && let Some(old) = collection.1.document(id)?
+        {
+            let old_keys = index.definition.keys_of(&old)?;
+            keys.retain(|key| old_keys.binary_search(key).is_err());
+        }
+
+        for key in keys {
             if let Some(other) = self.other_holder(collection, index, &key, id)? {
                 return Err(unique_violation(&index.definition, id, &other, Some(&body), Some(&key)));
             }

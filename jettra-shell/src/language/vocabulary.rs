@@ -2,7 +2,7 @@
 
 use super::mongosh::Role;
 
-const FILTERS: &str = "$and $expr $jsonSchema $nor $or $text";
+const FILTERS: &str = "$and $expr $jsonSchema $nor $or $sampleRate $text";
 const CONDITIONS: &str = "$all $bitsAllClear $bitsAllSet $bitsAnyClear $bitsAnySet $elemMatch $eq $exists \
     $geoIntersects $geoWithin $gt $gte $in $lt $lte $mod $ne $near $nearSphere $nin $not $options $regex $size $type \
     $within";
@@ -25,7 +25,8 @@ const EXPRESSIONS: &str = "$abs $acos $acosh $add $allElementsTrue $and $anyElem
     $replaceOne $reverseArray $round $rtrim $second $setDifference $setEquals $setField $setIntersection \
     $setIsSubset $setUnion $sin $sinh $size $slice $sortArray $split $sqrt $stdDevPop $stdDevSamp $strLenBytes \
     $strLenCP $strcasecmp $substr $substrBytes $substrCP $subtract $sum $switch $tan $tanh $toBool $toDate \
-    $toDecimal $toDouble $toInt $toLong $toLower $toObjectId $toString $toUpper $trim $trunc $tsIncrement $tsSecond \
+    $toDecimal $toDouble $toHashedIndexKey \
+    $toInt $toLong $toLower $toObjectId $toString $toUpper $trim $trunc $tsIncrement $tsSecond \
     $type $unsetField $week $year $zip";
 
 pub const COLLECTION_METHODS: &str = "aggregate bulkWrite convertToCapped count countDocuments createIndex \

@@ -73,7 +73,9 @@ DIFFERENCES = {
         update({"$rename": {"a.b": "c"}}), [{"_id": 1, "a": [0]}], writes.skips_a_blocked_path, needs_reduction=True
     ),
     "dates in expressions end with the year 9999": Difference(
-        evaluate({"$year": "$a"}), [{"_id": 1, "a": DatetimeMS(1 << 48)}], errors.has_a_late_year
+        evaluate({"$dateTrunc": {"date": "$a", "unit": "day"}}),
+        [{"_id": 1, "a": DatetimeMS(1 << 48)}],
+        errors.has_a_late_year,
     ),
     "onError covers a date after the year 9999": Difference(
         evaluate({"$convert": {"input": "$a", "to": "string", "onError": "late"}}),
@@ -216,12 +218,6 @@ DIFFERENCES = {
     "an inexact sum may differ after 15 digits": Difference(
         evaluate({"$sum": [1e21, "$a", 3]}), [{"_id": 1, "a": Decimal128("2.50")}], numbers.rounds_a_sum_differently
     ),
-    "a sum is a double once a partial sum exceeds an int64": Difference(
-        evaluate({"$sum": "$a"}),
-        [{"_id": 1, "a": [(1 << 63) - 1, 2, -(1 << 63)]}],
-        numbers.overflows_a_partial_sum,
-        needs_reduction=True,
-    ),
     "a product may be a zero of the other sign": Difference(
         evaluate({"$multiply": ["$a", 0, 0.1]}), [{"_id": 1, "a": -1}], numbers.has_a_zero_of_another_sign
     ),
@@ -230,9 +226,6 @@ DIFFERENCES = {
         [{"_id": 1, "a": Code("f()")}],
         results.compares_both_kinds_of_code,
         needs_reduction=True,
-    ),
-    "string operators reject code and timestamps": Difference(
-        evaluate({"$toLower": "$a"}), [{"_id": 1, "a": Code("f()")}], errors.converts_no_code_or_timestamp
     ),
     "an invalid constant fails only when it is evaluated": Difference(
         {

@@ -149,7 +149,7 @@ async fn commands_succeed_or_fail_with_the_codes_of_mongodb() {
         (stage(doc! { "$set": {} }), None),
         (index("nope", 1.0, false), Some(code::INVALID_INDEX_OPTION)),
         (index("nope", 1.0, true), None),
-        (index("prepareUnique", 1.0, true), Some(115)),
+        (index("clustered", 1.0, true), Some(115)),
         (index("expireAfterSeconds", -1.0, false), Some(67)),
         (index("expireAfterSeconds", 1.5, false), None),
         (doc! { "dropIndexes": "items", "index": { "a": 1 } }, Some(181)),

@@ -2,7 +2,8 @@
 
 use std::borrow::Cow;
 
-use crate::document::ValueModel;
+use crate::document::numeric::Numeric;
+use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result, ValueFault};
 
 /// The fault id of [`unsupported`].
@@ -14,11 +15,21 @@ pub enum Argument<'a> {
     Boolean(bool),
     /// A number of any type that is an integer.
     Integer(i64),
-    Fraction(f64),
+    /// Any other number, as [`Numeric::coerced`] reads it.
+    Fraction(Option<i64>),
     Text(Cow<'a, str>),
     Document,
     Array,
     Other,
+}
+
+impl Argument<'_> {
+    pub fn of_number(json: Value<'_>) -> Self {
+        match json.integer() {
+            Some(integer) => Argument::Integer(integer),
+            None => Numeric::of(json).map_or(Argument::Other, |number| Argument::Fraction(number.coerced())),
+        }
+    }
 }
 
 /// The purpose of an argument, which determines the JSON of its typed values.
@@ -68,6 +79,7 @@ pub trait Arguments {
             None => Ok(None),
             Some(Argument::Boolean(flag)) => Ok(Some(flag)),
             Some(Argument::Integer(number)) => Ok(Some(number != 0)),
+            Some(Argument::Fraction(_)) => Ok(Some(true)),
             Some(_) => Err(self.wrong_type(name, "a boolean")),
         }
     }
@@ -89,6 +101,14 @@ pub trait Arguments {
         let Some(number) = self.integer(name)? else { return Ok(None) };
         let negative = |_| self.locate(name, Error::bad_request(format!("{name} must not be negative")));
         usize::try_from(number).map(Some).map_err(negative)
+    }
+
+    /// Like [`Self::count`], for an argument that MongoDB converts from any number.
+    fn coerced_count(&self, name: &str) -> Result<Option<usize>> {
+        match self.argument(name) {
+            Some(Argument::Fraction(number)) if let Ok(count) = number.unwrap_or(0).try_into() => Ok(Some(count)),
+            _ => self.count(name),
+        }
     }
 
     /// A document as JSON; an empty one if it is absent.

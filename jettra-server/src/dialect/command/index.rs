@@ -10,7 +10,8 @@ use crate::error::Result;
 use crate::feature;
 
 /// The options that [`parse_index`] reads in addition to [`EXTENDED_OPTIONS`].
-pub const INDEX_OPTIONS: &[&str] = &["unique", "sparse", "name", "expireAfterSeconds", "partialFilterExpression"];
+pub const INDEX_OPTIONS: &[&str] =
+    &["unique", "sparse", "name", "expireAfterSeconds", "partialFilterExpression", "prepareUnique"];
 
 pub fn parse_index(fields: &dyn Arguments, keys: KeyPattern, model: ValueModel) -> Result<Index> {
     let mut options = Vec::new();
@@ -19,6 +20,9 @@ pub fn parse_index(fields: &dyn Arguments, keys: KeyPattern, model: ValueModel) 
     }
     if let Some(is_in_background) = fields.flag("background")? {
         options.push(("background", is_in_background.to_string().into_bytes()));
+    }
+    if fields.is_set("prepareUnique")? {
+        options.push(("prepareUnique", b"true".to_vec()));
     }
     if fields.flag("sparse")? == Some(false) {
         options.push(("listsSparse", b"true".to_vec()));
@@ -44,9 +48,7 @@ fn partial_filter(fields: &dyn Arguments, model: ValueModel) -> Result<Option<Fi
 /// Programs divide milliseconds by 1,000, and MongoDB drops the fraction.
 fn expiry(fields: &dyn Arguments) -> Result<Option<u64>> {
     const NAME: &str = "expireAfterSeconds";
-    if let Some(Argument::Fraction(seconds)) = fields.argument(NAME)
-        && (0.0..f64::INFINITY).contains(&seconds)
-    {
+    if let Some(Argument::Fraction(Some(seconds @ 0..))) = fields.argument(NAME) {
         return Ok(Some(seconds as u64));
     }
 

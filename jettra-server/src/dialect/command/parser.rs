@@ -16,7 +16,12 @@ pub struct Parser {
 
 impl Parser {
     pub fn new(model: ValueModel, command: &dyn Arguments) -> Result<Parser> {
-        let evaluate = || Variables::parse(model.value(&command.to_object("let", Usage::Query(model))?));
+        Parser::at_time(model, command, None)
+    }
+
+    /// A parser with the JSON of `$$CLUSTER_TIME`.
+    pub fn at_time(model: ValueModel, command: &dyn Arguments, time: Option<Vec<u8>>) -> Result<Parser> {
+        let evaluate = || Variables::parse(model.value(&command.to_object("let", Usage::Query(model))?), time);
         // Even a short expression can take long.
         let variables = if command.has("let") { off_runtime(evaluate) } else { evaluate() };
         Ok(Parser { model, variables: variables.map_err(|error| command.locate("let", error))? })

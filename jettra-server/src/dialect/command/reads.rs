@@ -22,8 +22,8 @@ pub fn parse_find(
     let scan = Scan {
         sort: hint.order_or(parser.sort(fields)?),
         collation: collation(fields)?,
-        offset: fields.count("skip")?.unwrap_or(0),
-        limit: fields.count("limit")?.filter(|limit| *limit > 0),
+        offset: fields.coerced_count("skip")?.unwrap_or(0),
+        limit: fields.coerced_count("limit")?.filter(|limit| *limit > 0),
         ..hinted_scan(collection, filter, hint)
     };
     Ok(Operation::Find(Box::new(Find { scan, fields: projection, is_one: false })))
@@ -67,7 +67,7 @@ pub fn parse_count(
     fields: &dyn Arguments,
     hint: Hint,
 ) -> Result<Statement> {
-    let offset = fields.count("skip")?.unwrap_or(0);
+    let offset = fields.coerced_count("skip")?.unwrap_or(0);
     let limit =
         fields.integer("limit")?.filter(|limit| *limit != 0).and_then(|limit| limit.unsigned_abs().try_into().ok());
     Ok(Operation::Count(Scan {

@@ -85,10 +85,8 @@ impl Arguments for Options {
             Kind::String => Argument::Text(value.text()),
             Kind::Object => Argument::Document,
             Kind::Array => Argument::Array,
-            _ => match value.integer() {
-                Some(integer) => Argument::Integer(integer),
-                None => serde_json::from_slice(value.bytes()).map_or(Argument::Other, Argument::Fraction),
-            },
+            Kind::Number => Argument::of_number(value),
+            _ => Argument::Other,
         })
     }
 

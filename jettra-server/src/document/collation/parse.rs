@@ -67,7 +67,9 @@ fn invalid(message: impl std::fmt::Display) -> Error {
 impl<T: Copy + PartialEq> Setting<T> {
     fn read(&self, options: Value<'_>) -> Result<Option<T>> {
         let Some(given) = options.member(self.0).filter(|given| !given.is_null()) else { return Ok(None) };
-        let found = self.1.iter().find(|(json, _)| given.equals(given.model().value(json.as_bytes())));
+        let whole = given.coerced_integer().map(|number| number.to_string());
+        let wanted = whole.as_ref().map_or(given, |number| given.model().value(number.as_bytes()));
+        let found = self.1.iter().find(|(json, _)| wanted.equals(given.model().value(json.as_bytes())));
         found.map(|(_, value)| Some(*value)).ok_or_else(|| {
             let choices: Vec<_> = self.1.iter().map(|(json, _)| *json).collect();
             invalid(format_args!("{} takes one of {}, not {}", self.0, choices.join(", "), quoted(given)))

@@ -16,6 +16,7 @@ use crate::document::place::quoted;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collation, ValueModel, date_literal, numeric_id};
 use crate::error::{Error, Result, ValueFault};
+use crate::feature;
 
 /// Bytes that all expressions of a request may go through for one document: loops inside loops have to end in a time.
 pub(super) const MOST_WORK: usize = 256 << 20;
@@ -182,6 +183,11 @@ impl<'a, 'w> Arguments<'a, 'w> {
     /// Whether the change with this constant of [`crate::feature`] applies to the operator.
     pub fn has(&self, feature: u64) -> bool {
         self.call.semantics.has(feature)
+    }
+
+    /// Whether MongoDB's results for unusual operands replace those of `json` databases and of earlier levels.
+    pub fn follows_mongodb(&self) -> bool {
+        self.model().is_bson() && self.has(feature::UNUSUAL_OPERANDS)
     }
 
     pub fn count(&self) -> usize {

@@ -2,10 +2,11 @@
 
 use super::Evaluated;
 use super::arguments::{Arguments, MANY, Operator, Yields, list, null, number, owned};
-use super::dates::in_range;
+use super::dates::{in_range, unlimited_ms};
 use crate::document::date::Moment;
 use crate::document::date_literal;
 use crate::document::decimal::Rounding;
+use crate::document::extended::Typed;
 use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
 use crate::document::value::Kind;
@@ -41,6 +42,9 @@ fn term(args: Arguments<'_, '_>, value: &[u8]) -> Result<(Numeric, bool)> {
     if args.model().value(value).kind() == Kind::Number {
         return Ok((Numeric::of(args.model().value(value))?, false));
     }
+    if let Some(ms) = unlimited_ms(args, value) {
+        return Ok((Numeric::Long(ms), true));
+    }
     let date =
         date_literal::instant(args.model().value(value)).ok_or_else(|| args.wrong("numbers or dates", Some(value)))?;
     Ok((Numeric::long(date.ms(), args.model()), true))
@@ -49,8 +53,10 @@ fn term(args: Arguments<'_, '_>, value: &[u8]) -> Result<(Numeric, bool)> {
 /// The date that is `ms` after `date`, both in milliseconds.
 fn later<'a>(args: Arguments<'a, '_>, date: Numeric, ms: Numeric) -> Result<Evaluated<'a>> {
     let rounding = if matches!(ms, Numeric::Decimal(_)) { Rounding::HalfEven } else { Rounding::HalfUp };
-    let date = date.add(ms.rounded(0, rounding))?.to_i64().and_then(Moment::of_ms);
-    owned(in_range(args, date)?.to_json(args.model()))
+    match date.add(ms.rounded(0, rounding))?.to_i64() {
+        Some(ms) if args.follows_mongodb() => owned(Typed::Date(ms).to_json()),
+        ms => owned(in_range(args, ms.and_then(Moment::of_ms))?.to_json(args.model())),
+    }
 }
 
 fn add<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {

@@ -2,6 +2,7 @@
 
 use super::is_true;
 use crate::document::date::Moment;
+use crate::document::date_string::names::MONTHS;
 use crate::document::decimal::Rounding;
 use crate::document::extended::{Typed, number_text};
 use crate::document::json::push_string;
@@ -51,6 +52,11 @@ pub(super) fn date_ms(json: &[u8]) -> Option<i64> {
     }
 }
 
+/// The time in an ObjectId as MongoDB reads it: its seconds have a sign.
+pub(super) fn signed_id_ms(json: &[u8]) -> Option<i64> {
+    date_ms(json).map(|ms| i64::from((ms / 1_000) as i32) * 1_000)
+}
+
 fn number(json: Value<'_>) -> Option<Numeric> {
     match json.kind() {
         Kind::Number => Numeric::of(json).ok(),
@@ -88,6 +94,20 @@ pub(super) fn coerced_text(json: Value<'_>) -> Option<String> {
         (_, Some(Typed::Double(value))) if !value.is_finite() => Some(value.to_string().to_ascii_lowercase()),
         (_, Some(Typed::Double(value))) => Some(double_text(format!("{value:.5e}").parse().ok()?, 6)),
         (Kind::Number | Kind::Date, _) => string(json),
+        _ => None,
+    }
+}
+
+/// Code or a timestamp as the string operators read it.
+pub(super) fn special_text(json: Value<'_>) -> Option<String> {
+    match Typed::parse(json.bytes())? {
+        Typed::Code { code, scope: None } => Some(code.into_owned()),
+        Typed::Timestamp { seconds, increment } => {
+            let time = Moment::of_ms(i64::from(seconds) * 1_000)?;
+            let (_, month, day) = time.date();
+            let month = MONTHS.get(month as usize - 1)?.get(..3)?;
+            Some(format!("{month} {day:2} {}:{increment}", time.to_string().get(11..19)?))
+        }
         _ => None,
     }
 }

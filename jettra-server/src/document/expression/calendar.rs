@@ -9,6 +9,7 @@ use crate::document::numeric::Numeric;
 use crate::document::unicode;
 use crate::document::value::Kind;
 use crate::error::Result;
+use crate::feature;
 
 const SHIFT: &[&str] = &["startDate", "unit", "amount", "timezone"];
 /// The start of 2000, a Saturday. As in MongoDB, bins are counted from it.
@@ -62,12 +63,21 @@ fn unit(args: Arguments<'_, '_>) -> Result<Option<Unit>> {
 }
 
 /// The local time from which units of so many days are counted. Weeks begin on `startOfWeek`, the fourth argument.
-fn first_day(args: Arguments<'_, '_>, days: i64) -> Result<i64> {
-    let name =
-        if args.is_written(3) { unicode::lowercase(&args.text(3)?.unwrap_or_default()) } else { "sun".to_owned() };
+/// `None` if that is null.
+fn first_day(args: Arguments<'_, '_>, days: i64) -> Result<Option<i64>> {
+    let is_lenient = args.has(feature::UNUSUAL_OPERANDS);
+    if is_lenient && days == 1 {
+        return Ok(Some(EPOCH_MS));
+    }
+
+    let name = match args.text(3)? {
+        None if !args.is_written(3) => "sun".to_owned(),
+        None if is_lenient => return Ok(None),
+        name => unicode::lowercase(&name.unwrap_or_default()),
+    };
     let weekday = WEEKDAYS.iter().position(|day| *day == name || day[..3] == *name);
     let weekday = weekday.ok_or_else(|| args.error("takes the name of a day as startOfWeek, such as monday"))?;
-    Ok(EPOCH_MS + (weekday as i64 + 1) % days * DAY)
+    Ok(Some(EPOCH_MS + (weekday as i64 + 1) % days * DAY))
 }
 
 fn months_since_epoch(local: Moment) -> i64 {
@@ -116,7 +126,7 @@ fn difference<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
                 months_since_epoch(to).div_euclid(months) - months_since_epoch(from).div_euclid(months)
             }
             Unit::Days(days) => {
-                let origin = first_day(args, days)?;
+                let Some(origin) = first_day(args, days)? else { return null() };
                 (to.ms() - origin).div_euclid(days * DAY) - (from.ms() - origin).div_euclid(days * DAY)
             }
             // A change of the offset moves the clock but is not elapsed time.
@@ -137,7 +147,8 @@ fn truncated<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
         return Err(args.error("takes a binSize from 1 to 1000000000"));
     }
     let date = instant(args, args.model().value(&input))?;
-    let origin = first_day(args, if let Unit::Days(days) = unit { days } else { 1 })?;
+    let days = if let Unit::Days(days) = unit { days } else { 1 };
+    let Some(origin) = first_day(args, days)? else { return null() };
     let floor = |ms: i64, origin: i64, bin: i64| Moment::of_ms(ms - (ms - origin).rem_euclid(bin));
     let start = || match unit {
         Unit::Months(months) => {

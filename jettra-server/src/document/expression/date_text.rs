@@ -1,6 +1,7 @@
 //! Formatting and parsing dates, with the format specifiers of MongoDB.
 
 use std::fmt::Write;
+use std::ops::RangeInclusive;
 
 use super::Evaluated;
 use super::arguments::{Arguments, Operator, Yields, named, null, owned, text};
@@ -17,7 +18,9 @@ use crate::feature;
 const NOTATION_COST: usize = 256;
 
 const WRITTEN: &str = "%Y %m %d %H %M %S %L %j %b %B %w %u %U %V %G %z %Z %%";
-const PARSED: &str = "%Y %m %d %H %M %S %L %b %B %z %%";
+const PARSED: &str = "%Y %m %d %H %M %S %L %j %b %B %u %V %G %z %Z %%";
+/// The specifiers that are parsed below [`feature::UNUSUAL_OPERANDS`].
+const FIRST_PARSED: &str = "%Y %m %d %H %M %S %L %b %B %z %%";
 
 pub(super) static OPERATORS: &[Operator] = &[
     named(
@@ -31,7 +34,7 @@ pub(super) static OPERATORS: &[Operator] = &[
         "$dateFromString",
         &["dateString", "format", "onNull", "timezone", "onError"],
         1,
-        "Parses a [date string](#date-strings), or a format with `%Y %m %d %H %M %S %L %b %B %z %%`",
+        "Parses a [date string](#date-strings), or a format with `%Y %m %d %H %M %S %L %j %b %B %u %V %G %z %Z %%`. As in MongoDB, `%j` counts from 0",
         parsed,
     )
     .yielding(Yields::Date),
@@ -101,9 +104,10 @@ fn write_part(out: &mut String, time: Moment, offset: i64, specifier: char) -> s
 
 fn parsed<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (zone, format) = (zone(args, 3)?, args.text(1)?);
-    let is_unknown = |(c, is_specifier): &(char, bool)| *is_specifier && (*c == ' ' || !PARSED.contains(*c));
+    let known = if args.has(feature::UNUSUAL_OPERANDS) { PARSED } else { FIRST_PARSED };
+    let is_unknown = |(c, is_specifier): &(char, bool)| *is_specifier && (*c == ' ' || !known.contains(*c));
     if let Some((specifier, _)) = format.as_deref().and_then(|format| items(format).find(is_unknown)) {
-        return Err(unsupported(args, specifier, PARSED));
+        return Err(unsupported(args, specifier, known));
     }
     let Some(input) = args.given(0)? else { return on_null(args) };
     let Some(zone) = zone.filter(|_| format.is_some() || !args.is_written(1)) else { return null() };
@@ -138,18 +142,20 @@ pub(super) fn without_format(args: Arguments<'_, '_>, text: &str) -> Result<Opti
     }
 
     args.scope.note(NOTATION_COST)?;
-    Ok(date_string::parse(text))
+    Ok(date_string::parse(text.trim_matches('\0')))
 }
 
 fn has_offset(time: &str) -> bool {
     time.contains(['Z', 'z', '+', '-'])
 }
 
-/// Parses text by a format that has a year, month and day. Returns an instant if it has an offset, and says so.
+/// Parses text by a format that determines a day. Returns an instant if it has an offset, and says so.
 /// `is_lenient` also admits short years, and the months and zones of [`date_string`].
 fn by_format(mut rest: &str, format: &str, is_lenient: bool) -> Option<(Moment, bool)> {
     let (mut year, mut month, mut day, mut zone) = (None, None, None, None);
     let (mut hour, mut minute, mut second, mut fraction) = ("0", "0", "0", "0");
+    let mut counted = CountedDay::default();
+
     for item in items(format) {
         let is_digit = |c: char| c.is_ascii_digit();
         match item {
@@ -165,12 +171,53 @@ fn by_format(mut rest: &str, format: &str, is_lenient: bool) -> Option<(Moment, 
                 month = Some(if is_lenient { names::month(name) } else { names::regular_month(name) }?);
             }
             ('z', true) => zone = Some(take_zone(&mut rest, is_lenient)?),
+            ('Z', true) => {
+                let minutes: i64 = take(&mut rest, 5, |c| is_digit(c) || "+-".contains(c))?.parse().ok()?;
+                zone = Some(Zone::Fixed(minutes * MINUTE));
+            }
+            ('j', true) => counted.day_of_year = Some(take_number(&mut rest, 3, 0..=365)?),
+            ('G', true) => counted.week_year = Some(take_number(&mut rest, 4, 0..=9999)?),
+            ('V', true) => counted.week = Some(take_number(&mut rest, 2, 1..=53)?),
+            ('u', true) => counted.weekday = Some(take_number(&mut rest, 1, 1..=7)?),
             (literal, _) => rest = rest.strip_prefix(literal)?,
         }
     }
-    let text = format!("{:0>4}-{:02}-{:0>2}T{hour:0>2}:{minute:0>2}:{second:0>2}.{fraction}Z", year?, month?, day?);
+
+    let (year, month, day) = match (month, day) {
+        (None, None) => counted.resolve(year)?.date(),
+        _ if counted == CountedDay::default() => (year?.parse().ok()?, month?, day?.parse().ok()?),
+        _ => return None,
+    };
+    let text = format!("{year:04}-{month:02}-{day:02}T{hour:0>2}:{minute:0>2}:{second:0>2}.{fraction}Z");
     let local = Moment::parse(&text).filter(|_| rest.is_empty())?;
     zone.map_or(Some((local, false)), |zone| Some((zone.instant(local)?, true)))
+}
+
+/// The parts of a format that determine a day without a month.
+#[derive(Default, PartialEq)]
+struct CountedDay {
+    day_of_year: Option<i64>,
+    week_year: Option<i64>,
+    week: Option<i64>,
+    weekday: Option<i64>,
+}
+
+impl CountedDay {
+    fn resolve(&self, year: Option<&str>) -> Option<Moment> {
+        match (year, self) {
+            (Some(year), CountedDay { day_of_year: Some(days), week_year: None, week: None, weekday: None }) => {
+                Moment::of_month(year.parse().ok()?, 1)?.plus(days * DAY)
+            }
+            (None, CountedDay { day_of_year: None, week_year: Some(year), week, weekday }) => {
+                Moment::of_week_year(*year)?.plus(((week.unwrap_or(1) - 1) * 7 + weekday.unwrap_or(1) - 1) * DAY)
+            }
+            _ => None,
+        }
+    }
+}
+
+fn take_number(rest: &mut &str, digits: usize, range: RangeInclusive<i64>) -> Option<i64> {
+    take(rest, digits, |c| c.is_ascii_digit())?.parse().ok().filter(|number| range.contains(number))
 }
 
 fn take_zone(rest: &mut &str, is_lenient: bool) -> Option<Zone> {

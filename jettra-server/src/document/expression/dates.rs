@@ -31,14 +31,14 @@ const fn part(name: &'static str, summary: &'static str, run: Run) -> Operator {
 }
 
 pub(super) static OPERATORS: &[Operator] = &[
-    part("$year", "The year", |args| part_of(args, |time| time.date().0)),
+    part("$year", "The year", |args| local(args)?.map_or_else(null, |(time, years)| integer(time.date().0 + years))),
     part("$month", "1 to 12", |args| part_of(args, |time| time.date().1)),
     part("$dayOfMonth", "1 to 31", |args| part_of(args, |time| time.date().2)),
     part("$dayOfWeek", "1 (Sunday) to 7", |args| part_of(args, |time| time.day_of_week() + 1)),
     part("$dayOfYear", "1 to 366", |args| part_of(args, Moment::day_of_year)),
     part("$week", "0 to 53; week 1 begins on the first Sunday", |args| part_of(args, Moment::sunday_week)),
     part("$isoWeekYear", "The year of the ISO 8601 week", |args| {
-        local(args)?.map_or_else(null, |time| number(Numeric::long(time.week().0, args.model())))
+        local(args)?.map_or_else(null, |(time, years)| number(Numeric::long(time.week().0 + years, args.model())))
     }),
     part("$isoWeek", "1 to 53", |args| part_of(args, |time| time.week().1)),
     part("$isoDayOfWeek", "1 (Monday) to 7", |args| part_of(args, Moment::iso_day_of_week)),
@@ -63,6 +63,7 @@ pub(super) fn instant(args: Arguments<'_, '_>, value: Value<'_>) -> Result<Momen
         Kind::Number if args.model().is_json() => {
             Numeric::of(value)?.rounded(0, Rounding::Down).to_i64().and_then(Moment::of_ms)
         }
+        Kind::ObjectId if args.follows_mongodb() => super::bson_casts::signed_id_ms(&value).and_then(Moment::of_ms),
         Kind::ObjectId | Kind::Timestamp => super::bson_casts::date_ms(&value).and_then(Moment::of_ms),
         _ => date_literal::instant(value),
     };
@@ -86,7 +87,8 @@ pub(super) fn zone(args: Arguments<'_, '_>, n: usize) -> Result<Option<Zone>> {
     }
     let Some(name) = args.given(n)? else { return Ok(None) };
     let unknown = || args.wrong("a time zone such as \"Europe/Berlin\" or \"+02:00\"", Some(&name));
-    Zone::parse(&args.model().value(&name).text())
+    let parse = if args.follows_mongodb() { Zone::parse_leniently } else { Zone::parse };
+    parse(&args.model().value(&name).text())
         .ok_or_else(|| caused_by(unknown(), ValueFault::UnknownTimeZone, args.model()))
         .map(Some)
 }
@@ -96,23 +98,43 @@ pub(super) fn in_range(args: Arguments<'_, '_>, date: Option<Moment>) -> Result<
     date.ok_or_else(|| args.error("would give a date outside the years 0 to 9999"))
 }
 
-/// The local time for the arguments `date` and `timezone`.
-fn local(args: Arguments<'_, '_>) -> Result<Option<Moment>> {
-    let (Some(zone), Some(date)) = (zone(args, 1)?, date(args, 0)?) else { return Ok(None) };
-    in_range(args, zone.local(date)).map(Some)
+/// The milliseconds of a BSON date of any year, if the operator may read such a date.
+pub(super) fn unlimited_ms(args: Arguments<'_, '_>, value: &[u8]) -> Option<i64> {
+    let is_date = args.follows_mongodb() && args.model().value(value).kind() == Kind::Date;
+    if is_date { super::bson_casts::date_ms(value) } else { None }
+}
+
+/// The local time for the arguments `date` and `timezone`, in the form of [`Moment::folded`].
+fn local(args: Arguments<'_, '_>) -> Result<Option<(Moment, i64)>> {
+    let zone = zone(args, 1)?;
+    let Some(value) = args.given(0)? else { return Ok(None) };
+    let (date, years) = match unlimited_ms(args, &value) {
+        Some(ms) => Moment::folded(ms),
+        None => (instant(args, args.model().value(&value))?, 0),
+    };
+
+    let Some(zone) = zone else { return Ok(None) };
+    Ok(Some((in_range(args, zone.local(date))?, years)))
 }
 
 fn part_of<'a>(args: Arguments<'a, '_>, part: impl Fn(Moment) -> i64) -> Result<Evaluated<'a>> {
-    local(args)?.map_or_else(null, |time| integer(part(time)))
+    local(args)?.map_or_else(null, |(time, _)| integer(part(time)))
 }
 
 fn to_parts<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
-    let Some(time) = local(args)? else { return null() };
-    let ((year, month, day), (week_year, week)) = (time.date(), time.week());
-    let date = if args.is_true(2)? {
-        [("isoWeekYear", week_year), ("isoWeek", week), ("isoDayOfWeek", time.iso_day_of_week())]
+    let Some((time, years)) = local(args)? else { return null() };
+    let is_iso = match args.given(2)? {
+        Some(flag) => super::is_true(args.model().value(&flag)),
+        None if args.is_written(2) && args.follows_mongodb() => return null(),
+        None => false,
+    };
+
+    let (year, month, day) = time.date();
+    let (week_year, week) = time.week();
+    let date = if is_iso {
+        [("isoWeekYear", week_year + years), ("isoWeek", week), ("isoDayOfWeek", time.iso_day_of_week())]
     } else {
-        [("year", year), ("month", month), ("day", day)]
+        [("year", year + years), ("month", month), ("day", day)]
     };
     let clock = [
         ("hour", time.within(DAY, HOUR)),

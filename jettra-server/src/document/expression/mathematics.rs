@@ -194,6 +194,7 @@ fn power<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     match decimal(args, base, |context, base| context.pow(base, &Wide::from(exponent.to_decimal())))? {
         // decNumber leaves cases such as 0⁰ undefined that IEEE 754 defines.
         Numeric::Decimal(result) if result.is_nan() => float(args, nearest, &[base, exponent]),
+        result if args.follows_mongodb() => number(result.padded()),
         result => number(result),
     }
 }

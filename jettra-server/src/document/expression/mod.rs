@@ -22,6 +22,7 @@ mod conditions;
 mod date_text;
 mod dates;
 mod field_set;
+mod hash;
 mod hoist;
 mod invariant;
 #[cfg(test)]

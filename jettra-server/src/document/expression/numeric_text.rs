@@ -33,6 +33,22 @@ pub(super) fn decimal(text: &str) -> Option<Decimal128> {
     (!status.overflow() && !status.underflow()).then_some(number)
 }
 
+/// A hexadecimal float such as `-0x1.8p3`, with up to 32 digits. MongoDB rejects one that begins with `0x`.
+pub(super) fn hexadecimal(text: &str) -> Option<f64> {
+    let body = unsigned(text).strip_prefix('0')?.strip_prefix(['x', 'X']).filter(|_| !text.starts_with("0x"))?;
+    let (mantissa, exponent) = body.split_once(['p', 'P']).unwrap_or((body, "0"));
+    let (whole, fraction) = mantissa.split_once('.').unwrap_or((mantissa, ""));
+    let digits = [whole, fraction].concat();
+    if digits.starts_with('+') {
+        return None;
+    }
+
+    let coefficient = u128::from_str_radix(&digits, 16).ok()?;
+    let exponent = exponent.parse::<i32>().ok()?.checked_sub(i32::try_from(4 * fraction.len()).ok()?)?;
+    let magnitude = libm::scalbn(coefficient as f64, exponent);
+    (coefficient == 0 || magnitude.is_normal()).then_some(if text.starts_with('-') { -magnitude } else { magnitude })
+}
+
 /// Whether a finite number other than zero would become infinite or zero as a double.
 pub(super) fn exceeds_double(text: &str) -> bool {
     let mantissa = text.split(['e', 'E']).next().unwrap_or(text);

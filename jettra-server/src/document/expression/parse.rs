@@ -8,16 +8,19 @@ use super::arguments::{MANY, Operator, Scope, Takes, Yields};
 use super::path::{FieldPath, Start};
 use super::{Call, Coercion, Node, Prepared, operators, patterns};
 use crate::document::date_literal;
+use crate::document::extended::Typed;
 use crate::document::metadata::Meta;
 use crate::document::model::caused_by;
 use crate::document::names::shown_in;
 use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::pattern::literal_parts;
 use crate::document::place::{Place, quoted, unknown};
+use crate::document::semantics::Semantics;
 use crate::document::sort::ElementOrder;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collation, ValueModel};
 use crate::error::{Error, Result, ValueFault};
+use crate::feature;
 
 /// Operators inside each other.
 const DEEPEST: usize = 32;
@@ -111,6 +114,12 @@ impl Parser {
                     .map_err(|message| at.error(message))?;
                 return Ok(Node::Date(now.to_json(at.model).into()));
             }
+            "REMOVE" | "NOW" | "CLUSTER_TIME" if at.semantics.has(feature::UNUSUAL_OPERANDS) => {
+                let Some(path) = path else { return Ok(cluster_time(at)) };
+                // These values have no fields.
+                FieldPath::parse(Start::Document, path, at.model, at.semantics).map_err(placed)?;
+                return Ok(Node::Missing);
+            }
             name => match self.variables.iter().rev().enumerate().find(|(_, (known, _))| known == name) {
                 Some((later, (_, has_date))) => {
                     is_date = *has_date;
@@ -150,7 +159,7 @@ impl Parser {
                 shown_in(&name, at.model)
             )));
         }
-        if name == LITERAL {
+        if name == LITERAL || (name == "$const" && at.semantics.has(feature::UNUSUAL_OPERANDS)) {
             return Ok(Node::Literal(operand.into()));
         }
         if name == "$meta" && at.limits.has_searches {
@@ -252,7 +261,7 @@ impl Parser {
         let mut renamed = operand.member("as");
         if let ([variable], Some(name)) = (&mut variables[..], renamed) {
             *variable = name.text().into_owned();
-            if !is_variable(variable) {
+            if !is_variable(variable, at.semantics) {
                 return Err(invalid_variable(&quoted(name), &at.below("as")));
             }
         } else {
@@ -297,7 +306,7 @@ impl Parser {
         let (mut arguments, mut names) = (Vec::new(), Vec::new());
         for (name, value) in variables.members() {
             let here = at.below("vars").below(&name);
-            if !is_variable(&name) {
+            if !is_variable(&name, at.semantics) {
                 return Err(invalid_variable(&shown_in(&name, at.model), &here));
             }
             if self.variables.len() + names.len() >= MAX_VARIABLES {
@@ -364,10 +373,21 @@ fn constant(node: Node, is_constant: bool, model: ValueModel) -> Result<Node> {
     Ok(value.map_or(Node::Missing, |value| Node::Literal(value.into())))
 }
 
-/// Whether a variable can be called so: a small letter, then letters, digits and `_`.
-pub(crate) fn is_variable(name: &str) -> bool {
-    let is_part = |c: char| c.is_ascii_alphanumeric() || c == '_';
-    name.starts_with(|c: char| c.is_ascii_lowercase()) && name.chars().all(is_part)
+/// `$$CLUSTER_TIME` unless a driver's command has bound it: the start of the current second, in the form of a
+/// timestamp of `$currentDate`.
+fn cluster_time(at: &Place) -> Node {
+    let seconds = at.together.now_ms.get_or_init(crate::sys::clock::now_ms) / 1_000;
+    let json = match at.model {
+        ValueModel::Bson => Typed::Timestamp { seconds: seconds as u32, increment: 1 }.to_json(),
+        ValueModel::Json => (seconds * 1_000).to_string().into_bytes(),
+    };
+    Node::Literal(json.into())
+}
+
+/// Whether a name is a lowercase letter followed by letters, digits and `_`. Beyond ASCII, any character counts as one.
+pub(crate) fn is_variable(name: &str, semantics: Semantics) -> bool {
+    let is_first = |c: char| c.is_ascii_lowercase() || (!c.is_ascii() && semantics.has(feature::UNUSUAL_OPERANDS));
+    name.starts_with(is_first) && name.chars().all(|c| is_first(c) || c.is_ascii_alphanumeric() || c == '_')
 }
 
 fn invalid_variable(name: &str, at: &Place) -> Error {

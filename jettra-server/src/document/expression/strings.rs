@@ -7,11 +7,12 @@ use super::Evaluated;
 use super::arguments::{
     Arguments, MANY, Operator, Takes, count, integer, list, named, null, operator, owned, position, text, truth,
 };
-use super::bson_casts::coerced_text;
+use super::bson_casts::{coerced_text, special_text};
 use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::json::push_string;
 use crate::document::model::caused_by;
+use crate::document::numeric::Numeric;
 use crate::document::unicode;
 use crate::document::value::Kind;
 use crate::error::{Result, ValueFault};
@@ -58,7 +59,11 @@ fn coerced<'a>(args: Arguments<'a, '_>, n: usize) -> Result<Cow<'a, str>> {
         Some(json) if args.model().value(&json).kind() == Kind::String => {
             args.model().value(&json).text().into_owned().into()
         }
-        Some(json) => coerced_text(args.model().value(&json)).ok_or_else(|| args.wrong("strings", Some(&json)))?.into(),
+        Some(json) => {
+            let value = args.model().value(&json);
+            let text = coerced_text(value).or_else(|| special_text(value).filter(|_| args.follows_mongodb()));
+            text.ok_or_else(|| args.wrong("strings", Some(&json)))?.into()
+        }
     })
 }
 
@@ -88,7 +93,18 @@ fn part<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
 }
 
 fn split<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
-    let (Some(whole), Some(separator)) = (args.text(0)?, args.text(1)?) else { return null() };
+    let (whole, separator) = match args.text(0) {
+        // A null operand hides the type of the other.
+        Ok(None) if args.follows_mongodb() => return args.value(1).and_then(|_| null()),
+        Err(error)
+            if error.location() == Some(&*args.call.at) && args.follows_mongodb() && args.given(1)?.is_none() =>
+        {
+            return null();
+        }
+        whole => (whole?, args.text(1)?),
+    };
+    let (Some(whole), Some(separator)) = (whole, separator) else { return null() };
+
     if separator.is_empty() {
         return Err(args.error("requires a non-empty separator"));
     }
@@ -103,10 +119,23 @@ fn compare_ignoring_case<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     integer(uppercase(&coerced(args, 0)?, args.model()).cmp(&uppercase(&coerced(args, 1)?, args.model())) as i64)
 }
 
+/// The start and the length of `$substrBytes`.
+fn byte_range(args: Arguments<'_, '_>) -> Result<(usize, i64)> {
+    let no_length = || args.error("requires a length");
+    if !args.follows_mongodb() {
+        return Ok((args.index(1, 0)?, args.whole(2)?.ok_or_else(no_length)?));
+    }
+
+    let Some(Ok(start)) = args.number(1)?.and_then(Numeric::coerced).map(usize::try_from) else {
+        return Err(args.wrong("non-negative integers", args.value(1)?.as_deref()));
+    };
+    Ok((start, args.number(2)?.and_then(Numeric::coerced).ok_or_else(no_length)?))
+}
+
 fn byte_part<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let whole = coerced(args, 0)?;
-    let start = args.index(1, 0)?.min(whole.len());
-    let length = args.whole(2)?.ok_or_else(|| args.error("requires a length"))?;
+    let (start, length) = byte_range(args)?;
+    let start = start.min(whole.len());
     let end = usize::try_from(length).map_or(whole.len(), |length| start.saturating_add(length).min(whole.len()));
     let cause =
         if whole.is_char_boundary(start) { ValueFault::EndsInsideCharacter } else { ValueFault::StartsInsideCharacter };
@@ -123,6 +152,10 @@ fn index_of<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let rest =
         whole.char_indices().map(|(offset, _)| offset).chain([whole.len()]).nth(start).map(|from| &whole[from..]);
     let found = rest.and_then(|rest| Some(start + rest[..rest.find(&*wanted)?].chars().count()));
+    if wanted.is_empty() && !whole.is_empty() && args.follows_mongodb() {
+        return position(found.filter(|found| *found < end && rest != Some("")));
+    }
+
     // Unlike in `$indexOfBytes`, only the start of the match must precede `end`.
     position(found.filter(|found| found + usize::from(!wanted.is_empty()) <= end))
 }
@@ -141,8 +174,13 @@ fn trimmed<'a>(args: Arguments<'a, '_>, at_start: bool, at_end: bool) -> Result<
     if chars.is_none() && args.is_written(1) {
         return null();
     }
-    let is_removed =
-        |c: char| chars.as_ref().map_or(unicode::is_whitespace(c) || c == '\0', |chars| chars.contains(&c));
+
+    // MongoDB's list of whitespace is shorter than Unicode's.
+    let is_kept = |c: char| (c == '\u{85}' || c > '\u{200a}') && args.follows_mongodb();
+    let is_removed = |c: char| match &chars {
+        Some(chars) => chars.contains(&c),
+        None => c == '\0' || (unicode::is_whitespace(c) && !is_kept(c)),
+    };
     text(trim_ends(&whole, at_start, at_end, is_removed))
 }
 

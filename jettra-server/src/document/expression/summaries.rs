@@ -11,7 +11,8 @@ use crate::error::Result;
 
 pub(super) static OPERATORS: &[Operator] = &[
     list("$sum", 0, MANY, "The sum of the numbers among the arguments, or in a single array", |args| {
-        number(sum(args)?.total()?)
+        let sum = sum(args)?;
+        number(if args.follows_mongodb() { sum.total() } else { sum.widened_total() }?)
     }),
     list("$avg", 0, MANY, "The mean of the numbers", |args| sum(args)?.average()?.map_or_else(null, number)),
     list("$min", 0, MANY, "The least value, ignoring nulls", |args| extreme(args, Ordering::Less))

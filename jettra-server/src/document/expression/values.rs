@@ -37,6 +37,7 @@ pub(super) static OPERATORS: &[Operator] = &[
     })
     .yielding(Yields::Date),
     list("$toObjectId", 1, 1, "Converts 24 hex digits to an ObjectId", |args| cast(args, "objectId")),
+    list("$toHashedIndexKey", 1, 1, "The 64-bit hash of MongoDB's hashed indexes", super::hash::hashed_key),
     named(
         "$convert",
         &["input", "to", "onError", "onNull"],
@@ -88,6 +89,10 @@ fn converted<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>, target: &str) ->
 
 /// `None` if the conversion is impossible.
 fn bson_cast(args: Arguments<'_, '_>, value: Value<'_>, target: &str) -> Result<Option<Vec<u8>>> {
+    if target == "date" && value.kind() == Kind::ObjectId {
+        return Ok(Some(dates::instant(args, value)?.to_json(args.model())));
+    }
+
     let strict = super::bson_casts::cast(value, target);
     if value.kind() != Kind::String || !args.has(feature::TEXT_CONVERSIONS) {
         return Ok(strict);
@@ -99,6 +104,7 @@ fn bson_cast(args: Arguments<'_, '_>, value: Value<'_>, target: &str) -> Result<
         ("decimal", None) => numeric_text::decimal(&text).map(|number| Numeric::Decimal(number).to_json()),
         // The library reads a lone sign or point as zero.
         ("decimal", _) if !text.contains(|c: char| c.is_ascii_alphanumeric()) => None,
+        ("double", None) => numeric_text::hexadecimal(&text).map(|number| Numeric::Double(number).to_json()),
         ("double", _) if numeric_text::exceeds_double(&text) => None,
         (_, strict) => strict,
     })

@@ -16,7 +16,7 @@ mod metered;
 mod needles;
 mod operand;
 mod parse;
-mod position;
+pub(super) mod position;
 mod redact;
 mod search;
 mod show;

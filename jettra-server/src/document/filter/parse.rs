@@ -11,6 +11,7 @@ use crate::document::geo::region::Region;
 use crate::document::json_schema::JsonSchema;
 use crate::document::names::shown_in;
 use crate::document::number::Number;
+use crate::document::numeric::Numeric;
 use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::path::Path;
 use crate::document::pattern::{literal_parts, regex};
@@ -20,6 +21,7 @@ use crate::document::text::TextQuery;
 use crate::document::value::{Kind, Value};
 use crate::document::{ValueModel, date_literal, json, numeric_id};
 use crate::error::{Error, Result};
+use crate::feature;
 
 /// Filters and conditions inside each other.
 const DEEPEST: usize = 32;
@@ -104,15 +106,18 @@ static FIELD: &[FieldOperator] = &[
 ];
 
 /// Operators that only queries have. `apply` stores errors that list the operators of the tables above.
-static QUERY_LOGICAL: &[LogicalOperator] = &[entry(
-    "$text",
-    "`{$search, $language?, $caseSensitive?, $diacriticSensitive?}`: a [text search](../guide/search.md#text-search)",
-    |parser, json, at| {
-        parser.count(at)?;
-        Ok(SearchForm::Text(TextQuery::parse(json).map_err(|error| error.with_location(&*at.text))?)
-            .into_test("$text", json))
-    },
-)];
+static QUERY_LOGICAL: &[LogicalOperator] = &[
+    entry(
+        "$text",
+        "`{$search, $language?, $caseSensitive?, $diacriticSensitive?}`: a [text search](../guide/search.md#text-search)",
+        |parser, json, at| {
+            parser.count(at)?;
+            Ok(SearchForm::Text(TextQuery::parse(json).map_err(|error| error.with_location(&*at.text))?)
+                .into_test("$text", json))
+        },
+    ),
+    entry("$sampleRate", "Matches a document with this probability, from 0 to 1", sample_rate),
+];
 
 static QUERY_FIELD: &[FieldOperator] = &[
     entry("$geoWithin", "A point or shape lies in a [region](../guide/search.md#regions)", |_, op| {
@@ -137,6 +142,13 @@ fn within(operator: &'static str, op: Use<'_>) -> Result<Condition> {
     let separators = op.operand.iter().filter(|byte| **byte == b',').count();
     op.here.count_parts(op.operand.len().min(3 * separators))?;
     Ok(Condition::Within(Region::parse(operator, op.operand).map_err(|error| op.here.error(error.message()))?.into()))
+}
+
+fn sample_rate(parser: &mut Parser, json: Value<'_>, at: &Place) -> Result<Test> {
+    if json.kind() != Kind::Number || !(0.0..=1.0).contains(&Numeric::of(json)?.to_f64()) {
+        return Err(at.error(format!("$sampleRate takes a number from 0 to 1, not {}", quoted(json))));
+    }
+    parser.expression(at.model.value(&[br#"{"$lt":[{"$rand":{}},"#, json.bytes(), b"]}"].concat()), at)
 }
 
 fn nested_search(at: &Place) -> Error {
@@ -528,6 +540,9 @@ fn exists(op: Use<'_>) -> Result<Condition> {
     match op.operand.kind() {
         kind @ (Kind::True | Kind::False) => Ok(Condition::Exists(kind == Kind::True)),
         Kind::Number if !op.at.is_legacy() => Ok(Condition::Exists(!Number::of(op.operand.bytes()).is_zero())),
+        kind if op.at.model.is_bson() && op.at.semantics.has(feature::UNUSUAL_OPERANDS) => {
+            Ok(Condition::Exists(!matches!(kind, Kind::Null | Kind::Undefined)))
+        }
         _ => Err(op.invalid("$exists", "true or false")),
     }
 }

@@ -9,7 +9,8 @@ use super::{Action, Change, Changes, Outcome, Update, UpdateTime, arrays};
 use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::date::Moment;
-use crate::document::filter::{Filter, quoted};
+use crate::document::filter::position::Positions;
+use crate::document::filter::quoted;
 use crate::document::json::Fields;
 use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
@@ -37,8 +38,8 @@ pub(super) struct Context<'a> {
     pub document: Value<'a>,
     /// The values of the update's assignments.
     pub computed: &'a [Cow<'a, [u8]>],
-    /// The filter that selected the document.
-    pub filter: &'a Filter,
+    /// The elements that the filter selected.
+    pub positions: &'a Positions<'a>,
     pub time: UpdateTime,
     pub is_insert: bool,
     /// Elements that were put before new ones, in all arrays.
@@ -119,7 +120,7 @@ impl Changes {
         for (name, change) in &self.list {
             let index = match &self.array {
                 Some(path) if &**name == "$" => {
-                    Some(context.filter.position(path, old).map_err(|error| change.error(error.message()))?)
+                    Some(context.positions.find(path, old).map_err(|error| change.error(error.message()))?)
                 }
                 _ => place(name),
             };

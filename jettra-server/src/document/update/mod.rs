@@ -42,6 +42,7 @@ pub use time::UpdateTime;
 
 use super::body::with_id_first;
 use super::expression::Expression;
+use super::filter::position::Positions;
 use super::filter::{Condition, DateCondition, Filter, Operand, Test, quoted};
 use super::model::caused_by;
 use super::numeric::Numeric;
@@ -280,8 +281,9 @@ impl Update {
             Form::Changes(changes) => {
                 let (padding, work, growth) = (&Cell::new(0), &Cell::new(0), &Cell::new(0));
                 let computed = &self.computed_values(document.bytes())?;
+                let positions = &Positions::new(filter, document, self.semantics);
                 let context =
-                    Context { update: self, document, computed, filter, time, is_insert, padding, work, growth };
+                    Context { update: self, document, computed, positions, time, is_insert, padding, work, growth };
                 let after = changes.of_object(document, context)?.unwrap_or_else(|| document.to_vec());
                 if !is_insert && changes.list.iter().any(|(name, _)| is_insert_only(name)) {
                     check_insert_only(document, self.model.value(&after))?;

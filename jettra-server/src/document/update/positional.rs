@@ -40,7 +40,7 @@ impl ArrayFilters {
             let mut names = BTreeSet::new();
             identifiers(&filter.test, &mut names);
             let name = match (names.pop_first(), names.is_empty()) {
-                (Some(name), true) if is_variable(name) && !filter.has_expression() => name.to_owned(),
+                (Some(name), true) if is_variable(name, at.semantics) && !filter.has_expression() => name.to_owned(),
                 _ => {
                     return Err(here.error(
                         "the paths of an array filter must start with one identifier, as in {\"line.n\":1}, and $expr is \

@@ -3,7 +3,7 @@
 use jettra_client::wire::ErrorCode;
 use serde_json::json;
 
-use crate::dialect::command::Parser;
+use crate::dialect::command::{Argument, Arguments as _, Parser};
 use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
 use crate::document::json::compact;
@@ -11,11 +11,11 @@ use crate::document::names::SYSTEM_DATABASE;
 use crate::document::options::{CHANGES, NAMES};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
-use crate::mongo::batch::Batch;
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, recast, unsupported};
 use crate::mongo::fields::missing;
 use crate::mongo::request::{Reply, Request};
+use crate::service::output::copy::{self, Purpose};
 use crate::service::{Namespace, access, catalog, database_options, options};
 
 fn done(index: u64) -> Reply {
@@ -52,7 +52,13 @@ fn selected(
     let mut json = Vec::new();
     let mut object = ObjectWriter::new(&mut json);
     for name in names {
-        request.fields.json(name, Target::query(model))?.into_iter().for_each(|value| object.key(name).extend(value));
+        let value = match (name, request.fields.argument(name)) {
+            ("size" | "max" | "cappedSize" | "cappedMax", Some(Argument::Fraction(number))) => {
+                Some(number.unwrap_or(0).to_string().into_bytes())
+            }
+            _ => request.fields.json(name, Target::query(model))?,
+        };
+        value.into_iter().for_each(|value| object.key(name).extend(value));
     }
     object.end();
     Ok(json)
@@ -61,7 +67,7 @@ fn selected(
 /// `collMod`.
 pub async fn alter(request: &Request<'_>) -> Result<Reply> {
     let namespace = request.namespace()?;
-    let json = selected(request, CHANGES.into_iter().chain(["index"]), request.model(&namespace.0).await)?;
+    let json = selected(request, CHANGES.into_iter().chain(["index", "dryRun"]), request.model(&namespace.0).await)?;
     let altered = options::alter(request.service, &request.context, namespace, &json).await?;
     let mut reply = done(altered.index);
     let Some((old, change)) = altered.index_change else { return Ok(reply) };
@@ -71,21 +77,58 @@ pub async fn alter(request: &Request<'_>) -> Result<Reply> {
     ] {
         seconds.into_iter().for_each(|seconds| reply.body.scalar(name, Typed::Long(seconds as i64)));
     }
-    if change.hidden == Some(!old.hidden) {
-        reply.body.json("hidden_old", old.hidden.to_string().as_bytes(), ValueModel::Bson)?;
-        reply.body.json("hidden_new", (!old.hidden).to_string().as_bytes(), ValueModel::Bson)?;
+
+    for (name, old, new) in
+        [("hidden", old.hidden, change.hidden), ("prepareUnique", old.prepares_unique, change.prepares_unique)]
+    {
+        if new == Some(!old) {
+            let fields = json!({ format!("{name}_old"): old, format!("{name}_new"): !old });
+            reply.body.members(fields.to_string().as_bytes(), ValueModel::Bson)?;
+        }
+    }
+    if change.replacement.is_some() {
+        reply.body.json("unique_new", b"true", ValueModel::Bson)?;
     }
     Ok(reply)
 }
 
+/// The options of a capped copy.
+fn cap(request: &Request<'_>) -> Result<Vec<u8>> {
+    // MongoDB ignores this limit.
+    request.fields.check_known("a conversion to a capped collection", |name| name != "max")?;
+    Ok(json!({ "capped": true, "size": request.fields.coerced_count("size")? }).to_string().into_bytes())
+}
+
 pub async fn convert_to_capped(request: &Request<'_>) -> Result<Reply> {
-    let cap = json!({ "capped": true, "size": request.fields.integer("size")? }).to_string();
-    Ok(done(options::alter(request.service, &request.context, request.namespace()?, cap.as_bytes()).await?.index))
+    Ok(done(options::alter(request.service, &request.context, request.namespace()?, &cap(request)?).await?.index))
+}
+
+pub async fn clone_as_capped(request: &Request<'_>) -> Result<Reply> {
+    let name = request.fields.text("toCollection")?.ok_or_else(|| missing("toCollection"))?;
+    let target = (request.database()?, CollectionName::parse(name)?);
+    copy::run(request.service, &request.context, request.namespace()?, target, Purpose::Capped(cap(request)?))
+        .await
+        .map(done)
 }
 
 pub async fn drop_collection(request: &Request<'_>) -> Result<Reply> {
     let (db, name) = request.namespace()?;
-    catalog::drop_collection(request.service, &request.context, db, name).await.map(done)
+    request.context.principal.check(access::CHANGE_SCHEMA, db.as_str())?;
+    request.service.wait_until_readable(&request.context).await?;
+
+    let state = request.service.cluster.state()?;
+    let mut reply = Reply::empty();
+    if state.has_collection(&db, &name) {
+        if state.check_stored(&db, &name).is_ok() {
+            let indexes = state.indexes(&db, &name);
+            let secondary = indexes.iter().filter(|(index, _)| index.is_kept() && !index.definition.is_built_in());
+            reply.body.count("nIndexesWas", secondary.count() as u64 + 1);
+        }
+        reply.body.string("ns", &format!("{db}.{name}"));
+    }
+
+    reply.index = catalog::drop_collection(request.service, &request.context, db, name).await?;
+    Ok(reply)
 }
 
 pub async fn drop_database(request: &Request<'_>) -> Result<Reply> {
@@ -105,7 +148,8 @@ pub async fn rename(request: &Request<'_>) -> Result<Reply> {
     let (db, from) = qualified(request.fields.first().and_then(|(_, name)| name.as_str()), "renameCollection")?;
     let (to_db, to) = qualified(request.fields.text("to")?, "to")?;
     if to_db != db {
-        return Err(unsupported("renaming a collection into another database"));
+        let purpose = Purpose::Move { drops_target: request.fields.is_set("dropTarget")? };
+        return copy::run(request.service, &request.context, (db, from), (to_db, to), purpose).await.map(done);
     }
     match options::rename(request.service, &request.context, db, (from, to), request.fields.is_set("dropTarget")?).await
     {
@@ -121,9 +165,9 @@ pub fn filtered(request: &Request<'_>, entries: impl Iterator<Item = impl ToStri
     entries.map(|entry| entry.to_string()).filter_map(passing).collect()
 }
 
-/// The same on every node and after a rename, and new for a collection that is created again.
-fn collection_uuid(cluster: &str, collection: u64) -> uuid::Uuid {
-    let hash = blake3::hash(format!("{cluster}/{collection}").as_bytes());
+/// The same on every node and after a rename, and new for a collection or an index that is created again.
+pub fn catalog_uuid(cluster: &str, id: u64) -> uuid::Uuid {
+    let hash = blake3::hash(format!("{cluster}/{id}").as_bytes());
     uuid::Builder::from_random_bytes(std::array::from_fn(|n| hash.as_bytes()[n])).into_uuid()
 }
 
@@ -139,7 +183,7 @@ pub async fn list_collections(request: &Request<'_>) -> Result<Reply> {
             false => json!({ "info": { "readOnly": false }, "idIndex": super::indexes::primary(&collation) }),
         };
         if let Some(id) = consensus.state().primary_index(db.as_str(), collection.name.as_str()) {
-            rest["info"]["uuid"] = json!({ "$uuid": collection_uuid(consensus.cluster(), id).to_string() });
+            rest["info"]["uuid"] = json!({ "$uuid": catalog_uuid(consensus.cluster(), id).to_string() });
         }
 
         let rest = rest.to_string();
@@ -155,7 +199,7 @@ pub async fn list_collections(request: &Request<'_>) -> Result<Reply> {
         String::from_utf8_lossy(compact(&json, ValueModel::Bson).as_deref().unwrap_or(&json)).into_owned()
     };
     let rows = filtered(request, collections.iter().map(entry))?;
-    Batch::whole(request.server, &format!("{db}.$cmd.listCollections"), &rows, ValueModel::Bson)
+    super::listing::open(request, format!("{db}.$cmd.listCollections"), &rows, ValueModel::Bson)
 }
 
 pub async fn list_databases(request: &Request<'_>) -> Result<Reply> {

@@ -34,7 +34,8 @@ const OPTIONS: [&str; 6] = [
     "startAtOperationTime",
 ];
 /// The stages that treat each event by itself.
-const STAGES: [&str; 7] = ["$match", "$project", "$addFields", "$set", "$unset", "$replaceRoot", "$replaceWith"];
+const STAGES: [&str; 8] =
+    ["$redact", "$match", "$project", "$addFields", "$set", "$unset", "$replaceRoot", "$replaceWith"];
 const BATCH_BYTES: usize = 1 << 20;
 
 pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], size: usize) -> Result<Reply> {

@@ -6,12 +6,12 @@ use crate::document::ValueModel;
 use crate::error::{Error, Result};
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::frame::MAX_DOCUMENTS;
+use crate::mongo::recent_sessions::SESSION_MINUTES;
 use crate::mongo::request::{Reply, Request, long};
 use crate::sys::clock::now_ms;
 
 /// The protocol of MongoDB 7.0. Drivers choose their commands by it, so it does not follow `MongoVersion`.
 const WIRE_VERSION: u32 = 21;
-pub const SESSION_MINUTES: u32 = 30;
 /// The room that a reply needs for the error or the generated id of one statement.
 const REPLY_BYTES_PER_WRITE: usize = 128;
 

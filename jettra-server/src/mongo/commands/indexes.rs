@@ -16,7 +16,6 @@ use crate::document::json::push_string;
 use crate::document::special_index::{TYPED_OPTIONS, vector};
 use crate::document::{IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
-use crate::mongo::batch::Batch;
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail, recast};
 use crate::mongo::fields::{Fields, missing};
@@ -79,7 +78,7 @@ fn check_options(fields: &Fields<'_>, ignores_unknown: bool) -> Result<()> {
         !vector::OPTIONS.contains(&name)
             && [OPTIONS, INDEX_OPTIONS, EXTENDED_OPTIONS].iter().any(|names| names.contains(&name))
     };
-    fields.check_known("an index", |name| !matches!(name, "clustered" | "prepareUnique"))?;
+    fields.check_known("an index", |name| name != "clustered")?;
     fields
         .check_known("an index", |name| ignores_unknown || is_known(name))
         .map_err(|error| recast(&error, Cause::INVALID_INDEX_OPTION))
@@ -335,9 +334,36 @@ pub async fn list(request: &Request<'_>) -> Result<Reply> {
     find_collection(request, &namespace).await?;
     let secondary = existing(request, &request.context, &namespace).await?;
     let default = request.service.cluster.state()?.collation(&namespace.0, namespace.1.as_str());
-    let rows: Vec<_> =
+    let mut rows: Vec<_> =
         std::iter::once(primary(&default).to_string().into_bytes()).chain(secondary.iter().map(describe)).collect();
-    Batch::whole(request.server, &format!("{}.{}", namespace.0, namespace.1), &rows, request.model(&namespace.0).await)
+
+    let wraps_all = request.fields.is_set("includeIndexBuildInfo")?;
+    if request.fields.is_set("includeBuildUUIDs")? || wraps_all {
+        add_builds(request, &namespace, &mut rows, wraps_all)?;
+    }
+
+    let model = request.model(&namespace.0).await;
+    super::listing::open(request, format!("{}.{}", namespace.0, namespace.1), &rows, model)
+}
+
+/// Moves the description of each unfinished index, or of all, into the field `spec`, beside the id of its build.
+fn add_builds(request: &Request<'_>, (db, col): &Namespace, rows: &mut [Vec<u8>], wraps_all: bool) -> Result<()> {
+    let consensus = request.service.cluster.consensus()?;
+    let indexes = consensus.state().indexes(db, col);
+
+    for row in rows {
+        let name = ValueModel::Json.value(row).member("name").map(|name| name.text()).unwrap_or_default();
+        let building = indexes.iter().find(|(index, _)| index.definition.name == name && !index.is_ready());
+        let id = building.map(|(index, _)| super::catalog::catalog_uuid(consensus.cluster(), index.id.0));
+        let build = match id {
+            Some(id) if wraps_all => format!(r#","indexBuildInfo":{{"buildUUID":{{"$uuid":"{id}"}}}}"#),
+            Some(id) => format!(r#","buildUUID":{{"$uuid":"{id}"}}"#),
+            None if wraps_all => String::new(),
+            None => continue,
+        };
+        *row = [br#"{"spec":"#, &row[..], build.as_bytes(), b"}"].concat();
+    }
+    Ok(())
 }
 
 pub(super) fn describe(index: &IndexDefinition) -> Vec<u8> {

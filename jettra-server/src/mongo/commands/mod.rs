@@ -11,12 +11,15 @@ mod explain;
 mod handshake;
 mod hint;
 mod indexes;
+mod listing;
 mod login;
 mod plan_stages;
 mod read;
 mod replica_set;
 mod roles;
 mod search_indexes;
+mod sessions;
+mod stable_api;
 mod statistics;
 mod tailable;
 mod timestamps;
@@ -56,6 +59,19 @@ pub struct Command {
     pub run: for<'a> fn(&'a Request<'a>) -> BoxFuture<'a, Result<Reply>>,
 }
 
+impl Command {
+    /// Whether fields other than its options are passed to the handler.
+    pub fn accepts_any_field(&self) -> bool {
+        match self.name {
+            // They are a filter, or select parts of the reply.
+            "currentOp" | "serverStatus" | "getParameter" => true,
+            // No field can change the result, and MongoDB accepts any.
+            "startSession" | "killSessions" | "killAllSessions" | "convertToCapped" | "cloneCollectionAsCapped" => true,
+            _ => self.kind == Kind::Public,
+        }
+    }
+}
+
 macro_rules! commands {
     ($($name:literal, $kind:ident, $handler:path, [$($option:literal),*], $summary:literal;)*) => {
         static COMMANDS: &[Command] = &[$(Command {
@@ -84,18 +100,19 @@ commands! {
     "killCursors", Read, read::kill_cursors, ["cursors"], "";
     "aggregate", Read, explain::aggregate_or_explain,
         ["pipeline", "cursor", "explain", "hint", "collation", "let", "allowDiskUse", "bypassDocumentValidation"],
-        "The first stage may also be `$changeStream`, `$collStats`, `$currentOp`, `$documents`, `$indexStats` or `$listSearchIndexes`";
+        "The first stage may also be `$changeStream`, `$collStats`, `$currentOp`, `$documents`, `$indexStats`, `$listLocalSessions` or `$listSearchIndexes`";
     "count", Read, read::count, ["query", "skip", "limit", "hint", "collation", "fields"], "";
     "distinct", Read, read::distinct, ["key", "query", "hint", "collation"], "";
     "explain", Other, explain::explain, ["verbosity"],
         "For `find`, `count`, `distinct`, `aggregate`, `findAndModify`, and one statement of `update` or `delete`. It runs the search at every verbosity, and writes nothing";
     "commitTransaction", EndTransaction, transactions::commit, ["recoveryToken"], "Works on any node";
     "abortTransaction", EndTransaction, transactions::abort, ["recoveryToken"], "Works on any node";
-    "startSession", Other, transactions::start_session, [], "";
+    "startSession", Other, sessions::start, [], "";
     "refreshSessions", Other, handshake::ping, [], "Does not extend the life of a cursor or a transaction";
-    "endSessions", Public, transactions::end_sessions, [], "Aborts the open transactions of the sessions";
-    "killSessions", Other, transactions::kill_sessions, [],
+    "endSessions", Public, sessions::end, [], "Aborts the open transactions of the sessions";
+    "killSessions", Other, sessions::kill, [],
         "Ends the operations, cursors and transactions of the user's own sessions on all nodes; `[]` selects all";
+    "killAllSessions", Other, sessions::kill_all, [], "The same for the sessions of the listed users; `[]` selects all users";
     "create", Other, catalog::create,
         ["capped", "size", "max", "validator", "validationLevel", "validationAction", "viewOn", "pipeline", "collation",
          "changeStreamPreAndPostImages", "idIndex", "autoIndexId", "insertionOrder"], "";
@@ -103,18 +120,22 @@ commands! {
         "Only in JettraDB. `true`, `false` or `null` sets the [default](collections.md#insertion-order) of the database";
     "collMod", Other, catalog::alter,
         ["cappedSize", "cappedMax", "validator", "validationLevel", "validationAction", "viewOn", "pipeline",
-         "changeStreamPreAndPostImages", "index"], "`index` changes `expireAfterSeconds` or `hidden`";
+         "changeStreamPreAndPostImages", "index", "dryRun"],
+        "`index` changes `expireAfterSeconds`, `hidden` or `prepareUnique`, or sets `unique`";
     "convertToCapped", Other, catalog::convert_to_capped, ["size"],
         "Keeps the indexes and the last documents. Fails if the collection is written to meanwhile";
+    "cloneCollectionAsCapped", Other, catalog::clone_as_capped, ["toCollection", "size"],
+        "Copies the options and the last documents, but no index";
     "drop", Other, catalog::drop_collection, [], "";
-    "renameCollection", Other, catalog::rename, ["to", "dropTarget"], "Within one database";
+    "renameCollection", Other, catalog::rename, ["to", "dropTarget", "stayTemp"],
+        "Into another database, it copies the collection without its history, then drops the source unless that has changed";
     "dropDatabase", Other, catalog::drop_database, [], "";
     "listCollections", Other, catalog::list_collections, ["filter", "nameOnly", "authorizedCollections", "cursor"], "";
     "listDatabases", Other, catalog::list_databases, ["filter", "nameOnly", "authorizedDatabases"], "";
     "createIndexes", Other, indexes::create, ["indexes", "commitQuorum", "ignoreUnknownIndexOptions"],
         "Starts the builds in order. If the documents violate one index, the others may remain";
     "dropIndexes", Other, indexes::drop, ["index"], "";
-    "listIndexes", Other, indexes::list, ["cursor"], "";
+    "listIndexes", Other, indexes::list, ["cursor", "includeBuildUUIDs", "includeIndexBuildInfo"], "";
     "createSearchIndexes", Other, search_indexes::create, ["indexes"],
         "Only [vector indexes](vector-search.md). They are ready when the command returns";
     "updateSearchIndex", Other, search_indexes::update, ["name", "id", "definition"], "";
@@ -130,6 +151,8 @@ commands! {
     "validate", Other, validate::validate,
         ["full", "background", "scandata", "metadata", "checkBSONConformance", "repair"],
         "Scrubs this node's copy of the documents and indexes. It does not run the validator, and rejects `repair`";
+    "validateDBMetadata", Other, stable_api::validate_metadata, ["apiParameters", "db", "collection"],
+        "Lists the text and sparse indexes, which version 1 of MongoDB's Stable API excludes";
     "fsync", Other, handshake::ping, ["async"], "Has no effect, because every acknowledged write is on disk";
     "currentOp", Other, activity::current_op, ["$ownOps", "$all"],
         "Covers all nodes and shows queries without their values. `$all` adds this node's idle connections. Other fields are a filter";

@@ -27,15 +27,19 @@ use crate::service::stream::{Chunk, Output};
 
 /// MongoDB's default.
 pub const FIRST_BATCH: usize = 101;
+/// The first stages that the port runs instead of the query engine.
+const PORT_STAGES: [&str; 6] =
+    ["$changeStream", "$currentOp", "$indexStats", "$collStats", "$listSearchIndexes", "$listLocalSessions"];
 
 pub async fn find(request: &Request<'_>) -> Result<Reply> {
     let (namespace, fields) = (request.namespace()?, request.fields);
-    let parser = Parser::new(request.model(&namespace.0).await, fields)?;
+    let parser = request.parser(request.model(&namespace.0).await, fields).await?;
     let hint = hinted_index(request, &namespace, fields).await?;
     let (cost, _permit) = admit(request).await?;
     let operation = cost.run(|| parse_find(&parser, &namespace.1, fields, hint))?;
-    let (is_single_batch, limit) = (fields.is_set("singleBatch")?, fields.count("limit")?.filter(|limit| *limit > 0));
-    let size = fields.count("batchSize")?.or(limit.filter(|_| is_single_batch)).unwrap_or(FIRST_BATCH);
+    let (is_single_batch, limit) =
+        (fields.is_set("singleBatch")?, fields.coerced_count("limit")?.filter(|limit| *limit > 0));
+    let size = fields.coerced_count("batchSize")?.or(limit.filter(|_| is_single_batch)).unwrap_or(FIRST_BATCH);
     match operation {
         Operation::Find(find) if tailable::is_requested(fields)? => {
             Box::pin(tailable::open(request, namespace, *find, size)).await
@@ -75,17 +79,18 @@ async fn open(
 
 pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     let (db, fields) = (request.database()?, request.fields);
-    let size = fields.nested("cursor")?.count("batchSize")?.unwrap_or(FIRST_BATCH);
+    let size = fields.nested("cursor")?.coerced_count("batchSize")?.unwrap_or(FIRST_BATCH);
     let stages = fields.array("pipeline", 1_000)?.ok_or_else(|| missing("pipeline"))?;
     let first = stages.first().and_then(|stage| stage.as_document()).map(Fields::of).transpose()?;
     // Change events have BSON types in either value model.
     let is_stream = first.as_ref().and_then(Fields::first).is_some_and(|(name, _)| name == "$changeStream");
-    let parser = Parser::new(if is_stream { ValueModel::Bson } else { request.model(&db).await }, fields)?;
+    let model = if is_stream { ValueModel::Bson } else { request.model(&db).await };
+    let parser = request.parser(model, fields).await?;
     let (cost, _permit) = admit(request).await?;
     let json = cost.run(|| pipeline_json(&parser, fields))?;
     match first.as_ref().and_then(|stage| Some((stage.first()?.0, stage))) {
-        Some((name @ ("$changeStream" | "$currentOp" | "$indexStats" | "$collStats" | "$listSearchIndexes"), _))
-            if collation(fields)?.is_some_and(|collation| !collation.is_simple()) =>
+        Some((name, _))
+            if PORT_STAGES.contains(&name) && collation(fields)?.is_some_and(|collation| !collation.is_simple()) =>
         {
             return Err(unsupported(format!("a collation for {name}")));
         }
@@ -94,6 +99,9 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
         }
         Some((name @ "$currentOp", stage)) => {
             return activity::current_op_stage(request, &stage.nested(name)?, &json).await;
+        }
+        Some((name @ "$listLocalSessions", stage)) => {
+            return super::sessions::list(request, &stage.nested(name)?, &json);
         }
         Some((name @ "$indexStats", stage)) => {
             return activity::index_stats(request, &stage.nested(name)?, &json).await;
@@ -112,9 +120,7 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
             return open(request, (db, collection), parser.model, operation, size, false).await;
         }
         _ if fields.first().is_some_and(|(_, target)| target.as_str().is_none()) => {
-            return Err(unsupported(
-                "aggregate without a collection, other than for $changeStream, $currentOp and $documents,",
-            ));
+            return Err(unsupported("this first stage without a collection"));
         }
         _ => {}
     }
@@ -130,12 +136,15 @@ pub async fn get_more(request: &Request<'_>) -> Result<Reply> {
         .first()
         .and_then(|(_, id)| id.as_i64())
         .ok_or_else(|| fail(Cause::TYPE_MISMATCH, "getMore must be an int64"))?;
-    let size = request.fields.count("batchSize")?.filter(|size| *size > 0).unwrap_or(usize::MAX);
+    let size = request.fields.coerced_count("batchSize")?.filter(|size| *size > 0).unwrap_or(usize::MAX);
     if let Some(stream) = request.server.streams.get(&request.context.principal, id) {
         return change_stream::more(request, (id, &stream), size).await;
     }
     if let Some(cursor) = request.server.tails.get(&request.context.principal, id) {
         return Box::pin(tailable::more(request, (id, &cursor), size)).await;
+    }
+    if let Some(listing) = request.server.listings.get(&request.context.principal, id) {
+        return super::listing::more(request, id, &listing, size);
     }
     let name =
         format!("{}.{}", request.database()?, request.fields.text("collection")?.ok_or_else(|| missing("collection"))?);
@@ -149,6 +158,7 @@ pub async fn kill_cursors(request: &Request<'_>) -> Result<Reply> {
     let ids = request.fields.array("cursors", limits::CURSORS)?.ok_or_else(|| missing("cursors"))?;
     let ids = ids
         .into_iter()
+        .filter(|id| id.as_null().is_none())
         .map(fields::integer)
         .collect::<Option<Vec<_>>>()
         .ok_or_else(|| fail(Cause::TYPE_MISMATCH, "cursors must contain only integers"))?;
@@ -156,6 +166,7 @@ pub async fn kill_cursors(request: &Request<'_>) -> Result<Reply> {
         cursors::close(request.service, &request.context, *id)
             || request.server.streams.remove(&request.context.principal, *id)
             || request.server.tails.remove(&request.context.principal, *id)
+            || request.server.listings.remove(&request.context.principal, *id)
     };
     let (killed, unknown): (Vec<_>, Vec<_>) = ids.into_iter().partition(close);
     let mut reply = Reply::empty();

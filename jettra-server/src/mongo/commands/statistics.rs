@@ -7,6 +7,7 @@ use super::diagnostics::host;
 use crate::document::ValueModel;
 use crate::error::Result;
 use crate::mongo::batch::Batch;
+use crate::mongo::counters::Latency;
 use crate::mongo::failure::Cause;
 use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request, find_collection, long};
@@ -14,12 +15,13 @@ use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
 use crate::service::Namespace;
+use crate::service::activity::reports;
 use crate::service::catalog::{self, CollectionSize};
 use crate::service::parsing::{ParseCost, off_runtime};
 use crate::sys::clock::now_ms;
 
 fn scale(options: &Fields<'_>) -> Result<u64> {
-    Ok(options.count("scale")?.unwrap_or(1).max(1) as u64)
+    Ok(options.coerced_count("scale")?.unwrap_or(1).clamp(1, i32::MAX as usize) as u64)
 }
 
 fn index_bytes(collection: &CollectionSize) -> u64 {
@@ -105,8 +107,23 @@ pub async fn data_size(request: &Request<'_>) -> Result<Reply> {
 
 /// A pipeline that begins with `$collStats`.
 pub async fn stage(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
-    let stats = describe(request, &request.namespace()?, &options.nested("storageStats")?).await?;
-    let mut row = json!({ "ns": stats["ns"], "host": host(request), "localTime": { "$date": long(now_ms()) }, "count": stats["count"], "storageStats": stats });
+    let namespace @ (db, col) = &request.namespace()?;
+    let mut row =
+        json!({ "ns": format!("{db}.{col}"), "host": host(request), "localTime": { "$date": long(now_ms()) } });
+
+    // Released programs read the sizes without requesting them. Only a view or a missing collection has none.
+    let needs_sizes = options.get("storageStats").or(options.get("count")).is_some();
+    let exists = catalog::size(request.service, &request.context, db, col).await?.is_some();
+    if needs_sizes || db.is_system() || (exists && request.service.cluster.state()?.check_stored(db, col).is_ok()) {
+        let stats = describe(request, namespace, &options.nested("storageStats")?).await?;
+        row["count"] = stats["count"].clone();
+        row["storageStats"] = stats;
+    }
+
+    if options.get("queryExecStats").is_some() {
+        let scans = long(reports::full_scans(request.service, &request.context, db, col)?);
+        row["queryExecStats"] = json!({ "collectionScans": { "total": scans, "nonTailable": scans } });
+    }
     if options.get("latencyStats").is_some() {
         row["latencyStats"] = latencies(request, options.nested("latencyStats")?.is_set("histograms")?)?;
     }
@@ -116,7 +133,10 @@ pub async fn stage(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -
 fn latencies(request: &Request<'_>, has_histograms: bool) -> Result<Value> {
     let (db, col) = request.namespace()?;
     let usage = request.server.counters.usage((db.as_str(), col.as_str())).unwrap_or_default();
-    let [reads, writes, commands] = usage.latencies.map(|latency| {
+    let [reads, writes, commands] = usage.latencies;
+
+    // As in MongoDB, no collection is charged for a whole transaction.
+    let [reads, writes, commands, transactions] = [reads, writes, commands, Latency::default()].map(|latency| {
         let mut fields = json!({ "latency": long(latency.micros), "ops": long(latency.total().count) });
         if has_histograms {
             let bucket = |(micros, count)| json!({ "micros": long(micros), "count": long(count) });
@@ -124,7 +144,7 @@ fn latencies(request: &Request<'_>, has_histograms: bool) -> Result<Value> {
         }
         fields
     });
-    Ok(json!({ "reads": reads, "writes": writes, "commands": commands }))
+    Ok(json!({ "reads": reads, "writes": writes, "commands": commands, "transactions": transactions }))
 }
 
 /// Passes the rows that a pipeline's first stage has produced through its other stages.

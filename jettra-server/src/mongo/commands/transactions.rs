@@ -1,23 +1,11 @@
-//! The end of transactions and sessions.
+//! The end of transactions.
 
-use std::collections::HashSet;
-
-use bson::RawBsonRef;
 use jettra_client::wire::ErrorCode;
 
-use super::handshake::SESSION_MINUTES;
-use crate::document::extended::Typed;
 use crate::error::Result;
 use crate::mongo::failure::{Cause, fail, recast};
-use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request};
-use crate::mongo::sessions::session_id;
-use crate::service::activity::reports;
-use crate::service::sessions::SessionSet;
-use crate::service::{Context, transactions};
-
-/// Drivers end at most this many sessions with one command.
-const MAX_ENDED_SESSIONS: usize = 10_000;
+use crate::service::transactions;
 
 /// The service's id of the command's transaction, which may belong to another node.
 fn transaction(request: &Request<'_>) -> Result<Option<String>> {
@@ -65,46 +53,4 @@ pub async fn abort(request: &Request<'_>) -> Result<Reply> {
         Err(error) if error.code() == ErrorCode::Conflict => Err(recast(&error, Cause::TRANSACTION_COMMITTED)),
         done => done.map(|()| Reply::empty()),
     }
-}
-
-/// A session needs no state until it is used.
-pub async fn start_session(_: &Request<'_>) -> Result<Reply> {
-    let mut reply = Reply::of(&serde_json::json!({ "timeoutMinutes": SESSION_MINUTES }))?;
-    reply.body.document("id");
-    reply.body.scalar("id", Typed::Binary { subtype: 4, bytes: uuid::Uuid::new_v4().as_bytes().to_vec().into() });
-    reply.body.end();
-    Ok(reply)
-}
-
-/// A client that has not logged in has no sessions.
-pub async fn end_sessions(request: &Request<'_>) -> Result<Reply> {
-    if let Ok(principal) = request.client.principal(request.service).await {
-        let mut context = Context { principal, ..request.context.clone() };
-        context.call.by = context.principal.by();
-        let name = request.fields.first().map_or("", |(name, _)| name);
-        let lsids = request.fields.array(name, MAX_ENDED_SESSIONS)?.into_iter().flatten();
-        let sessions: HashSet<_> = lsids.filter_map(RawBsonRef::as_document).map(session_id).collect();
-        request.server.close_cursors(&SessionSet { user: context.principal.name.clone(), ids: Some(sessions.clone()) });
-        for session in sessions {
-            request.server.transactions.end(request.service, &context, session).await;
-        }
-    }
-    Ok(Reply::empty())
-}
-
-/// An empty list stands for all sessions of the user.
-pub async fn kill_sessions(request: &Request<'_>) -> Result<Reply> {
-    let name = request.fields.first().map_or("", |(name, _)| name);
-    let mut ids = HashSet::new();
-    for lsid in request.fields.array(name, MAX_ENDED_SESSIONS)?.ok_or_else(|| missing("killSessions"))? {
-        let Some(lsid) = lsid.as_document().filter(|lsid| lsid.get_binary("id").is_ok()) else {
-            return Err(fail(Cause::TYPE_MISMATCH, "killSessions takes documents of the form {id: UUID(…)}"));
-        };
-        Fields::of(lsid)?.check_known("killSessions", |name| name == "id")?;
-        ids.insert(session_id(lsid));
-    }
-
-    let ids = Some(ids).filter(|ids| !ids.is_empty());
-    let missing_nodes = reports::kill_sessions(request.service, &request.context, ids).await?;
-    Reply::of(&serde_json::json!({ "missingNodes": missing_nodes }))
 }

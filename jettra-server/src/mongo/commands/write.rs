@@ -39,7 +39,7 @@ async fn target(request: &Request<'_>, may_insert: bool) -> Result<(Namespace, P
     access::check_change(&request.context.principal, access::INSERT, &db, &col)?;
     let model = if may_insert { request.ensure_database(&db).await? } else { request.model(&db).await };
     bypasses_validation(request.fields, model)?;
-    Ok(((db, col), Parser::new(model, request.fields)?))
+    Ok(((db, col), request.parser(model, request.fields).await?))
 }
 
 pub async fn insert(request: &Request<'_>) -> Result<Reply> {

@@ -5,33 +5,84 @@ use std::sync::Arc;
 use super::group::Partial;
 use super::row::{self, Rows};
 use crate::document::compose::ObjectWriter;
+use crate::document::{Collation, Value, ValueModel};
 use crate::error::Result;
 use crate::query::logical::Group;
+use crate::query::logical::granularity::Division;
 use crate::query::memory::{Record, Reservation, Sorter, pack, unpack};
 
-pub(super) fn run(spec: Arc<Group>, mut buckets: usize, input: Rows, memory: Reservation) -> Result<Rows> {
+pub(super) fn run(
+    spec: Arc<Group>,
+    division: Division,
+    input: Rows,
+    model: ValueModel,
+    memory: Reservation,
+) -> Result<Rows> {
+    let Division { count: mut buckets, granularity } = division;
     let (sorter, count) = sort(&spec, input, memory.sibling())?;
     let size = (count + buckets / 2) / buckets;
     let mut records = sorter.finish()?;
     let mut next = records.next().transpose()?;
+    let mut previous_max = None;
+
     Ok(row::from_fn(move || {
-        let Some(first) = next.clone() else { return Ok(None) };
-        let (mut group, mut memory) = (Partial::new(&spec, &[]), memory.sibling());
-        let (mut last, mut taken) = (first.clone(), 0);
-        buckets = buckets.saturating_sub(1);
+        let Some(mut last) = next.clone() else { return Ok(None) };
+        let min = match (previous_max.take(), &granularity) {
+            (Some(max), _) => max,
+            (None, Some(series)) => series.round(value(&last, model), false)?,
+            (None, None) => value(&last, model).to_vec(),
+        };
+
+        let mut group = Partial::new(&spec, &[]);
+        let mut memory = memory.sibling();
+
         // Equal values share a bucket, and the last bucket takes the rest.
+        let mut taken = 0;
+        buckets = buckets.saturating_sub(1);
         while let Some(record) = next.take_if(|record| taken < size || buckets == 0 || record.key() == last.key()) {
-            let mut fields = unpack(record.payload()).skip(1);
-            for (accumulator, state) in spec.accumulators.iter().zip(&mut group.states) {
-                let (sort_key, value) = (fields.next().unwrap_or_default(), fields.next());
-                memory.grow(accumulator.add(state, sort_key, value.filter(|value| !value.is_empty()))?)?;
-            }
-            drop(fields);
-            (last, taken, next) = (record, taken + 1, records.next().transpose()?);
+            add(&spec, &mut group, &record, &mut memory)?;
+            last = record;
+            taken += 1;
+            next = records.next().transpose()?;
         }
-        group.values = packed_range(&first, next.as_ref().unwrap_or(&last));
+
+        let max = match (&granularity, &next) {
+            (None, next) => value(next.as_ref().unwrap_or(&last), model).to_vec(),
+            // No number of a series follows zero.
+            (Some(series), Some(next)) if value(&last, model).integer() == Some(0) => {
+                series.round(value(next, model), false)?
+            }
+            (Some(series), _) => series.round(value(&last, model), true)?,
+        };
+
+        // A rounded bound may lie beyond further values.
+        let is_below = |record: &mut Record| Collation::SIMPLE.compare(value(record, model), model.value(&max)).is_lt();
+        while granularity.is_some()
+            && let Some(record) = next.take_if(is_below)
+        {
+            add(&spec, &mut group, &record, &mut memory)?;
+            next = records.next().transpose()?;
+        }
+
+        group.values = packed_range(&min, &max);
+        previous_max = Some(max);
         group.finish(&spec, memory.consumer().name()).map(Some)
     }))
+}
+
+/// The value of `groupBy`.
+fn value(record: &Record, model: ValueModel) -> Value<'_> {
+    model.value(unpack(record.payload()).next().unwrap_or_default())
+}
+
+fn add(spec: &Group, group: &mut Partial, record: &Record, memory: &mut Reservation) -> Result<()> {
+    let mut fields = unpack(record.payload()).skip(1);
+    for (accumulator, state) in spec.accumulators.iter().zip(&mut group.states) {
+        let sort_key = fields.next().unwrap_or_default();
+        let input = fields.next().filter(|input| !input.is_empty());
+        memory.grow(accumulator.add(state, sort_key, input)?)?;
+    }
+    Ok(())
 }
 
 /// Also counts the rows. A payload has the value of `groupBy`, then a sort key and a value for each accumulator.
@@ -57,12 +108,11 @@ fn sort(spec: &Group, input: Rows, memory: Reservation) -> Result<(Sorter, usize
 }
 
 /// The `_id` of a bucket.
-fn packed_range(min: &Record, max: &Record) -> Box<[u8]> {
+fn packed_range(min: &[u8], max: &[u8]) -> Box<[u8]> {
     let (mut range, mut packed) = (Vec::new(), Vec::new());
     let mut object = ObjectWriter::new(&mut range);
-    for (name, record) in [("min", min), ("max", max)] {
-        object.key(name).extend_from_slice(unpack(record.payload()).next().unwrap_or_default());
-    }
+    object.key("min").extend_from_slice(min);
+    object.key("max").extend_from_slice(max);
     object.end();
     pack(&mut packed, &range);
     packed.into()

@@ -150,7 +150,7 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
         }
         Operator::Values(path) => unwind::values(path, input, model, memory),
         Operator::Group(spec) => group::run(spec, input, memory)?,
-        Operator::AutoBuckets(spec, buckets) => auto_buckets::run(spec, buckets, input, memory)?,
+        Operator::AutoBuckets(spec, division) => auto_buckets::run(spec, division, input, model, memory)?,
         Operator::Documents(expression) => documents::run(&expression, memory)?,
         Operator::Distinct => distinct::run(input, model, executor.collation().clone(), memory),
         Operator::Sort { key, limit } => sort::run(key, limit, input, model, executor, memory)?,

@@ -17,7 +17,7 @@ use crate::document::path_set::PathSet;
 use crate::document::{Filter, Sort, order_key};
 use crate::error::Result;
 use crate::query::logical::bind::{self, Variable};
-use crate::query::logical::{Dependencies, Input, Lookup, Plan, Scan, bound_pipeline};
+use crate::query::logical::{Dependencies, Input, Lookup, Operator, Plan, Scan, Stage, bound_pipeline};
 use crate::query::memory::{Reservation, RowMemory};
 
 /// The memory for results whose keys may recur.
@@ -31,7 +31,7 @@ pub(super) fn run(mut foreign: Foreign, input: Rows) -> Rows {
 
 fn is_random(Lookup { operands, pipeline }: &Lookup, executor: &Executor) -> bool {
     let stages = operands.template.as_ref().map_or(&b"[]"[..], |template| &template.json);
-    let dependencies = Dependencies::of(&operands.from, pipeline.model.value(stages));
+    let dependencies = Dependencies::of(operands.from.as_deref().unwrap_or_default(), pipeline.model.value(stages));
     dependencies.is_random || dependencies.collections.iter().any(|name| executor.collections.is_random(name))
 }
 
@@ -113,8 +113,8 @@ impl Foreign {
             };
         }
         let variables: Vec<_> = values.iter().map(|(name, value)| (*name, value.as_deref())).collect();
-        let input = Input::Scan(Scan::new(&operands.from, self.filter(lookup, local, &variables, &mut memory)?));
-        let pipeline = match &operands.template {
+        let filter = self.filter(lookup, local, &variables, &mut memory)?;
+        let mut pipeline = match &operands.template {
             Some(template) if !variables.is_empty() => {
                 // The bound text and its parsed form each contain the values.
                 let bytes = 2 * bind::estimate_bytes(&template.json, &variables);
@@ -123,6 +123,16 @@ impl Foreign {
             }
             _ => lookup.pipeline.clone(),
         };
+        let input = match &operands.from {
+            Some(from) => Input::Scan(Scan::new(from, filter)),
+            None => {
+                debug_assert!(pipeline.has_own_documents());
+                let label = pipeline.stages[0].label.clone();
+                pipeline.stages.insert(1, Stage { label, operator: Operator::Match(Arc::new(filter)) });
+                Input::Documents([].into())
+            }
+        };
+
         let rows = (self.start)(Plan { input, pipeline }, &self.executor)?.peekable();
         self.join_more(document, Remainder { rows, cache_key: (!self.is_random).then_some(key), memory }, max_bytes)
     }
@@ -159,32 +169,32 @@ impl Foreign {
 
     /// A table on the join key, unless an index serves the join or there is no such key.
     fn build_table(&self, Lookup { operands, pipeline }: &Lookup) -> Result<Option<JoinTable>> {
+        let Some(from) = operands.from.as_deref() else { return Ok(None) };
         let model = pipeline.model;
         let is_indexed = |path: &Path| {
             let probe =
                 Filter::new(Test::At(path.clone(), Condition::Equal(Operand::new(model.value(b"\"a\"")))), model);
-            self.executor.access(&operands.from, &probe, &Sort::by_id(model)).map(|access| access.is_narrowed)
+            self.executor.access(from, &probe, &Sort::by_id(model)).map(|access| access.is_narrowed)
         };
         let is_useful = match (&operands.on, operands.equality.as_ref().and_then(|equality| equality.foreign.as_path()))
         {
             (Some(on), _) => !on.foreign.is_id() && !is_indexed(&on.foreign)?,
             (None, Some(path)) => {
                 // An index does not find the array that a path collects from several elements.
-                let is_stored_value =
-                    path.names().len() == 1 || self.executor.collections.is_scalar(&operands.from, &path);
+                let is_stored_value = path.names().len() == 1 || self.executor.collections.is_scalar(from, &path);
                 !is_stored_value || !is_indexed(&path)?
             }
             (None, None) => false,
         };
         // The table of one draw would hide the rows of the next.
-        if !is_useful || self.executor.collections.is_random(&operands.from) {
+        if !is_useful || self.executor.collections.is_random(from) {
             return Ok(None);
         }
 
         let mut reads = PathSet::Nothing;
         operands.on.iter().for_each(|on| reads.add_path(&on.foreign));
         operands.equality.iter().for_each(|equality| reads.add_expression(&equality.foreign));
-        let documents = self.executor.scan(&Scan { reads, ..Scan::new(&operands.from, Filter::all(model)) })?;
+        let documents = self.executor.scan(&Scan { reads, ..Scan::new(from, Filter::all(model)) })?;
         let collation = self.executor.collation();
         JoinTable::build(documents, model, collation, self.cache_memory.sibling(), true, |document, add| {
             // A view may have no ids, and a filter finds a missing one as null.

@@ -24,7 +24,7 @@ pub(super) fn run(unwind: Arc<Unwind>, input: Rows, memory: Reservation) -> Rows
 /// The rows for one document, whose first element counts as number `first_index`.
 pub(super) fn unwound(unwind: Arc<Unwind>, row: Row, first_index: i64, mut memory: Reservation) -> Result<Rows> {
     let document = row.narrowed(&unwind.needed).into_document();
-    let value = unwind.path.value(unwind.model.value(&document));
+    let value = unwind.value(&document);
     let is_empty = value.is_some_and(|value| value == b"[]");
     let Some(array) = value.filter(|value| value.kind() == Kind::Array && !is_empty) else {
         // A value that is not an array counts as its only element.

@@ -9,6 +9,7 @@ use crate::document::expression::{Expression, is_variable};
 use crate::document::json::push_string;
 use crate::document::names::shown;
 use crate::document::place::Place;
+use crate::document::semantics::Semantics;
 use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
@@ -23,7 +24,7 @@ const OF_LOOPS: [&str; 2] = ["this", "value"];
 
 /// Checks the name of a variable.
 pub(super) fn check_name(name: &str) -> Result<()> {
-    if is_variable(name) && !OF_LOOPS.contains(&name) {
+    if is_variable(name, Semantics::Latest) && !OF_LOOPS.contains(&name) {
         return Ok(());
     }
     let rule = "a lowercase letter followed by letters, digits or _, other than this and value";
@@ -161,7 +162,7 @@ fn expression(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) ->
         Kind::Object => {
             let renamed = json.member("as").map(Value::text);
             members(json, out, |name, operand, out| match (name, &renamed) {
-                ("$literal", _) => append(out, &operand),
+                ("$literal" | "$const", _) => append(out, &operand),
                 // Inside a loop its own variable is meant.
                 ("in" | "cond", Some(own)) => expression(operand, &without(variables, |name| name == own), out),
                 ("in", None) if json.member("vars").is_some() => {
@@ -204,12 +205,22 @@ pub struct Variables {
 }
 
 impl Variables {
-    /// Evaluates an object of constant expressions.
+    /// Evaluates an object of constant expressions. `cluster_time` is the value of `$$CLUSTER_TIME`, if it is known.
     ///
     /// # Errors
     /// `bad_request` for an invalid name or expression; `too_large`.
-    pub fn parse(definitions: Value<'_>) -> Result<Variables> {
-        let (model, mut values, mut bytes) = (definitions.model(), Vec::new(), 0);
+    pub fn parse(definitions: Value<'_>, cluster_time: Option<Vec<u8>>) -> Result<Variables> {
+        let model = definitions.model();
+        let values = Vec::from_iter(cluster_time.map(|time| ("CLUSTER_TIME".to_owned(), Some(time))));
+        let built_in = Variables { values, model };
+        if definitions == b"{}" {
+            return Ok(built_in);
+        }
+
+        let json = built_in.bind(definitions.to_vec(), expression)?;
+        let definitions = model.value(&json);
+        let mut values = built_in.values;
+        let mut bytes = 0;
         let mut at = None;
         // Parsed together, the expressions share their limits on patterns and work.
         let expressions = definitions.members().map(|(name, json)| {

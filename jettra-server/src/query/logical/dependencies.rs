@@ -13,7 +13,7 @@ impl Dependencies {
     /// Analyzes the text of a valid pipeline that runs on `source`.
     pub fn of(source: &str, pipeline: Value<'_>) -> Dependencies {
         let mut collections = vec![source.to_owned()];
-        let mut is_random = json::names(&pipeline).any(|name| name == "$rand");
+        let mut is_random = json::names(&pipeline).any(|name| name == "$rand" || name == "$sampleRate");
 
         let mut pending = vec![pipeline];
         while let Some(pipeline) = pending.pop() {

@@ -103,9 +103,10 @@ impl Group {
 
     /// The key and the output of `$bucketAuto`.
     pub fn auto_buckets(json: Value<'_>, at: &Place) -> Result<Group> {
-        if let Some((other, _)) = json.members().find(|(name, _)| !["groupBy", "buckets", "output"].contains(&&**name))
-        {
-            let message = format!("$bucketAuto does not support {}; it takes groupBy, buckets, output", shown(&other));
+        const NAMES: [&str; 4] = ["groupBy", "buckets", "output", "granularity"];
+
+        if let Some((other, _)) = json.members().find(|(name, _)| !NAMES.contains(&&**name)) {
+            let message = format!("$bucketAuto has no argument {}; it takes {}", shown(&other), NAMES.join(", "));
             return Err(at.below(&other).error(message));
         }
         let key = json.member("groupBy").filter(|key| key.is_object() || key.text().starts_with('$'));

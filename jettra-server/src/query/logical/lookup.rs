@@ -14,7 +14,8 @@ const NAMES: [&str; 6] = ["from", "localField", "foreignField", "let", "pipeline
 
 #[derive(Debug, Clone)]
 pub struct LookupOperands {
-    pub from: Box<str>,
+    /// `None` if the pipeline begins with `$documents`.
+    pub from: Option<Box<str>>,
     pub on: Option<On>,
     pub equality: Option<Equality>,
     /// Values of the document that the pipeline sees.
@@ -68,7 +69,8 @@ impl LookupOperands {
         };
         let path =
             |name: &str, text: &str| Path::parse(text, at.model).map_err(|error| at.below(name).error(error.message()));
-        let (Some(from), Some(into)) = (text("from")?, text("as")?) else {
+        let from = text("from")?;
+        let Some(into) = text("as")? else {
             return Err(at.error("$lookup needs from (a collection) and as (the path for the results)"));
         };
         let on = match (text("localField")?, text("foreignField")?) {
@@ -97,7 +99,7 @@ impl LookupOperands {
             first_stage.and_then(|stage| Equality::find(stage.member("$match")?.member("$expr")?, &variables));
         let path = path("as", &into)?;
         Ok(LookupOperands {
-            from: from.into(),
+            from: from.map(Into::into),
             on,
             equality,
             variables,

@@ -7,7 +7,7 @@
 //! - `group`, `accumulator`, `ranking`: groups and their values
 //! - `order`, `join`, `lookup`, `graph`, `unwind`, `geo_near`, `vector_search`: the operands of those stages
 //! - `reads`: the paths that a transaction must validate
-//! - `target`: the operands of `$out` and `$merge`
+//! - `target`: the operands of `$out` and `$merge`; `granularity`: the bounds of `$bucketAuto`
 //! - `redact`: a plan without its values; `collate`: a plan under a collation
 
 pub(super) mod accumulator;
@@ -17,6 +17,7 @@ mod columns;
 mod demand;
 mod dependencies;
 mod geo_near;
+pub(super) mod granularity;
 mod graph;
 mod group;
 mod join;

@@ -7,6 +7,7 @@ use jettra_client::nearest;
 
 use super::bind::{self, Variable};
 use super::geo_near;
+use super::granularity::{Division, Granularity};
 use super::graph::GraphLookup;
 use super::group::Group;
 use super::lookup::{LookupOperands, Template};
@@ -32,8 +33,8 @@ use crate::error::{CollectionFault, Error, Result};
 use crate::limits::PARSED_BYTES_PER_BYTE;
 use crate::query::memory::Consumer;
 
-/// Bytes in the longest pipeline.
-const MAX_BYTES: usize = 16 << 20;
+/// Bytes in the longest pipeline, which has room for a value of the largest size.
+const MAX_BYTES: usize = 17 << 20;
 /// Pipelines inside each other; each of them works on the stack of the one around it.
 const MAX_DEPTH: usize = 20;
 /// Stages of a pipeline.
@@ -78,7 +79,7 @@ static STAGES: &[Entry<Definition>] = &[
     ),
     entry(
         "$lookup",
-        "`{from, as, localField?, foreignField?, let?, pipeline?}`: joins another collection",
+        "`{from, as, localField?, foreignField?, let?, pipeline?}`: joins another collection, or without `from` a pipeline that begins with `$documents`",
         (lookup, joins_beside_id),
     ),
     entry(
@@ -105,7 +106,7 @@ static STAGES: &[Entry<Definition>] = &[
     ),
     entry(
         "$bucketAuto",
-        "`{groupBy, buckets, output?}`: groups by ranges with about equally many documents",
+        "`{groupBy, buckets, output?, granularity?}`: groups by ranges with about equally many documents. `granularity` rounds the bounds to `R5` to `R80`, `E6` to `E192`, `1-2-5` or `POWERSOF2`",
         (auto_buckets, never),
     ),
     entry("$bucket", "`{groupBy, boundaries, default?, output?}`: groups by ranges", (bucket, never)),
@@ -332,7 +333,9 @@ fn bucket(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
 fn auto_buckets(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     let group = Group::auto_buckets(json, at)?;
     let buckets = json.member("buckets").ok_or_else(|| at.error("$bucketAuto needs the number of buckets"))?;
-    Ok(vec![Operator::AutoBuckets(Arc::new(group), whole("buckets", buckets, 1, &at.below("buckets"))?)])
+    let count = whole("buckets", buckets, 1, &at.below("buckets"))?;
+    let granularity = json.member("granularity").map(|name| Granularity::parse(name, &at.below("granularity")));
+    Ok(vec![Operator::AutoBuckets(Arc::new(group), Division { count, granularity: granularity.transpose()? })])
 }
 
 fn documents(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
@@ -371,8 +374,8 @@ fn lookup(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
         }
         None => Pipeline::empty(at.model),
     };
-    if pipeline.has_own_documents() {
-        return Err(at.error("$documents is not supported in $lookup"));
+    if pipeline.has_own_documents() == operands.from.is_some() {
+        return Err(at.error("$lookup needs either from (a collection) or a pipeline that begins with $documents"));
     }
     Ok(vec![Operator::Lookup(Arc::new(Lookup { operands, pipeline }))])
 }
@@ -474,6 +477,7 @@ fn sample(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     for (name, operand) in json.members() {
         let here = at.below(&name);
         match &*name {
+            "size" if let Some(count @ 1..) = operand.coerced_integer() => size = usize::try_from(count).ok(),
             "size" => size = Some(whole("size", operand, 1, &here)?),
             "seed" => seed = Some(whole("seed", operand, 0, &here)? as u64),
             _ => return Err(here.error(format!("$sample has no argument {}; it takes size and seed", shown(&name)))),

@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::columns::Output;
 use super::demand::Demand;
+use super::granularity::Division;
 use super::graph::GraphLookup;
 use super::group::Group;
 use super::join::Join;
@@ -111,7 +112,7 @@ pub enum Operator {
     Values(Path),
     Group(Arc<Group>),
     /// Groups by at most this many ranges of the key.
-    AutoBuckets(Arc<Group>, usize),
+    AutoBuckets(Arc<Group>, Division),
     /// The elements of an array, in place of the input.
     Documents(Arc<Expression>),
     /// Keeps the first of equal rows.

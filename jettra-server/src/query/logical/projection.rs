@@ -169,6 +169,10 @@ fn members_where(json: Value<'_>, is_kept: impl Fn(Value<'_>) -> bool) -> Vec<u8
 fn is_computed(projection: Value<'_>) -> bool {
     projection.members().any(|(_, choice)| match choice.kind() {
         Kind::Number | Kind::False | Kind::True => false,
-        _ => choice.member("$slice").or(choice.member("$elemMatch")).is_none(),
+        _ => match choice.member("$slice") {
+            // The expression of that name takes an array.
+            Some(operand) => operand.elements().any(|argument| argument.kind() != Kind::Number),
+            None => choice.member("$elemMatch").is_none(),
+        },
     })
 }

@@ -46,7 +46,7 @@ fn stage(stage: &Stage) -> String {
         Operator::Sort { key: SortKey::Paths(sort), .. } => words.push(keys(sort)),
         Operator::Group(group) => words.extend(group.keys.iter().map(|key| format!("by {}", key.redacted()))),
         Operator::Lookup(lookup) => {
-            words.push(lookup.operands.from.to_string());
+            words.extend(lookup.operands.from.as_deref().map(str::to_owned));
             words.extend(lookup.operands.on.iter().map(|on| format!("on {}", on.foreign.text())));
             words.extend(nested(&lookup.pipeline));
         }

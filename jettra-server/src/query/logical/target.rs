@@ -66,11 +66,13 @@ impl Target {
     pub(super) fn parse_out(json: Value<'_>, at: &Place) -> Result<Target> {
         let is_text = |value: Value<'_>| value.kind() == Kind::String;
         let name = json.member("coll").unwrap_or(json);
-        if !is_text(name) || !json.members().all(|(name, value)| matches!(&*name, "db" | "coll") && is_text(value)) {
+        let mut members = json.members().filter(|(_, value)| !value.is_null());
+        if !is_text(name) || !members.all(|(name, value)| matches!(&*name, "db" | "coll") && is_text(value)) {
             let forms = r#"a collection name or {"db":…,"coll":…}"#;
             return Err(at.error(format!("the target is {forms}, not {}", quoted(json))));
         }
-        let db = json.member("db").map(|db| DatabaseName::parse(&db.text())).transpose()?;
+        let db = given(json, "db").filter(|db| *db != br#""""#);
+        let db = db.map(|db| DatabaseName::parse(&db.text())).transpose()?;
         Ok(Target { db, collection: CollectionName::parse(&name.text())?, merge: None })
     }
 
@@ -84,7 +86,7 @@ impl Target {
             )));
         }
         let when_matched = when_matched(json, at)?;
-        let when_not_matched = match json.member("whenNotMatched").map(Value::text).as_deref() {
+        let when_not_matched = match given(json, "whenNotMatched").map(Value::text).as_deref() {
             None | Some("insert") => WhenNotMatched::Insert,
             Some("discard") => WhenNotMatched::Discard,
             Some("fail") => WhenNotMatched::Fail,
@@ -102,6 +104,11 @@ impl Target {
     }
 }
 
+/// An argument for which null stands for the default.
+fn given<'a>(json: Value<'a>, name: &str) -> Option<Value<'a>> {
+    json.member(name).filter(|value| !value.is_null())
+}
+
 fn paths(json: Value<'_>, at: &Place) -> Result<Vec<Path>> {
     let names = if json.kind() == Kind::Array { json.elements().take(sort::MOST + 1).collect() } else { vec![json] };
     let paths = names.iter().map(|name| Path::parse(&name.text(), at.model).ok()).collect::<Option<Vec<_>>>();
@@ -112,7 +119,8 @@ fn paths(json: Value<'_>, at: &Place) -> Result<Vec<Path>> {
 }
 
 fn when_matched(json: Value<'_>, at: &Place) -> Result<WhenMatched> {
-    let (mode, definitions) = (json.member("whenMatched"), json.member("let"));
+    let mode = json.member("whenMatched");
+    let definitions = given(json, "let");
     if let Some(stages) = mode.filter(|mode| mode.kind() == Kind::Array) {
         if definitions.is_some_and(|definitions| !definitions.is_object()) {
             return Err(at.error("let takes an object of expressions"));

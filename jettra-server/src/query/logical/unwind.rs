@@ -24,6 +24,15 @@ pub struct Unwind {
 }
 
 impl Unwind {
+    /// The value to unwind. As in an expression, a number in the path is a position only in a `json` database.
+    pub fn value<'a>(&self, document: &'a [u8]) -> Option<Value<'a>> {
+        let document = self.model.value(document);
+        if self.model.is_bson() && self.path.has_position() {
+            return self.path.names().try_fold(document, Value::member);
+        }
+        self.path.value(document)
+    }
+
     pub fn parse(json: Value<'_>, at: &Place) -> Result<Unwind> {
         let path_of = |json: Value<'_>, at: &Place| match json.text().strip_prefix('$') {
             Some(path) => Path::parse(path, at.model).map_err(|error| at.error(error.message())),

@@ -150,6 +150,11 @@ impl Budget {
         self.0.documents.load(Relaxed) as u64
     }
 
+    /// The id under which the scans of a whole collection are counted, given that of its `_id` index.
+    pub fn full_scan_id(primary_index: u64) -> u64 {
+        primary_index | 1 << 63
+    }
+
     /// Records that a scan reads the index with this id. Repeated calls count once.
     pub fn used_index(&self, id: u64) {
         let (used, _) = &mut *self.0.indexes.lock();

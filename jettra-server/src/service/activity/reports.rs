@@ -1,7 +1,7 @@
 //! The activity of the whole cluster, as far as the caller may see it. Without `db`, a report covers all readable databases.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 
 use jettra_client::wire::{ContentionList, IndexUsage, IndexUsageList, JobList, OperationList, SlowQueryList};
 
@@ -11,9 +11,10 @@ use crate::document::index::PRIMARY;
 use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
+use crate::query::Budget;
 use crate::service::access::{self, KILL_OPERATIONS, MONITOR};
 use crate::service::context::Context;
-use crate::service::sessions::{SessionId, SessionSet};
+use crate::service::sessions::SessionSet;
 use crate::service::shared::Service;
 
 fn checked(context: &Context, db: Option<&DatabaseName>) -> Result<Option<String>> {
@@ -70,14 +71,17 @@ pub async fn kill(service: &Service, context: &Context, id: &str) -> Result<bool
     }
 }
 
-/// Ends the operations, cursors and transactions of some of the caller's sessions, or of all. Returns the members that
-/// were not reached.
-pub async fn kill_sessions(
-    service: &Service,
-    context: &Context,
-    ids: Option<HashSet<SessionId>>,
-) -> Result<Vec<String>> {
-    let sessions = SessionSet { user: context.principal.name.clone(), ids };
+/// Ends the operations, cursors and transactions of sessions. Returns the members that were not reached.
+///
+/// # Errors
+/// `forbidden` for the sessions of other users, unless the caller may kill their operations.
+pub async fn kill_sessions(service: &Service, context: &Context, sessions: SessionSet) -> Result<Vec<String>> {
+    if sessions.users.as_ref().is_none_or(|users| users.iter().any(|user| *user != context.principal.name)) {
+        context.principal.require(KILL_OPERATIONS)?;
+        let users = sessions.users.as_ref().map_or_else(|| "all".to_owned(), |users| users.len().to_string());
+        service.cluster.audit(&context.call, ("kill_operation", format!("the sessions of {users} users")), &Ok(()));
+    }
+
     let (_, missing) = node::call_all(service, context, Request::KillSessions(sessions)).await?;
     Ok(missing)
 }
@@ -160,4 +164,12 @@ pub async fn index_usage(
         list.indexes.insert(0, usage);
     }
     Ok(list)
+}
+
+/// The number of queries of this node that have scanned a collection without an index.
+pub fn full_scans(service: &Service, context: &Context, db: &DatabaseName, col: &CollectionName) -> Result<u64> {
+    access::check_inspect(&context.principal, db)?;
+    let primary = service.cluster.state()?.primary_index(db.as_str(), col.as_str());
+    let primary = primary.ok_or_else(|| Error::not_found(format!("database {db} has no collection {col}")))?;
+    Ok(service.activity.indexes.get(Budget::full_scan_id(primary)).0)
 }

@@ -105,7 +105,8 @@ impl Tracker {
     pub fn maintain(&self) {
         let Ok(state) = self.cluster.state() else { return };
         if state.has_catalog_changed(&mut self.catalog.lock()) {
-            self.indexes.synchronize(|| state.index_ids());
+            self.indexes
+                .synchronize(|| state.index_ids().into_iter().flat_map(|id| [id, Budget::full_scan_id(id)]).collect());
         }
 
         let exists = |name: &str| DatabaseName::parse(name).is_ok_and(|db| state.value_model(&db).is_some());

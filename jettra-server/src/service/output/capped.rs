@@ -2,21 +2,23 @@
 
 use std::sync::Arc;
 
-use super::replace::swap_in;
+use bytes::Bytes;
+
+use super::replace::{Template, swap_in};
 use super::writer::Writer;
 use crate::document::compose::ObjectWriter;
 use crate::document::options::{Cap, CollectionOptions};
-use crate::document::{Filter, Sort, ValueModel};
+use crate::document::{Filter, Sort, Value, ValueModel};
 use crate::error::{CollectionFault, Result};
 use crate::feature;
 use crate::query::logical::Scan;
-use crate::query::source::Source;
+use crate::query::source::{Items, Source};
 use crate::query::{Budget, Cursor, Pinned, find};
 use crate::service::activity::subject::Subject;
 use crate::service::context::{Context, Namespace};
 use crate::service::query::view::{self, Scope};
 use crate::service::shared::Service;
-use crate::state::{CollectionAction, Op};
+use crate::state::{CollectionAction, CollectionView, Op};
 
 /// `cap` is the compact object `{capped: true, size, max?}`. Returns the log index.
 ///
@@ -33,7 +35,7 @@ pub async fn convert(
         return Err(CollectionFault::NotInTransaction.error("a collection cannot be converted in a transaction"));
     }
     let invalid = || CollectionFault::InvalidOptions.error("a conversion takes only capped: true, size and max");
-    if model.value(&cap).members().any(|(name, _)| !matches!(&*name, "capped" | "size" | "max")) {
+    if model.value(&cap).members().any(|(name, _)| !is_limit(&name)) {
         return Err(invalid());
     }
     let limits = CollectionOptions::parse(model.value(&cap), feature::LEVEL)?.cap.ok_or_else(invalid)?;
@@ -63,20 +65,44 @@ fn copy(writer: &mut Writer, cap: &[u8], limits: Cap, budget: &Budget) -> Result
         return writer.propose(op, writer.key.clone()).map(drop);
     }
     let old_options = original.options().map_or("{}", |options| options.json()).to_owned();
+    let template = Template { like: &original, options: options_with(cap, &old_options), has_indexes: true };
+    let rows =
+        last_documents(state.collection_at(&db, name.as_str(), &pin), name.as_str(), model, Some(limits), budget)?;
+    let action =
+        |from, created_at| CollectionAction::Convert { from, created_at, digest: original.mark(), old_options };
+    swap_in(writer, template, rows, budget, action)
+}
+
+/// The options `old`, with the limits of `cap` in place of their own.
+pub(super) fn options_with(cap: Value<'_>, old: &str) -> String {
+    let others = cap.model().value(old.as_bytes()).members().filter(|(name, _)| !is_limit(name));
     let mut options = Vec::new();
     let mut object = ObjectWriter::new(&mut options);
-    for (name, value) in cap.members().chain(model.value(old_options.as_bytes()).members()) {
+    for (name, value) in cap.members().chain(others) {
         object.key(&name).extend_from_slice(&value);
     }
     object.end();
+    String::from_utf8_lossy(&options).into_owned()
+}
 
-    let source: Arc<dyn Source> = Arc::new(Pinned::new(state.collection_at(&db, name.as_str(), &pin), model));
-    let mut scan = Scan::new(name.as_str(), Filter::all(model));
-    scan.after = last_evicted(&source, &scan, limits, budget)?;
-    let rows = find(&source, &scan, budget)?.map(|found| found.map(|found| found.body));
-    let action =
-        |from, created_at| CollectionAction::Convert { from, created_at, digest: original.mark(), old_options };
-    swap_in(writer, (&original, String::from_utf8_lossy(&options).into_owned()), Box::new(rows), budget, action)
+fn is_limit(option: &str) -> bool {
+    matches!(option, "capped" | "size" | "max")
+}
+
+/// The documents that fit into `cap`, in their natural order.
+pub(super) fn last_documents(
+    collection: CollectionView,
+    name: &str,
+    model: ValueModel,
+    cap: Option<Cap>,
+    budget: &Budget,
+) -> Result<Items<Bytes>> {
+    let source: Arc<dyn Source> = Arc::new(Pinned::new(collection, model));
+    let mut scan = Scan::new(name, Filter::all(model));
+    if let Some(cap) = cap {
+        scan.after = last_evicted(&source, &scan, cap, budget)?;
+    }
+    Ok(Box::new(find(&source, &scan, budget)?.map(|found| found.map(|found| found.body))))
 }
 
 /// The last document that does not fit. Eviction is not left to `apply`, which postpones it in a costly step.

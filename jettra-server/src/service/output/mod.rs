@@ -1,9 +1,10 @@
 //! Pipelines that write their result. The pipeline reads one revision, so it never sees its own output.
 //!
 //! - `writer`: the commands on the target; `replace`: `$out`; `merge`, `merge_batch`: `$merge`
-//! - `capped`: the conversion to a capped collection
+//! - `capped`: the conversion to a capped collection; `copy`: a capped clone, or a move to another database
 
 pub(super) mod capped;
+pub mod copy;
 mod merge;
 mod merge_batch;
 mod replace;

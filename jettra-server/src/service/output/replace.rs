@@ -29,14 +29,22 @@ pub(super) fn run(writer: &mut Writer, rows: Items<Bytes>, budget: &Budget) -> R
         None => "{}".to_owned(),
     };
     let action = |from, created_at| CollectionAction::Replace { from, created_at: Some(created_at) };
-    swap_in(writer, (&target, options), rows, budget, action)
+    swap_in(writer, Template { like: &target, options, has_indexes: true }, rows, budget, action)
 }
 
-/// Fills a staging collection that has `options` and the indexes of `target`. `action` makes the last command from its
-/// name and the revision that created it.
+/// The settings of a staging collection.
+pub(super) struct Template<'a> {
+    /// The collection whose retention and validator level it gets.
+    pub like: &'a CollectionView,
+    pub options: String,
+    /// Whether it also gets the indexes.
+    pub has_indexes: bool,
+}
+
+/// Fills a staging collection. `action` makes the last command from its name and the revision that created it.
 pub(super) fn swap_in(
     writer: &mut Writer,
-    (target, options): (&CollectionView, String),
+    Template { like: target, options, has_indexes }: Template<'_>,
     rows: Items<Bytes>,
     budget: &Budget,
     action: impl FnOnce(String, u64) -> CollectionAction,
@@ -52,7 +60,7 @@ pub(super) fn swap_in(
     // Only the replacement belongs in the audit log.
     writer.call.is_step = true;
     let replaced = writer.propose(create, None).and_then(|created| {
-        for index in target.indexes().iter().filter(|index| index.is_kept()) {
+        for index in target.indexes().iter().filter(|index| has_indexes && index.is_kept()) {
             let definition = Box::new((*index.definition).clone());
             writer.propose(Op::CreateIndex { db: db.clone(), col: staging.clone(), definition }, None)?;
         }

@@ -12,6 +12,24 @@ use crate::state::model::{AnswerOrHalt, Index, Note, Stats};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
+/// Drops `old`, and gives its name to the unique index `name`.
+fn replace(stage: &mut Stage<'_>, old: &Index, name: &str) -> Result<(), AnswerOrHalt> {
+    let all = stage.core.catalog.indexes(old.collection);
+    let wanted = old.definition.as_unique(name);
+    let Some(new) = all.iter().find(|index| index.is_ready() && index.id != old.id && *index.definition == wanted)
+    else {
+        let message = format!("the index {} changed during its conversion: try again", shown(&old.definition.name));
+        return Err(CollectionFault::IndexNotFound.error(message).into());
+    };
+
+    indexes::drop_index(stage, old)?;
+    Arc::make_mut(&mut stage.core.catalog).remove_index(old.collection, new.id);
+    indexes::set(
+        stage,
+        Index { definition: Arc::new(new.definition.as_unique(&old.definition.name)), ..Index::clone(new) },
+    )
+}
+
 /// Returns whether anything changed.
 pub(super) fn alter(
     stage: &mut Stage<'_>,
@@ -23,12 +41,17 @@ pub(super) fn alter(
     let old = all.iter().find(|index| index.is_ready() && index.definition.name == change.name).ok_or_else(|| {
         CollectionFault::IndexNotFound.error(format!("{db}/{col} has no index {} that is ready", shown(&change.name)))
     })?;
+    if let Some(name) = &change.replacement {
+        return replace(stage, old, name).map(|()| true);
+    }
+
     let mut definition = IndexDefinition::clone(&old.definition);
     if let Some(fields) = &change.vector_fields {
         definition = with_vector_fields(&old.definition, fields)?;
         let added = definition.memory_bytes().saturating_sub(old.definition.memory_bytes());
         size_limits::check_options(&stage.core.catalog, (db, col), added)?;
     }
+    definition.prepares_unique = change.prepares_unique.unwrap_or(definition.prepares_unique);
     definition.expire_after = change.expire_after.or(definition.expire_after);
     definition.hidden = change.hidden.unwrap_or(definition.hidden);
     let definition = definition.settled().map_err(|error| CollectionFault::InvalidOptions.error(error.message()))?;

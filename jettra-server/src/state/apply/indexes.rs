@@ -63,10 +63,10 @@ pub(super) fn create(
         return Err(Error::conflict(message).with_fault_id(IndexFault::SecondTextIndex.id()).into());
     }
     if let Some(known) = indexes.iter().find(|known| known.definition.name == definition.name).cloned() {
-        // A program that creates its indexes at each start must still start while one of them is hidden.
-        if *known.definition
-            != (IndexDefinition { hidden: known.definition.hidden || definition.hidden, ..definition.clone() })
-        {
+        // A program that creates its indexes at each start must still start while one of them is hidden or prepared.
+        let hidden = known.definition.hidden || definition.hidden;
+        let prepares_unique = known.definition.prepares_unique || definition.prepares_unique;
+        if *known.definition != (IndexDefinition { hidden, prepares_unique, ..definition.clone() }) {
             let name = shown(&definition.name);
             let message =
                 format!("there is an index {name} with another definition: drop it first, or choose another name");
@@ -164,7 +164,7 @@ pub(super) fn drop_all(stage: &mut Stage<'_>, collection: CollectionId) -> Resul
     Ok(())
 }
 
-fn drop_index(stage: &mut Stage<'_>, index: &Index) -> Result<()> {
+pub(super) fn drop_index(stage: &mut Stage<'_>, index: &Index) -> Result<()> {
     forget_entries(stage, index);
     Arc::make_mut(&mut stage.core.catalog).remove_index(index.collection, index.id);
     stage.remove(system::CATALOG, &id_text(index.id.0))?;
@@ -325,7 +325,8 @@ fn update_keys(
         claims.check_bytes(stage)?;
         stage.budget.charge(ENTRY_STEPS)?;
         stage.enter(index.id, &stored_key(key, position), id)?;
-        if index.definition.unique {
+        // A backup has the duplicates that a prepared index tolerated.
+        if index.definition.unique || (index.definition.prepares_unique && !stage.is_restore) {
             claims.all.push(Claim { index: Arc::clone(index), key: key.clone(), position, id: id.to_owned(), write });
         }
     }

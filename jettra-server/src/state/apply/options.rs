@@ -33,6 +33,10 @@ pub(super) fn run(stage: &mut Stage<'_>, names: Names<'_>, action: &CollectionAc
             check_copy(stage, names, copy, (digest, old_options))?;
             replace(stage, names, &from, None)
         }
+        CollectionAction::Install { from, created_at, drops_target } => {
+            install(stage, names, &CollectionName::of_the_log(from)?, *created_at, *drops_target)
+        }
+        CollectionAction::DropCopied { digest } => return drop_copied(stage, names, digest),
     }?;
     Ok(Answer::Done { changed })
 }
@@ -149,6 +153,30 @@ fn replace(
     catalog::delete_collection(stage, db, name)?;
     catalog::rename_collection(stage, db, from, name)?;
     Ok(true)
+}
+
+fn install(
+    stage: &mut Stage<'_>,
+    (db, name): Names<'_>,
+    from: &CollectionName,
+    created_at: u64,
+    drops_target: bool,
+) -> Result<bool> {
+    if !drops_target && find(stage, (db, name)).is_some() {
+        return Err(CollectionFault::Exists.error(format!("collection {db}.{name} already exists")).into());
+    }
+    if find(stage, (db, from)).is_none_or(|copy| made_at(copy.0) != created_at) {
+        return Err(Error::conflict(format!("the temporary copy for {db}/{name} was dropped: try again")).into());
+    }
+    replace(stage, (db, name), from, None)
+}
+
+fn drop_copied(stage: &mut Stage<'_>, (db, name): Names<'_>, digest: &str) -> Result<Answer> {
+    if find(stage, (db, name)).is_some_and(|source| stage.stats(source).mark() != digest) {
+        let remedy = "stop its writers, and rename it again with dropTarget";
+        return Err(Error::conflict(format!("{db}/{name} changed after it was copied, so it remains: {remedy}")).into());
+    }
+    catalog::delete_collection(stage, db, name)
 }
 
 /// Checks that replacing a collection with the output of a pipeline loses no constraint.

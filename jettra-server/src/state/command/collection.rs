@@ -32,12 +32,21 @@ pub enum CollectionAction {
         /// The options of the collection at that time.
         old_options: String,
     },
+    /// Gives the name of the collection to the copy `from`, which the revision `created_at` created.
+    Install { from: String, created_at: u64, drops_target: bool },
+    /// Drops the collection if its documents still have the digest with which they were copied.
+    DropCopied { digest: String },
 }
 
 /// New settings for an index; `None` leaves one as it is.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct IndexChange {
     pub name: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub prepares_unique: Option<bool>,
+    /// The name of a unique index with the same definition, which takes the place and the name of this one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replacement: Option<String>,
     pub expire_after: Option<u64>,
     pub hidden: Option<bool>,
     /// The `fields` of a vector index, as JSON text.

@@ -145,6 +145,17 @@ impl Op {
             {
                 return feature::VECTOR_INDEXES;
             }
+            Op::CreateIndex { definition, .. } if definition.prepares_unique => return feature::UNIQUE_CONVERSION,
+            Op::Collection { action: CollectionAction::Alter { index: Some(change), .. }, .. }
+                if change.prepares_unique.is_some() || change.replacement.is_some() =>
+            {
+                return feature::UNIQUE_CONVERSION;
+            }
+            Op::Collection {
+                action: CollectionAction::Install { .. } | CollectionAction::DropCopied { .. }, ..
+            } => {
+                return feature::COLLECTION_COPIES;
+            }
             Op::SetUser { user, .. } if user.keeps_logins || !user.roles.is_uniform() => {
                 return feature::DATABASE_ROLES;
             }

@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from bson import Code, DatetimeMS, Timestamp
+from bson import DatetimeMS
 
 from ..pair import BAD_VALUE, Case, Outcome
 from ..trees import members, operands, parts, rewritten, without
@@ -209,13 +209,6 @@ def catches_a_late_year(case: Case) -> bool:
         return {"$convert": {**operand, "input": {"$cond": [is_late, [], date]}}}
 
     return "range of 0-9999" in case.theirs.message and case.behaves_like(rewritten(case.command, "$convert", guarded))
-
-
-def converts_no_code_or_timestamp(case: Case) -> bool:
-    if not re.search(r'takes strings, not \{"\$(code|timestamp)"', case.ours.message):
-        return False
-    values = [call.values(case, call.arguments()) for call in calls(case, failed_operator(case))]
-    return any(isinstance(one, (Code, Timestamp)) for one in parts(values)) and case.fails_with(NOT_A_STRING)
 
 
 def counts_with_now(case: Case) -> bool:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import itertools
 import math
 from decimal import Decimal
 from typing import Any
@@ -160,11 +159,3 @@ def rounds_a_sum_differently(case: Case) -> bool:
     return case.differs_only_in(is_rounded) and any(
         isinstance(one, float) or (isinstance(one, int) and abs(one) > 1 << 53) for one in summands(case)
     )
-
-
-def overflows_a_partial_sum(case: Case) -> bool:
-    """A partial sum exceeds an int64, and the total is MongoDB's as a double."""
-    if not case.differs_only_in(lambda ours, theirs: type(theirs) is Int64 and show(ours) == show(float(theirs))):
-        return False
-    totals = itertools.accumulate(term for term in summands(case) if isinstance(term, int))
-    return any(not -MAX_INT64 - 1 <= total <= MAX_INT64 for total in totals)

@@ -29,6 +29,9 @@ pub(super) fn audited_action(op: &Op, caller: &str) -> Option<AuditedAction> {
         Op::DeleteCollection { db, name } => ("delete_collection", col(db, name)),
         Op::Collection { db, name, action } => match action {
             CollectionAction::Create { .. } => ("create_collection", col(db, name)),
+            CollectionAction::DropCopied { .. } => ("delete_collection", col(db, name)),
+            CollectionAction::Install { drops_target: true, .. } => ("replace_collection", col(db, name)),
+            CollectionAction::Install { .. } => ("create_collection", col(db, name)),
             CollectionAction::Alter { .. } | CollectionAction::Convert { .. } => ("alter_collection", col(db, name)),
             CollectionAction::Replace { from, .. } => ("replace_collection", format!("{db}/{name} with {from}")),
         },

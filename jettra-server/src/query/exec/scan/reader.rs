@@ -193,7 +193,7 @@ impl Reader {
             {
                 self.source.primary_index()
             }
-            None => None,
+            None => self.source.primary_index().map(Budget::full_scan_id),
         };
         path.branches().iter().filter_map(index_of).for_each(|index| self.budget.used_index(index));
     }
