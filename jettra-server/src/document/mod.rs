@@ -76,6 +76,7 @@ mod patch;
 pub mod path;
 pub mod path_set;
 mod pattern;
+pub(crate) mod percentile;
 pub mod place;
 pub mod projection;
 mod regex_cost;

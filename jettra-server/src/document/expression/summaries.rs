@@ -1,10 +1,12 @@
-//! Sums, means and extremes of several values, or of the elements of a single array.
+//! Sums, means, percentiles and extremes of several values, or of the elements of a single array.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use super::Evaluated;
-use super::arguments::{Arguments, MANY, Operator, Yields, list, null, number};
+use super::arguments::{Arguments, MANY, Operator, Yields, list, named, null, number, owned};
+use crate::document::compose;
+use crate::document::percentile::{self, Fractions, Sample};
 use crate::document::statistics::{Deviation, Sum};
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
@@ -21,6 +23,23 @@ pub(super) static OPERATORS: &[Operator] = &[
         .yielding(Yields::Argument),
     list("$stdDevPop", 0, MANY, "The population standard deviation", |args| deviation(args, false)),
     list("$stdDevSamp", 0, MANY, "The sample standard deviation", |args| deviation(args, true)),
+    named(
+        "$median",
+        &["input", "method"],
+        2,
+        "The [percentile](#percentiles) 0.5 of the numbers in an array",
+        |args| percentiles(args, &Fractions::Median),
+    ),
+    named(
+        "$percentile",
+        &["input", "method", "p"],
+        3,
+        "An array with the percentile for each fraction in `p`",
+        |args| {
+            let list = args.required_array(2)?;
+            percentiles(args, &Fractions::parse(args.model().value(&list))?)
+        },
+    ),
 ];
 
 /// Visits each argument, or each element if the only argument is an array. Missing values are skipped.
@@ -54,6 +73,30 @@ fn extreme<'a>(args: Arguments<'a, '_>, wanted: Ordering) -> Result<Evaluated<'a
         args.scope.note(best.as_ref().map_or(0, |(_, best)| best.len()))
     })?;
     best.map_or_else(null, |(value, _)| Ok(Some(Cow::Owned(value))))
+}
+
+fn percentiles<'a>(args: Arguments<'a, '_>, fractions: &Fractions) -> Result<Evaluated<'a>> {
+    let model = args.model();
+    percentile::check_method(model.value(args.value(1)?.as_deref().unwrap_or(b"null")))?;
+
+    let input = args.value(0)?;
+    let input = model.value(input.as_deref().unwrap_or(b"null"));
+    let mut out = Vec::new();
+    if input.kind() == Kind::Number {
+        fractions.write(std::iter::repeat(input), &mut out)?;
+        return owned(out);
+    }
+
+    // Ordering the numbers costs several passes.
+    args.scope.note(4 * input.len())?;
+    let mut sample = Sample::default();
+    for (position, element) in input.elements().enumerate() {
+        compose::check_count(position + 1)?;
+        sample.add(element);
+    }
+
+    sample.write(fractions, model, &mut out)?;
+    owned(out)
 }
 
 fn deviation<'a>(args: Arguments<'a, '_>, is_sample: bool) -> Result<Evaluated<'a>> {

@@ -33,6 +33,8 @@ pub(super) fn run(
             (None, None) => value(&last, model).to_vec(),
         };
 
+        group.states.iter_mut().for_each(|state| state.allow_spilling(&memory));
+
         let mut group = Partial::new(&spec, &[]);
         let mut memory = memory.sibling();
 

@@ -120,7 +120,7 @@ pub(super) fn run(spec: Arc<Group>, mut input: Rows, mut memory: Reservation) ->
         for (accumulator, state) in spec.accumulators.iter().zip(&mut group.states) {
             let (sort_key, value) = accumulator.input(row.columns())?;
             let bytes = accumulator.add(state, &sort_key, value.as_deref())?;
-            group.bytes += if accumulator.is_distinct { 0 } else { bytes };
+            group.bytes += if state.can_spill() { 0 } else { bytes };
             reserve(bytes)?;
         }
         // A group that could not be completed after a spill fails with any amount of free memory.
@@ -222,6 +222,8 @@ fn complete(spec: &Group, inputs: Sorter, mut started: Vec<Partial>, memory: &Re
         if let Some(started) = started.get_mut(position) {
             group.states = std::mem::take(&mut started.states);
         }
+        group.states.iter_mut().for_each(|state| state.allow_spilling(memory));
+
         let (mut group_memory, mut previous) = (memory.sibling(), first.clone());
         let belongs = |next: &Result<Record>| !next.as_ref().is_ok_and(|next| !next.key().starts_with(first.key()));
         for record in std::iter::once(Ok(first.clone())).chain(std::iter::from_fn(|| records.next_if(belongs))) {

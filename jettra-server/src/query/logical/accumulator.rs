@@ -4,12 +4,15 @@ use std::collections::{BTreeMap, HashSet};
 
 use bytes::Bytes;
 
+use super::arguments::constant;
+use super::distribution::Distribution;
 use super::ranking::{Keep, Rank, Ranking};
 use crate::document::compose::{ArrayWriter, MergedObject};
 use crate::document::expression::{Evaluated, Expression};
 use crate::document::field_set::FieldSet;
 use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
+use crate::document::percentile::{self, Fractions, Sample};
 use crate::document::place::{Place, quoted, unknown};
 use crate::document::reshape::placed;
 use crate::document::sort::Sort;
@@ -18,6 +21,7 @@ use crate::document::table::{self, Entry, entry};
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, ValueModel};
 use crate::error::{Error, Result, ValueFault};
+use crate::query::memory::Reservation;
 
 /// The form of an accumulator's operand, and the state of a new group.
 type Definition = (Operand, fn(ValueModel) -> State);
@@ -67,6 +71,16 @@ static ACCUMULATORS: &[Entry<Definition>] = &[
         "The sample standard deviation",
         (Operand::Expression, |_| State::Deviation(Deviation::default(), true)),
     ),
+    entry(
+        "$median",
+        "`{input, method: \"approximate\"}`: the [percentile](#percentiles) 0.5 of the numbers",
+        (Operand::Members(&["input", "method"]), percentiles),
+    ),
+    entry(
+        "$percentile",
+        "`{input, p, method: \"approximate\"}`: an array with the percentile for each fraction in `p`",
+        (Operand::Members(&["input", "p", "method"]), percentiles),
+    ),
     entry("$firstN", "`{input, n}`: the first `n` values", (INPUT_N, |_| ranked(Rank::Arrival, Keep::First))),
     entry("$lastN", "`{input, n}`: the last `n` values", (INPUT_N, |_| ranked(Rank::Arrival, Keep::Last))),
     entry(
@@ -107,6 +121,10 @@ pub(crate) fn reference() -> Vec<[String; 2]> {
     ACCUMULATORS.iter().map(Entry::row).collect()
 }
 
+fn percentiles(_: ValueModel) -> State {
+    State::Percentiles(Distribution::Resident(Sample::default()))
+}
+
 fn ranked(rank: Rank, keep: Keep) -> State {
     State::Ranked(Ranking::new(rank, keep))
 }
@@ -120,6 +138,8 @@ pub struct Accumulator {
     expression: Expression,
     /// `n`, if the accumulator takes it.
     count: Option<usize>,
+    /// `p`; the median if the accumulator does not take it.
+    pub fractions: Fractions,
     /// `sortBy`; empty if the accumulator does not take it.
     sort: Sort,
     /// Whether equal values count once.
@@ -157,8 +177,24 @@ pub enum State {
     /// With whether the values are a sample.
     Deviation(Deviation, bool),
     Ranked(Ranking),
+    Percentiles(Distribution),
     /// Distinct values by sort key, and the state that receives them at the end.
     Distinct(BTreeMap<Box<[u8]>, Box<[u8]>>, Box<State>),
+}
+
+impl State {
+    /// Whether a single group may have more values than fit into memory.
+    pub fn can_spill(&self) -> bool {
+        matches!(self, State::Distinct(..) | State::Percentiles(_))
+    }
+
+    /// Lets an empty state use the disk, for an operator that computes one group at a time.
+    pub fn allow_spilling(&mut self, memory: &Reservation) {
+        if let State::Percentiles(Distribution::Resident(sample)) = self {
+            debug_assert!(sample.values().next().is_none());
+            *self = State::Percentiles(Distribution::external(memory.sibling()));
+        }
+    }
 }
 
 /// Which single value is retained.
@@ -192,6 +228,7 @@ impl Accumulator {
             return Err(caused_by(error, ValueFault::UnknownAccumulator, at.model));
         };
         let (mut count, mut sort) = (None, Sort::by_id(at.model));
+        let mut fractions = Fractions::Median;
         let expression = match form {
             Operand::Empty if operand != b"{}" => {
                 return Err(here.error(format!("{name} takes {{}}, not {}", quoted(operand))));
@@ -206,6 +243,12 @@ impl Accumulator {
                 if let Some(order) = member("sortBy") {
                     sort = Sort::of_json(order).map_err(|error| here.below("sortBy").error(error.message()))?;
                 }
+                if let Some(method) = member("method") {
+                    percentile::check_method(method).map_err(|error| here.below("method").error(error.message()))?;
+                }
+                if let Some(list) = member("p") {
+                    fractions = parse_fractions(list, &here.below("p"))?;
+                }
                 Expression::parse(member(names[0]).unwrap_or(at.model.value(b"")), &here.below(names[0]))?
             }
         };
@@ -214,6 +257,7 @@ impl Accumulator {
             start,
             expression,
             count,
+            fractions,
             sort,
             is_distinct: false,
             counts_truth: false,
@@ -239,6 +283,7 @@ impl Accumulator {
             start,
             expression,
             count: None,
+            fractions: Fractions::Median,
             sort,
             is_distinct,
             counts_truth,
@@ -293,6 +338,10 @@ impl Accumulator {
             }
             State::Merged(object, _) => input(&[], &object.to_json())?,
             State::Ranked(ranking) => ranking.entries().try_for_each(|(key, value)| input(key, value))?,
+            State::Percentiles(Distribution::External { .. }) => return Ok(()),
+            State::Percentiles(Distribution::Resident(sample)) => {
+                sample.values().try_for_each(|value| input(&[], value))?
+            }
             State::Distinct(values, _) => values.iter().try_for_each(|(key, value)| input(key, value))?,
         }
         *state = self.start();
@@ -324,6 +373,7 @@ impl Accumulator {
             }
             State::Sum(sum) | State::Average(sum) => number.map_or(Ok(()), |number| sum.add(&number))?,
             State::Deviation(deviation, _) => number.into_iter().for_each(|number| deviation.add(&number)),
+            State::Percentiles(numbers) => return number.map_or(Ok(0), |number| numbers.add(number)),
             State::One(choice, kept) => return Ok(choice.choose(kept, value, self.expression.collation())),
             State::All(values) => return Ok(value.map_or(0, |value| append(values, &value))),
             State::Set(values, known) => {
@@ -372,6 +422,7 @@ impl Accumulator {
             State::Deviation(deviation, is_sample) => {
                 out.extend(or_null(deviation.result(is_sample, self.expression.model())?))
             }
+            State::Percentiles(numbers) => numbers.write(&self.fractions, self.expression.model(), out)?,
             State::Count(count) => out.extend_from_slice(count.to_string().as_bytes()),
             State::One(_, value) => out.extend_from_slice(value.as_deref().unwrap_or(b"null")),
             State::Merged(object, _) => out.extend(object.to_json()),
@@ -420,6 +471,13 @@ impl Choice {
 fn positive(json: Value<'_>, at: &Place) -> Result<usize> {
     let count = json.integer().and_then(|count| usize::try_from(count).ok()).filter(|count| *count > 0);
     count.ok_or_else(|| at.error(format!("n must be a positive integer constant, not {}", quoted(json))))
+}
+
+fn parse_fractions(json: Value<'_>, at: &Place) -> Result<Fractions> {
+    match Fractions::parse(at.model.value(&constant(json, at)?)) {
+        Err(_) if at.has_placeholders => Ok(Fractions::Median),
+        parsed => parsed.map_err(|error| at.error(error.message())),
+    }
 }
 
 fn append(values: &mut Vec<u8>, value: &[u8]) -> usize {

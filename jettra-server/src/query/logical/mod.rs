@@ -2,20 +2,22 @@
 //!
 //! - `plan`: a scan and its stages. Joins, unions and facets contain further plans
 //! - `demand`: what the stages need from the scan; `dependencies`: their other inputs
-//! - `parse`: the table of pipeline stages; `bind`: variables of `let`
+//! - `parse`: the table of pipeline stages; `arguments`: their checks; `bind`: variables of `let`
 //! - `projection`, `columns`: the fields of a result; `positions`: of those that are removed and set again
-//! - `group`, `accumulator`, `ranking`: groups and their values
+//! - `group`, `accumulator`, `ranking`, `distribution`: groups and their values
 //! - `order`, `join`, `lookup`, `graph`, `unwind`, `geo_near`, `vector_search`: the operands of those stages
 //! - `reads`: the paths that a transaction must validate
 //! - `target`: the operands of `$out` and `$merge`; `granularity`: the bounds of `$bucketAuto`
 //! - `redact`: a plan without its values; `collate`: a plan under a collation
 
 pub(super) mod accumulator;
+mod arguments;
 pub(super) mod bind;
 mod collate;
 mod columns;
 mod demand;
 mod dependencies;
+mod distribution;
 mod geo_near;
 pub(super) mod granularity;
 mod graph;
