@@ -27,8 +27,8 @@ from comparison import Failure, Tally, Unordered, outcome, same
 from mongo_differences import DIFFERENCES, explains, recognized
 from mongo_equivalents import AUXILIARY, Data, Input
 from mongo_statements import Statement, index_statement, script, translated
-from random_operations.commands import Commands
 from random_operations.pipelines import SET_FIELD
+from random_operations.windows import CommandsWithWindows
 
 STATEMENTS_PER_DATA_SET = 50
 
@@ -185,7 +185,8 @@ def main() -> int:
     parser.add_argument("--statements", type=int, default=5000)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     options = parser.parse_args()
-    tally, generator = Tally("Corner cases in `json` databases", DIFFERENCES), Commands(options.seed, "json")
+    tally = Tally("Corner cases in `json` databases", DIFFERENCES)
+    generator = CommandsWithWindows(options.seed, "json")
     with servers.jettra(options.server) as node, servers.mongod(options.mongod) as port:
         pair = Pair(node, port)
         print(f"MongoDB {pair.mongo.client.server_info()['version']}, seed {options.seed}", flush=True)

@@ -76,8 +76,13 @@ impl Decimal {
         self
     }
 
+    /// The coefficient and the exponent.
+    pub(super) fn parts(self) -> (i128, i32) {
+        (self.coefficient, self.exponent)
+    }
+
     /// Both with the same exponent.
-    fn aligned(self, other: Decimal) -> Result<(i128, i128, i32)> {
+    pub(super) fn aligned(self, other: Decimal) -> Result<(i128, i128, i32)> {
         let align = |a: Decimal, b: Decimal| {
             let exponent = a.exponent.min(b.exponent);
             Some((

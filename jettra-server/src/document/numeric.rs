@@ -1,5 +1,7 @@
 //! Arithmetic in either value model: exact decimals for `json`, and MongoDB's four number types for `bson`.
 
+use std::cmp::Ordering;
+
 use dec::{Context, Decimal128};
 
 use super::decimal::{Decimal, Rounding};
@@ -83,6 +85,30 @@ impl Numeric {
             Numeric::Exact(value) => String::from_utf8_lossy(&value.to_json()).parse().unwrap_or(f64::NAN),
             Numeric::Decimal(value) => value.to_string().parse().unwrap_or(f64::NAN),
         }
+    }
+
+    /// A cheap approximation that is finite for every finite number. Not for `apply`, since it is not portable.
+    pub fn estimate(self) -> f64 {
+        let (coefficient, exponent) = match self {
+            Numeric::Exact(value) => value.parts(),
+            Numeric::Decimal(value) if value.is_finite() => (value.coefficient(), value.exponent()),
+            _ => return self.to_f64(),
+        };
+        (coefficient as f64 * 10_f64.powi(exponent.min(f64::MAX_10_EXP))).clamp(f64::MIN, f64::MAX)
+    }
+
+    /// Compares as a sort does.
+    pub fn compare(self, other: Numeric) -> Ordering {
+        // Below this, every integer is a double.
+        const EXACT: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
+
+        let quick = match self.with(other) {
+            Pair::Integers(a, b, _) => Some(a.cmp(&b)),
+            Pair::Doubles(a, b) if a.abs() < EXACT => a.partial_cmp(&b),
+            Pair::Exact(a, b) => a.aligned(b).ok().map(|(a, b, _)| a.cmp(&b)),
+            _ => None,
+        };
+        quick.unwrap_or_else(|| super::number::compare(&self.to_json(), &other.to_json()))
     }
 
     /// As a decimal128. Like MongoDB, this keeps 15 digits of a double.

@@ -57,8 +57,8 @@ enum Part {
     /// The field is removed, and a placeholder keeps its position for a later stage that sets it.
     LeavesPlaceholder,
     Gets(Expression),
-    /// It gets the value that [`Shape::apply`] is given.
-    GetsGiven,
+    /// It gets the value at this position among those that the caller gives.
+    GetsGiven(usize),
     Inside(Shape),
 }
 
@@ -66,7 +66,7 @@ enum Part {
 #[derive(Clone, Copy)]
 struct Source<'a> {
     document: &'a [u8],
-    given: Option<&'a [u8]>,
+    given: &'a [&'a [u8]],
     at: &'a str,
     /// `None` outside `apply`.
     budget: Option<&'a StepBudget>,
@@ -90,7 +90,7 @@ impl Collate for Shape {
             match part {
                 Part::Gets(value) => value.collate(collation),
                 Part::Inside(shape) => shape.collate(collation),
-                Part::Stays | Part::Goes | Part::LeavesPlaceholder | Part::GetsGiven => {}
+                Part::Stays | Part::Goes | Part::LeavesPlaceholder | Part::GetsGiven(_) => {}
             }
         }
     }
@@ -157,7 +157,7 @@ impl Shape {
     pub fn putting(path: Path, model: ValueModel) -> Shape {
         let mut shape = Shape { replaces_arrays: true, ..Shape::new(true, model) };
         // The first path can meet no other.
-        let _is_first = shape.insert(&path, Part::GetsGiven);
+        let _is_first = shape.insert(&path, Part::GetsGiven(0));
         shape
     }
 
@@ -166,6 +166,18 @@ impl Shape {
         let mut parts = Vec::new();
         collect(json, "", at, false, &mut parts)?;
         Shape { replaces_arrays: true, ..Shape::new(true, at.model) }.with(parts)
+    }
+
+    /// Stores one given value for each member of `json`, at the path in its name, as `$addFields` would.
+    pub fn setting(json: Value<'_>, at: &Place) -> Result<Shape> {
+        let parts = json.members().take(limits::FIELDS + 1).enumerate().map(|(n, (name, _))| {
+            let here = at.below(&name);
+            if name.split('.').any(|part| part.starts_with('$')) {
+                return Err(here.error("the name of an output field cannot start with $"));
+            }
+            Ok((parse_path(&name, &here)?, Part::GetsGiven(n), here))
+        });
+        Shape::new(true, at.model).with(parts.collect::<Result<_>>()?)
     }
 
     /// Takes a member away.
@@ -252,17 +264,22 @@ impl Shape {
 
     /// The document in this shape; `at` says where the stage stands.
     pub fn apply(&self, document: &[u8], given: Option<&[u8]>, at: &str) -> Result<Bytes> {
+        self.apply_all(document, given.as_slice(), at)
+    }
+
+    /// Like [`Shape::apply`] for a shape from [`Shape::setting`]. An empty value is missing.
+    pub fn apply_all(&self, document: &[u8], given: &[&[u8]], at: &str) -> Result<Bytes> {
         self.write_document(Source { document, given, at, budget: None })
     }
 
     /// Like [`Shape::apply`] for a stage of an update, which has a budget inside `apply`.
     pub(super) fn apply_within(&self, document: &[u8], at: &str, budget: Option<&StepBudget>) -> Result<Bytes> {
-        self.write_document(Source { document, given: None, at, budget })
+        self.write_document(Source { document, given: &[], at, budget })
     }
 
     fn write_document(&self, source: Source<'_>) -> Result<Bytes> {
         let Source { document, given, at, .. } = source;
-        let mut out = Vec::with_capacity(document.len() + given.map_or(0, <[u8]>::len) + 64);
+        let mut out = Vec::with_capacity(document.len() + given.iter().map(|value| value.len()).sum::<usize>() + 64);
         self.write_object(document, source, &mut out)?;
         if self.sets {
             compose::check(&out).map_err(|error| placed(error, at))?;
@@ -302,7 +319,7 @@ impl Shape {
                 Part::Stays => writer.raw_key(field.raw_key()).extend_from_slice(field.value),
                 Part::Goes => {}
                 Part::LeavesPlaceholder => writer.raw_key(&format!("{PLACEHOLDER}{}", field.raw_key())).push(b'0'),
-                Part::Gets(_) | Part::GetsGiven => {
+                Part::Gets(_) | Part::GetsGiven(_) => {
                     if let Some(value) = part.value(source)? {
                         source.append(writer.raw_key(field.raw_key()), &value)?;
                     }
@@ -373,7 +390,7 @@ impl Shape {
             match part {
                 Part::Gets(expression) => expression.add_inputs(fields),
                 Part::Inside(shape) => shape.add_expression_inputs(fields),
-                Part::Stays | Part::Goes | Part::LeavesPlaceholder | Part::GetsGiven => {}
+                Part::Stays | Part::Goes | Part::LeavesPlaceholder | Part::GetsGiven(_) => {}
             }
         }
     }
@@ -404,13 +421,13 @@ impl Shape {
 
 impl Part {
     fn sets(&self) -> bool {
-        matches!(self, Part::Gets(_) | Part::GetsGiven) || matches!(self, Part::Inside(shape) if shape.sets)
+        matches!(self, Part::Gets(_) | Part::GetsGiven(_)) || matches!(self, Part::Inside(shape) if shape.sets)
     }
 
     fn value<'a>(&'a self, source: Source<'a>) -> Result<Evaluated<'a>> {
         match self {
             Part::Gets(expression) => evaluate(expression, source.document, source.budget),
-            Part::GetsGiven => Ok(source.given.map(Into::into)),
+            Part::GetsGiven(n) => Ok(source.given.get(*n).copied().filter(|value| !value.is_empty()).map(Into::into)),
             Part::Stays | Part::Goes | Part::LeavesPlaceholder | Part::Inside(_) => Ok(None),
         }
     }

@@ -72,6 +72,10 @@ impl Sum {
         Ok(())
     }
 
+    pub fn model(&self) -> ValueModel {
+        self.model
+    }
+
     pub fn is_empty(&self) -> bool {
         self.count == 0
     }
@@ -104,6 +108,12 @@ impl Sum {
     }
 }
 
+/// The nearest float of a checked number, bare or wrapped.
+pub(crate) fn to_float(number: &[u8]) -> f64 {
+    let number = if number.starts_with(b"{") { super::extended::number_text(number) } else { number };
+    std::str::from_utf8(number).ok().and_then(|text| text.parse().ok()).unwrap_or(f64::NAN)
+}
+
 /// Mean and squared distance from it, after B. P. Welford (1962). Roots have no exact value, so these are floats.
 #[derive(Default)]
 pub(crate) struct Deviation {
@@ -114,8 +124,7 @@ pub(crate) struct Deviation {
 
 impl Deviation {
     pub fn add(&mut self, number: &[u8]) {
-        let number = if number.starts_with(b"{") { super::extended::number_text(number) } else { number };
-        let value = std::str::from_utf8(number).ok().and_then(|text| text.parse().ok()).unwrap_or(f64::NAN);
+        let value = to_float(number);
         self.count += 1;
         let distance = value - self.mean;
         self.mean += distance / self.count as f64;

@@ -201,7 +201,7 @@ fn record(
         keys_examined,
         documents_examined,
         returned,
-        sort_in_memory: sorts(&choice.path),
+        sort_in_memory: sorts(&choice.path) || budget.has_sorted_window(),
         ms,
         revision,
         advice: advice(&*source, scan, choice.work.examined().1, choice.work.returned()),

@@ -14,7 +14,7 @@ use crate::document::json::{self, push_string};
 use crate::document::options::{CollectionOptions, INSERTION_ORDER};
 use crate::document::place::quoted;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
-use crate::error::{CollectionFault, Error, Result};
+use crate::error::{Cause, CollectionFault, Error, Result};
 use crate::feature;
 use crate::query::views::check_view;
 use crate::state::{CollectionAction, IndexChange, Op, State};
@@ -183,7 +183,20 @@ fn checked(
     let (state, db) = (state.clone(), db.clone());
     off_runtime(|| {
         let options = parse()?;
+        check_view_level(&options, state.feature_level())?;
         check_view(name.as_str(), &options, &move |other| state.collection_options(&db, other))?;
         Ok(options)
     })
+}
+
+/// Every member must be able to read a view.
+fn check_view_level(options: &CollectionOptions, level: u64) -> Result<()> {
+    const OPERATORS: [&str; 5] = ["$setWindowFields", "$fill", "$densify", "$median", "$percentile"];
+
+    let needed = feature::WINDOWS;
+    let Some(view) = options.view.as_ref().filter(|_| level < needed) else { return Ok(()) };
+    let Some(name) = json::names(&view.pipeline).find(|name| OPERATORS.contains(&&**name)) else { return Ok(()) };
+
+    let message = format!("{name} in a view needs feature level {needed}: run cluster upgrade");
+    Err(Error::conflict(message).because(Cause::FeatureLevel, needed))
 }

@@ -29,6 +29,10 @@ pub enum Role {
     /// The output fields of `$group`.
     Group,
     Accumulator,
+    /// The arguments of `$setWindowFields`.
+    Window,
+    WindowFields,
+    WindowFunction,
     /// The output fields of `$project` and `$addFields`.
     Output,
     Expression,
@@ -70,6 +74,11 @@ impl Role {
             (Stage, "$group") | (Expression, "output") => Group,
             (Stage, "$project" | "$addFields" | "$set") => Output,
             (Stage, "$facet") => Facets,
+            (Stage, "$setWindowFields") => Window,
+            (Window, "sortBy") => Paths,
+            (Window, "output") => WindowFields,
+            (WindowFields, _) => WindowFunction,
+            (Window | WindowFunction, _) if key != "window" => Expression,
             (Stage, "$lookup" | "$unionWith" | "$merge" | "$out" | "$sample") => Options,
             (Facets, _) | (Options, "pipeline") => Stage,
             (Group, _) if key != "_id" => Accumulator,
@@ -166,7 +175,9 @@ pub fn fields(text: &str, root: Role) -> Vec<String> {
             match scope.role {
                 Role::Filter | Role::Element => paths.push(nesting.parent_path() + &scope.name),
                 Role::Paths | Role::Output if is_flag => paths.push(scope.name.clone()),
-                Role::Group | Role::Output | Role::Facets | Role::Expression => computed.push(scope.name.clone()),
+                Role::Group | Role::WindowFields | Role::Output | Role::Facets | Role::Expression => {
+                    computed.push(scope.name.clone())
+                }
                 _ => {}
             }
         } else if token.kind == Kind::Quoted && next.text != ":" {

@@ -10,10 +10,13 @@ const UPDATES: &str = "$addToSet $bit $currentDate $inc $max $min $mul $pop $pul
     $setOnInsert $unset";
 const MODIFIERS: &str = "$each $position $slice $sort";
 const STAGES: &str = "$addFields $bucket $bucketAuto $count $documents $facet $geoNear $graphLookup $group $limit \
-    $lookup $match $merge $out $project $redact $replaceRoot $replaceWith $sample $set $skip $sort $sortByCount \
-    $unionWith $unset $unwind $vectorSearch";
+    $lookup $match $merge $out $project $redact $replaceRoot $replaceWith $sample $set $setWindowFields $skip $sort \
+    $sortByCount $unionWith $unset $unwind $vectorSearch";
 const ACCUMULATORS: &str = "$addToSet $avg $bottom $bottomN $count $first $firstN $last $lastN $max $maxN \
     $mergeObjects $min $minN $push $stdDevPop $stdDevSamp $sum $top $topN";
+const WINDOW_FUNCTIONS: &str = "$addToSet $avg $bottom $bottomN $count $covariancePop $covarianceSamp $denseRank \
+    $derivative $documentNumber $expMovingAvg $first $firstN $integral $last $lastN $linearFill $locf $max $maxN \
+    $median $min $minN $percentile $push $rank $shift $stdDevPop $stdDevSamp $sum $top $topN window";
 const EXPRESSIONS: &str = "$abs $acos $acosh $add $allElementsTrue $and $anyElementTrue $arrayElemAt $arrayToObject \
     $asin $asinh $atan $atan2 $atanh $avg $binarySize $bitAnd $bitNot $bitOr $bitXor $bsonSize $ceil $cmp $concat \
     $concatArrays $cond $convert $cos $cosh $dateAdd $dateDiff $dateFromParts $dateFromString $dateSubtract \
@@ -82,6 +85,9 @@ pub fn keys(role: Role, owner: &str) -> &'static str {
         (Role::Stage, _) => STAGES,
         (Role::Group, "$group") => "_id",
         (Role::Accumulator, _) => ACCUMULATORS,
+        (Role::Window, _) => "partitionBy sortBy output",
+        (Role::WindowFunction, _) => WINDOW_FUNCTIONS,
+        (Role::Options, "window") => "documents range unit",
         (_, "$unwind") => "path includeArrayIndex preserveNullAndEmptyArrays",
         (Role::Expression, _) => EXPRESSIONS,
         (_, "$lookup") => "from localField foreignField as let pipeline",
@@ -115,6 +121,7 @@ mod tests {
             ("updates", &[UPDATES, MODIFIERS]),
             ("stages", &[STAGES]),
             ("accumulators", &[ACCUMULATORS]),
+            ("window functions", &[WINDOW_FUNCTIONS]),
             ("expressions", &[EXPRESSIONS]),
             ("aggregates", &[SQL_FUNCTIONS]),
             ("functions", &[SQL_FUNCTIONS, SQL_OPERANDS]),

@@ -21,6 +21,13 @@ class Queries(DatabaseCase):
             self.assertTrue(cursor.cursor_id)
             self.assertEqual([item["_id"] for item in (first, *cursor)], list(range(250)))
 
+    def test_a_running_total_continues_across_batches(self):
+        self.db.items.insert_many([{"_id": n} for n in range(250)])
+        total = {"$sum": "$_id", "window": {"documents": ["unbounded", "current"]}}
+        stage = {"$setWindowFields": {"sortBy": {"_id": 1}, "output": {"total": total}}}
+        totals = [item["total"] for item in self.db.items.aggregate([stage], batchSize=40)]
+        self.assertEqual(totals, [n * (n + 1) // 2 for n in range(250)])
+
     def test_a_result_may_exceed_the_size_of_a_message(self):
         self.db.files.insert_many([{"_id": n, "text": "x" * 2**20} for n in range(18)])
         self.assertEqual([len(file["text"]) for file in self.db.files.find()], [2**20] * 18)

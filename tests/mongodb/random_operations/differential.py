@@ -6,10 +6,11 @@ from dataclasses import replace
 
 import deployments
 
-from .commands import Commands, Data
+from .commands import Data
 from .differences import DIFFERENCES, recognized
 from .pair import Case, Oracle, Pair, Reference, Server
 from .reduction import features, reduced
+from .windows import CommandsWithWindows
 
 OPERATIONS_PER_DATA_SET = 50
 
@@ -69,7 +70,7 @@ def examples_differ(pair: Pair) -> bool:
 
 def compare(pair: Pair, seed: int, operations: int) -> bool:
     print(f"MongoDB {pair.theirs.db.client.server_info()['version']}, seed {seed}", flush=True)
-    generator, tally = Commands(seed, "bson"), Tally(pair)
+    generator, tally = CommandsWithWindows(seed, "bson"), Tally(pair)
     for number in range(operations):
         if number % OPERATIONS_PER_DATA_SET == 0:
             data = generator.data()

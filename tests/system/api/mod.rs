@@ -35,4 +35,5 @@ mod transactions;
 mod type_loss;
 mod validation;
 mod watch;
+mod windows;
 mod wrong_input;

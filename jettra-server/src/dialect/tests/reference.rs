@@ -42,6 +42,7 @@ fn the_query_language_page_lists_the_tables() {
             ("updates", markdown(["operator", "effect on each path"], update::reference())),
             ("stages", markdown(["stage", "operand and effect"], logical::stages())),
             ("accumulators", markdown(["accumulator", "result"], logical::accumulators())),
+            ("window functions", markdown(["function", "result"], logical::window_functions())),
             ("expressions", expression::reference().into_iter().map(family).collect::<Vec<_>>().join("\n")),
         ],
     );

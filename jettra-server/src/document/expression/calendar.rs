@@ -36,8 +36,9 @@ pub(super) static OPERATORS: &[Operator] = &[
     .yielding(Yields::Date),
 ];
 
-#[derive(Clone, Copy)]
-enum Unit {
+/// A unit of time.
+#[derive(Debug, Clone, Copy)]
+pub enum Unit {
     Months(i64),
     Days(i64),
     Milliseconds(i64),
@@ -55,10 +56,26 @@ const UNITS: [(&str, Unit); 9] = [
     ("millisecond", Unit::Milliseconds(1)),
 ];
 
+impl Unit {
+    /// The unit with a name such as `day`.
+    pub fn named(name: &str) -> Option<Unit> {
+        UNITS.iter().find(|(known, _)| name == *known).map(|(_, unit)| *unit)
+    }
+
+    /// The moment so many units later, in UTC.
+    pub fn add(self, start: Moment, amount: i64) -> Option<Moment> {
+        match self {
+            Unit::Months(months) => start.plus_months(amount.checked_mul(months)?),
+            Unit::Days(days) => start.plus(amount.checked_mul(days * DAY)?),
+            Unit::Milliseconds(ms) => start.plus(amount.checked_mul(ms)?),
+        }
+    }
+}
+
 /// The second argument; `None` if it is null or missing.
 fn unit(args: Arguments<'_, '_>) -> Result<Option<Unit>> {
     let Some(name) = args.given(1)? else { return Ok(None) };
-    let found = UNITS.iter().find(|(known, _)| args.model().value(&name).text() == *known).map(|(_, unit)| Some(*unit));
+    let found = Unit::named(&args.model().value(&name).text()).map(Some);
     found.ok_or_else(|| args.wrong(&format!("one of {} as unit", UNITS.map(|(name, _)| name).join(", ")), Some(&name)))
 }
 

@@ -54,6 +54,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 
 use arguments::{Arguments, Operator, Scope, Yields};
+pub use calendar::Unit;
 #[cfg(test)]
 pub(crate) use operators::{names, reference};
 pub(crate) use parse::is_variable;

@@ -33,10 +33,9 @@ pub(super) fn run(
             (None, None) => value(&last, model).to_vec(),
         };
 
-        group.states.iter_mut().for_each(|state| state.allow_spilling(&memory));
-
         let mut group = Partial::new(&spec, &[]);
         let mut memory = memory.sibling();
+        group.states.iter_mut().for_each(|state| state.allow_spilling(&memory));
 
         // Equal values share a bucket, and the last bucket takes the rest.
         let mut taken = 0;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use super::context::{Executor, Sources};
 use super::row::{self, Row, Rows};
 use super::{
-    auto_buckets, distinct, documents, facet, graph, group, join, lookup, lookup_unwind, redact, sort, unwind,
+    auto_buckets, distinct, documents, facet, graph, group, join, lookup, lookup_unwind, redact, sort, unwind, window,
 };
 use crate::document::compose::ObjectWriter;
 use crate::document::metadata;
@@ -15,7 +15,7 @@ use crate::document::{Collate, ValueModel};
 use crate::error::Result;
 use crate::query::logical::{Input, Operator, Pipeline, Plan, Stage};
 use crate::query::memory::{Budget, RowMemory};
-use crate::query::optimize::optimize;
+use crate::query::optimize::{optimize, window_order};
 use crate::query::source::{Held, Items, Source};
 
 /// Operators call each other, so the stack is checked after this many of them.
@@ -64,7 +64,11 @@ fn start(mut plan: Plan, executor: &Executor) -> Result<Rows> {
     optimize(&mut plan);
 
     let has_stable_sorts = has_stable_sorts(&plan, executor);
-    build(plan, &Executor { collation: Some(collation), has_stable_sorts, ..executor.clone() })
+    let executor = Executor { collation: Some(collation), has_stable_sorts, ..executor.clone() };
+    window_order::rewrite(&mut plan, |scan, sort| {
+        executor.access(&scan.collection, &scan.filter, sort).is_ok_and(|access| access.is_ordered)
+    });
+    build(plan, &executor)
 }
 
 /// A sort must break ties as the scan would if the sort were pushed into it.
@@ -150,6 +154,7 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
         }
         Operator::Values(path) => unwind::values(path, input, model, memory),
         Operator::Group(spec) => group::run(spec, input, memory)?,
+        Operator::Window(spec) => window::run(spec, input, model, executor, memory)?,
         Operator::AutoBuckets(spec, division) => auto_buckets::run(spec, division, input, model, memory)?,
         Operator::Documents(expression) => documents::run(&expression, memory)?,
         Operator::Distinct => distinct::run(input, model, executor.collation().clone(), memory),

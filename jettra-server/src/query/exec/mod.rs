@@ -8,6 +8,7 @@
 //! - `scan`, `documents`, `sort`, `group`, `auto_buckets`, `distinct`, `unwind`, `facet`: the operators of those names
 //! - `join`, `lookup`: the two forms of a join, which share `join_table`; `lookup_unwind`: `$lookup` with `$unwind`
 //! - `graph`: `$graphLookup`; `redact`: `$redact`
+//! - `window`: window functions
 //! - `suspended`: a query between two batches of a cursor
 
 mod auto_buckets;
@@ -37,6 +38,7 @@ mod suspended;
 #[allow(clippy::unwrap_used)]
 mod tests;
 mod unwind;
+mod window;
 
 #[cfg(test)]
 pub(super) use build::run_as_written;

@@ -145,7 +145,7 @@ pub struct Accumulator {
     /// Whether equal values count once.
     pub is_distinct: bool,
     counts_truth: bool,
-    is_empty_sum_null: bool,
+    pub is_empty_sum_null: bool,
 }
 
 /// The aggregates of SQL.
@@ -289,6 +289,20 @@ impl Accumulator {
             counts_truth,
             is_empty_sum_null: true,
         }
+    }
+
+    /// The names that [`Accumulator::parse`] accepts.
+    pub(super) fn names() -> Vec<&'static str> {
+        table::names(ACCUMULATORS)
+    }
+
+    pub fn collation(&self) -> &Collation {
+        self.expression.collation()
+    }
+
+    /// `n`, if the accumulator takes it.
+    pub fn count(&self) -> Option<usize> {
+        self.count
     }
 
     /// Whether only the first row of a group matters.

@@ -30,6 +30,7 @@ impl Collate for Operator {
             }
             Operator::Group(group) | Operator::AutoBuckets(group, _) => group.collate(collation),
             Operator::Sort { key: SortKey::Paths(sort), .. } => sort.collate(collation),
+            Operator::Window(window) => window.collate(collation),
             Operator::SortNullRuns { keys, .. } => Arc::make_mut(keys).collate(collation),
             Operator::Join(join) => {
                 let join = Arc::make_mut(join);

@@ -6,6 +6,7 @@
 //! - `projection`, `columns`: the fields of a result; `positions`: of those that are removed and set again
 //! - `group`, `accumulator`, `ranking`, `distribution`: groups and their values
 //! - `order`, `join`, `lookup`, `graph`, `unwind`, `geo_near`, `vector_search`: the operands of those stages
+//! - `window`: window functions and their frames
 //! - `reads`: the paths that a transaction must validate
 //! - `target`: the operands of `$out` and `$merge`; `granularity`: the bounds of `$bucketAuto`
 //! - `redact`: a plan without its values; `collate`: a plan under a collation
@@ -29,12 +30,13 @@ mod parse;
 mod plan;
 mod positions;
 mod projection;
-mod ranking;
+pub(super) mod ranking;
 mod reads;
 mod redact;
 mod target;
 mod unwind;
 mod vector_search;
+mod window;
 
 pub(super) use crate::document::reshape::placed;
 pub use accumulator::{Accumulator, Summary};
@@ -52,5 +54,8 @@ pub use plan::{IndexChoice, Input, Operator, Pipeline, Plan, Scan, Stage};
 pub use projection::FindProjection;
 pub use target::{Merge, Target, WhenMatched, WhenNotMatched};
 pub(super) use unwind::Unwind;
+#[cfg(test)]
+pub(crate) use window::reference as window_functions;
+pub use window::{Frame, FrameBound, KeyType, Window, WindowFunction, WindowOrder, WindowOutput};
 #[cfg(test)]
 pub(crate) use {accumulator::reference as accumulators, parse::reference as stages};

@@ -44,15 +44,20 @@ impl OrderKey {
         (self.has_nulls_first != self.is_descending).then_some(u8::from(is_present != self.is_descending))
     }
 
-    /// Appends the key for a row, and returns whether its value is NULL.
-    pub(in crate::query) fn push(&self, key: &mut Vec<u8>, row: &[Bytes], model: ValueModel) -> Result<bool> {
-        let value: Evaluated<'_> = match &self.by {
+    /// The value by which a row sorts.
+    pub(in crate::query) fn value<'a>(&'a self, row: &'a [Bytes], model: ValueModel) -> Result<Evaluated<'a>> {
+        Ok(match &self.by {
             OrderBy::Field(column, path) => row
                 .get(*column)
                 .and_then(|document| sort::extreme(path, model.value(document), self.is_descending, &self.collation))
                 .map(Into::into),
             OrderBy::Expression(expression) => expression.evaluate_row(row)?,
-        };
+        })
+    }
+
+    /// Appends the key for a row, and returns whether its value is NULL.
+    pub(in crate::query) fn push(&self, key: &mut Vec<u8>, row: &[Bytes], model: ValueModel) -> Result<bool> {
+        let value = self.value(row, model)?;
         let value = value.as_deref().filter(|value| !model.value(value).is_null());
         key.push(u8::from(value.is_none() != self.has_nulls_first));
         self.collation.push_key(key, value, self.is_descending, model);

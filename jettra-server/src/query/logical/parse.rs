@@ -17,6 +17,7 @@ use super::positions;
 use super::target::Target;
 use super::unwind::Unwind;
 use super::vector_search;
+use super::window::Window;
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Place, quoted};
@@ -65,6 +66,11 @@ static STAGES: &[Entry<Definition>] = &[
     entry("$set", "The same as `$addFields`", (add_fields, omits_id)),
     entry("$unset", "Removes a path or a list of paths", (unset, always)),
     entry("$group", "`{_id, field: accumulator, …}`: one document for each value of `_id`", (group, groups_by_id)),
+    entry(
+        "$setWindowFields",
+        "`{partitionBy?, sortBy?, output}`: adds the results of [window functions](#window-functions)",
+        (window, outputs_beside_id),
+    ),
     entry(
         "$sort",
         "`{path: 1 or -1, …}`. Ties are ordered by `_id`; with insertion order, the sort is stable",
@@ -297,6 +303,10 @@ fn joins_beside_id(operand: Value<'_>) -> bool {
     operand.member("as").is_none_or(|path| path != br#""_id""#)
 }
 
+fn outputs_beside_id(operand: Value<'_>) -> bool {
+    operand.member("output").is_none_or(omits_id)
+}
+
 fn appends_stored(operand: Value<'_>) -> bool {
     operand.member("pipeline").is_none_or(keeps_ids)
 }
@@ -324,6 +334,10 @@ fn unset(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
 
 fn group(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     Ok(vec![Operator::Group(Arc::new(Group::parse(json, at)?))])
+}
+
+fn window(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    Ok(vec![Operator::Window(Arc::new(Window::parse(json, at)?))])
 }
 
 fn bucket(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {

@@ -16,6 +16,7 @@ use super::order::{OrderKey, SortKey};
 use super::projection::FindProjection;
 use super::target::Target;
 use super::unwind::Unwind;
+use super::window::Window;
 use crate::document::expression::Expression;
 use crate::document::field_set::FieldSet;
 use crate::document::index_pattern::KeyPattern;
@@ -113,6 +114,7 @@ pub enum Operator {
     Group(Arc<Group>),
     /// Groups by at most this many ranges of the key.
     AutoBuckets(Arc<Group>, Division),
+    Window(Arc<Window>),
     /// The elements of an array, in place of the input.
     Documents(Arc<Expression>),
     /// Keeps the first of equal rows.
@@ -264,6 +266,7 @@ impl Pipeline {
         self.stages.iter().fold(input_has_ids, |has_ids, stage| match &stage.operator {
             Operator::Group(_) => true,
             Operator::Unwind(_) => false,
+            Operator::Window(window) => has_ids && window.into.as_ref().is_some_and(|into| into.preserves("_id")),
             Operator::Skip(_) | Operator::Limit(_) => has_ids,
             operator => has_ids && operator.preserves(std::iter::once("_id")),
         })
@@ -307,6 +310,12 @@ impl Operator {
             Operator::Replace(root) => {
                 fields = FieldSet::EMPTY;
                 root.add_inputs(&mut fields);
+            }
+            Operator::Window(window) => {
+                if let Some(into) = &window.into {
+                    fields = into.inputs(fields);
+                }
+                window.add_inputs(&mut fields);
             }
             Operator::Match(filter) => filter.test.add_inputs(&mut fields),
             Operator::Sort { key: SortKey::Paths(sort), .. } => {

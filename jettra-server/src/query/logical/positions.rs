@@ -35,6 +35,7 @@ fn changes_documents(operator: &Operator) -> bool {
                 | Operator::Lookup(_)
                 | Operator::GraphLookup(_)
                 | Operator::Group(_)
+                | Operator::Window(_)
                 | Operator::AutoBuckets(..)
         ),
     }

@@ -24,8 +24,8 @@ pub enum Keep {
 
 /// The retained values of one group.
 pub struct Ranking {
-    rank: Rank,
-    keep: Keep,
+    pub rank: Rank,
+    pub keep: Keep,
     /// By sort key and arrival number.
     entries: BTreeMap<(Vec<u8>, u64), Box<[u8]>>,
     arrivals: u64,

@@ -2,6 +2,7 @@
 
 use super::order::SortKey;
 use super::plan::{Input, Operator, Pipeline, Scan, Stage};
+use super::window::WindowOrder;
 use crate::document::Sort;
 use crate::document::metadata::Meta;
 
@@ -45,6 +46,12 @@ fn stage(stage: &Stage) -> String {
         Operator::Match(filter) => words.push(filter.redacted()),
         Operator::Sort { key: SortKey::Paths(sort), .. } => words.push(keys(sort)),
         Operator::Group(group) => words.extend(group.keys.iter().map(|key| format!("by {}", key.redacted()))),
+        Operator::Window(window) => {
+            words.extend(window.partition.iter().map(|key| format!("by {}", key.redacted())));
+            if let WindowOrder::Paths(sort) = &window.order {
+                words.push(keys(sort));
+            }
+        }
         Operator::Lookup(lookup) => {
             words.extend(lookup.operands.from.as_deref().map(str::to_owned));
             words.extend(lookup.operands.on.iter().map(|on| format!("on {}", on.foreign.text())));

@@ -1,7 +1,7 @@
 //! One query's memory, and its cancellation.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Instant;
 
 use parking_lot::Mutex;
@@ -30,6 +30,7 @@ struct Shared {
     keys: AtomicUsize,
     documents: AtomicUsize,
     document_bytes: AtomicUsize,
+    has_sorted_window: AtomicBool,
 }
 
 impl Drop for Shared {
@@ -86,6 +87,7 @@ impl Budget {
             keys: AtomicUsize::new(0),
             documents: AtomicUsize::new(0),
             document_bytes: AtomicUsize::new(0),
+            has_sorted_window: AtomicBool::new(false),
         }))
     }
 
@@ -167,6 +169,15 @@ impl Budget {
     pub fn report_used_indexes(&self, report: impl FnMut(u64)) {
         let (used, reported) = &mut *self.0.indexes.lock();
         used[std::mem::replace(reported, used.len())..].iter().copied().for_each(report);
+    }
+
+    /// Records for `explain` that a window had to sort its input.
+    pub fn sorted_window(&self) {
+        self.0.has_sorted_window.store(true, Relaxed);
+    }
+
+    pub fn has_sorted_window(&self) -> bool {
+        self.0.has_sorted_window.load(Relaxed)
     }
 
     /// An empty reservation.
@@ -276,6 +287,11 @@ impl Reservation {
         self.budget.require(bytes, &self.consumer)?;
         self.required += bytes;
         Ok(())
+    }
+
+    /// Like [`Reservation::grow`], until it covers at least `total` bytes.
+    pub fn grow_to(&mut self, total: usize) -> Result<()> {
+        if total > self.bytes() { self.grow(total - self.bytes()) } else { Ok(()) }
     }
 
     /// Reserves memory that the operator can do without. Returns false if it should spill or stop caching.

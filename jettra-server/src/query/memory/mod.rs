@@ -3,7 +3,7 @@
 //! - `pool`: the memory that all queries of a node share
 //! - `budget`: one query's part of it, and its cancellation; `row`: the large rows between its operators
 //! - `spill`: the node's temporary file
-//! - `record`, `sorter`, `table`: an external sort and a lookup table, on which all operators that spill are built
+//! - `record`, `sorter`, `table`, `spool`: an external sort, a lookup table and a queue, for the operators that spill
 
 mod budget;
 mod pool;
@@ -11,6 +11,7 @@ mod record;
 mod row;
 mod sorter;
 mod spill;
+mod spool;
 mod table;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
@@ -23,4 +24,5 @@ pub(super) use row::{LARGE_ROW_BYTES, RowMemory};
 pub(crate) use sorter::Sorter;
 pub(super) use spill::RunRecords;
 pub use spill::SpillFile;
+pub(super) use spool::Spool;
 pub(super) use table::Table;

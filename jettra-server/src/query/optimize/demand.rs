@@ -19,6 +19,7 @@ fn goal(stages: &[Stage]) -> Option<usize> {
         match stage.operator {
             Operator::Limit(count) => return Some(count.saturating_add(skipped)),
             Operator::Skip(count) => skipped = skipped.saturating_add(count),
+            Operator::Window(ref window) if window.sorts() => return None,
             Operator::Sort { .. }
             | Operator::Group(_)
             | Operator::AutoBuckets(..)

@@ -83,6 +83,7 @@ fn renamed(test: &Test, operator: &Operator, model: ValueModel) -> Option<Test> 
     let origin = match operator {
         Operator::Shape(shape) => shape.copied_from(name)?,
         Operator::Group(group) if path.is_id() && is_alike_for_a_group(condition) => group.id_path()?,
+        Operator::Window(window) if window.is_partitioned_by(path) && is_alike_for_a_group(condition) => path.clone(),
         _ => return None,
     };
     // A longer path collects the elements of arrays on its way.

@@ -1,6 +1,7 @@
 //! Chooses how a plan runs. No choice changes a result or its order.
 //!
 //! - `filter_first`, `page_first`, `top_k`, `push_down`, `prune`, `demand`: rewrite rules
+//! - `window_order`: a rule that depends on the indexes
 //! - `implied`, `range`, `bounds`: from conditions to ranges of keys
 //! - `access`, `id_path`, `index_path`, `special_path`: the ways to find documents; `candidates`: those of one scan
 //! - `locate`: the access path of an update that `apply` evaluates
@@ -20,6 +21,7 @@ mod push_down;
 pub(super) mod range;
 pub(super) mod special_path;
 mod top_k;
+pub(super) mod window_order;
 
 pub use locate::Search;
 

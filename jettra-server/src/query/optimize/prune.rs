@@ -1,14 +1,18 @@
-//! `$unwind` copies its document for each element, so it drops the fields that no later stage reads.
+//! `$unwind` copies its document for each element and a window buffers it, so both drop the unused fields.
 
 use std::sync::Arc;
 
 use crate::document::field_set::FieldSet;
 use crate::document::metadata;
-use crate::query::logical::{Operator, Plan};
+use crate::query::logical::{Operator, Plan, Stage};
 
 pub(super) fn rewrite(plan: &mut Plan) {
     let stages = &mut plan.pipeline.stages;
-    let Some(first) = stages.iter().position(|stage| matches!(stage.operator, Operator::Unwind(_))) else { return };
+    let Some(first) =
+        stages.iter().position(|stage| matches!(stage.operator, Operator::Unwind(_) | Operator::Window(_)))
+    else {
+        return;
+    };
     let mut needed = FieldSet::ALL;
     for stage in stages[first..].iter_mut().rev() {
         // Metadata also passes the stages that drop all other fields.
@@ -21,6 +25,21 @@ pub(super) fn rewrite(plan: &mut Plan) {
             && unwind.needed != needed
         {
             Arc::make_mut(unwind).needed = needed.clone();
+        }
+        if let Operator::Window(window) = &mut stage.operator
+            && window.needed != needed
+        {
+            Arc::make_mut(window).needed = needed.clone();
+        }
+    }
+
+    // The operators of SQL report their inputs as paths.
+    for n in first..stages.len() {
+        if matches!(&stages[n].operator, Operator::Window(window) if window.into.is_none())
+            && let needed = Stage::reads(&stages[n..]).top_level()
+            && let Operator::Window(window) = &mut stages[n].operator
+        {
+            Arc::make_mut(window).needed = needed;
         }
     }
 }
@@ -49,6 +68,7 @@ mod tests {
         r#"{"$match":{"$expr":{"$eq":["$c","$a.x"]}}}"#,
         r#"{"$sort":{"c":-1}}"#,
         r#"{"$skip":1}"#,
+        r#"{"$setWindowFields":{"sortBy":{"c":-1},"output":{"d.w":{"$push":"$b","window":{"documents":[-1,0]}}}}}"#,
         r#"{"$addFields":{"d.f":"$c"}}"#,
         r#"{"$unset":"c"}"#,
         r#"{"$project":{"d.e":1,"n":["$b"]}}"#,

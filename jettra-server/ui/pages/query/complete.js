@@ -9,7 +9,7 @@ const MOST = 60;
 const list = (words) => words.split(" ");
 const CONDITIONS = list("$eq $ne $gt $gte $lt $lte $in $nin $exists $type $regex $options $all $size $elemMatch $mod $not");
 const LOGIC = list("$and $or $nor $expr");
-const STAGES = list("$match $project $addFields $set $unset $group $sort $limit $skip $unwind $lookup $count $sortByCount $facet $sample $replaceRoot $replaceWith $bucket $bucketAuto $documents $vectorSearch");
+const STAGES = list("$match $project $addFields $set $unset $group $sort $limit $skip $unwind $lookup $count $sortByCount $facet $sample $replaceRoot $replaceWith $bucket $bucketAuto $setWindowFields $documents $vectorSearch");
 const ACCUMULATORS = list("$sum $avg $min $max $count $first $last $push $addToSet $stdDevPop $stdDevSamp");
 const EXPRESSIONS = list("$add $subtract $multiply $divide $mod $eq $ne $gt $gte $lt $lte $and $or $not $cond $ifNull $switch $literal $getField $concat $toLower $toUpper $substrCP $strLenCP $split $trim $regexMatch $size $arrayElemAt $in $filter $map $reduce $slice $concatArrays $type $toString $toInt $toDouble $dateTrunc $dateToString $year $month $dayOfMonth");
 const UPDATES = list("$set $unset $inc $mul $min $max $rename $push $pull $pullAll $addToSet $pop $currentDate $setOnInsert $bit");
