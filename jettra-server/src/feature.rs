@@ -204,6 +204,7 @@ pub const CONFLICT_MESSAGES: u64 = 9;
 /// From this level on, a commit validates the values and queries that were observed, and carries update operators.
 pub const OBSERVED_READS: u64 = 10;
 /// From this level on, a view may use `$setWindowFields`, `$fill`, `$densify`, `$median` and `$percentile`.
+/// `apply` evaluates the last two.
 pub const WINDOWS: u64 = 10;
 /// From this level on, snapshots are compressed, and the leader answers the `log-floor` call.
 pub const CATCH_UP: u64 = 10;

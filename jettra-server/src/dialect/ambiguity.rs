@@ -76,7 +76,7 @@ impl Ambiguity {
             }
             Usage::Alias => format!(
                 "{word} is a column alias, and no document in {collection} has such a field: an alias is visible only in \
-                 GROUP BY, HAVING and ORDER BY, so repeat its expression here"
+                 GROUP BY, HAVING, QUALIFY and the last ORDER BY, so repeat its expression here"
             ),
         }))
     }

@@ -229,6 +229,7 @@ pub fn explain_select(
     for stage in stages {
         match stage.operator {
             Operator::Join(join) => report.joins.push(join_access(&join, &database.executor(budget.clone()))?),
+            Operator::Densify(densify) => report.sort_in_memory |= densify.has_text_dates(),
             Operator::Sort { .. } => report.sort_in_memory = true,
             _ => {}
         }

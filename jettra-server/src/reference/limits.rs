@@ -97,6 +97,8 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Nested fields in a description", Count(Private("service/describe/fields.rs", "MAX_NESTED_FIELDS"))),
         ("Nested fields of one parent in a description", Count(Private("service/describe/fields.rs", "MAX_CHILDREN"))),
         ("Size of a pipeline", Bytes(Private("query/logical/parse.rs", "MAX_BYTES"))),
+        ("Documents that one `$densify` adds", Count(Private("query/exec/densify.rs", "MAX_GENERATED"))),
+        ("Windows with different keys in one `SELECT`", Count(Private("dialect/sql/window_call.rs", "MAX_WINDOWS"))),
         ("Stages in a pipeline", Count(Private("query/logical/parse.rs", "MAX_STAGES"))),
         ("Size of an SQL, JQL or mongosh statement", Bytes(Private("dialect/mod.rs", "LONGEST"))),
         ("`params` of a statement", Count(size(crate::dialect::MAX_PARAMETERS))),

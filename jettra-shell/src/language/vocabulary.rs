@@ -9,11 +9,11 @@ const CONDITIONS: &str = "$all $bitsAllClear $bitsAllSet $bitsAnyClear $bitsAnyS
 const UPDATES: &str = "$addToSet $bit $currentDate $inc $max $min $mul $pop $pull $pullAll $push $rename $set \
     $setOnInsert $unset";
 const MODIFIERS: &str = "$each $position $slice $sort";
-const STAGES: &str = "$addFields $bucket $bucketAuto $count $documents $facet $geoNear $graphLookup $group $limit \
-    $lookup $match $merge $out $project $redact $replaceRoot $replaceWith $sample $set $setWindowFields $skip $sort \
-    $sortByCount $unionWith $unset $unwind $vectorSearch";
-const ACCUMULATORS: &str = "$addToSet $avg $bottom $bottomN $count $first $firstN $last $lastN $max $maxN \
-    $mergeObjects $min $minN $push $stdDevPop $stdDevSamp $sum $top $topN";
+const STAGES: &str = "$addFields $bucket $bucketAuto $count $densify $documents $facet $fill $geoNear $graphLookup \
+    $group $limit $lookup $match $merge $out $project $redact $replaceRoot $replaceWith $sample $set $setWindowFields \
+    $skip $sort $sortByCount $unionWith $unset $unwind $vectorSearch";
+const ACCUMULATORS: &str = "$addToSet $avg $bottom $bottomN $count $first $firstN $last $lastN $max $maxN $median \
+    $mergeObjects $min $minN $percentile $push $stdDevPop $stdDevSamp $sum $top $topN";
 const WINDOW_FUNCTIONS: &str = "$addToSet $avg $bottom $bottomN $count $covariancePop $covarianceSamp $denseRank \
     $derivative $documentNumber $expMovingAvg $first $firstN $integral $last $lastN $linearFill $locf $max $maxN \
     $median $min $minN $percentile $push $rank $shift $stdDevPop $stdDevSamp $sum $top $topN window";
@@ -22,15 +22,14 @@ const EXPRESSIONS: &str = "$abs $acos $acosh $add $allElementsTrue $and $anyElem
     $concatArrays $cond $convert $cos $cosh $dateAdd $dateDiff $dateFromParts $dateFromString $dateSubtract \
     $dateToParts $dateToString $dateTrunc $dayOfMonth $dayOfWeek $dayOfYear $degreesToRadians $divide $eq $exp \
     $filter $first $firstN $floor $getField $gt $gte $hour $ifNull $in $indexOfArray $indexOfBytes $indexOfCP \
-    $isArray $isNumber $isoDayOfWeek $isoWeek $isoWeekYear $last $lastN $let $literal $ln $log $log10 $lt $lte \
-    $ltrim $map $max $maxN $mergeObjects $millisecond $min $minN $minute $mod $month $multiply $ne $not \
-    $objectToArray $or $pow $radiansToDegrees $rand $range $reduce $regexFind $regexFindAll $regexMatch $replaceAll \
-    $replaceOne $reverseArray $round $rtrim $second $setDifference $setEquals $setField $setIntersection \
+    $isArray $isNumber $isoDayOfWeek $isoWeek $isoWeekYear $last $lastN $let $literal $ln $log $log10 $lt $lte $ltrim \
+    $map $max $maxN $median $mergeObjects $millisecond $min $minN $minute $mod $month $multiply $ne $not \
+    $objectToArray $or $percentile $pow $radiansToDegrees $rand $range $reduce $regexFind $regexFindAll $regexMatch \
+    $replaceAll $replaceOne $reverseArray $round $rtrim $second $setDifference $setEquals $setField $setIntersection \
     $setIsSubset $setUnion $sin $sinh $size $slice $sortArray $split $sqrt $stdDevPop $stdDevSamp $strLenBytes \
-    $strLenCP $strcasecmp $substr $substrBytes $substrCP $subtract $sum $switch $tan $tanh $toBool $toDate \
-    $toDecimal $toDouble $toHashedIndexKey \
-    $toInt $toLong $toLower $toObjectId $toString $toUpper $trim $trunc $tsIncrement $tsSecond \
-    $type $unsetField $week $year $zip";
+    $strLenCP $strcasecmp $substr $substrBytes $substrCP $subtract $sum $switch $tan $tanh $toBool $toDate $toDecimal \
+    $toDouble $toHashedIndexKey $toInt $toLong $toLower $toObjectId $toString $toUpper $trim $trunc $tsIncrement \
+    $tsSecond $type $unsetField $week $year $zip";
 
 pub const COLLECTION_METHODS: &str = "aggregate bulkWrite convertToCapped count countDocuments createIndex \
     createIndexes createSearchIndex createSearchIndexes dataSize deleteMany deleteOne distinct drop dropIndex \
@@ -51,15 +50,16 @@ pub const LITERALS: &str = "Decimal128( Double( ISODate( Int32( Long( NumberDeci
     ObjectId( RegExp( UUID( false null true";
 
 pub const SQL_FUNCTIONS: &str = "ABS AVG CAST CEILING CHARACTER_LENGTH CHAR_LENGTH COALESCE CONCAT COSINE_DISTANCE \
-    COUNT DATE DATETIME DAY EXTRACT FLOOR HOUR IFNULL INNER_PRODUCT JULIANDAY L2_DISTANCE LCASE LENGTH LOWER LTRIM \
-    MAX MIN MINUTE MONTH NOW NULLIF REPLACE ROUND RTRIM SECOND STRFTIME SUBSTRING SUM TIME TRIM TRY_CAST UCASE \
-    UNIXEPOCH UPPER YEAR";
+    COUNT CUME_DIST DATE DATETIME DAY DENSE_RANK EXTRACT FIRST_VALUE FLOOR HOUR IFNULL INNER_PRODUCT JULIANDAY \
+    L2_DISTANCE LAG LAST_VALUE LCASE LEAD LENGTH LOWER LTRIM MAX MIN MINUTE MONTH NOW NTH_VALUE NTILE NULLIF \
+    PERCENT_RANK RANK REPLACE ROUND ROW_NUMBER RTRIM SECOND STRFTIME SUBSTRING SUM TIME TRIM TRY_CAST UCASE UNIXEPOCH \
+    UPPER YEAR";
 /// The keywords that begin an expression.
 pub const SQL_OPERANDS: &str = "CASE CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP EXISTS FALSE NOT NULL TRUE";
 const SQL_KEYWORDS: &str = "AGGREGATE AND AS ASC BETWEEN BY CASE CREATE CURRENT_DATE CURRENT_TIME CURRENT_TIMESTAMP \
     DELETE DESC DISTINCT DOC DROP ELSE END ESCAPE EXISTS EXPLAIN FALSE FIND FROM GROUP HAVING ILIKE IN INDEX INNER \
-    INSERT INTO IS JOIN LEFT LIKE LIMIT NOT NULL NULLS OFFSET ON OR ORDER OUTER PIPELINE REPLACE RETURNING SELECT \
-    SET THEN TRUE UNIQUE UPDATE VALUES WHEN WHERE";
+    INSERT INTO IS JOIN LEFT LIKE LIMIT NOT NULL NULLS OFFSET ON OR ORDER OUTER OVER PARTITION PIPELINE QUALIFY \
+    REPLACE RETURNING SELECT SET THEN TRUE UNIQUE UPDATE VALUES WHEN WHERE";
 /// Words of other SQL dialects, which the node's parser recognizes in order to reject them.
 const SQL_RESERVED: &str = "ALL ALTER ANALYZE ANY ARRAY CLUSTER CROSS CUBE DEFAULT DISTRIBUTE EXCEPT EXCLUDE FETCH \
     FULL INTERSECT INTERVAL LATERAL LOCALTIME LOCALTIMESTAMP MERGE MINUS NATURAL RIGHT ROLLUP SOME SORT TABLE TOP \
@@ -89,6 +89,10 @@ pub fn keys(role: Role, owner: &str) -> &'static str {
         (Role::WindowFunction, _) => WINDOW_FUNCTIONS,
         (Role::Options, "window") => "documents range unit",
         (_, "$unwind") => "path includeArrayIndex preserveNullAndEmptyArrays",
+        (_, "$densify") => "field partitionByFields range",
+        (_, "$fill") => "partitionBy partitionByFields sortBy output",
+        (_, "$median") => "input method",
+        (_, "$percentile") => "input p method",
         (Role::Expression, _) => EXPRESSIONS,
         (_, "$lookup") => "from localField foreignField as let pipeline",
         (_, "$sample") => "size",
@@ -123,6 +127,7 @@ mod tests {
             ("accumulators", &[ACCUMULATORS]),
             ("window functions", &[WINDOW_FUNCTIONS]),
             ("expressions", &[EXPRESSIONS]),
+            ("over", &[SQL_FUNCTIONS]),
             ("aggregates", &[SQL_FUNCTIONS]),
             ("functions", &[SQL_FUNCTIONS, SQL_OPERANDS]),
         ];

@@ -126,10 +126,11 @@ def standalone(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> No
     bad.roads.create_index([(f"f{n}", 1) for n in range(17)], name="wide")
     bad.create_collection("_rules")
     bad.create_collection("series", timeseries={"timeField": "at"})
-    bad.create_collection("filled", viewOn="roads", pipeline=[{"$fill": {"output": {"a": {"value": 0}}}}])
+    script = {"$function": {"body": "function() { return 0; }", "args": [], "lang": "js"}}
+    bad.create_collection("scripted", viewOn="roads", pipeline=[{"$set": {"a": script}}])
 
     with migrate() as run:
-        problems = ["too long", "$date", "nesting", "index wide", "bad._rules", "time-series", "$fill"]
+        problems = ["too long", "$date", "nesting", "index wide", "bad._rules", "time-series", "$function"]
         run.finish(1, *problems, f"{len(problems)} problems", 'roles: [{role: "readWrite", db: "shop"}]')
     with migration(arguments.shell, new.uri(), old.uri(), "--overwrite") as run:
         run.finish(1, "the target is not JettraDB")

@@ -189,7 +189,7 @@ async fn errors_name_what_is_wrong_with_its_line_and_column() {
         ("SELECT *\nFROM users\nWHERE age >> 5", 3, 0, ""),
         ("SELECT a FROM users WHERE b >= (SELECT x FROM d)", 1, 33, "only in IN and EXISTS; use JOIN"),
         ("SELECT a FROM users UNION SELECT b FROM d", 1, 0, "UNION"),
-        ("SELECT ROW_NUMBER() OVER (ORDER BY a) FROM users", 1, 0, "OVER|window"),
+        ("SELECT a FROM users WHERE RANK() OVER (ORDER BY a) = 1", 1, 0, "OVER|window"),
         ("ALTER TABLE users ADD x INT", 1, 1, "ALTER is not supported"),
         ("CREATE TABLE users (a INT)", 1, 1, "CREATE TABLE is not supported"),
         ("TRUNCATE users", 1, 1, "TRUNCATE is not supported; use DELETE"),

@@ -30,6 +30,7 @@ mod serializability;
 mod settings;
 mod size_limits;
 mod sql_by_id;
+mod sql_windows;
 mod statements;
 mod transactions;
 mod type_loss;

@@ -86,7 +86,7 @@ async fn a_search_in_a_transaction_sees_its_writes_and_conflicts_if_the_ranking_
 }
 
 /// The end of a `SELECT`, and whether a vector index serves it.
-const QUERIES: [(&str, bool); 11] = [
+const QUERIES: [(&str, bool); 13] = [
     ("ORDER BY d LIMIT 7", true),
     ("ORDER BY d, _id LIMIT 7 OFFSET 3", true),
     ("ORDER BY d LIMIT 42", true),
@@ -98,6 +98,8 @@ const QUERIES: [(&str, bool); 11] = [
     ("ORDER BY d NULLS FIRST LIMIT 7", false),
     ("ORDER BY d, n DESC LIMIT 7", false),
     ("ORDER BY d", false),
+    ("QUALIFY n > 20 ORDER BY d LIMIT 7", false),
+    ("ORDER BY d, _id, COUNT(*) OVER () LIMIT 7", false),
 ];
 
 #[tokio::test(flavor = "multi_thread")]

@@ -33,6 +33,11 @@ pub(super) enum Scalar {
     },
     /// What stands at this place, as a whole.
     Whole(usize),
+    /// The result of a window function. The binder replaces it by a [`Scalar::Whole`] once its column is known.
+    Window {
+        window: usize,
+        call: usize,
+    },
     Call(Function, Vec<Scalar>),
     Test(Test, Vec<Scalar>),
 }
@@ -126,7 +131,7 @@ impl Scalar {
     fn operands(&self) -> &[Scalar] {
         match self {
             Scalar::Call(_, operands) | Scalar::Test(_, operands) => operands,
-            Scalar::Literal(_) | Scalar::Field { .. } | Scalar::Whole(_) => &[],
+            Scalar::Literal(_) | Scalar::Field { .. } | Scalar::Whole(_) | Scalar::Window { .. } => &[],
         }
     }
 
@@ -134,7 +139,7 @@ impl Scalar {
     pub fn operands_mut(&mut self) -> &mut [Scalar] {
         match self {
             Scalar::Call(_, operands) | Scalar::Test(_, operands) => operands,
-            Scalar::Literal(_) | Scalar::Field { .. } | Scalar::Whole(_) => &mut [],
+            Scalar::Literal(_) | Scalar::Field { .. } | Scalar::Whole(_) | Scalar::Window { .. } => &mut [],
         }
     }
 
@@ -161,7 +166,12 @@ impl Scalar {
 
     /// Whether its value depends on the row or on a subquery.
     pub fn reads_row(&self) -> bool {
-        self.has(&|part| matches!(part, Scalar::Field { .. } | Scalar::Whole(_) | Scalar::Test(Test::Subquery(_), _)))
+        self.has(&|part| {
+            matches!(
+                part,
+                Scalar::Field { .. } | Scalar::Whole(_) | Scalar::Window { .. } | Scalar::Test(Test::Subquery(_), _)
+            )
+        })
     }
 
     /// The same, worked out already where it does not depend on the row.

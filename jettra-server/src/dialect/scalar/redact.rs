@@ -3,7 +3,7 @@
 use super::{Function, Relation, Scalar, Test};
 
 impl Scalar {
-    /// The fields and operators. `groups` has the text of each column of a grouped row.
+    /// The fields and operators. `groups` has the text of each column after grouping and windows.
     pub fn redacted(&self, groups: &[String]) -> String {
         let operand = |operand: &Scalar| match operand {
             Scalar::Test(Test::And | Test::Or, _) | Scalar::Call(Function::Arithmetic(_), _) => {
@@ -16,7 +16,7 @@ impl Scalar {
         };
         let operands = self.operands().iter().map(operand).collect();
         match self {
-            Scalar::Literal(_) => "?".to_owned(),
+            Scalar::Literal(_) | Scalar::Window { .. } => "?".to_owned(),
             Scalar::Field { path, .. } => path.text().to_owned(),
             Scalar::Whole(place) => groups.get(*place).map_or("*", String::as_str).to_owned(),
             Scalar::Call(function, _) => call(function, operands),

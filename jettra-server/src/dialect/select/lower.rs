@@ -6,9 +6,9 @@ use bytes::Bytes;
 
 use super::{Aggregate, Groups, Order, Select};
 use crate::dialect::scalar::Scalar;
-use crate::document::Collation;
 use crate::document::path::Path;
 use crate::document::sort::{self, Sort, SortPart};
+use crate::document::{Collation, ValueModel};
 use crate::error::Result;
 use crate::query::exec::Executor;
 use crate::query::logical::{
@@ -61,7 +61,7 @@ impl Select {
         };
         let mut add =
             |label, operator: Option<Operator>| operator.into_iter().for_each(|operator| plan.push(label, operator));
-        let keys: Arc<[OrderKey]> = self.order.iter().map(|term| self.order_key(term)).collect();
+        let keys: Arc<[OrderKey]> = self.order.iter().map(|term| term.lower(self.model)).collect();
 
         let mut condition = filter(&self.condition);
         add("WHERE", condition.take_if(|_| self.sources.len() <= 1));
@@ -72,6 +72,10 @@ impl Select {
         add("WHERE", condition);
         add("GROUP BY", self.groups.as_ref().map(|groups| Operator::Group(Arc::new(self.group(groups)))));
         add("HAVING", filter(&self.having));
+        for window in &self.windows {
+            add("OVER", Some(Operator::Window(Arc::new(window.lower(self.model)))));
+        }
+        add("QUALIFY", filter(&self.qualify));
         let keys = if given_order.is_some() { Arc::default() } else { keys };
         add("SELECT", Some(Operator::Output(Arc::new(self.output.map(lower)), keys.clone())));
         add("SELECT DISTINCT", self.is_distinct.then_some(Operator::Distinct));
@@ -100,20 +104,7 @@ impl Select {
                 parts.push(SortPart { path: path.clone(), is_descending: term.is_descending });
             }
         }
-        (self.groups.is_none() && parts.len() <= sort::MOST).then_some(parts)
-    }
-
-    fn order_key(&self, term: &Order) -> OrderKey {
-        let by = match &term.by {
-            Scalar::Field { place, path } => OrderBy::Field(*place, path.clone()),
-            scalar => OrderBy::Expression(scalar.lower(self.model)),
-        };
-        OrderKey {
-            by,
-            is_descending: term.is_descending,
-            has_nulls_first: term.has_nulls_first,
-            collation: Collation::default(),
-        }
+        (self.groups.is_none() && self.windows.is_empty() && parts.len() <= sort::MOST).then_some(parts)
     }
 
     fn joins(&self) -> impl Iterator<Item = Join> {
@@ -132,10 +123,28 @@ impl Select {
     }
 
     fn group(&self, Groups { keys, aggregates }: &Groups) -> Group {
-        let accumulator = |Aggregate { summary, of, is_distinct }: &Aggregate| {
-            // A computed truth value, as in `SUM(a > 1)`, counts as a number. A stored one does not.
-            Accumulator::sql(*summary, of.lower(self.model), *is_distinct, !matches!(of, Scalar::Field { .. }))
-        };
+        let accumulator = |aggregate: &Aggregate| aggregate.lower(self.model);
         Group::sql(keys.iter().map(|key| key.lower(self.model)).collect(), aggregates.iter().map(accumulator).collect())
+    }
+}
+
+impl Order {
+    pub(super) fn lower(&self, model: ValueModel) -> OrderKey {
+        let by = match &self.by {
+            Scalar::Field { place, path } => OrderBy::Field(*place, path.clone()),
+            scalar => OrderBy::Expression(scalar.lower(model)),
+        };
+        OrderKey {
+            by,
+            is_descending: self.is_descending,
+            has_nulls_first: self.has_nulls_first,
+            collation: Collation::default(),
+        }
+    }
+}
+
+impl Aggregate {
+    pub(super) fn lower(&self, model: ValueModel) -> Accumulator {
+        Accumulator::sql(self.summary, self.of.lower(model), self.is_distinct, self.counts_truth)
     }
 }

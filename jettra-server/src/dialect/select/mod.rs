@@ -1,6 +1,7 @@
 //! A `SELECT` whose names are resolved.
 //!
 //! - `subquery`: replaces subqueries by their results
+//! - `window`: the calls with `OVER`
 //! - `lower`: turns the statement into a plan of the query engine; `nearest`: with a vector index
 //! - `redact`: the statement without its values
 
@@ -8,10 +9,12 @@ mod lower;
 mod nearest;
 mod redact;
 mod subquery;
+mod window;
 
 use std::borrow::Cow;
 
 pub(super) use subquery::{Subqueries, Subquery};
+pub(super) use window::{Analytic, Window, WindowCall, WindowDefinition, WindowKeys};
 
 use super::ambiguity::Ambiguity;
 use super::scalar::{Scalar, Test, superset};
@@ -37,6 +40,9 @@ pub struct Select {
     pub(super) groups: Option<Groups>,
     /// `HAVING`
     pub(super) having: Option<Scalar>,
+    pub(super) windows: Vec<Window>,
+    /// `QUALIFY`
+    pub(super) qualify: Option<Scalar>,
     pub(super) output: Output,
     pub(super) is_distinct: bool,
     pub(super) order: Vec<Order>,
@@ -79,10 +85,12 @@ pub(super) struct Aggregate {
     pub summary: Summary,
     pub of: Scalar,
     pub is_distinct: bool,
+    /// A computed truth value, as in `SUM(a > 1)`, counts as a number. A stored one does not.
+    pub counts_truth: bool,
 }
 
 /// One term of `ORDER BY`.
-#[derive(Debug, Clone)]
+#[derive(Debug, Clone, PartialEq)]
 pub(super) struct Order {
     pub by: Scalar,
     pub is_descending: bool,
@@ -115,6 +123,7 @@ impl Select {
     /// All expressions of the statement.
     fn scalars(&mut self) -> Vec<&mut Scalar> {
         let mut all: Vec<&mut Scalar> = self.condition.iter_mut().chain(&mut self.having).collect();
+        all.extend(self.windows.iter_mut().flat_map(Window::scalars).chain(&mut self.qualify));
         all.extend(self.order.iter_mut().map(|part| &mut part.by));
         for join in self.sources.iter_mut().filter_map(|source| source.join.as_mut()) {
             all.extend([&mut join.value, &mut join.condition]);

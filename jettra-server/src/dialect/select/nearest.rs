@@ -38,8 +38,9 @@ impl Select {
             term.by.is_id() && !term.is_descending && executor.default_collation(&scan.collection).is_simple()
         });
         let has_row_per_document = self.sources.len() == 1 && self.having.is_none() && !self.is_distinct;
+        let needs_other_rows = !self.windows.is_empty() || self.qualify.is_some();
         let rows = self.limit.map(|limit| limit.saturating_add(self.offset)).filter(|rows| *rows <= MAX_ROWS);
-        if !is_nearest_first || !has_stored_tiebreaker || !has_row_per_document || rows.is_none() {
+        if !is_nearest_first || !has_stored_tiebreaker || !has_row_per_document || needs_other_rows || rows.is_none() {
             return Ok(());
         }
 

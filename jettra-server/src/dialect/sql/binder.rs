@@ -3,13 +3,15 @@
 //! A name is a field of a document, or, after the list of a `SELECT`, one of its columns. In SQL a double-quoted word
 //! is a name, too, unless it stands alone against a field; in JQL it is text.
 
+use std::collections::HashMap;
+
 use sqlparser::ast::{Expr, Ident, ObjectName, ObjectNamePart};
 
 use super::syntax;
 use crate::dialect::ambiguity::{Ambiguity, Usage};
 use crate::dialect::parameters::Parameters;
 use crate::dialect::scalar::Scalar;
-use crate::dialect::select::{Aggregate, Subqueries};
+use crate::dialect::select::{Aggregate, Subqueries, Window, WindowDefinition};
 use crate::dialect::text::Place;
 use crate::document::ValueModel;
 use crate::document::names::CollectionName;
@@ -36,6 +38,9 @@ pub(super) struct Binder<'a> {
     /// Whether `*` is among them.
     pub has_star: bool,
     pub aggregates: Vec<Aggregate>,
+    pub windows: Vec<Window>,
+    /// The `WINDOW` clause, by lowercase name.
+    pub named_windows: HashMap<String, WindowDefinition>,
     /// What is being read.
     pub clause: Clause,
     depth: usize,
@@ -89,9 +94,12 @@ pub(super) enum Clause {
     Where,
     GroupBy,
     Having,
+    Qualify,
     OrderBy,
     /// Inside `SUM(…)` and the like.
     Aggregate,
+    /// The arguments and the keys of a window function.
+    Window,
     /// `VALUES`, `LIMIT`: no documents are there.
     Constant,
     Set,
@@ -100,11 +108,11 @@ pub(super) enum Clause {
 
 impl Clause {
     pub fn takes_aggregates(self) -> bool {
-        matches!(self, Clause::List | Clause::Having | Clause::OrderBy)
+        matches!(self, Clause::List | Clause::Having | Clause::Window | Clause::Qualify | Clause::OrderBy)
     }
 
     fn sees_columns(self) -> bool {
-        matches!(self, Clause::GroupBy | Clause::Having | Clause::OrderBy)
+        matches!(self, Clause::GroupBy | Clause::Having | Clause::Qualify | Clause::OrderBy)
     }
 }
 
@@ -118,6 +126,8 @@ impl<'a> Binder<'a> {
             columns: Vec::new(),
             has_star: false,
             aggregates: Vec::new(),
+            windows: Vec::new(),
+            named_windows: HashMap::new(),
             clause: Clause::Where,
             depth: 0,
             seen: 0,
@@ -183,8 +193,7 @@ impl<'a> Binder<'a> {
             self.see(syntax::place_of(self.text, keyword));
         }
         let instead = if instead.is_empty() { String::new() } else { format!("; {instead}") };
-        let are = if clause == "window functions" { "are" } else { "is" };
-        self.error(format!("{clause} {are} not supported{instead}"))
+        self.error(format!("{clause} is not supported{instead}"))
     }
 
     /// Goes one expression deeper; `inside` is done there.
@@ -238,9 +247,18 @@ impl<'a> Binder<'a> {
 
     /// A column in the place of its name or number.
     pub fn copy(&mut self, column: usize) -> Result<Option<Scalar>> {
-        let Some(size) = self.columns.get(column).map(|column| column.scalar.size()) else { return Ok(None) };
-        self.parameters.copied(size).map_err(|message| self.error(message))?;
-        Ok(self.columns.get(column).map(|column| column.scalar.clone()))
+        let Some(scalar) = self.columns.get(column).map(|column| column.scalar.clone()) else { return Ok(None) };
+        if scalar.has(&|part| matches!(part, Scalar::Window { .. })) {
+            self.check_window_allowed()?;
+        }
+
+        self.count_copy(scalar.size())?;
+        Ok(Some(scalar))
+    }
+
+    /// Counts the bytes that replace a name, which are limited for each statement.
+    pub fn count_copy(&mut self, bytes: usize) -> Result<()> {
+        self.parameters.copied(bytes).map_err(|message| self.error(message))
     }
 
     /// What a name stands for.
@@ -273,15 +291,17 @@ impl<'a> Binder<'a> {
         Ok(Scalar::Field { place, path })
     }
 
-    /// Whether `name` is an alias that this clause cannot see, and not also a field that its expression reads.
+    /// Whether `name` is an alias that this clause cannot see.
     fn is_hidden_alias(&self, name: &str) -> bool {
+        let is_operand =
+            matches!(self.clause, Clause::Where | Clause::Window) || (self.clause == Clause::List && self.depth > 1);
+        is_operand && self.is_alias(name)
+    }
+
+    /// Whether `name` is an alias, and not also a field that its expression reads.
+    pub fn is_alias(&self, name: &str) -> bool {
         let is_field = |part: &Scalar| matches!(part, Scalar::Field { path, .. } if path.text() == name);
-        let is_operand = self.clause == Clause::Where || (self.clause == Clause::List && self.depth > 1);
-        is_operand
-            && self
-                .columns
-                .iter()
-                .any(|column| column.is_renamed && column.name == name && !column.scalar.has(&is_field))
+        self.columns.iter().any(|column| column.is_renamed && column.name == name && !column.scalar.has(&is_field))
     }
 
     /// Records `expression` for a check against the documents, if it is a single word with the quotes of `usage`.
@@ -297,7 +317,7 @@ impl<'a> Binder<'a> {
         }
     }
 
-    fn note_name(&mut self, name: &Ident, usage: Usage) {
+    pub fn note_name(&mut self, name: &Ident, usage: Usage) {
         // In a join every field is qualified, so a single word has only one reading.
         let (Ok(word), [_]) = (Path::parse(&name.value, self.model), &self.sources[..]) else { return };
         let is_known = self.ambiguities.iter().any(|known| known.word == word && known.usage == usage);

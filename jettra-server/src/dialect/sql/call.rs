@@ -8,6 +8,7 @@ use sqlparser::ast::{
 };
 
 use super::binder::{Binder, Clause};
+use super::window_call::WINDOW_FUNCTIONS;
 use crate::dialect::scalar::{FUNCTIONS, Function, Scalar, Type};
 use crate::dialect::select::{Aggregate, Summary};
 use crate::document::date_literal;
@@ -105,25 +106,32 @@ impl Binder<'_> {
             return Err(self.error(format!("unknown function {name}")));
         };
         self.at(name);
+        let upper = name.value.to_ascii_uppercase();
+        let aggregate = table::find(AGGREGATES, &upper);
         self.refuse(&[
-            (over.is_some(), "window functions", "use GROUP BY"),
-            (filter.is_some(), "FILTER", "use SUM(CASE WHEN … THEN … END)"),
+            (filter.is_some() && aggregate.is_none(), "FILTER without an aggregate", ""),
             (!within_group.is_empty(), "WITHIN GROUP", ""),
-            (null_treatment.is_some(), "NULLS in a function", "NULL is skipped"),
+            (null_treatment.is_some(), "NULLS in a function", "only aggregates skip NULL"),
             (*uses_odbc_syntax || *parameters != FunctionArguments::None, "this form of a function", ""),
         ])?;
         let list = match args {
             FunctionArguments::List(list) => list,
             FunctionArguments::Subquery(query) => return Err(self.misplaced_subquery(query)),
-            FunctionArguments::None => return self.function(&name.value.to_ascii_uppercase(), Vec::new()),
+            FunctionArguments::None => return self.function(&upper, Vec::new()),
         };
         let FunctionArgumentList { duplicate_treatment, args, clauses } = list;
         self.refuse(&[(!clauses.is_empty(), "a clause in a function", "")])?;
-        let upper = name.value.to_ascii_uppercase();
-        let is_distinct = *duplicate_treatment == Some(DuplicateTreatment::Distinct);
-        if let Some(summary) = table::find(AGGREGATES, &upper) {
-            return self.aggregate(&upper, summary.value, args, is_distinct);
+
+        if let Some(over) = over {
+            return self.window_call(&upper, list, filter.as_deref(), over);
         }
+        if let Some(function) = aggregate {
+            return self.group_aggregate(function, list, filter.as_deref());
+        }
+        if table::find(WINDOW_FUNCTIONS, &upper).is_some() {
+            return Err(self.error(format!("{upper} is a window function: add OVER (ORDER BY …)")));
+        }
+
         self.refuse(&[(duplicate_treatment.is_some(), "DISTINCT in such a function", "")])?;
         let expressions = args.iter().map(|arg| self.argument(&upper, arg)).collect::<Result<Vec<_>>>()?;
         let operands = self.beside(&expressions, false)?;
@@ -160,21 +168,50 @@ impl Binder<'_> {
         Ok(Scalar::Call(Function::Named(function), operands))
     }
 
-    fn argument<'a>(&self, name: &str, argument: &'a FunctionArg) -> Result<&'a Expr> {
+    pub fn argument<'a>(&self, name: &str, argument: &'a FunctionArg) -> Result<&'a Expr> {
         match argument {
             FunctionArg::Unnamed(FunctionArgExpr::Expr(expression)) => Ok(expression),
             _ => Err(self.error(format!("{name} takes values: neither * nor names for them"))),
         }
     }
 
-    /// An aggregate stands for its place in the group's row.
-    fn aggregate(
+    /// Binds the argument of an aggregate, over a group or a window, and its `FILTER`.
+    pub fn aggregate(
         &mut self,
-        name: &str,
-        summary: Summary,
-        arguments: &[FunctionArg],
-        is_distinct: bool,
+        function: &Entry<Summary>,
+        list: &FunctionArgumentList,
+        filter: Option<&Expr>,
+    ) -> Result<Aggregate> {
+        let is_distinct = list.duplicate_treatment == Some(DuplicateTreatment::Distinct);
+        let summary = match function.value {
+            Summary::Sum if self.is_exact => Summary::ExactSum,
+            Summary::Average if self.is_exact => Summary::ExactAverage,
+            other => other,
+        };
+
+        let mut of = match &list.args[..] {
+            [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)] if summary == Summary::Count && !is_distinct => {
+                Scalar::literal(b"true".to_vec())
+            }
+            [one] => self.scalar(self.argument(function.name, one)?)?,
+            _ => return Err(self.error(format!("{} takes one value", function.name))),
+        };
+
+        let counts_truth = !matches!(of, Scalar::Field { .. });
+        if let Some(condition) = filter {
+            of = Scalar::Call(Function::Case, vec![self.scalar(condition)?, of, Scalar::Literal(None)]);
+        }
+        Ok(Aggregate { summary, of, is_distinct, counts_truth })
+    }
+
+    /// An aggregate stands for its place in the group's row.
+    fn group_aggregate(
+        &mut self,
+        function: &Entry<Summary>,
+        list: &FunctionArgumentList,
+        filter: Option<&Expr>,
     ) -> Result<Scalar> {
+        let name = function.name;
         if !self.clause.takes_aggregates() {
             return Err(self.error(match self.clause {
                 Clause::Where | Clause::On => {
@@ -184,22 +221,8 @@ impl Binder<'_> {
                 _ => format!("{name} is not allowed here: there are no groups"),
             }));
         }
-        let of = match arguments {
-            [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)] if summary == Summary::Count && !is_distinct => {
-                Scalar::literal(b"true".to_vec())
-            }
-            [one] => {
-                let one = self.argument(name, one)?;
-                self.within(Clause::Aggregate, |binder| binder.scalar(one))?
-            }
-            _ => return Err(self.error(format!("{name} takes one value"))),
-        };
-        let summary = match summary {
-            Summary::Sum if self.is_exact => Summary::ExactSum,
-            Summary::Average if self.is_exact => Summary::ExactAverage,
-            other => other,
-        };
-        let aggregate = Aggregate { summary, of, is_distinct };
+
+        let aggregate = self.within(Clause::Aggregate, |binder| binder.aggregate(function, list, filter))?;
         let place = self.aggregates.iter().position(|known| *known == aggregate).unwrap_or_else(|| {
             self.aggregates.push(aggregate);
             self.aggregates.len() - 1

@@ -13,6 +13,8 @@ mod select;
 mod subquery;
 mod syntax;
 mod vector;
+mod window_call;
+mod window_definition;
 mod write;
 
 use sqlparser::ast::{DescribeAlias, Statement as Tree};
@@ -25,6 +27,8 @@ use binder::Binder;
 #[cfg(test)]
 pub(super) use call::AGGREGATES;
 pub(super) use syntax::Way;
+#[cfg(test)]
+pub(super) use window_call::WINDOW_FUNCTIONS;
 
 /// Reads one statement; `parameters` are compact JSON.
 ///

@@ -8,8 +8,7 @@ use sqlparser::ast::{
 use super::binder::{Binder, Clause};
 use super::syntax::Way;
 use crate::dialect::scalar::Scalar;
-use crate::dialect::select::{Column, Groups, Join, Order, Output, Select, Subqueries};
-use crate::document::number::Number;
+use crate::dialect::select::{Column, Groups, Join, Order, Output, Select, Subqueries, Window};
 use crate::error::Result;
 
 impl Binder<'_> {
@@ -60,19 +59,25 @@ impl Binder<'_> {
                 return Err(self.unsupported("ORDER BY ALL", "name the columns"));
             };
             self.check_length("parts of an order", parts.len())?;
-            select.order =
-                self.within(Clause::OrderBy, |binder| parts.iter().map(|part| binder.order(part)).collect())?;
+            select.order = self.within(Clause::OrderBy, |binder| {
+                parts.iter().map(|part| binder.order(part, Self::column_or)).collect()
+            })?;
         }
+
+        self.note_window_aliases();
+        select.windows = std::mem::take(&mut self.windows);
         self.group(&mut select)?;
+        select.assign_window_columns();
+
         self.check_distinct(&select)?;
-        (select.offset, select.limit) = self.within(Clause::Constant, |binder| binder.limits(limit_clause.as_ref()))?;
+        (select.offset, select.limit) = self.limits(limit_clause.as_ref())?;
         select.ambiguities = std::mem::take(&mut self.ambiguities);
         select.subqueries = std::mem::take(&mut self.subqueries);
         select.derive_filters();
         Ok(select)
     }
 
-    /// What is behind `SELECT` up to `HAVING`.
+    /// The clauses from `SELECT` to `QUALIFY`.
     fn clauses(&mut self, clauses: &Clauses, way: Way) -> Result<Select> {
         let Clauses {
             select_token: _,
@@ -115,8 +120,6 @@ impl Binder<'_> {
             (!connect_by.is_empty(), "CONNECT BY", ""),
             (!grouping.is_empty(), "WITH ROLLUP", ""),
             (!cluster_by.is_empty() || !distribute_by.is_empty() || !sort_by.is_empty(), "this form of ORDER BY", ""),
-            (!named_window.is_empty(), "WINDOW", "use GROUP BY"),
-            (qualify.is_some(), "QUALIFY", ""),
             (value_table_mode.is_some(), "AS VALUE", ""),
             (*flavor != SelectFlavor::Standard, "FROM before SELECT", ""),
             (way == Way::Find && !grouped.is_empty(), "GROUP BY in FIND", "use SELECT"),
@@ -128,6 +131,7 @@ impl Binder<'_> {
             Some(Distinct::On(_)) => return Err(self.unsupported("DISTINCT ON", "use GROUP BY")),
         };
         let constraints = self.from(from, way)?;
+        self.define_windows(named_window)?;
         let output = self.within(Clause::List, |binder| binder.list(projection))?;
         let on = constraints.into_iter().enumerate().map(|(n, (keeps_all, on))| self.on(n + 1, keeps_all, on));
         let on = on.collect::<Result<Vec<Join>>>()?;
@@ -139,6 +143,10 @@ impl Binder<'_> {
         self.grouped.clone_from(&keys);
         let having =
             having.as_ref().map(|having| self.within(Clause::Having, |binder| binder.scalar(having))).transpose()?;
+        let qualify = qualify
+            .as_ref()
+            .map(|condition| self.within(Clause::Qualify, |binder| binder.scalar(condition)))
+            .transpose()?;
         let groups = (!keys.is_empty() || having.is_some()).then_some(Groups { keys, aggregates: Vec::new() });
         let sources = self.sources(on);
         Ok(Select {
@@ -146,6 +154,8 @@ impl Binder<'_> {
             condition,
             groups,
             having,
+            windows: Vec::new(),
+            qualify,
             output,
             is_distinct,
             order: Vec::new(),
@@ -178,14 +188,15 @@ impl Binder<'_> {
         Ok(scalar)
     }
 
-    fn order(&mut self, part: &OrderByExpr) -> Result<Order> {
+    /// A term of `ORDER BY`, whose expression `bind` resolves.
+    pub fn order(&mut self, part: &OrderByExpr, bind: fn(&mut Self, &Expr) -> Result<Scalar>) -> Result<Order> {
         let OrderByExpr { expr, options: OrderByOptions { sort, nulls_first }, with_fill } = part;
         self.refuse(&[
             (with_fill.is_some(), "WITH FILL", ""),
             (matches!(sort, Some(OrderBySort::Using(_))), "USING", "use ASC or DESC"),
         ])?;
         let is_descending = matches!(sort, Some(OrderBySort::Desc));
-        let by = self.column_or(expr)?;
+        let by = bind(self, expr)?;
         // A document without a vector must not be the nearest one.
         let has_nulls_first = nulls_first.unwrap_or(!is_descending && by.similarity().is_none());
         Ok(Order { by, is_descending, has_nulls_first })
@@ -205,7 +216,10 @@ impl Binder<'_> {
         let shown = columns
             .iter_mut()
             .filter_map(|column| if let Column::Named(_, scalar) = column { Some(scalar) } else { None });
-        for scalar in shown.chain(&mut select.having).chain(select.order.iter_mut().map(|part| &mut part.by)) {
+        let windowed = select.windows.iter_mut().flat_map(Window::scalars).chain(&mut select.qualify);
+        for scalar in
+            shown.chain(&mut select.having).chain(windowed).chain(select.order.iter_mut().map(|part| &mut part.by))
+        {
             self.read_group(scalar, &groups)?;
         }
         select.groups = Some(groups);
@@ -255,15 +269,14 @@ impl Binder<'_> {
         }
     }
 
+    /// Binds an expression that may not read a row; `None` if its value is not an integer.
+    pub fn constant_integer(&mut self, expression: &Expr) -> Result<Option<i64>> {
+        let scalar = self.within(Clause::Constant, |binder| binder.folded_scalar(expression))?;
+        Ok(scalar.constant(self.model).and_then(|value| value.integer()))
+    }
+
     fn count(&mut self, clause: &str, expression: &Expr) -> Result<usize> {
-        let count = match self.folded_scalar(expression)? {
-            Scalar::Literal(Some(json)) if json.first().is_some_and(|byte| byte.is_ascii_digit()) => {
-                Number::of(&json).to_i64()
-            }
-            Scalar::Literal(Some(json)) if self.model.is_bson() => self.model.value(&json).integer(),
-            _ => None,
-        };
-        count
+        self.constant_integer(expression)?
             .and_then(|count| usize::try_from(count).ok())
             .ok_or_else(|| self.error(format!("{clause} takes a non-negative integer")))
     }

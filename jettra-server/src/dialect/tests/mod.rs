@@ -7,6 +7,7 @@ mod parse;
 mod random;
 mod reference;
 mod rows;
+mod windows;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

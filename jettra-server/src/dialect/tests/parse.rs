@@ -116,7 +116,6 @@ fn whatever_is_not_served_is_named() {
         SELECT a FROM (SELECT b FROM c) x → subqueries are supported only in IN and EXISTS
         SELECT (SELECT 1 FROM d) AS x FROM c → subqueries are supported only in IN and EXISTS
         SELECT a FROM c UNION SELECT b FROM d → UNION is not supported
-        SELECT SUM(a) OVER (PARTITION BY b) FROM c → window functions are not supported; use GROUP BY
         ALTER TABLE c ADD x INT → ALTER is not supported
         CREATE TABLE c (a INT) → CREATE TABLE is not supported; a collection is created by its first document
         CREATE VIEW v AS SELECT 1 → CREATE VIEW is not supported
@@ -137,7 +136,7 @@ fn whatever_is_not_served_is_named() {
         SELECT c.a FROM c JOIN d ON d.b = 5 → JOIN takes an equality
         SELECT c.a FROM c JOIN d ON c.a = e.b JOIN e ON e.x = d.x → ON names a collection that is joined only later
         SELECT a.x FROM c a JOIN d a ON a.x = a.y → two collections are called a
-        SELECT COUNT(*) FILTER (WHERE a > 1) FROM c → FILTER is not supported
+        SELECT ABS(a) FILTER (WHERE a > 1) FROM c → FILTER without an aggregate is not supported
         SELECT a FROM c GROUP BY ROLLUP (a) → this form of GROUP BY is not supported
         SELECT a, COUNT(*) FROM c → a has many values in a group
         SELECT * FROM c GROUP BY a → * is not allowed with GROUP BY or aggregates

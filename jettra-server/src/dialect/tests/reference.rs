@@ -54,6 +54,7 @@ fn the_sql_page_lists_the_tables() {
         "sql.md",
         &[
             ("aggregates", markdown(["aggregate", "result"], sql::AGGREGATES.iter().map(Entry::row))),
+            ("over", markdown(["function", "arguments and result"], sql::WINDOW_FUNCTIONS.iter().map(Entry::row))),
             ("functions", markdown(["function", "arguments and result"], scalar::FUNCTIONS.iter().map(Entry::row))),
         ],
     );

@@ -7,7 +7,8 @@ use crate::document::semantics::Semantics;
 use crate::feature;
 
 /// Each feature level with the operators that it added.
-static LEVELS: &[(u64, &[&str])] = &[(feature::COLLECTION_OPTIONS, LEVEL_9)];
+static LEVELS: &[(u64, &[&str])] =
+    &[(feature::COLLECTION_OPTIONS, LEVEL_9), (feature::WINDOWS, &["$median", "$percentile"])];
 
 /// A validator rejects `$rand`. Any other user in `apply` must give it a seed through an `Environment`.
 #[rustfmt::skip]

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use super::context::{Executor, Sources};
 use super::row::{self, Row, Rows};
 use super::{
-    auto_buckets, distinct, documents, facet, graph, group, join, lookup, lookup_unwind, redact, sort, unwind, window,
+    auto_buckets, densify, distinct, documents, facet, graph, group, join, lookup, lookup_unwind, redact, sort, unwind,
+    window,
 };
 use crate::document::compose::ObjectWriter;
 use crate::document::metadata;
@@ -156,6 +157,7 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
         Operator::Group(spec) => group::run(spec, input, memory)?,
         Operator::Window(spec) => window::run(spec, input, model, executor, memory)?,
         Operator::AutoBuckets(spec, division) => auto_buckets::run(spec, division, input, model, memory)?,
+        Operator::Densify(spec) => densify::run(spec, input, executor.collation().clone(), memory)?,
         Operator::Documents(expression) => documents::run(&expression, memory)?,
         Operator::Distinct => distinct::run(input, model, executor.collation().clone(), memory),
         Operator::Sort { key, limit } => sort::run(key, limit, input, model, executor, memory)?,

@@ -7,13 +7,14 @@
 //! - `build`: from a plan to operators
 //! - `scan`, `documents`, `sort`, `group`, `auto_buckets`, `distinct`, `unwind`, `facet`: the operators of those names
 //! - `join`, `lookup`: the two forms of a join, which share `join_table`; `lookup_unwind`: `$lookup` with `$unwind`
-//! - `graph`: `$graphLookup`; `redact`: `$redact`
+//! - `graph`: `$graphLookup`; `redact`: `$redact`; `densify`: `$densify`
 //! - `window`: window functions
 //! - `suspended`: a query between two batches of a cursor
 
 mod auto_buckets;
 mod build;
 mod context;
+mod densify;
 mod distinct;
 mod documents;
 mod facet;
@@ -32,6 +33,9 @@ mod model;
 mod redact;
 mod row;
 pub(super) mod scan;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod series_tests;
 mod sort;
 mod suspended;
 #[cfg(test)]

@@ -42,7 +42,7 @@ pub(super) fn run(
     documents(sorter)
 }
 
-fn documents(sorter: Sorter) -> Result<Rows> {
+pub(super) fn documents(sorter: Sorter) -> Result<Rows> {
     Ok(Box::new(sorter.finish()?.map(|record| Ok(Row::Document(record?.into_payload())))))
 }
 

@@ -1,7 +1,7 @@
 //! Checks of the arguments of stages and accumulators.
 
 use crate::document::Value;
-use crate::document::expression::Expression;
+use crate::document::expression::{Expression, Unit};
 use crate::document::field_set::FieldSet;
 use crate::document::names::shown;
 use crate::document::place::{Place, quoted};
@@ -41,4 +41,9 @@ pub(super) fn constant(json: Value<'_>, at: &Place) -> Result<Vec<u8>> {
 
 pub(super) fn integer(json: Value<'_>, at: &Place) -> Result<i64> {
     json.integer().ok_or_else(|| at.error(format!("expected an integer, not {}", quoted(json))))
+}
+
+pub(super) fn parse_unit(name: Value<'_>, at: &Place) -> Result<Unit> {
+    Unit::named(&name.text())
+        .ok_or_else(|| at.error(format!("expected a unit of time such as \"day\", not {}", quoted(name))))
 }

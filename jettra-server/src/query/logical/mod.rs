@@ -7,6 +7,7 @@
 //! - `group`, `accumulator`, `ranking`, `distribution`: groups and their values
 //! - `order`, `join`, `lookup`, `graph`, `unwind`, `geo_near`, `vector_search`: the operands of those stages
 //! - `window`: window functions and their frames
+//! - `fill`, `densify`: the stages that complete a series; `partition_fields`: their partitions
 //! - `reads`: the paths that a transaction must validate
 //! - `target`: the operands of `$out` and `$merge`; `granularity`: the bounds of `$bucketAuto`
 //! - `redact`: a plan without its values; `collate`: a plan under a collation
@@ -17,8 +18,10 @@ pub(super) mod bind;
 mod collate;
 mod columns;
 mod demand;
+pub(super) mod densify;
 mod dependencies;
 mod distribution;
+mod fill;
 mod geo_near;
 pub(super) mod granularity;
 mod graph;
@@ -27,6 +30,7 @@ mod join;
 pub(super) mod lookup;
 mod order;
 mod parse;
+mod partition_fields;
 mod plan;
 mod positions;
 mod projection;

@@ -6,6 +6,8 @@ use std::sync::atomic::Ordering;
 use jettra_client::nearest;
 
 use super::bind::{self, Variable};
+use super::densify::Densify;
+use super::fill;
 use super::geo_near;
 use super::granularity::{Division, Granularity};
 use super::graph::GraphLookup;
@@ -116,6 +118,16 @@ static STAGES: &[Entry<Definition>] = &[
         (auto_buckets, never),
     ),
     entry("$bucket", "`{groupBy, boundaries, default?, output?}`: groups by ranges", (bucket, never)),
+    entry(
+        "$densify",
+        "`{field, partitionByFields?, range: {step, unit?, bounds}}`: [adds missing documents](../guide/windows.md#filling-gaps) to a series",
+        (densify, |operand| operand.member("field").is_none_or(|path| path != br#""_id""#)),
+    ),
+    entry(
+        "$fill",
+        "`{output, sortBy?, partitionBy?, partitionByFields?}`: [replaces null and missing values](../guide/windows.md#filling-gaps)",
+        (fill::parse, |operand| operand.member("output").is_none_or(omits_id)),
+    ),
 ];
 
 type ParseTarget = fn(Value<'_>, &Place) -> Result<Target>;
@@ -350,6 +362,12 @@ fn auto_buckets(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     let count = whole("buckets", buckets, 1, &at.below("buckets"))?;
     let granularity = json.member("granularity").map(|name| Granularity::parse(name, &at.below("granularity")));
     Ok(vec![Operator::AutoBuckets(Arc::new(group), Division { count, granularity: granularity.transpose()? })])
+}
+
+fn densify(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    let densify = Densify::parse(json, at)?;
+    let sort = (!densify.has_text_dates()).then(|| sort_by(densify.sort()));
+    Ok(sort.into_iter().chain([Operator::Densify(Arc::new(densify))]).collect())
 }
 
 fn documents(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {

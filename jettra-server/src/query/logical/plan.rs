@@ -7,6 +7,7 @@ use bytes::Bytes;
 
 use super::columns::Output;
 use super::demand::Demand;
+use super::densify::Densify;
 use super::granularity::Division;
 use super::graph::GraphLookup;
 use super::group::Group;
@@ -132,6 +133,8 @@ pub enum Operator {
     Skip(usize),
     Limit(usize),
     Unwind(Arc<Unwind>),
+    /// Adds the documents that a series lacks.
+    Densify(Arc<Densify>),
     /// One row for each matching pair.
     Join(Arc<Join>),
     /// One row with an array of all matches.

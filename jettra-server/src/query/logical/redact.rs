@@ -58,6 +58,7 @@ fn stage(stage: &Stage) -> String {
             words.extend(nested(&lookup.pipeline));
         }
         Operator::GraphLookup(graph) => words.push(format!("{} on {}", graph.from, graph.connect_to)),
+        Operator::Densify(densify) => words.push(densify.field.to_string()),
         Operator::Facet(facets) => words.extend(facets.iter().map(|(_, pipeline)| pipeline.redacted())),
         Operator::Union(plan) => {
             if let Input::Scan(scan) = &plan.input {

@@ -104,7 +104,7 @@ fn required_keywords(before: &[Token<'_>]) -> Option<&'static str> {
     let count = |keyword: &str| before.iter().filter(|token| token.is(keyword)).count();
     let is_write = before[0].is("update") || before[0].is("delete");
     Some(match last.text.to_lowercase().as_str() {
-        "group" | "order" => "BY",
+        "group" | "order" | "partition" => "BY",
         "inner" | "left" | "outer" => "JOIN",
         "nulls" => "FIRST LAST",
         "unique" => "INDEX",

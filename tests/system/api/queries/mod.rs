@@ -485,7 +485,7 @@ async fn pipelines_answer_as_written_here() {
         (r#"[{"$match":{}},{"$merge":{}}]"#, "1.$merge.into", "a collection name"),
         (r#"[{"$geoNear":{}}]"#, "0.$geoNear", "requires the option near"),
         (r#"[{"$match":{"a":{"$where":1}}}]"#, "0.$match.a.$where", "unknown operator $where"),
-        (r#"[{"$group":{"_id":1,"n":{"$median":1}}}]"#, "0.$group.n.$median", "unknown operator"),
+        (r#"[{"$group":{"_id":1,"n":{"$mode":1}}}]"#, "0.$group.n.$mode", "unknown operator"),
         (r#"[{"$set":{"a":{"$nope":1}}}]"#, "0.$set.a.$nope", "unknown operator"),
         (r#"[{"$set":{"a":{"$add":[9999999999999999999999999999999999,0.1]}}}]"#, "0.$set.a.$add", "34 digits"),
         (r#"[{"$bucket":{"groupBy":"$total","boundaries":[0,1]}}]"#, "0.$bucket", "default"),

@@ -18,8 +18,8 @@ pub(crate) static IS_UNKNOWN: Definition = Definition::new("IS UNKNOWN", 1, 1, |
 pub(crate) static CASE: Definition = Definition::new("CASE", 1, MANY, case);
 /// Takes values, each followed by its result, then the default, and then the value to look for.
 pub(crate) static SWITCH: Definition = Definition::new("SWITCH", 2, MANY, switch);
-/// A subquery that has not been replaced by its result. Evaluating it is an internal error.
-pub(crate) static SUBQUERY: Definition = Definition::new("SUBQUERY", 0, 1, unprepared);
+/// A subquery or a window function that has not been replaced by its result. Evaluating it is an internal error.
+pub(crate) static UNRESOLVED: Definition = Definition::new("UNRESOLVED", 0, 1, unprepared);
 
 /// A value that is not a boolean is unknown, so `NOT deleted` does not match documents in which the field is a number.
 fn boolean(args: Arguments<'_, '_>, n: usize) -> Result<Option<bool>> {

@@ -1,12 +1,12 @@
 //! The rows of a partition that a window function reads.
 
 use super::KeyType;
-use super::parse::{check_members, constant, integer};
 use crate::document::expression::Unit;
 use crate::document::numeric::Numeric;
 use crate::document::place::{Place, quoted};
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
+use crate::query::logical::arguments::{check_members, constant, integer, parse_unit};
 
 /// Both bounds are inclusive. A frame that ends before it starts is empty.
 #[derive(Debug, Clone, Copy)]
@@ -63,11 +63,6 @@ impl Frame {
             _ => Err(at.error("window takes either documents, or range with an optional unit")),
         }
     }
-}
-
-pub(super) fn parse_unit(name: Value<'_>, at: &Place) -> Result<Unit> {
-    Unit::named(&name.text())
-        .ok_or_else(|| at.error(format!("expected a unit of time such as \"day\", not {}", quoted(name))))
 }
 
 fn bounds(pair: Value<'_>, at: &Place, of_offset: impl Fn(Value<'_>) -> Result<FrameBound>) -> Result<Frame> {

@@ -1,8 +1,6 @@
 //! The functions of `$setWindowFields`.
 
 use super::WindowFunction;
-use super::frame::parse_unit;
-use super::parse::{check_members, constant, constant_expression, integer};
 use crate::document::compose::ObjectWriter;
 use crate::document::date::DAY;
 use crate::document::expression::{Expression, Unit};
@@ -12,6 +10,7 @@ use crate::document::table::{self, Entry, entry};
 use crate::document::value::{Kind, Value};
 use crate::error::Result;
 use crate::query::logical::Accumulator;
+use crate::query::logical::arguments::{check_members, constant, constant_expression, integer, parse_unit};
 
 type Parse = fn(Value<'_>, &Place) -> Result<WindowFunction>;
 

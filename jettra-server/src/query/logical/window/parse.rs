@@ -3,12 +3,12 @@
 use super::{Frame, KeyType, Window, WindowFunction, WindowOrder, WindowOutput, functions};
 use crate::document::expression::Expression;
 use crate::document::field_set::FieldSet;
-use crate::document::names::shown;
 use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::place::{Place, quoted};
 use crate::document::reshape::Shape;
 use crate::document::{Sort, Value};
 use crate::error::Result;
+use crate::query::logical::arguments::check_members;
 
 impl Window {
     /// Parses the operand of `$setWindowFields`.
@@ -87,40 +87,4 @@ fn output(json: Value<'_>, sort: &Sort, key_types: &mut Vec<KeyType>, at: &Place
         }
     }
     Ok(WindowOutput { function, frame })
-}
-
-/// Checks that a value is an object without other members than `names`.
-pub(super) fn check_members(json: Value<'_>, names: &[&str], at: &Place) -> Result<()> {
-    if !json.is_object() {
-        return Err(at.error(format!("expected an object with {}, not {}", names.join(", "), quoted(json))));
-    }
-
-    match json.members().find(|(name, _)| !names.contains(&&**name)) {
-        Some((other, _)) => {
-            Err(at.below(&other).error(format!("unknown argument {}; expected {}", shown(&other), names.join(", "))))
-        }
-        None => Ok(()),
-    }
-}
-
-/// Parses an expression that does not read the document.
-pub(super) fn constant_expression(json: Value<'_>, at: &Place) -> Result<Expression> {
-    let expression = Expression::parse(json, at)?;
-    let mut fields = FieldSet::EMPTY;
-    expression.add_inputs(&mut fields);
-
-    if fields != FieldSet::EMPTY {
-        return Err(at.error(format!("expected a constant, not {}", quoted(json))));
-    }
-    Ok(expression)
-}
-
-/// The value of a constant expression; null if it is missing.
-pub(super) fn constant(json: Value<'_>, at: &Place) -> Result<Vec<u8>> {
-    let expression = constant_expression(json, at)?;
-    Ok(expression.evaluate(b"{}")?.as_deref().unwrap_or(b"null").to_vec())
-}
-
-pub(super) fn integer(json: Value<'_>, at: &Place) -> Result<i64> {
-    json.integer().ok_or_else(|| at.error(format!("expected an integer, not {}", quoted(json))))
 }

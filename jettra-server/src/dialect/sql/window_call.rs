@@ -1,0 +1,152 @@
+//! Calls with `OVER`.
+
+use jettra_client::nearest;
+use sqlparser::ast::{DuplicateTreatment, Expr, FunctionArgumentList, WindowType};
+
+use super::binder::{Binder, Clause};
+use super::call::AGGREGATES;
+use crate::dialect::scalar::Scalar;
+use crate::dialect::select::{Analytic, Window, WindowCall, WindowKeys};
+use crate::document::table::{self, Entry, entry};
+use crate::error::Result;
+
+/// Different combinations of `PARTITION BY` and `ORDER BY` in one `SELECT`. Each needs a sort.
+const MAX_WINDOWS: usize = 32;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::dialect) enum Builtin {
+    RowNumber,
+    Rank,
+    DenseRank,
+    PercentRank,
+    CumeDist,
+    Ntile,
+    Lag,
+    Lead,
+    First,
+    Last,
+    Nth,
+}
+
+pub(in crate::dialect) static WINDOW_FUNCTIONS: &[Entry<Builtin>] = &[
+    entry("ROW_NUMBER", "`()`: the position in the partition, from 1", Builtin::RowNumber),
+    entry("RANK", "`()`: the position of the first peer", Builtin::Rank),
+    entry("DENSE_RANK", "`()`: the rank without gaps", Builtin::DenseRank),
+    entry("PERCENT_RANK", "`()`: (rank - 1) / (rows - 1), or 0 for a single row", Builtin::PercentRank),
+    entry("CUME_DIST", "`()`: the fraction of the rows up to the last peer", Builtin::CumeDist),
+    entry("NTILE", "`(n)`: the number of the row's bucket, of `n` with nearly equal sizes", Builtin::Ntile),
+    entry("LAG", "`(value, n?, default?)`: the value one or `n` rows earlier, or else `default`", Builtin::Lag),
+    entry("LEAD", "`(value, n?, default?)`: the value one or `n` rows later, or else `default`", Builtin::Lead),
+    entry("FIRST_VALUE", "`(value)`: the value for the first row of the frame", Builtin::First),
+    entry("LAST_VALUE", "`(value)`: the value for the last row of the frame", Builtin::Last),
+    entry("NTH_VALUE", "`(value, n)`: the value for row `n` of the frame, from 1", Builtin::Nth),
+];
+
+impl Binder<'_> {
+    /// Binds `name(arguments) FILTER (WHERE filter) OVER …`. The name is in uppercase.
+    pub fn window_call(
+        &mut self,
+        name: &str,
+        arguments: &FunctionArgumentList,
+        filter: Option<&Expr>,
+        over: &WindowType,
+    ) -> Result<Scalar> {
+        self.check_window_allowed()?;
+        let is_distinct = arguments.duplicate_treatment == Some(DuplicateTreatment::Distinct);
+        self.refuse(&[(is_distinct, "DISTINCT in a window function", "use GROUP BY")])?;
+
+        self.within(Clause::Window, |binder| {
+            let (name, function) = if let Some(found) = table::find(AGGREGATES, name) {
+                (found.name, Analytic::Aggregate(binder.aggregate(found, arguments, filter)?))
+            } else {
+                let found = binder.find_builtin(name)?;
+                let arguments = arguments.args.iter().map(|argument| binder.argument(name, argument));
+                let arguments = arguments.collect::<Result<Vec<_>>>()?;
+                (found.name, binder.builtin(found, &arguments)?)
+            };
+
+            let definition = binder.over(over)?;
+            let frame = definition.frame_or_default();
+            binder.add_window_call(definition.keys, WindowCall { name, function, frame })
+        })
+    }
+
+    /// Fails if the current clause is evaluated before the windows.
+    pub fn check_window_allowed(&self) -> Result<()> {
+        let problem = match self.clause {
+            Clause::List | Clause::Qualify | Clause::OrderBy => return Ok(()),
+            Clause::Where | Clause::On | Clause::Having => {
+                "is not allowed in WHERE, ON or HAVING, which apply before it; use QUALIFY"
+            }
+            Clause::Aggregate | Clause::Window => "cannot be nested in an aggregate or in another window function",
+            Clause::GroupBy | Clause::Constant | Clause::Set | Clause::Returning => {
+                "is allowed only in the columns, QUALIFY and ORDER BY of a SELECT"
+            }
+        };
+        Err(self.error(format!("a window function {problem}")))
+    }
+
+    fn find_builtin(&self, name: &str) -> Result<&'static Entry<Builtin>> {
+        table::find(WINDOW_FUNCTIONS, name).ok_or_else(|| {
+            let known = [table::names(WINDOW_FUNCTIONS), table::names(AGGREGATES)].concat();
+            let hint = match nearest(name, known.iter().copied()) {
+                Some(near) => format!("did you mean {near}?"),
+                None => format!("expected one of {}", known.join(" ")),
+            };
+            self.error(format!("{name} is not a window function; {hint}"))
+        })
+    }
+
+    fn builtin(&mut self, function: &Entry<Builtin>, arguments: &[&Expr]) -> Result<Analytic> {
+        let name = function.name;
+        Ok(match (function.value, arguments) {
+            (Builtin::RowNumber, []) => Analytic::RowNumber,
+            (Builtin::Rank, []) => Analytic::Rank,
+            (Builtin::DenseRank, []) => Analytic::DenseRank,
+            (Builtin::PercentRank, []) => Analytic::PercentRank,
+            (Builtin::CumeDist, []) => Analytic::CumeDist,
+            (Builtin::Ntile, [buckets]) => Analytic::Ntile(self.positive(name, buckets)?),
+            (Builtin::First, [value]) => Analytic::Nth(self.scalar(value)?, 1),
+            (Builtin::Last, [value]) => Analytic::Last(self.scalar(value)?),
+            (Builtin::Nth, [value, position]) => Analytic::Nth(self.scalar(value)?, self.positive(name, position)?),
+            (Builtin::Lag | Builtin::Lead, [value, rest @ ..]) if rest.len() <= 2 => {
+                let distance = rest.first().map_or(Ok(Some(1)), |distance| self.constant_integer(distance))?;
+                let distance =
+                    distance.ok_or_else(|| self.error(format!("the distance of {name} must be an integer")))?;
+                let by = if function.value == Builtin::Lag { distance.saturating_neg() } else { distance };
+
+                let alternatives: Vec<&Expr> = std::iter::once(value).chain(rest.get(1)).copied().collect();
+                let mut values = self.beside(&alternatives, false)?;
+                Analytic::Shift { value: values.remove(0), by, default: values.pop() }
+            }
+            _ => return Err(self.error(format!("{name} does not take {} values", arguments.len()))),
+        })
+    }
+
+    fn positive(&mut self, function: &str, argument: &Expr) -> Result<u64> {
+        match self.constant_integer(argument)? {
+            Some(number @ 1..) => Ok(number.unsigned_abs()),
+            _ => Err(self.error(format!("{function} takes a positive integer"))),
+        }
+    }
+
+    /// Equal calls share their column.
+    fn add_window_call(&mut self, keys: WindowKeys, new: WindowCall) -> Result<Scalar> {
+        let window = self.windows.iter().position(|known| known.keys == keys).unwrap_or_else(|| {
+            self.windows.push(Window { keys, calls: Vec::new() });
+            self.windows.len() - 1
+        });
+        if window >= MAX_WINDOWS {
+            return Err(self.error(format!("the statement has more than {MAX_WINDOWS} different windows")));
+        }
+
+        let calls = &mut self.windows[window].calls;
+        let call = calls.iter().position(|known| *known == new).unwrap_or_else(|| {
+            calls.push(new);
+            calls.len() - 1
+        });
+
+        self.check_length("window functions", self.windows.iter().map(|window| window.calls.len()).sum())?;
+        Ok(Scalar::Window { window, call })
+    }
+}
