@@ -20,7 +20,6 @@ use bytes::Bytes;
 
 /// The operation of a command.
 #[derive(Debug, Clone, PartialEq)]
-#[expect(clippy::large_enum_variant, reason = "commands are encoded or applied one at a time")]
 pub enum Op {
     Write(Write),
     /// Writes that are applied atomically and in order. Each sees the earlier ones.
