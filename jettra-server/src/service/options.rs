@@ -191,7 +191,16 @@ fn checked(
 
 /// Every member must be able to read a view.
 fn check_view_level(options: &CollectionOptions, level: u64) -> Result<()> {
-    const OPERATORS: [&str; 5] = ["$setWindowFields", "$fill", "$densify", "$median", "$percentile"];
+    const OPERATORS: [&str; 8] = [
+        "$setWindowFields",
+        "$fill",
+        "$densify",
+        "$median",
+        "$percentile",
+        "$sampleRate",
+        "$toHashedIndexKey",
+        "$const",
+    ];
 
     let needed = feature::WINDOWS;
     let Some(view) = options.view.as_ref().filter(|_| level < needed) else { return Ok(()) };
