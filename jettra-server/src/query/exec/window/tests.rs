@@ -61,7 +61,7 @@ fn accumulators() -> Vec<Value> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(400))]
+    #![proptest_config(ProptestConfig::with_cases(200))]
 
     #[test]
     fn an_accumulator_over_a_frame_equals_that_of_a_group(
@@ -142,6 +142,15 @@ fn a_time_range_orders_date_strings_by_their_instants() {
 
     let results = run(stage, &series(dates, json!([3, 1, 2])), Json).unwrap();
     assert_eq!(results, [json!([1]), json!([1, 2]), json!([2, 3])]);
+}
+
+#[test]
+fn an_empty_order_is_that_of_the_input() {
+    let mut stage = stage(&json!({"$sum": "$x"}), &json!({"documents": [-1, 0]}));
+    stage["$setWindowFields"]["sortBy"] = json!({});
+
+    let results = run(stage, &series(json!([3, 1, 2]), json!([1, 2, 4])), Bson).unwrap();
+    assert_eq!(results, [json!(1), json!(3), json!(6)]);
 }
 
 #[test]

@@ -18,8 +18,8 @@ impl Window {
 
         let partition = given("partitionBy").map(|key| Expression::parse(key, &at.below("partitionBy"))).transpose()?;
         let sort = match given("sortBy") {
-            Some(order) => Sort::of_json(order).map_err(|error| at.below("sortBy").error(error.message()))?,
-            None => Sort::by_id(at.model),
+            Some(order) => Some(Sort::of_json(order).map_err(|error| at.below("sortBy").error(error.message()))?),
+            None => None,
         };
         let Some(fields) = given("output").filter(|fields| fields.is_object()) else {
             return Err(at.error("$setWindowFields needs an output such as {\"total\":{\"$sum\":\"$amount\"}}"));
@@ -31,12 +31,12 @@ impl Window {
         let mut outputs = Vec::new();
         for (name, field) in fields.members() {
             at.count_parts(OPERATOR_PARTS)?;
-            outputs.push(output(field, &sort, &mut key_types, &at.below(&name))?);
+            outputs.push(output(field, sort.as_ref(), &mut key_types, &at.below(&name))?);
         }
 
         Ok(Window {
             partition: partition.into_iter().collect(),
-            order: WindowOrder::Paths(sort),
+            order: WindowOrder::Paths(sort.unwrap_or_else(|| Sort::by_id(at.model))),
             key_types,
             outputs,
             into: Some(into),
@@ -47,7 +47,7 @@ impl Window {
 }
 
 /// Parses one field, and adds its requirements on the sort key to `key_types`.
-fn output(json: Value<'_>, sort: &Sort, key_types: &mut Vec<KeyType>, at: &Place) -> Result<WindowOutput> {
+fn output(json: Value<'_>, sort: Option<&Sort>, key_types: &mut Vec<KeyType>, at: &Place) -> Result<WindowOutput> {
     use WindowFunction::{DenseRank, Derivative, ExpMovingAvg, Integral, LinearFill, Locf, Rank, RowNumber, Shift};
 
     let mut calls = json.members().filter(|(name, _)| name != "window");
@@ -71,13 +71,14 @@ fn output(json: Value<'_>, sort: &Sort, key_types: &mut Vec<KeyType>, at: &Place
         _ => None,
     };
 
-    if range_type.is_some() && !matches!(&sort.parts[..], [only] if !only.is_descending) {
+    let parts = sort.map(|sort| sort.parts.as_slice()).unwrap_or_default();
+    if range_type.is_some() && !matches!(parts, [only] if !only.is_descending) {
         return Err(at.error("a range needs sortBy with exactly one field, in ascending order"));
     }
-    if sort.parts.len() != 1 && (own_type.is_some() || matches!(function, RowNumber | Rank | DenseRank)) {
+    if parts.len() != 1 && (own_type.is_some() || matches!(function, RowNumber | Rank | DenseRank)) {
         return Err(at.error(format!("{name} needs sortBy with exactly one field")));
     }
-    if sort.parts.is_empty() && (!frame.is_partition() || matches!(function, Shift { .. } | ExpMovingAvg(..))) {
+    if sort.is_none() && (!frame.is_partition() || matches!(function, Shift { .. } | ExpMovingAvg(..))) {
         return Err(at.error(format!("this use of {name} depends on the order of the documents: add sortBy")));
     }
 
