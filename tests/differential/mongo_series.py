@@ -37,7 +37,9 @@ class Generator(random.Random):
 
     def percentile(self, *inputs: Any) -> Document:
         arguments = {"input": self.choice(inputs), "method": "approximate"}
-        fractions = self.choices([0, 1, 0.5, 0.1, 0.2, 0.25, 0.7, 0.95, round(self.random(), 3)], k=self.randint(1, 6))
+        # For 1, the accumulator of MongoDB 7 never returns a negative number.
+        top = 1 if arguments["input"] in ("$t", "$l") else 0.999
+        fractions = self.choices([0, top, 0.5, 0.1, 0.25, 0.7, self.randrange(1000) / 1000], k=self.randint(1, 6))
         return self.choice([{"$median": arguments}, {"$percentile": arguments | {"p": fractions}}])
 
     def percentiles(self) -> list[Document]:
@@ -77,10 +79,11 @@ class Generator(random.Random):
         usable = [{"$match": {field: {"$not": {"$lt": explicit[0]}}}}] if partitions and bounds == explicit else []
 
         # MongoDB completes its partitions in any order, and otherwise leaves only the order of ties open.
+        # It wrongly drops a $sort that directly follows the stage.
         order = [{"$sort": dict.fromkeys([*partitions, field], 1)}] if partitions and bounds != "partition" else []
         present = [{"$match": {field: {"$ne": None}}}] if field == "n" else []
         shown = {"_id": 0, "stored": {"$type": "$_id"}, **dict.fromkeys([*partitions, field], 1)}
-        return [*usable, {"$densify": stage}, *present, *order, {"$project": shown}]
+        return [*usable, {"$densify": stage}, *present, {"$project": shown}, *order]
 
     def numbers(self) -> list[Document]:
         step = self.choice([1, 2, 3, 0.5, 2.5])

@@ -78,15 +78,17 @@ class Generator(sql.Generator):
             f"{self.one('FIRST', 'LAST')}_VALUE({self.operand()})", f"NTH_VALUE({self.operand()}, {distance + 1})",
         ]
         aggregates = [
-            "COUNT(*)", f"SUM({self.measure()} > 1)", f"{self.one('SUM', 'AVG')}({self.measure()})",
-            f"{self.one('COUNT', 'MIN', 'MAX')}({self.operand()})",
+            f"COUNT({self.one('*', self.operand)})", f"SUM({self.measure()} > 1)",
+            f"{self.one('SUM', 'AVG')}({self.measure()})",
         ]
+        # SQLite 3.40 ignores the FILTER of these in a sliding frame.
+        extreme = f"{self.one('MIN', 'MAX')}({self.operand()})"
         condition = self.one("", "", f" FILTER (WHERE {self.measure()} > 1)") if self.is_grouped else self.filter()
 
         if self.random() < 0.35:
             return f"{self.choice(positional)} OVER {self.window(needs_total_order=True)}"
         rank = self.one("RANK()", "DENSE_RANK()", "PERCENT_RANK()", "CUME_DIST()")
-        function = self.one(rank, *(aggregate + condition for aggregate in aggregates))
+        function = self.one(rank, extreme, *(aggregate + condition for aggregate in aggregates))
         return f"{function} OVER {self.window(needs_total_order=False)}"
 
     def total(self) -> str:
@@ -124,7 +126,7 @@ class Generator(sql.Generator):
 def compare(pair: sql.Pair, generator: Generator, counts: Counter[str]) -> None:
     """Runs the statements for one data set."""
     data = {}
-    for table, size in (("t", generator.one(1, 8, 14, 25)), ("u", 5)):
+    for table, size in (("t", generator.one(1, 8, 8, 14, 14, 25)), ("u", 5)):
         pair.node.command(f"db.{table}.drop()")
         for columns in generator.sample(sql.INDEXES, generator.one(0, 2)):
             pair.node.command(f"CREATE INDEX ON {table} ({columns})")

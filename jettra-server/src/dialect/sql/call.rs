@@ -143,10 +143,7 @@ impl Binder<'_> {
     pub fn function(&self, name: &str, mut operands: Vec<Scalar>) -> Result<Scalar> {
         let Some(function) = table::find(FUNCTIONS, name) else {
             let known = [table::names(AGGREGATES), table::names(FUNCTIONS)].concat();
-            let hint = match nearest(name, known.iter().copied()) {
-                Some(near) => format!("did you mean {near}?"),
-                None => format!("expected one of {}", known.join(" ")),
-            };
+            let hint = suggestion(name, &known);
             return Err(self.error(format!("the function {name} is not supported; {hint}")));
         };
         if !function.value.arity().contains(&operands.len()) {
@@ -285,5 +282,15 @@ impl Binder<'_> {
             _ => Err(self
                 .error("DECIMAL takes a precision from 1 to 34 and a scale of at most the precision: DECIMAL(10, 2)")),
         }
+    }
+}
+
+/// The end of the message for an unknown function.
+pub(super) fn suggestion(name: &str, known: &[&str]) -> String {
+    // `nearest` compares in lowercase.
+    let lowercase: Vec<String> = known.iter().map(|name| name.to_ascii_lowercase()).collect();
+    match nearest(name, lowercase.iter().map(String::as_str)) {
+        Some(near) => format!("did you mean {}?", near.to_ascii_uppercase()),
+        None => format!("expected one of {}", known.join(" ")),
     }
 }

@@ -1,10 +1,9 @@
 //! Calls with `OVER`.
 
-use jettra_client::nearest;
 use sqlparser::ast::{DuplicateTreatment, Expr, FunctionArgumentList, WindowType};
 
 use super::binder::{Binder, Clause};
-use super::call::AGGREGATES;
+use super::call::{AGGREGATES, suggestion};
 use crate::dialect::scalar::Scalar;
 use crate::dialect::select::{Analytic, Window, WindowCall, WindowKeys};
 use crate::document::table::{self, Entry, entry};
@@ -89,10 +88,7 @@ impl Binder<'_> {
     fn find_builtin(&self, name: &str) -> Result<&'static Entry<Builtin>> {
         table::find(WINDOW_FUNCTIONS, name).ok_or_else(|| {
             let known = [table::names(WINDOW_FUNCTIONS), table::names(AGGREGATES)].concat();
-            let hint = match nearest(name, known.iter().copied()) {
-                Some(near) => format!("did you mean {near}?"),
-                None => format!("expected one of {}", known.join(" ")),
-            };
+            let hint = suggestion(name, &known);
             self.error(format!("{name} is not a window function; {hint}"))
         })
     }

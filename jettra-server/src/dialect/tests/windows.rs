@@ -113,6 +113,7 @@ fn misplaced_and_invalid_windows_are_rejected() {
         SELECT RANK() OVER (ORDER BY RANK() OVER ()) FROM c → cannot be nested
         SELECT SUM(b) OVER () FROM c GROUP BY a → b has many values
         SELECT RANK() FROM c → add OVER
+        SELECT ROWNUMBER() OVER () FROM c → did you mean ROW_NUMBER
         SELECT ABS(a) OVER () FROM c → ABS is not a window function
         SELECT RANK(a) OVER () FROM c → does not take 1
         SELECT NTILE(0) OVER () FROM c → positive integer
