@@ -11,7 +11,7 @@
 //! - `reads`: its read set; `observer`, `recorded_scan`: the records of scans; `deferred`: updates that commit as operators
 //! - `id`: what an id says
 //! - `source`: a collection as one sees it
-//! - `session`: one request within one; `unique`: its check of unique indexes
+//! - `session`: one request within one; `unique`: its check of unique and geospatial indexes
 
 mod deferred;
 mod entries;

@@ -4,6 +4,7 @@ use jettra_client::{Collection, ErrorCode, IndexSpec, JettraClient, Restore};
 use serde_json::{Value, json};
 
 use crate::common::Node;
+use crate::compatibility::formats::PASSWORD;
 use crate::compatibility::levels::node_at_level;
 
 fn zone(id: &str, west: f64, east: f64) -> Value {
@@ -16,7 +17,10 @@ fn at(operator: &str, longitude: f64) -> Value {
 }
 
 async fn indexed_zones(node: &Node) -> (JettraClient, Collection<Value>) {
-    let client = JettraClient::builder().url(node.url()).discover(false).build().unwrap();
+    let builder = JettraClient::builder().url(node.url()).discover(false);
+    let builder = if node.authorization().is_some() { builder.credentials("admin", PASSWORD) } else { builder };
+    let client = builder.build().unwrap();
+
     let zones = client.collection::<Value>("map", "zones");
     zones.save(&json!({"_id": "point", "area": [175, 0]})).await.unwrap();
     zones.ensure_index(&IndexSpec::sphere("area").unique()).await.unwrap();

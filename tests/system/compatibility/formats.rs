@@ -10,7 +10,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 use serde_json::{Value, json};
 
-const PASSWORD: &str = "a password of the fixture";
+pub const PASSWORD: &str = "a password of the fixture";
 
 /// What is asked of the node that made the fixture and of every later one.
 /// Later ones come last: earlier fixtures have no answer to them.

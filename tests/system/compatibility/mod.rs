@@ -6,7 +6,7 @@ mod embedding;
 mod exact_sql;
 mod federated;
 mod fixtures;
-mod formats;
+pub mod formats;
 mod imports;
 mod index_versions;
 mod legacy_data;

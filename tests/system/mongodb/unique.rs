@@ -70,3 +70,18 @@ async fn a_conflict_with_an_existing_index_is_found_before_any_is_built() {
         assert_eq!(listed.iter().map(|index| index.get_str("name").unwrap()).collect::<Vec<_>>(), ["_id_", "old"]);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn invalid_geometry_fails_its_statement_and_equal_geometry_does_not() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    let sphere = doc! { "createIndexes": "items", "indexes": [{ "key": { "g": "2dsphere" }, "name": "g" }] };
+    let line = |end: i32| insert(doc! { "g": { "type": "LineString", "coordinates": [[0, 0], [end, 0]] } });
+    connection.run("bson", sphere).await.ok();
+    connection.run("bson", line(1)).await.ok();
+
+    let session = session_id();
+    connection.run("bson", in_transaction(line(1), &session, 1, true)).await.ok();
+    let reply = connection.run("bson", in_transaction(line(0), &session, 1, false)).await;
+    assert!(reply.error(16755).contains("fewer than two different vertices"));
+}

@@ -103,6 +103,13 @@ impl Edge {
         !self.abuts(other) && self.crosses_exactly(other)
     }
 
+    /// Whether they cross by an area that is not negligible beside the longer one.
+    pub fn crosses_clearly(self, other: Edge) -> bool {
+        let negligible = 8.0 * TOLERANCE * self.chord().length().max(other.chord().length());
+        let sides = [self.side(other.from), self.side(other.to), other.side(self.from), other.side(self.to)];
+        sides.iter().all(|side| side.abs() > negligible) && self.crosses(other)
+    }
+
     /// The angle to its nearest point. Both directions give the same bits, so that neighbors tie.
     pub fn distance(self, point: Vector) -> f64 {
         let normal = (self.from + self.to).cross(self.chord());

@@ -36,9 +36,7 @@ impl Geometry {
 
     /// Parses the operand of `$geometry`, which may also be a coordinate pair or a degenerate line.
     pub(super) fn queried(json: Value<'_>) -> Result<Geometry> {
-        let geometry = Parser::default().parse(json)?;
-        geometry.validate_rings()?;
-        Ok(geometry)
+        Parser::default().parse(json)
     }
 }
 
@@ -46,6 +44,8 @@ impl Geometry {
 struct Parser {
     is_stored: bool,
     is_oriented: bool,
+    /// Whether an edge joins antipodes, so that rounding decides its course.
+    is_ambiguous: bool,
     vertices: usize,
     lines: Vec<Vec<Vector>>,
     polygons: Vec<Polygon>,
@@ -64,7 +64,12 @@ impl Parser {
         } else {
             self.add_geometry(json)?;
         }
-        Ok(Geometry { lines: Outline::new(&self.lines), polygons: self.polygons })
+
+        let geometry = Geometry { lines: Outline::new(&self.lines), polygons: self.polygons };
+        if !self.is_stored && !self.is_ambiguous {
+            geometry.validate_rings()?;
+        }
+        Ok(geometry)
     }
 
     fn set_reference_system(&mut self, crs: Value<'_>) -> Result<()> {
@@ -158,13 +163,14 @@ impl Parser {
     }
 
     /// Halves the long edges, on which the predicates would be inaccurate.
-    fn without_long_edges(&self, vertices: Vec<Vector>) -> Result<Vec<Vector>> {
+    fn without_long_edges(&mut self, vertices: Vec<Vector>) -> Result<Vec<Vector>> {
         if !Edge::along(&vertices).any(Edge::is_long) {
             return Ok(vertices);
         }
 
         let mut divided = vec![vertices[0]];
         for edge in Edge::along(&vertices) {
+            self.is_ambiguous |= (edge.from + edge.to).length() < 1e-9;
             match edge.middle() {
                 _ if !edge.is_long() => {}
                 Some(middle) => divided.push(middle),

@@ -85,9 +85,11 @@ fn lines_meet(one: &Outline, other: &Outline, effort: &Effort) -> bool {
         .any(|edge| other.any_near(edge, effort, |link| edge.abuts(link.edge) || edge.crosses_exactly(link.edge)))
 }
 
-/// Whether a polygon has one of the points or a piece of one of the lines.
+/// Whether a polygon has one of the points or a piece of one of the lines. As in MongoDB, a line need only touch a
+/// polygon that has the strict winding order.
 fn enters(lines: &Outline, polygon: &Polygon, effort: &Effort) -> bool {
     let edges = lines.edges_in(polygon.ball, effort);
     edges.iter().any(|edge| edge.from == edge.to && polygon.covers(edge.from, effort))
         || polygon.has_piece(edges, Side::Inside, effort)
+        || (polygon.is_oriented && lines_meet(lines, &polygon.outline, effort))
 }

@@ -22,7 +22,7 @@ pub struct Link {
 pub struct Outline {
     /// Each chain is contiguous, and follows one that is close to it.
     pub links: Vec<Link>,
-    /// The leaves first. A strip encloses two of the previous level.
+    /// The leaves first. A strip encloses the edges of two of the previous level.
     levels: Vec<Vec<Strip>>,
 }
 
@@ -54,12 +54,9 @@ impl Outline {
         }
         debug_assert!(links.iter().all(|link| !link.edge.is_long()));
 
-        let leaves = links.chunks(LEAF_EDGES).map(|links| Strip::around(links, |link| (link.edge, MARGIN)));
-        let mut levels = vec![Vec::from_iter(leaves)];
-        while let Some(level) = levels.last().filter(|level| level.len() > 1) {
-            let parents = level.chunks(2).map(|pair| Strip::around(pair, |strip| (strip.axis, strip.width))).collect();
-            levels.push(parents);
-        }
+        // Strips around strips would be cheaper to build, but several times as wide.
+        let height = links.len().div_ceil(LEAF_EDGES).next_power_of_two().ilog2();
+        let levels = (0..=height).map(|level| links.chunks(LEAF_EDGES << level).map(Strip::around).collect()).collect();
         Outline { links, levels }
     }
 
@@ -136,32 +133,30 @@ impl Ball {
 }
 
 impl Strip {
-    /// The strip around parts, each of which has an axis and a width.
-    fn around<T>(parts: &[T], extent: impl Fn(&T) -> (Edge, f64)) -> Strip {
-        let ends = || parts.iter().map(&extent).flat_map(|(axis, width)| [(axis.from, width), (axis.to, width)]);
-        let farthest = |start: Vector| {
-            ends().fold(
-                start,
-                |best, (end, _)| {
-                    if start.squared_chord(end) > start.squared_chord(best) { end } else { best }
-                },
-            )
+    fn around(links: &[Link]) -> Strip {
+        // Any axis is correct. One between distant vertices makes the strip narrow.
+        let farthest = |origin: Vector| {
+            let starts = links.iter().map(|link| (origin.squared_chord(link.edge.from), link.edge.from));
+            let last = links[links.len() - 1].edge.to;
+            starts.fold((origin.squared_chord(last), last), |best, next| if next.0 > best.0 { next } else { best }).1
         };
-        let from = farthest(extent(&parts[0]).0.from);
+        let from = farthest(links[0].edge.from);
         let axis = Edge { from, to: farthest(from) };
 
         let chord = axis.chord();
-        let offset = |end: Vector| {
-            let share = (end - from).dot(chord) / chord.dot(chord).max(f64::MIN_POSITIVE);
-            (end - from - chord * share.clamp(0.0, 1.0)).length()
-        };
-        let width = ends().map(|(end, width)| offset(end) + width).fold(0.0, f64::max);
+        let scale = 1.0 / chord.dot(chord).max(f64::MIN_POSITIVE);
+        let center = Ball::around(axis).center;
+        let mut squared_width = 0.0_f64;
+        let mut squared_radius = 0.0_f64;
+        links.iter().flat_map(|link| [link.edge.from, link.edge.to]).for_each(|vertex| {
+            let share = ((vertex - from).dot(chord) * scale).clamp(0.0, 1.0);
+            squared_width = squared_width.max(vertex.squared_chord(from + chord * share));
+            squared_radius = squared_radius.max(vertex.squared_chord(center));
+        });
 
         // An arc rises above its chord by less than the square of half that chord.
-        let mut ball = Ball::around(axis);
-        ball.radius += width;
-        ball.radius += ball.radius * ball.radius;
-        Strip { axis, normal: axis.normal(), width, ball }
+        let ball = Ball { center, radius: squared_radius.sqrt() + squared_radius + MARGIN };
+        Strip { axis, normal: axis.normal(), width: squared_width.sqrt() + MARGIN, ball }
     }
 
     fn may_meet(&self, probe: &Strip) -> bool {

@@ -24,6 +24,7 @@ pub struct Polygon {
     pub outline: Outline,
     /// Contains the whole area.
     pub ball: Ball,
+    pub is_oriented: bool,
     around_axis: Rings,
     around_antipode: Rings,
 }
@@ -59,7 +60,7 @@ impl Polygon {
         let outline = Outline::new(&rings);
         let ball = outline.ball().filter(|ball| ball.radius < 1.0 && !is_large).unwrap_or(Ball::ALL);
         let mut around_antipode = around_axis.clone();
-        let polygon = Polygon { outline, ball, around_axis, around_antipode: Rings::new() };
+        let polygon = Polygon { outline, ball, is_oriented, around_axis, around_antipode: Rings::new() };
 
         for path in Edge::along(&[AXIS, AXIS_NORMALS[0], -AXIS]) {
             polygon.travel(path, &mut around_antipode, &Effort::unlimited());

@@ -1,6 +1,6 @@
 //! The regions of `$geoWithin` and `$geoIntersects`.
 
-use geo::{BoundingRect, Intersects, Polygon, Rect};
+use geo::{BoundingRect, Intersects, Line, Polygon, Rect};
 
 use super::effort::Effort;
 use super::geometry::Geometry;
@@ -74,7 +74,7 @@ impl Region {
             && match &self.form {
                 Form::Box => true,
                 Form::Circle(center, radius) => flat_distance(*center, point) <= *radius,
-                Form::Polygon(polygon) => polygon.intersects(&point),
+                Form::Polygon(polygon) => is_in_flat_polygon(polygon, point),
                 _ if !Grid::EARTH.contains(point) => false,
                 Form::Cap(center, angle) => center.angle(Vector::of(point)) <= *angle,
                 Form::Geometry(geometry) => geometry.covers(Vector::of(point)),
@@ -134,6 +134,18 @@ impl Region {
             Form::Box | Form::Circle(..) | Form::Polygon(_) => false,
         }
     }
+}
+
+/// By the even-odd rule, as in MongoDB, if the ring crosses itself.
+fn is_in_flat_polygon(polygon: &Polygon, point: Point) -> bool {
+    let is_to_the_right = |side: &Line| {
+        let [start, end, point] = [side.start, side.end, point].map(|Point { x, y }| robust::Coord { x, y });
+        let rises = end.y > point.y;
+        (start.y > point.y) != rises && (robust::orient2d(start, end, point) > 0.0) == rises
+    };
+
+    let sides = || polygon.exterior().lines();
+    sides().filter(is_to_the_right).count() % 2 == 1 || sides().any(|side| side.intersects(&point))
 }
 
 /// A shape that is given by coordinate pairs, and its bounds.

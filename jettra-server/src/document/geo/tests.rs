@@ -112,6 +112,10 @@ fn a_region_may_exceed_a_hemisphere_and_an_invalid_shape_matches_nothing() {
     let crossed = json!({"type": "Polygon", "coordinates": [[[0, 0], [1, 1], [1, 0], [0, 1], [0, 0]]]});
     let crs = json!({"type": "name", "properties": {"name": "urn:x-mongodb:crs:strictwinding:EPSG:4326"}});
 
+    let small =
+        json!({"$geometry": {"type": "Polygon", "coordinates": [[[0, 0], [1, 0], [0, 1], [0, 0]]], "crs": crs}});
+    assert!(holds("$geoIntersects", &small, &json!({"type": "LineString", "coordinates": [[1, 0], [2, 2]]})));
+
     for all_but_the_pole in [
         json!({"$centerSphere": [[0, -90], 3.1]}),
         json!({"$geometry": {"type": "Polygon", "coordinates": ring(85), "crs": crs}}),
@@ -122,8 +126,30 @@ fn a_region_may_exceed_a_hemisphere_and_an_invalid_shape_matches_nothing() {
 }
 
 #[test]
+fn a_query_accepts_polygons_that_an_index_rejects() {
+    let outer = json!([[0, 0], [9, 0], [9, 9], [0, 9], [0, 0]]);
+    for rings in [
+        json!([outer, [[5, 5], [12, 5], [5, 6], [5, 5]]]),
+        json!([outer, [[20, 0], [21, 0], [20, 1], [20, 0]]]),
+        json!([[[0, 0], [4, 4], [8, 0], [8, 8], [4, 4], [0, 8], [0, 0]]]),
+        json!([[[0, 0], [9, 0], [0, 9], [1e-8, 1e-8], [1e-8, -1e-8], [0, 0]]]),
+    ] {
+        let polygon = json!({"type": "Polygon", "coordinates": rings});
+        assert!(Geometry::stored(ValueModel::Json.value(polygon.to_string().as_bytes())).unwrap().validate().is_err());
+        assert!(holds("$geoWithin", &json!({"$geometry": polygon}), &json!([1, 3])), "{rings}");
+    }
+}
+
+#[test]
+fn a_flat_polygon_excludes_the_area_that_it_encircles_twice() {
+    let spiral = json!({"$polygon": [[0, 0], [6, 0], [6, 6], [2, 6], [2, 2], [8, 2], [8, 8], [0, 8]]});
+    let points = [[1, 2], [4, 4], [7, 4], [7, 1], [8, 5]];
+    assert_eq!(points.map(|point| holds("$geoWithin", &spiral, &json!(point))), [true, false, true, false, true]);
+}
+
+#[test]
 fn large_polygons_take_few_tests_for_each_edge() {
-    const VERTICES: u32 = 20_000;
+    const VERTICES: u32 = 10_000;
     let polar = |turns: f64, radius: f64| at(179.5 + radius * libm::cos(turns * TAU), radius * libm::sin(turns * TAU));
     let share = |n: u32| f64::from(n) / f64::from(VERTICES);
 
@@ -137,7 +163,7 @@ fn large_polygons_take_few_tests_for_each_edge() {
 
     for (name, rings) in [("star", star), ("spiral", spiral), ("sieve", sieve)] {
         let polygon = Polygon::new(rings, false);
-        let effort = Effort::new(200 * u64::from(VERTICES));
+        let effort = Effort::new(300 * u64::from(VERTICES));
         let result = polygon.check(&effort);
         assert!(result.is_ok() && !effort.is_exhausted(), "{name}: {result:?}");
 

@@ -13,7 +13,7 @@ use super::sphere::{AXIS, AXIS_NORMALS};
 use super::sweep::find_crossing;
 use crate::error::{Error, Result};
 
-/// Keeps the work linear, as `apply` charges it. Jagged rings and thousands of holes need about a tenth.
+/// Keeps the work linear, as `apply` charges it. Jagged rings and thousands of holes need a fraction.
 const MAX_TESTS_PER_EDGE: u64 = 1_000;
 /// Moves a point off an edge along the equator, where the side of the point would be undefined.
 const NUDGE: f64 = 1e-15;
@@ -27,10 +27,10 @@ impl Geometry {
         self.polygons.iter().try_for_each(|polygon| with_limit(&polygon.outline.links, |effort| polygon.check(effort)))
     }
 
-    /// Checks only that no ring crosses itself, which suffices for a query.
+    /// Checks only that no ring clearly crosses itself. Earlier releases accept everything else in a query.
     pub(super) fn validate_rings(&self) -> Result<()> {
         self.polygons.iter().flat_map(|polygon| polygon.outline.chains()).try_for_each(|ring| {
-            with_limit(ring, |effort| check_crossings(ring, effort, |a, b| ring[a].edge.crosses(ring[b].edge)))
+            with_limit(ring, |effort| check_crossings(ring, effort, |a, b| ring[a].edge.crosses_clearly(ring[b].edge)))
         })
     }
 }
