@@ -16,6 +16,10 @@ START = datetime.fromisoformat("2024-01-30")
 HOURS = {"hour": 1, "day": 24, "week": 168, "month": 720, "quarter": 2160, "year": 8760}
 
 
+def rounded(value: str) -> Document:
+    return {"$cond": [{"$isNumber": value}, {"$round": [value, 10]}, value]}
+
+
 class Generator(random.Random):
     """Pipelines on documents in which `t` is unique, and `p` and `o.q` form partitions."""
 
@@ -66,8 +70,7 @@ class Generator(random.Random):
         stage = {**self.choice(partitions), "sortBy": {"t": self.choice([1, -1])}, "output": output}
 
         # A `json` database returns a quotient with many digits as a decimal.
-        paths = [path for path, rule in output.items() if rule.get("method") == "linear"]
-        rounding = [{"$set": {path: {"$round": [f"${path}", 10]}}} for path in paths]
+        rounding = [{"$set": {path: rounded(f"${path}")}} for path in output]
         return [{"$fill": stage}, *rounding, *self.choice([[], [{"$match": {"n": {"$gt": 1}}}]]), {"$sort": {"_id": 1}}]
 
     def densify(self, field: str, series: Document, explicit: list[Any]) -> list[Document]:
@@ -95,6 +98,10 @@ class Generator(random.Random):
         unit, hours = self.choice(list(HOURS.items()))
         amount = {"$multiply": ["$t", self.choice([hours, hours // 3 + 1])]}
         explicit = [START + timedelta(hours=hours * n) for n in sorted(self.sample(range(-3, 30), 2))]
+        # MongoDB 7 may start before a lower bound whose day some month lacks.
+        if hours >= HOURS["month"]:
+            explicit[0] = explicit[0].replace(day=min(explicit[0].day, 28))
+
         return [
             {"$set": {"d": {"$dateAdd": {"startDate": START, "unit": "hour", "amount": amount}}}},
             *self.densify("d", {"step": self.randint(1, 3), "unit": unit}, explicit),

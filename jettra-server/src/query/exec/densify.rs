@@ -1,7 +1,7 @@
 //! `$densify`: adds a document for each missing point of a series.
 //!
-//! The points of each partition arrive in ascending order, but partitions may interleave. As in MongoDB, a gap is filled
-//! directly before the document that ends it, and the gaps at the ends of the partitions after the last document.
+//! The points of each partition arrive in ascending order, but partitions may interleave. As in MongoDB, a gap is
+//! filled directly before the document that ends it, and those at the ends of partitions after the last document.
 
 use std::cmp::Ordering;
 use std::collections::HashMap;
