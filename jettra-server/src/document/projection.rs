@@ -184,8 +184,11 @@ impl QueryProjection {
     /// `bad_request`.
     pub fn of_json(json: Value<'_>) -> Result<Self> {
         check_count(json.members().count())?;
-        let (mut paths, mut arrays, mut named, top) =
-            (Vec::new(), Vec::new(), Tree::default(), Place::root(json.model()));
+        let mut paths = Vec::new();
+        let mut arrays = Vec::new();
+        let mut named = Tree::default();
+        let top = Place { has_text_ids: false, ..Place::query(json.model()) };
+
         for (name, choice) in json.members() {
             match ArrayProjection::parse(&name, choice, &top)? {
                 Some(array) => {

@@ -154,6 +154,9 @@ async fn commands_succeed_or_fail_with_the_codes_of_mongodb() {
         (index("expireAfterSeconds", 1.5, false), None),
         (doc! { "dropIndexes": "items", "index": { "a": 1 } }, Some(181)),
         (doc! { "fsync": 1 }, None),
+        (doc! { "compact": "items" }, None),
+        (doc! { "compact": "missing" }, Some(26)),
+        (find(doc! { "a": { "$elemMatch": { "at": { "$geoWithin": { "$center": [[0, 0], 1] } } } } }), None),
         (doc! { "fsync": 1, "lock": true }, Some(115)),
         (doc! { "whatsmyuri": 1 }, None),
     ] {

@@ -43,6 +43,7 @@ async fn expressions_accept_unusual_operands() {
         (doc! { "$toDouble": "-0x2.4p2" }, bson!(-9.0)),
         (doc! { "$toDate": "2021-03-04\0" }, date.clone()),
         (doc! { "$split": [1, null] }, Bson::Null),
+        (doc! { "$substr": ["abc", 1, decimal("NaN")] }, bson!("bc")),
         (doc! { "$indexOfCP": ["ab", "", 2] }, bson!(-1)),
         (doc! { "$substrBytes": ["abcdef", 1.9, decimal("2.6")] }, bson!("bcd")),
         (doc! { "$toUpper": Timestamp { time: 100, increment: 2 } }, bson!("JAN  1 00:01:40:2")),

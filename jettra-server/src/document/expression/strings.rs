@@ -129,7 +129,11 @@ fn byte_range(args: Arguments<'_, '_>) -> Result<(usize, i64)> {
     let Some(Ok(start)) = args.number(1)?.and_then(Numeric::coerced).map(usize::try_from) else {
         return Err(args.wrong("non-negative integers", args.value(1)?.as_deref()));
     };
-    Ok((start, args.number(2)?.and_then(Numeric::coerced).ok_or_else(no_length)?))
+    let length = match args.number(2)? {
+        Some(Numeric::Decimal(length)) if length.is_nan() => Some(-1),
+        length => length.and_then(Numeric::coerced),
+    };
+    Ok((start, length.ok_or_else(no_length)?))
 }
 
 fn byte_part<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {

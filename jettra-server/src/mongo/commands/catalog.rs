@@ -14,7 +14,7 @@ use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, recast, unsupported};
 use crate::mongo::fields::missing;
-use crate::mongo::request::{Reply, Request};
+use crate::mongo::request::{Reply, Request, find_collection};
 use crate::service::output::copy::{self, Purpose};
 use crate::service::{Namespace, access, catalog, database_options, options};
 
@@ -129,6 +129,14 @@ pub async fn drop_collection(request: &Request<'_>) -> Result<Reply> {
 
     reply.index = catalog::drop_collection(request.service, &request.context, db, name).await?;
     Ok(reply)
+}
+
+pub async fn compact(request: &Request<'_>) -> Result<Reply> {
+    let namespace = request.namespace()?;
+    access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
+    request.fields.flag("force")?;
+    find_collection(request, &namespace).await?;
+    Reply::of(&json!({ "bytesFreed": 0 }))
 }
 
 pub async fn drop_database(request: &Request<'_>) -> Result<Reply> {

@@ -153,6 +153,7 @@ commands! {
         "Scrubs this node's copy of the documents and indexes. It does not run the validator, and rejects `repair`";
     "validateDBMetadata", Other, stable_api::validate_metadata, ["apiParameters", "db", "collection"],
         "Lists the text and sparse indexes, which version 1 of MongoDB's Stable API excludes";
+    "compact", Other, catalog::compact, ["force"], "Frees nothing, because the storage engine compacts automatically";
     "fsync", Other, handshake::ping, ["async"], "Has no effect, because every acknowledged write is on disk";
     "currentOp", Other, activity::current_op, ["$ownOps", "$all"],
         "Covers all nodes and shows queries without their values. `$all` adds this node's idle connections. Other fields are a filter";

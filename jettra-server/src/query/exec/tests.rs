@@ -465,7 +465,7 @@ fn whatever_is_wrong_is_named_with_its_place() {
         assert!(error.message().contains(told), "{pipeline}: {error}");
         assert_eq!(error.detail("at").and_then(|at| at.as_str()), Some(at), "{pipeline}");
     }
-    for (pipeline, told) in [("[", "not JSON"), (&format!("[{}]", " ".repeat(16 << 20)), "the limit is 16777216")] {
+    for (pipeline, told) in [("[", "not JSON"), (&format!("[{}]", " ".repeat(17 << 20)), "the limit is 17825792")] {
         assert!(run(&store, pipeline).unwrap_err().message().contains(told));
     }
 }
