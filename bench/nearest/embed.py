@@ -32,8 +32,9 @@ def phrases(count: int) -> list[str]:
 
 def embed(count: int) -> Matrix:
     tokenizer = Tokenizer.from_file(hf_hub_download(MODEL, "tokenizer.json"))
-    tokenizer.no_padding()
-    texts = sorted((tokenizer.encode(phrase).ids for phrase in phrases(count)), key=len)
+    tokenizer.padding = None
+    encodings = map(tokenizer.compile().encode, phrases(count))
+    texts = sorted((list(one.ids) for one in encodings), key=len)
 
     onnxruntime.disable_telemetry_events()
     options = onnxruntime.SessionOptions()

@@ -25,7 +25,7 @@ class Postgres(clusters.Postgres):
         self.program_folder = programs
         super().__init__()
 
-    def programs(self):  # type: ignore[no-untyped-def]
+    def programs(self) -> str:  # type: ignore[override]
         return self.program_folder
 
     @contextlib.contextmanager
