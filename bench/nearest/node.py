@@ -20,6 +20,8 @@ from .data import DIMENSIONS, LIMIT, Dataset, Matrix, Timing, timed
 BATCH = 500
 LOADERS = 2
 WRITES_PER_SECOND = 200
+# Several writers keep that rate even if each write takes long.
+WRITERS = 4
 # A filter on this many indexed groups selects 1 %.
 GROUPS = 100
 
@@ -86,20 +88,20 @@ class Collection:
     def measure_beside_writes(self, seconds: float) -> tuple[Timing, float]:
         """Also returns the achieved rate of writes."""
         done = threading.Event()
-        with ThreadPoolExecutor(1) as pool:
-            rate = pool.submit(self.write_until, done)
+        with ThreadPoolExecutor(WRITERS) as pool:
+            rates = [pool.submit(self.write_until, done, writer) for writer in range(WRITERS)]
             try:
                 timing = self.measure({}, seconds)
             finally:
                 done.set()
-            return timing, rate.result()
+            return timing, sum(rate.result() for rate in rates)
 
-    def write_until(self, done: threading.Event) -> float:
+    def write_until(self, done: threading.Event, writer: int) -> float:
         """Scales random vectors by powers of two, which changes the stored data but no answer."""
         began = time.monotonic()
         count = 0
         with self.connect() as client:
-            while not done.wait(began + count / WRITES_PER_SECOND - time.monotonic()):
+            while not done.wait(began + (count * WRITERS + writer) / WRITES_PER_SECOND - time.monotonic()):
                 n = random.randrange(len(self.data.vectors))
                 change = {"$set": {"v": self.value(self.data.vectors[n] * 2.0 ** random.randint(1, 8))}}
                 client.command({"update": "items", "updates": [{"q": {"_id": self.document(n)["_id"]}, "u": change}]})
