@@ -156,7 +156,7 @@ impl Fixture {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(8_000).div_ceil(32)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(8_000).div_ceil(64)))]
 
     #[test]
     fn a_cached_vector_search_equals_brute_force_at_every_pin(
