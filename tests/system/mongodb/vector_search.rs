@@ -11,6 +11,7 @@ use crate::common::{Cluster, Node};
 const INDEX_NOT_FOUND: i64 = 27;
 const CANNOT_CREATE_INDEX: i64 = 67;
 const INDEX_EXISTS: i64 = 68;
+const INVALID_OPTIONS: i64 = 72;
 const NOT_SUPPORTED: i64 = 115;
 
 fn definition(dimensions: i32) -> Document {
@@ -59,6 +60,9 @@ async fn a_search_index_is_created_listed_updated_and_dropped() {
         assert_eq!((listed.get_str("status").unwrap(), &listed["vectors"]), ("READY", &counts));
         assert_eq!(listed.get_document("latestDefinition").unwrap(), &definition(2));
         assert_eq!(nearest(&mut connection, db, bson!([0, 0])).await, ["two"]);
+
+        let hide = doc! { "collMod": "items", "index": { "name": "default", "hidden": true } };
+        assert!(connection.run(db, hide).await.error(INVALID_OPTIONS).contains("cannot be hidden"));
 
         connection.run(db, create(definition(3))).await.error(INDEX_EXISTS);
         let change = doc! { "updateSearchIndex": "items", "id": &listed["id"], "definition": definition(3) };
