@@ -88,6 +88,9 @@ fn find(
             pattern.as_ref().map_or_else(|| index.name == selector.text(), |pattern| index.has_pattern(pattern))
         });
     match (found.next(), found.next()) {
+        (Some(index), None) if index.vector().is_some() => {
+            Err(CollectionFault::InvalidOptions.error("a vector index cannot be hidden, unique or have an expiry"))
+        }
         (Some(index), None) => Ok(index),
         (None, _) => Err(CollectionFault::IndexNotFound.error(format!("{db}/{col} has no index {}", quoted(selector)))),
         _ => {
