@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::dialect::command::{Argument, Arguments as _, Parser};
 use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
-use crate::document::json::compact;
+use crate::document::json::compact as compact_json;
 use crate::document::names::SYSTEM_DATABASE;
 use crate::document::options::{CHANGES, NAMES};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
@@ -204,7 +204,7 @@ pub async fn list_collections(request: &Request<'_>) -> Result<Reply> {
         }
         object.end();
         // The options of a `json` database are not in normal form yet.
-        String::from_utf8_lossy(compact(&json, ValueModel::Bson).as_deref().unwrap_or(&json)).into_owned()
+        String::from_utf8_lossy(compact_json(&json, ValueModel::Bson).as_deref().unwrap_or(&json)).into_owned()
     };
     let rows = filtered(request, collections.iter().map(entry))?;
     super::listing::open(request, format!("{db}.$cmd.listCollections"), &rows, ValueModel::Bson)
