@@ -32,7 +32,7 @@ async fn expressions_accept_unusual_operands() {
         (doc! { "$year": DateTime::MIN }, bson!(-292_275_055)),
         (doc! { "$dayOfMonth": DateTime::MAX }, bson!(17)),
         (doc! { "$year": { "$add": [day("9999-12-31"), 86_400_000] } }, bson!(10_000)),
-        (doc! { "$year": ObjectId::from_bytes([255; 12]) }, bson!(1969)),
+        (doc! { "$year": ObjectId::from_bytes([255; 12]) }, bson!(2106)),
         (doc! { "$hour": { "date": &date, "timezone": "+30:90" } }, bson!(7)),
         (doc! { "$dateTrunc": { "date": &date, "unit": "week", "startOfWeek": null } }, Bson::Null),
         (doc! { "$dateTrunc": { "date": &date, "unit": "month", "startOfWeek": null } }, day("2021-03-01")),

@@ -52,11 +52,6 @@ pub(super) fn date_ms(json: &[u8]) -> Option<i64> {
     }
 }
 
-/// The time in an ObjectId as MongoDB reads it: its seconds have a sign.
-pub(super) fn signed_id_ms(json: &[u8]) -> Option<i64> {
-    date_ms(json).map(|ms| i64::from((ms / 1_000) as i32) * 1_000)
-}
-
 fn number(json: Value<'_>) -> Option<Numeric> {
     match json.kind() {
         Kind::Number => Numeric::of(json).ok(),

@@ -63,7 +63,6 @@ pub(super) fn instant(args: Arguments<'_, '_>, value: Value<'_>) -> Result<Momen
         Kind::Number if args.model().is_json() => {
             Numeric::of(value)?.rounded(0, Rounding::Down).to_i64().and_then(Moment::of_ms)
         }
-        Kind::ObjectId if args.follows_mongodb() => super::bson_casts::signed_id_ms(&value).and_then(Moment::of_ms),
         Kind::ObjectId | Kind::Timestamp => super::bson_casts::date_ms(&value).and_then(Moment::of_ms),
         _ => date_literal::instant(value),
     };

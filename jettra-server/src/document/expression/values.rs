@@ -89,10 +89,6 @@ fn converted<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>, target: &str) ->
 
 /// `None` if the conversion is impossible.
 fn bson_cast(args: Arguments<'_, '_>, value: Value<'_>, target: &str) -> Result<Option<Vec<u8>>> {
-    if target == "date" && value.kind() == Kind::ObjectId {
-        return Ok(Some(dates::instant(args, value)?.to_json(args.model())));
-    }
-
     let strict = super::bson_casts::cast(value, target);
     if value.kind() != Kind::String || !args.has(feature::TEXT_CONVERSIONS) {
         return Ok(strict);
