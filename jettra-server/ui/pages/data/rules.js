@@ -24,7 +24,7 @@ export async function editRules(db, context) {
   const mayChange = session.mayChangeSchema(db);
   let docs;
   try {
-    ({ docs } = await readDocuments(place, { limit: MOST }));
+    ({ docs } = await readDocuments({ ...place, limit: MOST }));
   } catch (error) {
     context.bar.fail(error);
     return;
