@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Callable
 from dataclasses import dataclass, replace
+from decimal import Decimal
 from typing import Any
 
 from bson import DatetimeMS, json_util
@@ -147,9 +148,19 @@ def filters_before_it_fails(case: Case) -> bool:
     return bool(is_filtered) and case.is_newly_accepted(r"^\$\w+ takes ")
 
 
+def pads_power(case: Case) -> bool:
+    def is_equal_decimal(old: Any, new: Any) -> bool:
+        texts = [one.get("$numberDecimal") if isinstance(one, dict) else None for one in (old, new)]
+        return all(texts) and len({Decimal(str(text)) for text in texts}) == 1
+
+    return "$pow" in show(case.statement) and case.differs_only_in(is_equal_decimal)
+
+
 SINCE_0_3: dict[str, Recognizer] = {
     "two changes of one element have MongoDB's code": has_code(40, "changes the same array element"),
     "a stage that an update cannot have has MongoDB's code": has_code(72, "an update pipeline supports only"),
+    "a decimal power has 34 digits": pads_power,
+    "date arithmetic accepts any year": lambda case: case.is_newly_accepted(r"\$(add|subtract) would give a date out"),
 }
 SINCE_0_2: dict[str, Recognizer] = {
     **SINCE_0_3,

@@ -214,7 +214,7 @@ class CommandsOf02(Commands):
 
     def data(self) -> Data:
         data = super().data()
-        data.indexes[:] = [index for index in data.indexes if "collation" not in index]
+        data.indexes[:] = [index for index in data.indexes if "collation" not in index and "$**" not in index["key"]]
         return data
 
     def command(self, data: Data) -> dict[str, Any]:
@@ -232,6 +232,8 @@ class Driver(Round):
     def __init__(self, seed: int, model: str, commands: type[Commands]) -> None:
         generator = commands(seed, "bson")
         self.model, self.data = model, generator.data()
+        # A new index on two fields of one array has MongoDB's keys, so it admits other documents than in a release.
+        self.data.indexes[:] = [index for index in self.data.indexes if not {"r.x", "r.y"} <= index["key"].keys()]
         super().__init__(generator, self.data.indexes)
         if model == "json":
             for documents in (self.data.c, self.data.d):
