@@ -37,6 +37,8 @@ TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 STATEMENTS_PER_ROUND = 40
 MODELS = ("json", "bson")
 ROUNDS = {"sql": Sql, "mongosh": Mongosh, "http": Http, "driver": Driver}
+# Beyond this limit of the releases, they have no result to compare. The comparison with MongoDB covers such dates.
+LIFTED_LIMIT = r"\$(add|subtract) would give a date outside"
 
 
 @dataclass
@@ -121,6 +123,8 @@ def run_round(
         case = Case(kind, vars(statement) if isinstance(statement, Statement) else statement, *outcomes)
         if case.old == case.new:
             verdict = "same error" if case.old.code else "same result"
+        elif case.is_newly_accepted(LIFTED_LIMIT):
+            verdict = "not compared"
         else:
             verdict = recognized(release.corrections, case) or "UNLISTED"
         verdicts[verdict] += 1

@@ -150,20 +150,26 @@ def filters_before_it_fails(case: Case) -> bool:
 
 def pads_power(case: Case) -> bool:
     def is_equal_decimal(old: Any, new: Any) -> bool:
-        texts = [one.get("$numberDecimal") if isinstance(one, dict) else None for one in (old, new)]
-        return all(texts) and len({Decimal(str(text)) for text in texts}) == 1
+        texts = [str(one.get("$numberDecimal")) if isinstance(one, dict) else "" for one in (old, new)]
+        if not all(re.fullmatch(r"-?\d+(\.\d+)?(E[+-]\d+)?", text) for text in texts):
+            return False
+
+        short, padded = map(Decimal, texts)
+        return short == padded and len(padded.as_tuple().digits) == 34 and old.keys() == new.keys()
 
     return "$pow" in show(case.statement) and case.differs_only_in(is_equal_decimal)
 
 
-SINCE_0_3: dict[str, Recognizer] = {
+ERROR_CODES: dict[str, Recognizer] = {
     "two changes of one element have MongoDB's code": has_code(40, "changes the same array element"),
     "a stage that an update cannot have has MongoDB's code": has_code(72, "an update pipeline supports only"),
+}
+SINCE_0_3: dict[str, Recognizer] = {
+    **ERROR_CODES,
     "a decimal power has 34 digits": pads_power,
-    "date arithmetic accepts any year": lambda case: case.is_newly_accepted(r"\$(add|subtract) would give a date out"),
 }
 SINCE_0_2: dict[str, Recognizer] = {
-    **SINCE_0_3,
+    **ERROR_CODES,
     "an inclusion among exclusions has MongoDB's code": as_released(has_code(31253, "")),
     "an exclusion among inclusions has MongoDB's code": as_released(has_code(31254, "")),
     "$lookup matches null as find does": as_released(joins_more_gaps),
