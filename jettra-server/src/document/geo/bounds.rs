@@ -1,6 +1,6 @@
 //! The rectangles of longitudes and latitudes around a geometry.
 
-use geo::Rect;
+use geo_types::Rect;
 
 use super::Point;
 use super::edge::Edge;

@@ -1,6 +1,6 @@
 //! A quadtree over a rectangle. Its cells are numbered in Z-order (Morton, 1966), so each is one range of codes.
 
-use geo::Rect;
+use geo_types::Rect;
 
 use super::Point;
 

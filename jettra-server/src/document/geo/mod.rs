@@ -16,6 +16,7 @@ pub mod geometry;
 pub mod grid;
 pub mod near;
 mod outline;
+pub mod plane;
 mod polygon;
 pub mod region;
 mod skip_list;
@@ -32,7 +33,7 @@ use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// On the sphere, `x` is the longitude and `y` the latitude, in degrees.
-pub type Point = geo::Coord<f64>;
+pub type Point = geo_types::Coord<f64>;
 
 /// A finite number as a float, without a negative zero.
 pub fn float(json: Value<'_>) -> Option<f64> {

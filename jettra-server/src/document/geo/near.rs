@@ -2,7 +2,7 @@
 
 use std::f64::consts::PI;
 
-use geo::Rect;
+use geo_types::Rect;
 
 use super::grid::Grid;
 use super::sphere::{self, EARTH_METERS, Vector};

@@ -1,13 +1,13 @@
 //! The regions of `$geoWithin` and `$geoIntersects`.
 
-use geo::{BoundingRect, Intersects, Line, Polygon, Rect};
+use geo_types::{Polygon, Rect};
 
 use super::effort::Effort;
 use super::geometry::Geometry;
 use super::grid::Grid;
 use super::outline::Outline;
 use super::sphere::{self, Vector};
-use super::{Point, earth_point, flat_distance, length, pair, stored_point, stored_shape};
+use super::{Point, earth_point, flat_distance, length, pair, plane, stored_point, stored_shape};
 use crate::document::place::quoted;
 use crate::document::value::Value;
 use crate::error::{Error, Result};
@@ -70,11 +70,11 @@ impl Region {
     }
 
     pub fn contains(&self, point: Point) -> bool {
-        self.bounds.iter().any(|rect| rect.intersects(&point))
+        self.bounds.iter().any(|rect| plane::rect_contains(rect, point))
             && match &self.form {
                 Form::Box => true,
                 Form::Circle(center, radius) => flat_distance(*center, point) <= *radius,
-                Form::Polygon(polygon) => is_in_flat_polygon(polygon, point),
+                Form::Polygon(polygon) => plane::polygon_contains(polygon, point),
                 _ if !Grid::EARTH.contains(point) => false,
                 Form::Cap(center, angle) => center.angle(Vector::of(point)) <= *angle,
                 Form::Geometry(geometry) => geometry.covers(Vector::of(point)),
@@ -136,34 +136,24 @@ impl Region {
     }
 }
 
-/// By the even-odd rule, as in MongoDB, if the ring crosses itself.
-fn is_in_flat_polygon(polygon: &Polygon, point: Point) -> bool {
-    let is_to_the_right = |side: &Line| {
-        let [start, end, point] = [side.start, side.end, point].map(|Point { x, y }| robust::Coord { x, y });
-        let rises = end.y > point.y;
-        (start.y > point.y) != rises && (robust::orient2d(start, end, point) > 0.0) == rises
-    };
-
-    let sides = || polygon.exterior().lines();
-    sides().filter(is_to_the_right).count() % 2 == 1 || sides().any(|side| side.intersects(&point))
-}
-
 /// A shape that is given by coordinate pairs, and its bounds.
 fn legacy(name: &str, operands: &[Value<'_>]) -> Option<(Form, Vec<Rect>)> {
     Some(match (name, operands) {
         ("$box", [a, b, ..]) => (Form::Box, vec![Rect::new(pair(*a)?, pair(*b)?)]),
         ("$center", [center, radius]) => {
-            let (center, radius) = (pair(*center)?, length(*radius)?);
+            let center = pair(*center)?;
+            let radius = length(*radius)?;
             let reach = Point { x: radius, y: radius } * 1.000_001;
             (Form::Circle(center, radius), vec![Rect::new(center - reach, center + reach)])
         }
         ("$centerSphere", [center, angle]) => {
-            let (center, angle) = (earth_point(*center).ok()?, length(*angle)?);
+            let center = earth_point(*center).ok()?;
+            let angle = length(*angle)?;
             (Form::Cap(Vector::of(center), angle), sphere::cap_bounds(center, angle))
         }
         ("$polygon", [_, _, _, ..]) => {
             let polygon = Polygon::new(operands.iter().copied().map(pair).collect::<Option<_>>()?, Vec::new());
-            let bounds = vec![polygon.bounding_rect()?];
+            let bounds = vec![plane::bounding_rect(&polygon)?];
             (Form::Polygon(polygon), bounds)
         }
         _ => return None,

@@ -4,7 +4,7 @@ use std::f64::consts::{FRAC_PI_2, PI};
 use std::fmt;
 use std::ops::{Add, Mul, Neg, Sub};
 
-use geo::Rect;
+use geo_types::Rect;
 
 use super::Point;
 

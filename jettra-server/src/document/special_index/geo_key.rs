@@ -10,11 +10,12 @@
 
 use std::sync::{Arc, OnceLock};
 
-use geo::{Intersects, Rect};
+use geo_types::Rect;
 
 use crate::document::geo::Point;
 use crate::document::geo::geometry::Geometry;
 use crate::document::geo::grid::Grid;
+use crate::document::geo::plane::rects_intersect;
 use crate::document::geo::region::Region;
 
 /// Marks the section of shapes, which follows all points.
@@ -124,7 +125,7 @@ impl RegionKeys {
         let class = match location {
             Location::Point(point) if self.region.contains(point) => return Verdict::Accept,
             Location::Point(_) => return Verdict::Reject,
-            Location::Shape(_, rect) if bounds.iter().any(|own| own.intersects(&rect)) => return Verdict::Accept,
+            Location::Shape(_, rect) if bounds.iter().any(|own| rects_intersect(own, &rect)) => return Verdict::Accept,
             Location::Shape(class, _) => class,
         };
 

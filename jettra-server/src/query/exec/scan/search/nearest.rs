@@ -6,7 +6,7 @@ use std::collections::{BinaryHeap, HashSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use geo::Rect;
+use geo_types::Rect;
 
 use super::{Candidates, Checks, Ranked, Ranker, is_by, other_conditions};
 use crate::document::geo::grid::{Cell, Grid};
