@@ -2,7 +2,7 @@
 //!
 //! Real processes on real disks, from a seed and a number of minutes: clients write and read and remember what they
 //! were told, faults happen to machines, network, disks and clocks, and in the end checks read what was remembered.
-//! `docs/internals/testing.md` is the guide.
+//! `docs/internals/fault-tests.md` is the guide.
 //!
 //! # Layout
 //!
@@ -103,7 +103,7 @@ fn short_run() {
     apart::run("short_run", async || holds(Options::default()).await);
 }
 
-/// A run that is described by `FAULTS_*` variables; `docs/internals/testing.md` lists them.
+/// A run that is described by `FAULTS_*` variables; `docs/internals/fault-tests.md` lists them.
 #[test]
 #[ignore = "takes as long as FAULTS_MINUTES says; needs root, /dev/net/tun and libfaketime"]
 fn soak_run() {
