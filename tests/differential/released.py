@@ -37,8 +37,8 @@ TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 STATEMENTS_PER_ROUND = 40
 MODELS = ("json", "bson")
 ROUNDS = {"sql": Sql, "mongosh": Mongosh, "http": Http, "driver": Driver}
-# Beyond this limit of the releases, they have no result to compare. The comparison with MongoDB covers such dates.
-LIFTED_LIMIT = r"\$(add|subtract) would give a date outside"
+# Beyond these limits, the releases have no result to compare. The comparison with MongoDB covers such statements.
+LIFTED_LIMIT = r"\$(add|subtract) would give a date outside|r\.[xy] and r\.[xy] are both arrays"
 
 
 @dataclass
@@ -68,8 +68,7 @@ def released_server(commit: str) -> str:
     cache = TARGET / "released" / commit
     if not (cache / "jettra-server").exists():
         cache.mkdir(parents=True, exist_ok=True)
-        environment = {**os.environ, "CARGO_PROFILE_DEV_DEBUG": "false"}
-        environment.pop("RUSTC_WORKSPACE_WRAPPER", None)
+        environment = {**os.environ, "CARGO_PROFILE_DEV_DEBUG": "false", "RUSTC_WORKSPACE_WRAPPER": ""}
         with tempfile.TemporaryDirectory(dir=cache) as source:
             archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
             subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)

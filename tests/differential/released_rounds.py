@@ -228,12 +228,24 @@ def canonical(value: Any) -> str:
     return json_util.dumps(value, json_options=json_util.CANONICAL_JSON_OPTIONS)
 
 
+def vary_one_field(records: Any, model: str) -> None:
+    """A release cannot index an array whose elements differ in two fields. In `bson`, a missing field is a value."""
+    if not isinstance(records, list):
+        return
+    if model == "bson":
+        del records[1:]
+    for record in records[1:]:
+        if isinstance(record, dict):
+            record.pop("y", None)
+
+
 class Driver(Round):
     def __init__(self, seed: int, model: str, commands: type[Commands]) -> None:
         generator = commands(seed, "bson")
         self.model, self.data = model, generator.data()
-        # A new index on two fields of one array has MongoDB's keys, so it admits other documents than in a release.
-        self.data.indexes[:] = [index for index in self.data.indexes if not {"r.x", "r.y"} <= index["key"].keys()]
+        if any({"r.x", "r.y"} <= index["key"].keys() for index in self.data.indexes):
+            for document in self.data.c:
+                vary_one_field(document.get("r"), model)
         super().__init__(generator, self.data.indexes)
         if model == "json":
             for documents in (self.data.c, self.data.d):

@@ -7,7 +7,8 @@
 //!
 //! A unique index gives up the second property for missing fields, so that it rejects the same documents as MongoDB: it
 //! always stores null for them, and if it is sparse, it has no key for an element that lacks all fields. A path such
-//! as `items.0.sku` gets no null for the other elements.
+//! as `items.0.sku` gets no null for the other elements. In a `json` database, a document that version 1 accepts has the
+//! keys of version 1 instead, because programs rely on which documents conflict.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -72,6 +73,17 @@ impl IndexDefinition {
         let all = Vec::from_iter(0..self.keys.len());
         let columns: Vec<_> = all.iter().map(|column| Column::of(self, *column, document)).collect();
         let fits_version_1 = columns.iter().filter(|column| column.sorted > 1).count() <= 1;
+        if fits_version_1 && self.unique && !self.model.is_bson() {
+            return index_key::of(
+                &self.keys,
+                document,
+                self.missing(),
+                self.collation(),
+                max_keys,
+                KeyVersion::PerPath,
+            );
+        }
+
         let spare_parallel_rows = if fits_version_1 { MAX_JSON_KEYS } else { 0 };
         let mut walk = Walk { index: self, columns, max_keys, spare_parallel_rows };
 

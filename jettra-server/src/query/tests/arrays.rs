@@ -161,7 +161,12 @@ proptest! {
         let new = IndexDefinition { key_version: KeyVersion::PerElement, ..old.clone() };
         if let Ok(keys) = old.keys_of(document.to_string().as_bytes()) {
             let rebuilt = new.keys_of(document.to_string().as_bytes()).unwrap();
-            prop_assert!(unique || rebuilt == keys);
+            if unique && model.is_bson() {
+                // Like MongoDB, it omits some keys for missing fields. An added key could be a new conflict.
+                prop_assert!(rebuilt.iter().all(|key| keys.contains(key)));
+            } else {
+                prop_assert_eq!(rebuilt, keys);
+            }
         }
     }
 }
@@ -204,6 +209,13 @@ fn an_array_costs_the_other_paths_neither_ranges_nor_order() {
     ] {
         costs::check(&posts, &[index], cases);
     }
+}
+
+#[test]
+fn empty_elements_do_not_conflict_in_a_unique_index_of_a_json_database() {
+    let documents = [1, 2].map(|n| json!({ "l": [{ "a": n, "b": n }, {}] }).to_string());
+    let memory = Memory::in_model(ValueModel::Json, &documents, &[r#"{"field":"l.a,l.b","unique":true}"#]);
+    assert_eq!(memory.entries[&0].len(), 2);
 }
 
 #[test]
