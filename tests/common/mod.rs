@@ -57,10 +57,21 @@ pub fn assert_private(path: &std::path::Path) {
     }
 }
 
-/// Runs the real `curl` with these arguments, quietly, and gives what it prints.
+/// A command that finds `curl`: the installed one, or else the substitute in `tests/curl`.
+pub fn command_with_curl(name: &str) -> tokio::process::Command {
+    let mut path = std::env::var_os("PATH").unwrap();
+    path.push(":");
+    path.push(program().with_file_name("examples"));
+
+    let mut command = tokio::process::Command::new(name);
+    command.env("PATH", path);
+    command
+}
+
+/// Runs `curl` with these arguments and returns its output.
 pub async fn curl(arguments: &[&str]) -> String {
-    let output = tokio::process::Command::new("curl").args(["-sS", "--max-time", "60"]).args(arguments).output().await;
-    let output = output.expect("curl is needed for this test: install it");
+    let output = command_with_curl("curl").args(["-sS", "--max-time", "60"]).args(arguments).output().await;
+    let output = output.expect("install curl, or build its substitute with cargo build --examples");
     let errors = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success(), "curl {arguments:?} failed: {errors}");
     String::from_utf8(output.stdout).expect("an answer in UTF-8")

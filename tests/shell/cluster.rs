@@ -344,7 +344,8 @@ async fn a_secure_cluster_is_three_commands() {
     assert!(nodes.contains("node3") && nodes.contains("https://"), "{nodes}");
     let members = crate::common::curl(&["--cacert", authority, &format!("{url}/api/cluster")]).await;
     assert!(members.contains("\"node2\""), "{members}");
-    let stranger = Command::new("curl").args(["-sS", &format!("{url}/api/cluster")]).output().await.unwrap();
+    let stranger =
+        crate::common::command_with_curl("curl").args(["-sS", &format!("{url}/api/cluster")]).output().await.unwrap();
     assert!(!stranger.status.success() && stranger.stdout.is_empty());
     crate::common::signal(demo.id().unwrap(), nix::sys::signal::Signal::SIGINT);
     assert!(tokio::time::timeout(15 * SECOND, demo.wait()).await.expect("it ends").unwrap().success());

@@ -40,7 +40,7 @@ fn build(commit: &str) -> PathBuf {
     run(Command::new(env!("CARGO"))
         .current_dir(&source)
         .args(["build", "--locked", "--bins", "--target-dir", "target"])
-        .env_remove("RUSTC_WORKSPACE_WRAPPER")
+        .env("RUSTC_WORKSPACE_WRAPPER", "")
         .env("CARGO_PROFILE_DEV_DEBUG", "false"));
     // The server is moved last: its presence marks the cache as complete.
     for name in ["jettra-shell", "jettra-server"] {

@@ -58,7 +58,7 @@ async fn the_tutorial_works_as_written() {
 
     for Step { script, output } in steps {
         assert!(!script.contains("localhost"), "this step addresses a server outside the demo: {script}");
-        let mut bash = Command::new("bash");
+        let mut bash = crate::common::command_with_curl("bash");
         bash.args(["-euc", script]).current_dir(dir.path()).env("no_proxy", "*").kill_on_drop(true);
         let result = timeout(90 * SECOND, bash.output()).await.expect(script).unwrap();
         let (actual, errors) = (String::from_utf8_lossy(&result.stdout), String::from_utf8_lossy(&result.stderr));

@@ -19,7 +19,7 @@ async fn run_block(cluster: &Cluster, node: usize, block: usize) -> String {
         script = script.replace(&format!("/mnt/node{number}"), &format!("../node{number}/data"));
     }
 
-    let mut bash = tokio::process::Command::new("bash");
+    let mut bash = crate::common::command_with_curl("bash");
     let output = bash.args(["-ec", &script]).current_dir(cluster.nodes[node].dir()).output().await.unwrap();
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     assert!(output.status.success(), "{script}\n{printed}");

@@ -413,7 +413,7 @@ async fn a_flipped_bit_in_the_log_is_found_and_the_node_comes_back_as_a_new_memb
 
 /// Runs a line as a person would who pastes it.
 async fn shell(dir: &Path, line: &str) {
-    let output = tokio::process::Command::new("sh").args(["-c", line]).current_dir(dir).output().await.unwrap();
+    let output = crate::common::command_with_curl("sh").args(["-c", line]).current_dir(dir).output().await.unwrap();
     let printed = String::from_utf8_lossy(&output.stdout) + String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && !printed.contains("\"error\""), "{line}: {printed}");
 }

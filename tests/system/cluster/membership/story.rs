@@ -238,7 +238,7 @@ pub fn command_in(text: &str) -> &str {
 
 /// Pastes a command into a shell and gives what it prints, as JSON.
 pub async fn paste(command: &str) -> Value {
-    let output = tokio::process::Command::new("sh").args(["-c", command]).output().await.unwrap();
+    let output = crate::common::command_with_curl("sh").args(["-c", command]).output().await.unwrap();
     assert!(output.status.success(), "{command}: {}", String::from_utf8_lossy(&output.stderr));
     serde_json::from_slice(&output.stdout)
         .unwrap_or_else(|_| panic!("{command} printed {}", String::from_utf8_lossy(&output.stdout)))

@@ -235,7 +235,7 @@ fn curl_as(user: u32, arguments: &[&str]) -> (u16, String) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs root to run a process as another user"]
+#[ignore = "needs root and curl, which it runs as another user"]
 async fn another_user_of_this_machine_is_a_stranger() {
     crate::common::require_root();
     let node = Node::standalone(json!({})).await;
