@@ -28,6 +28,7 @@ use crate::storage;
 use crate::sys::fatal::{FatalError, Kind};
 use crate::sys::fd_limit;
 use crate::sys::host_metrics::HostMetrics;
+use crate::sys::task;
 use crate::tls::Tls;
 use tokio_util::sync::CancellationToken;
 
@@ -242,7 +243,7 @@ struct Prepared {
 
 async fn prepare(config: &Config) -> Result<Prepared, String> {
     let dir = config.data_dir.clone();
-    let lock = tokio::task::spawn_blocking(move || lock(&dir)).await.map_err(|e| e.to_string())??;
+    let lock = task::spawn_blocking(move || lock(&dir)).await.map_err(|e| e.to_string())??;
     if let Some(why) = recover::unfinished(&config.data_dir).or_else(|| recover::backup::unfinished(&config.data_dir)) {
         return Err(why);
     }
@@ -257,7 +258,7 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
     let mongo_listener = bind_optional(config, config.mongo_port, "MongoPort", "--mongo-port").await?;
     let probe_listener = bind_optional(config, config.probe_port, "ProbePort", "--probe-port").await?;
     let dir = config.data_dir.clone();
-    let corrected = tokio::task::spawn_blocking(move || repair::correct_small_files(&dir)).await;
+    let corrected = task::spawn_blocking(move || repair::correct_small_files(&dir)).await;
     corrected.map_err(|e| e.to_string())?.map_err(|e| unreadable(&e, &config.data_dir))?;
     let identity = Identity::load_or_create(&config.data_dir, config.node_id.as_ref().map(|n| n.as_str()))
         .map_err(|e| unreadable(&e, &config.data_dir))?;
@@ -302,7 +303,7 @@ async fn prepare(config: &Config) -> Result<Prepared, String> {
         disk_reserve_bytes: config.disk_reserve_bytes,
     };
     let read = config.clone();
-    let tls = tokio::task::spawn_blocking(move || Tls::load(&read)).await.map_err(|e| e.to_string())??;
+    let tls = task::spawn_blocking(move || Tls::load(&read)).await.map_err(|e| e.to_string())??;
     let cluster = Cluster::new(options, identity, secrets, ours, machine, tls)?;
     Ok(Prepared { cluster, prometheus: prometheus()?, listener, mongo_listener, probe_listener, lock })
 }

@@ -9,6 +9,7 @@ use crate::cluster::{Call, Consistency};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::state::{Answer, Command, Op, State};
+use crate::sys::task;
 
 const RECORD_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -58,7 +59,7 @@ impl Auth {
     pub async fn logins(&self, caller: &Principal, limit: usize) -> Result<Vec<Login>> {
         let (state, now) = (self.cluster.state()?, self.cluster.time_ms());
         let users = state.users();
-        let read = tokio::task::spawn_blocking(move || state.logins(now)).await;
+        let read = task::spawn_blocking(move || state.logins(now)).await;
         let read = read.map_err(|e| Error::internal(e.to_string()))?;
         let mut live = read.map_err(|e| Error::internal(e.to_string()))?;
         live.truncate(limit);

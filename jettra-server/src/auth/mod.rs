@@ -49,6 +49,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use base64::Engine as _;
+use futures_util::future::BoxFuture;
 
 use self::password::{Verifier, check_fitness, hash};
 use self::rate_limit::UserRateLimit;
@@ -58,6 +59,7 @@ use crate::cluster::{Actor, Call, Cluster, Consistency, Protocol};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
 use crate::state::{Command, NewUser, Op, State, User};
+use crate::sys::task;
 use jettra_client::wire::{ErrorCode, LoginAnswer};
 
 /// The administrator's name.
@@ -304,17 +306,27 @@ impl Auth {
     }
 
     /// Catches up with the leader, and returns whether the users now differ from `known`.
-    async fn users_changed_after_catch_up(&self, known: &Arc<BTreeMap<String, User>>) -> bool {
-        let call = Call::internal(CATCH_UP_TIMEOUT);
-        self.cluster.ready_to_read(&call, Consistency::Linearizable, None).await.is_ok()
-            && self.state().is_some_and(|state| !Arc::ptr_eq(&state.users(), known))
+    fn users_changed_after_catch_up<'a>(&'a self, known: &'a Arc<BTreeMap<String, User>>) -> BoxFuture<'a, bool> {
+        Box::pin(async move {
+            let call = Call::internal(CATCH_UP_TIMEOUT);
+            self.cluster.ready_to_read(&call, Consistency::Linearizable, None).await.is_ok()
+                && self.state().is_some_and(|state| !Arc::ptr_eq(&state.users(), known))
+        })
     }
 
     /// Authenticates by password, and audits a failure.
-    async fn by_password(&self, name: &str, password: &str, origin: &Origin, basis: Basis) -> Result<Principal> {
-        self.check_password(name, password, origin, basis).await.inspect_err(|error| {
-            let actor = Actor { user: name, address: Some(origin.address), protocol: Protocol::Http };
-            self.cluster.record_access(actor.failed_login(error));
+    fn by_password<'a>(
+        &'a self,
+        name: &'a str,
+        password: &'a str,
+        origin: &'a Origin,
+        basis: Basis,
+    ) -> BoxFuture<'a, Result<Principal>> {
+        Box::pin(async move {
+            self.check_password(name, password, origin, basis).await.inspect_err(|error| {
+                let actor = Actor { user: name, address: Some(origin.address), protocol: Protocol::Http };
+                self.cluster.record_access(actor.failed_login(error));
+            })
         })
     }
 
@@ -361,7 +373,7 @@ impl Auth {
             && self.renewals.begin(&valid.id, now)
         {
             let cluster = self.cluster.clone();
-            tokio::spawn(async move {
+            task::spawn(async move {
                 if let Err(e) = cluster.write(&call, &Command::new(op)).await {
                     tracing::info!(error = %e, "failed to renew or record a login; retrying at its next use");
                 }

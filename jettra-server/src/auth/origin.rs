@@ -10,6 +10,7 @@ use super::attempts::Network;
 use super::protected_mode;
 use crate::error::{Error, Result};
 use crate::peers::far_end_is_trusted;
+use crate::sys::task;
 
 /// Limits concurrent lookups, each of which blocks a thread and may read the table of all connections.
 static OWNER_LOOKUPS: Semaphore = Semaphore::const_new(2);
@@ -34,7 +35,7 @@ impl FarEnd {
         let looked = self.is_trusted.get_or_init(async || {
             // The semaphore is never closed.
             let _place = OWNER_LOOKUPS.acquire().await.ok();
-            tokio::task::spawn_blocking(look).await.unwrap_or(false)
+            task::spawn_blocking(look).await.unwrap_or(false)
         });
         *looked.await
     }

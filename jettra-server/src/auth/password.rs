@@ -17,6 +17,7 @@ use crate::error::{Error, Result};
 use crate::state::User;
 use crate::sys::log_limiter::LogLimiter;
 use crate::sys::supervise::DropGuard;
+use crate::sys::task;
 use crate::sys::window_counter::WindowCounter;
 
 /// How long a correct password is accepted without hashing it again.
@@ -61,7 +62,7 @@ pub fn check_fitness(field: &str, password: &str) -> Result<()> {
 pub async fn hash(password: &str) -> Result<String> {
     let password = password.to_owned();
     let permit = permit(Priority::FromCleanNetwork).await?;
-    let hashed = tokio::task::spawn_blocking(move || {
+    let hashed = task::spawn_blocking(move || {
         // Held until the hash is done, even if the caller is canceled.
         let _permit = permit;
         Argon2::default().hash_password(password.as_bytes()).map(|h| h.to_string())
@@ -183,7 +184,7 @@ impl Verifier {
                 false => Priority::FromCleanNetwork,
             };
             let permit = permit(priority).await.inspect_err(|_| give_back())?;
-            tokio::task::spawn_blocking(move || {
+            task::spawn_blocking(move || {
                 // Held until the hash is done, even if the caller is canceled.
                 let _permit = permit;
                 let Ok(parsed) = PasswordHash::new(&stored) else { return false };

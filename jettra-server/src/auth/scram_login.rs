@@ -16,6 +16,7 @@ use crate::error::{Error, Result};
 use crate::feature;
 use crate::state::{Op, SCRAM_VERIFIERS, ScramVerifier, Settings, User};
 use crate::sys::random;
+use crate::sys::task;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_millis(50);
@@ -128,7 +129,7 @@ impl Auth {
             return;
         }
         let (auth, name, password) = (self.clone(), principal.name.clone(), password.to_owned());
-        let stored = tokio::spawn(async move { auth.store_verifier(&name, &password, user.password_hash).await });
+        let stored = task::spawn(async move { auth.store_verifier(&name, &password, user.password_hash).await });
         tokio::time::timeout(CATCH_UP_TIMEOUT, stored).await.ok();
     }
 
@@ -143,9 +144,8 @@ impl Auth {
                 return Ok(());
             }
             let password = password.to_owned();
-            let derived = tokio::task::spawn_blocking(move || {
-                scram::derive(&password, &random::bytes::<{ scram::SALT_BYTES }>())
-            });
+            let derived =
+                task::spawn_blocking(move || scram::derive(&password, &random::bytes::<{ scram::SALT_BYTES }>()));
             let verifier = derived
                 .await
                 .ok()
@@ -177,7 +177,7 @@ impl Auth {
 
     async fn stored_verifier(&self, name: &str) -> Result<Option<(User, ScramVerifier)>> {
         let (state, name) = (self.cluster.state()?, name.to_owned());
-        let read = tokio::task::spawn_blocking(move || state.scram_verifier(&name).map_err(|halt| halt.to_string()));
+        let read = task::spawn_blocking(move || state.scram_verifier(&name).map_err(|halt| halt.to_string()));
         read.await.map_err(|error| error.to_string()).flatten().map_err(Error::internal)
     }
 

@@ -23,6 +23,7 @@ use super::outage::Retries;
 use super::repository::Repository;
 use crate::state::{Fingerprint, Redo};
 use crate::sys::age_key::{Identities, MAX_HEADER_BYTES, Recipients};
+use crate::sys::task;
 
 /// The name of an archive's folder, without its tag.
 pub const ARCHIVE: &str = "_archive_";
@@ -194,7 +195,7 @@ impl Archive {
             let segment = Segment { first: first.rev, end, link: first.link(), hash: last.hash(), bytes: 0 };
             segment.encode(&records, &recipients).map(|file| (segment.name(), file))
         };
-        let encoded = tokio::task::spawn_blocking(encode).await;
+        let encoded = task::spawn_blocking(encode).await;
         let (name, file) = encoded.map_err(io::Error::other).flatten().map_err(|e| e.to_string())?;
         self.folder.write(&name, file).await
     }
@@ -210,7 +211,7 @@ impl Archive {
         let file = file.map_err(ReadError::Unavailable)?.ok_or_else(|| lost("missing"))?;
 
         let identities = self.identities.clone();
-        let records = tokio::task::spawn_blocking(move || segment.decode(&file, &identities)).await;
+        let records = task::spawn_blocking(move || segment.decode(&file, &identities)).await;
         let records = records.map_err(io::Error::other).flatten().map_err(|e| lost(&format!("corrupt: {e}")))?;
         records.ok_or_else(|| {
             let advice = self.identities.advice();

@@ -14,6 +14,7 @@ use super::bucket::Bucket;
 use super::file::Manifest;
 use super::outage::Retries;
 use crate::sys::files;
+use crate::sys::task;
 
 /// The bytes per request when a whole file is read, and when only its manifest is.
 const DOWNLOAD_BYTES: u64 = 8 << 20;
@@ -97,7 +98,7 @@ impl Repository {
     pub async fn manifest(&self, name: &str, size: u64) -> Result<Manifest, String> {
         let file = RemoteFile { block_bytes: PEEK_BYTES, ..self.open(name, size) };
         let shown = PathBuf::from(format!("{self}/{name}"));
-        tokio::task::spawn_blocking(move || Manifest::peek(file, &shown)).await.map_err(|e| e.to_string())?
+        task::spawn_blocking(move || Manifest::peek(file, &shown)).await.map_err(|e| e.to_string())?
     }
 
     /// A reader for a file of `size` bytes. It must be created within a runtime, and it blocks.
@@ -120,7 +121,7 @@ async fn on_disk<T: Send + 'static>(
     work: impl FnOnce(&Path) -> io::Result<T> + Send + 'static,
 ) -> Result<T, String> {
     let work = move || work(&path).map_err(|e| format!("{}: {e}", path.display()));
-    tokio::task::spawn_blocking(work).await.map_err(|e| e.to_string())?
+    task::spawn_blocking(work).await.map_err(|e| e.to_string())?
 }
 
 fn if_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {

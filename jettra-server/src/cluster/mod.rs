@@ -76,6 +76,7 @@ use crate::error::{Error, Result};
 use crate::peers::{Peers, Secrets, Sessions};
 use crate::raft::{Consensus, Envelope, LogStore};
 use crate::sys::host_metrics::HostMetrics;
+use crate::sys::task;
 use crate::sys::window_counter::WindowCounter;
 use crate::tls::Tls;
 
@@ -261,7 +262,7 @@ impl Cluster {
         }
         // A task of its own: a caller that goes away must not leave the node half open.
         let node = self.clone();
-        let joining = tokio::spawn(async move {
+        let joining = task::spawn(async move {
             accept_membership(&node.membership.changes, call, async { node.open().await.map(drop) }).await
         });
         joining.await.map_err(|e| Error::internal(e.to_string()))?

@@ -15,6 +15,7 @@ use super::app::App;
 use super::routes::system::{LIVEZ, readiness_report};
 use crate::net::listener::Listener;
 use crate::service::health;
+use crate::sys::task;
 
 /// At this number, a new connection replaces the oldest, so idle connections cannot lock a probe out.
 const MAX_CONNECTIONS: usize = 16;
@@ -37,7 +38,7 @@ pub async fn serve_probes(app: Arc<App>, listener: Listener) {
         {
             oldest.abort();
         }
-        connections.push_back(tokio::spawn(serve_connection(app.clone(), stream)));
+        connections.push_back(task::spawn(serve_connection(app.clone(), stream)));
     }
 }
 

@@ -26,6 +26,7 @@ use super::IdentityRequest;
 use super::proof::Nonce;
 use super::resolver::Resolver;
 use super::unauthenticated::{MAX_UNAUTHENTICATED_BYTES, read_bounded};
+use crate::sys::task;
 
 /// The head start of each address of a host over the next one (RFC 8305).
 const ADDRESS_DELAY: Duration = Duration::from_millis(250);
@@ -118,7 +119,7 @@ impl Endpoint {
 
         let (sender, driver) = http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
         // The task ends when either side closes. The next request reports any error.
-        tokio::spawn(driver.with_upgrades());
+        task::spawn(driver.with_upgrades());
         Ok(Connection { sender, near, far, tls, has_responded: false, idle_since: Instant::now() })
     }
 

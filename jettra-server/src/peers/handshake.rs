@@ -15,6 +15,7 @@ use super::slot::Session;
 use super::unauthenticated::{HANDSHAKE, checked_nonce};
 use super::{IdentityAnswer, IdentityRequest, NodeInfo, Other, PeerError, ProveAnswer, ProveRequest};
 use crate::error::{Error, Refusal};
+use crate::sys::task;
 
 /// The pause before retrying a handshake that the peer has rate-limited.
 const BUSY_RETRY: Duration = Duration::from_millis(50);
@@ -32,7 +33,7 @@ impl Peer {
                 Some(opening) => opening.clone(),
                 None => {
                     let (node, url) = (self.clone(), self.target.url.clone());
-                    let task = tokio::spawn(async move { node.open().await });
+                    let task = task::spawn(async move { node.open().await });
                     let slot = self.slot.clone();
                     let ended = move |e: tokio::task::JoinError| {
                         // The task has panicked before clearing this, which would block all later attempts.

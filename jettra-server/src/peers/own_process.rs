@@ -15,6 +15,7 @@ use super::proof::Nonce;
 use super::unauthenticated::{HANDSHAKE, checked_nonce, read_unauthenticated};
 use super::{IdentityAnswer, IdentityRequest, NodeInfo, Peer, PeerError, ProveAnswer, ProveRequest, far_end_is_ours};
 use crate::limits::PEER_FIRST_CONTACT;
+use crate::sys::task;
 
 /// A connection to a process of this user that runs a node without a secret.
 pub struct OwnProcess {
@@ -85,7 +86,7 @@ impl OwnProcess {
         limit: Duration,
     ) -> Result<T, PeerError> {
         let &Connection { far, near, .. } = self.connection.as_ref().ok_or_else(|| self.closed())?;
-        let is_ours = tokio::task::spawn_blocking(move || far_end_is_ours(far, near)).await.unwrap_or(false);
+        let is_ours = task::spawn_blocking(move || far_end_is_ours(far, near)).await.unwrap_or(false);
         if !is_ours || !far.ip().to_canonical().is_loopback() {
             return Err(needs_secret(&self.pool.url));
         }

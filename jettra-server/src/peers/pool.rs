@@ -20,6 +20,7 @@ use tokio::time::timeout;
 use super::PeerError;
 use super::connection::{Connection, Endpoint, explain};
 use crate::limits::{PEER_CONNECT, PEER_FIRST_CONTACT};
+use crate::sys::task;
 
 /// A setup of this length is slow. It is also the wait for a peer that does not answer TCP handshakes.
 const SLOW: Duration = Duration::from_secs(1);
@@ -233,7 +234,7 @@ impl Pool {
         }
 
         let pool = self.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             if connection.sender.ready().await.is_ok() {
                 pool.state.lock().offer(connection);
             }
@@ -246,7 +247,7 @@ impl Pool {
             let attempt = Attempt { started: Instant::now(), is_accepted: false, follows_slow: state.is_slow() };
             state.next_attempt += 1;
             state.attempts.insert(state.next_attempt, attempt);
-            tokio::spawn(self.clone().attempt(state.next_attempt, !state.is_fast));
+            task::spawn(self.clone().attempt(state.next_attempt, !state.is_fast));
         }
     }
 

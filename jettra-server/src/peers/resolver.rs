@@ -5,6 +5,8 @@ use std::time::{Duration, Instant};
 
 use tokio::sync::watch;
 
+use crate::sys::task;
+
 /// How long a lookup may delay a connection for which earlier addresses are known. An outdated address is harmless,
 /// because the handshake authenticates the peer.
 const MAX_DELAY: Duration = Duration::from_millis(100);
@@ -88,7 +90,7 @@ impl Resolver {
 
         let host = self.host.clone();
         let lookups = self.lookups.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             let found = tokio::net::lookup_host((host, 0)).await;
             lookups.send_modify(|lookups| {
                 lookups.running_since = None;

@@ -19,6 +19,7 @@ use super::followers::Follower;
 use super::types::TypeConfig;
 use super::wire::{Envelope, write_append};
 use crate::peers::{OwnLine, Peer, PeerError};
+use crate::sys::task;
 
 /// A request fails if no byte of it was written, and the follower answered nothing else, for this long.
 const STALL: Duration = Duration::from_secs(5);
@@ -76,7 +77,7 @@ impl AppendStream {
                 State::Closed => {
                     let (peer, head) = (peer.clone(), head.clone());
                     self.state =
-                        State::Opening(tokio::spawn(async move { peer.connect("/raft/rpc/append", &head).await }));
+                        State::Opening(task::spawn(async move { peer.connect("/raft/rpc/append", &head).await }));
                 }
                 State::Opening(task) => match task.await.unwrap_or_else(|e| Err(peer.broken(&e.into()))) {
                     Ok(line) => {

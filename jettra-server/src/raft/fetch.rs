@@ -17,6 +17,7 @@ use super::store::{Fresh, StateStore};
 use crate::peers::StreamKey;
 use crate::state::{Halt, Importer, Pin, State};
 use crate::sys::fatal::{FatalError, Kind};
+use crate::sys::task;
 
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
@@ -33,7 +34,7 @@ pub fn stream(
 ) -> impl Stream<Item = Result<Bytes, std::convert::Infallible>> + Send + use<> {
     let transfer = consensus.transfers.begin(to);
     let (sender, receiver) = mpsc::channel::<Bytes>(4);
-    tokio::task::spawn_blocking(move || {
+    task::spawn_blocking(move || {
         let runtime = tokio::runtime::Handle::current();
         let send = |chunk: Chunk| {
             transfer.account(&chunk);
@@ -61,7 +62,7 @@ where
 {
     let (pieces, mut incoming) = mpsc::channel::<Bytes>(8);
     let target = store.clone();
-    let import = tokio::task::spawn_blocking(move || -> Result<(Fresh, State), String> {
+    let import = task::spawn_blocking(move || -> Result<(Fresh, State), String> {
         let fresh = target.fresh().map_err(|e| e.to_string())?;
         let store = fresh.store().map_err(|e| e.to_string())?;
         let mut importer = Importer::new(store.clone()).map_err(|e| e.to_string())?;
@@ -91,7 +92,7 @@ where
         let at = state.applied().index.map_or_else(|| "the beginning".to_owned(), |index| format!("index {index}"));
         return Err(format!("its state is at {at}, but this node's log requires at least index {min_index}"));
     }
-    let swapped = tokio::task::spawn_blocking(move || store.swap(fresh, state)).await;
+    let swapped = task::spawn_blocking(move || store.swap(fresh, state)).await;
     swapped.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
 }
 
@@ -151,7 +152,7 @@ pub async fn reconcile(log: &LogStore, store: &Arc<StateStore>) -> Result<(), Fa
     }
     fit_log(log, &state).await.map_err(unread)?;
     let store = store.clone();
-    let settled = tokio::task::spawn_blocking(move || store.settle(u64::MAX)).await;
+    let settled = task::spawn_blocking(move || store.settle(u64::MAX)).await;
     let settled = settled.map_err(|e| FatalError::other(e.to_string()))?;
     settled.map_err(|e| FatalError::io("cannot remove the marker of the fetched state", &e))
 }

@@ -23,6 +23,7 @@ use super::wire::Envelope;
 use crate::error::{Error, Refusal, Result};
 use crate::peers::{Admitted, Line, StreamKey, not_let_in};
 use crate::state::{Importer, State};
+use crate::sys::task;
 
 /// Refuses a call that is not between members of this cluster, before openraft sees it.
 ///
@@ -96,7 +97,7 @@ pub fn append<R: AsyncRead + Unpin + Send + 'static, W: AsyncWrite + Unpin + Sen
 ) -> Result<()> {
     check(consensus, &parse::<()>(body)?, proved)?;
     let own = consensus.clone();
-    tokio::spawn(async move {
+    task::spawn(async move {
         let Some(line) = line.await else { return };
         let members = own.clone();
         let may_go_on = move || {
@@ -248,7 +249,7 @@ where
     let (pieces, mut incoming) = mpsc::channel::<Bytes>(8);
     let store = consensus.store().clone();
     let head = head.clone();
-    let import = tokio::task::spawn_blocking(move || -> std::result::Result<(Fresh, State), String> {
+    let import = task::spawn_blocking(move || -> std::result::Result<(Fresh, State), String> {
         let fresh = store.fresh().map_err(|e| e.to_string())?;
         head.check_space(store.dir())?;
         let mut importer = Importer::new(fresh.store().map_err(|e| e.to_string())?).map_err(|e| e.to_string())?;

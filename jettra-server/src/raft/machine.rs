@@ -23,6 +23,7 @@ use crate::document::NodeName;
 use crate::planted::{self, Bug};
 use crate::state::{Halt, Importer, LogEntry, MemberInfo, Outcome, Payload, Pin, State, UNMETERED_STEPS};
 use crate::sys::supervise::panic_text;
+use crate::sys::task;
 
 /// Bytes of entries applied in one batch, about.
 const BATCH_BYTES: usize = 1 << 20;
@@ -151,7 +152,7 @@ impl Machine {
                 std::panic::catch_unwind(AssertUnwindSafe(|| work.run()))
                     .map_err(|panic| format!("apply panicked: {}", panic_text(&*panic)))
             } else {
-                tokio::task::spawn_blocking(move || work.run()).await.map_err(|e| e.to_string())
+                task::spawn_blocking(move || work.run()).await.map_err(|e| e.to_string())
             };
             next = applied.map_err(io::Error::other)?.map_err(|halt| self.store.ending(halt))?;
         }
@@ -341,7 +342,7 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
 
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf> {
         let (state, store) = (self.state.clone(), self.store.clone());
-        tokio::task::spawn_blocking(move || match planted::has(Bug::PurgePastDurable) {
+        task::spawn_blocking(move || match planted::has(Bug::PurgePastDurable) {
             true => Ok(None),
             false => store.durable_point(&state),
         })
@@ -407,7 +408,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
                 store.swap(fresh, state)
             }
         };
-        let installed = tokio::task::spawn_blocking(install).await.map_err(io::Error::other)?;
+        let installed = task::spawn_blocking(install).await.map_err(io::Error::other)?;
         installed.map_err(|halt| self.store.ending(halt))?;
         self.publish_applied();
         Ok(())
@@ -424,7 +425,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
         if state.applied().index.is_none() {
             return Ok(None);
         }
-        let pinned = tokio::task::spawn_blocking(move || {
+        let pinned = task::spawn_blocking(move || {
             let pin = state.pin();
             // A snapshot for a peer is committed and need not be durable here. A checkpoint could wait for a long compaction,
             // and would block apply meanwhile.

@@ -8,6 +8,7 @@ use futures_util::future::join_all;
 
 use crate::state::{Prefetch, State};
 use crate::sys::blocking::off_runtime;
+use crate::sys::task;
 
 /// The threads mostly wait for the disk, so their number does not follow the cores.
 const MAX_THREADS: usize = 16;
@@ -31,7 +32,7 @@ pub(super) async fn warm(state: &State, commands: Vec<Bytes>) {
         let state = state.clone();
         let writes = Arc::clone(&writes);
         let next = Arc::clone(&next);
-        threads.push(tokio::task::spawn_blocking(move || work(&state, &writes, &next)));
+        threads.push(task::spawn_blocking(move || work(&state, &writes, &next)));
     }
     join_all(threads).await;
 

@@ -14,6 +14,7 @@ use super::store::{self, StateStore};
 use super::transfers::Transfers;
 use crate::peers::{Peer, PeerError};
 use crate::state::{Pin, State};
+use crate::sys::task;
 
 /// A transfer fails if it makes no progress, and the follower answers no heartbeat, for this long.
 const STALL: Duration = Duration::from_secs(10);
@@ -40,7 +41,7 @@ impl SnapshotSender {
     pub(super) async fn size(&self) -> Option<u64> {
         let dir = self.store.dir().to_owned();
         let measure = move || Some(directory_bytes(&dir.join(store::in_use(&dir).ok()??.to_string())));
-        tokio::task::spawn_blocking(measure).await.ok().flatten()
+        task::spawn_blocking(measure).await.ok().flatten()
     }
 
     /// Streams `head` and the records of `view` to `peer`, and returns the response.
@@ -76,7 +77,7 @@ impl SnapshotSender {
         let (_active, mut ended) = watch::channel(());
         let response = peer.stream("/raft/rpc/snapshot", head, |sealed_head, key| {
             let transfer = Arc::clone(&transfer);
-            tokio::task::spawn_blocking(move || {
+            task::spawn_blocking(move || {
                 let (state, pin) = *view;
                 let runtime = tokio::runtime::Handle::current();
                 let mut send = |chunk: Chunk| {

@@ -26,6 +26,7 @@ use crate::error::{Error, Result};
 use crate::formats::compressed;
 use crate::sys::age_key::Identities;
 use crate::sys::supervise::{DropGuard, Waiting};
+use crate::sys::task;
 
 /// How long an operation on a backup file waits for the leader before it continues without one.
 const LEADER_WAIT: Duration = Duration::from_secs(1);
@@ -249,7 +250,7 @@ pub async fn restore_upload(
         };
         receive().inspect_err(|_| drop(std::fs::remove_file(&partial)))
     };
-    tokio::task::spawn_blocking(receive).await.map_err(internal)?.map_err(|e| match e.kind() {
+    task::spawn_blocking(receive).await.map_err(internal)?.map_err(|e| match e.kind() {
         std::io::ErrorKind::StorageFull => failed(&path, &e),
         _ => Error::bad_request(format!("the backup upload failed: {e}")),
     })?;

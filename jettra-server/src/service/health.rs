@@ -13,6 +13,7 @@ use super::shared::Service;
 use crate::cluster::EventQuery;
 use crate::error::Result;
 use crate::raft::ServerState;
+use crate::sys::task;
 
 /// How long a probe waits for a node that is not known to have caught up.
 const CATCH_UP_WAIT: Duration = Duration::from_millis(250);
@@ -116,7 +117,7 @@ pub async fn update_gauges(service: &Service) {
     }
     let dir = service.config.data_dir.clone();
     let measure = move || ["state", "log"].map(|part| (part, crate::sys::files::disk_bytes(&dir.join(part))));
-    for (part, bytes) in tokio::task::spawn_blocking(measure).await.into_iter().flatten() {
+    for (part, bytes) in task::spawn_blocking(measure).await.into_iter().flatten() {
         // A node that waits to be registered has neither yet.
         metrics::gauge!("jettra_data_bytes", "part" => part).set(bytes.unwrap_or(0) as f64);
     }

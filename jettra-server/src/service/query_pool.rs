@@ -10,6 +10,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::{Condvar, Mutex};
 
+use crate::sys::task;
+
 /// A job that has run this long loses its lane.
 const LONG: Duration = Duration::from_millis(4);
 /// An idle thread keeps its lane this long. The runtime would give each query the thread that has been idle longest, whose
@@ -110,7 +112,7 @@ impl QueryPool {
         state.lanes[lane] = Some(Runner { number, activity: Activity::Starting });
         drop(state);
         let pool = self.clone();
-        tokio::task::spawn_blocking(move || {
+        task::spawn_blocking(move || {
             while let Some(job) = pool.next_job(lane, number) {
                 job();
             }

@@ -30,6 +30,7 @@ use crate::limits;
 use crate::query::memory::{Pool, SpillFile};
 use crate::raft::Committed;
 use crate::state::{Command, Halt, Op, Outcome, State};
+use crate::sys::task;
 use crate::transaction::Transactions;
 
 /// A node's database service.
@@ -214,7 +215,7 @@ impl Service {
 
 /// Runs `work` on a blocking thread.
 pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
-    tokio::task::spawn_blocking(work).await.map_err(internal)?
+    task::spawn_blocking(work).await.map_err(internal)?
 }
 
 pub(super) fn internal(error: impl std::fmt::Display) -> Error {

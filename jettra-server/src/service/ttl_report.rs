@@ -14,6 +14,7 @@ use crate::query::source::Source;
 use crate::service::shared::Service;
 use crate::storage::Order;
 use crate::sys::plural::count_of;
+use crate::sys::task;
 
 /// The longest scan for a report. A larger collection is reported in part.
 const MAX_SCAN: Duration = Duration::from_secs(10);
@@ -49,7 +50,7 @@ impl ExpiryReport {
         let until = Instant::now() + MAX_SCAN.min(time_left / 2);
         let permit = service.scan_permit(crate::limits::SCAN_TURN).await?;
         let (state, now_ms) = (service.cluster.state()?, service.cluster.time_ms());
-        let scan = tokio::task::spawn_blocking(move || -> Result<ExpiryReport> {
+        let scan = task::spawn_blocking(move || -> Result<ExpiryReport> {
             let _permit = permit;
             let (pin, level) = (state.pin(), state.feature_level());
             let source = Pinned::new(state.collection_at(&db, col.as_str(), &pin), definition.model);

@@ -18,4 +18,5 @@ pub mod scheduler;
 pub mod signals;
 pub mod stdio;
 pub mod supervise;
+pub mod task;
 pub mod window_counter;

@@ -11,13 +11,16 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::FutureExt as _;
 
+use crate::sys::task;
+
 /// Runs `work` as a task of its own; `died` is told what the panic said where it ends by one.
 pub fn spawn(
     name: &'static str,
     work: impl Future<Output = ()> + Send + 'static,
     died: impl FnOnce(String) + Send + 'static,
 ) {
-    tokio::spawn(async move {
+    let work = work.boxed();
+    task::spawn(async move {
         if let Err(panic) = contain(work).await {
             died(format!("{name} panicked, which is a bug in this program: {panic}"));
         }

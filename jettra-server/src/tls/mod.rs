@@ -27,6 +27,7 @@ use serde::{Deserialize, Serialize};
 
 use self::chain::{MAX_NOTICE_MS, TrustPath};
 use crate::config::Config;
+use crate::sys::task;
 
 /// How often the files are looked at.
 const LOOK: Duration = Duration::from_secs(2);
@@ -161,7 +162,7 @@ impl Tls {
             tick.tick().await;
             let (files, before) = (self.files.clone(), self.now.read().stamps.clone());
             // Those that could not be used are read each time: it may be the mode that changes, and not the time.
-            let looked = tokio::task::spawn_blocking(move || (files.stamps() != before).then(|| files.read()));
+            let looked = task::spawn_blocking(move || (files.stamps() != before).then(|| files.read()));
             let Ok(Some(read)) = looked.await else {
                 *self.problem.lock() = None;
                 continue;

@@ -19,6 +19,7 @@ use crate::raft::{Consensus, ServerState};
 use crate::state::{Op, Settings};
 use crate::storage::Backlog;
 use crate::sys::clock::now_ms;
+use crate::sys::task;
 
 /// What is kept for making room, at most, in bytes: some hundred thousand deletes.
 const LAST: u64 = 32 << 20;
@@ -132,8 +133,7 @@ impl DiskGuard {
     /// Looks how much room there is, each second.
     pub async fn refresh(&self) {
         let dir = self.local.options().data_dir.clone();
-        let space =
-            tokio::task::spawn_blocking(move || crate::sys::host_metrics::disk_space(&dir)).await.ok().flatten();
+        let space = task::spawn_blocking(move || crate::sys::host_metrics::disk_space(&dir)).await.ok().flatten();
         // Where the system does not tell there is nothing to go by.
         let free = space.filter(|(total, _)| *total > 0).map_or(u64::MAX, |(_, free)| free);
         let was_full = self.is_full();

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::identity::Identity;
 use crate::raft::Member;
 use crate::sys::fatal::FatalError;
+use crate::sys::task;
 use crate::sys::{checksummed, files};
 
 /// A new cluster and its first voters.
@@ -86,7 +87,7 @@ impl PromiseStore {
             return Ok(());
         }
         let (path, stored) = (path(&self.data_dir), plan.clone());
-        let written = tokio::task::spawn_blocking(move || files::write(&path, &checksummed::json(&stored)?)).await;
+        let written = task::spawn_blocking(move || files::write(&path, &checksummed::json(&stored)?)).await;
         let written = written.map_err(|e| e.to_string())?;
         written.map_err(|e| FatalError::io("failed to write founding.json", &e).told(&self.data_dir))?;
         *self.plan.lock() = Some(plan.clone());

@@ -8,6 +8,7 @@ use super::identity::{Identity, Membership, path};
 use super::retired::RetiredMember;
 use crate::peers::{Secret, Secrets};
 use crate::sys::fatal::FatalError;
+use crate::sys::task;
 
 /// Owns the identity and the secrets.
 pub struct IdentityStore {
@@ -88,7 +89,7 @@ impl IdentityStore {
         identity.feature_level = feature_level;
         let (dir, stored, kept) = (self.data_dir.clone(), identity.clone(), secret.clone());
         let retired = self.retired.read().clone();
-        let storing = tokio::task::spawn_blocking(move || {
+        let storing = task::spawn_blocking(move || {
             retired.map_or(Ok(()), |retired| retired.set_aside(&dir))?;
             // The secret first: a member without one could not be told from a stranger.
             if let Some(secret) = kept {
@@ -131,7 +132,7 @@ impl IdentityStore {
         let mut identity = self.get();
         change(&mut identity);
         let (dir, stored) = (self.data_dir.clone(), identity.clone());
-        let stored = tokio::task::spawn_blocking(move || stored.store(&dir)).await.map_err(|e| e.to_string())?;
+        let stored = task::spawn_blocking(move || stored.store(&dir)).await.map_err(|e| e.to_string())?;
         let what = || format!("failed to write {}", path(&self.data_dir).display());
         stored.map_err(|e| FatalError::io(what(), &e).told(&self.data_dir))?;
         *self.identity.write() = identity;

@@ -10,6 +10,7 @@ use super::repair::record_corruption;
 use crate::raft::{Consensus, LogStore};
 use crate::sys::fatal::FatalError;
 use crate::sys::fd_limit;
+use crate::sys::task;
 
 /// Bytes of the log behind which a durable point is made, at most: a node that died replays what came since the last
 /// one, and what comes while one is being made. After a load of a million documents on a busy machine nodes were ready in
@@ -69,7 +70,7 @@ impl Maintenance {
             }
             let (log, store) = (consensus.log().clone(), consensus.store().clone());
             let marks = move || log.write_mark().and_then(|()| store.settle(log.first_on_disk()));
-            match tokio::task::spawn_blocking(marks).await {
+            match task::spawn_blocking(marks).await {
                 Ok(Ok(())) => {}
                 Ok(Err(e)) => {
                     return self

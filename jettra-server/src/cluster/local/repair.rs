@@ -25,6 +25,7 @@ use super::node::LocalNode;
 use crate::peers::Target;
 use crate::raft::{Envelope, LogStore, StateStore, fetch, mark_damaged, snapshot_index_in};
 use crate::sys::fatal::{FatalError, Kind, salvage_steps};
+use crate::sys::task;
 
 /// The first and the longest pause between two rounds of requests. A failed transfer may have read most of the sender's disk.
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
@@ -36,7 +37,7 @@ const MAX_RESTARTS: u32 = 3;
 pub(super) async fn blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, FatalError> + Send + 'static,
 ) -> Result<T, FatalError> {
-    tokio::task::spawn_blocking(work).await.map_err(|e| FatalError::other(e.to_string()))?
+    task::spawn_blocking(work).await.map_err(|e| FatalError::other(e.to_string()))?
 }
 
 /// If `fault` is corruption, records it, and requests a restart if the next start can repair it. The caller stops the node.
@@ -54,7 +55,7 @@ pub async fn record_corruption(local: &LocalNode, log: &LogStore, store: &StateS
         let has_peers = Addresses::load(&dir).map_or(true, |known| known.is_some_and(|known| known.members.len() > 1));
         Ok(incident.stops <= MAX_RESTARTS && (has_peers || is_in_state && has_entire_log))
     };
-    match tokio::task::spawn_blocking(record).await.map_err(io::Error::other).flatten() {
+    match task::spawn_blocking(record).await.map_err(io::Error::other).flatten() {
         Ok(true) => local.lifecycle.request_restart(),
         Ok(false) => {}
         Err(error) => {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use super::lifecycle::Lifecycle;
 use crate::raft::Consensus;
+use crate::sys::task;
 
 /// A checkpoint takes nine fsyncs in a row. If they average more than this, it would not finish within the time for a shutdown.
 const MAX_FSYNC_FOR_CHECKPOINT: Duration = Duration::from_millis(300);
@@ -36,7 +37,7 @@ async fn write_checkpoint(consensus: &Consensus) {
         );
         return;
     }
-    match tokio::task::spawn_blocking(move || state.durable_point()).await {
+    match task::spawn_blocking(move || state.durable_point()).await {
         Ok(Ok(_)) => {}
         Ok(Err(e)) => {
             tracing::warn!(error = %e, "shutdown checkpoint failed; the Raft log will be replayed at the next start")

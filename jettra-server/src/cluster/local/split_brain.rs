@@ -24,6 +24,7 @@ use tokio::sync::watch;
 use super::cluster_id::creation_order;
 use super::identity::Identity;
 use crate::raft::Consensus;
+use crate::sys::task;
 use crate::sys::{checksummed, files};
 
 /// The Raft id of the node that creates a cluster, or of the first founder.
@@ -167,7 +168,7 @@ impl SplitBrainGuard {
             );
             stored.claim
         };
-        let fencing = tokio::task::spawn_blocking(move || {
+        let fencing = task::spawn_blocking(move || {
             fence.get_or_init(store);
         });
         if let Err(error) = fencing.await {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use jettra_client::wire::ErrorCode;
 use serde_json::Value;
 use tracing::Instrument as _;
@@ -24,6 +25,7 @@ use crate::cluster::routing::permission::check_forwarded_permission;
 use crate::cluster::status::audit::AuditLog;
 use crate::error::{Error, Result};
 use crate::raft::Consensus;
+use crate::sys::task;
 
 /// How long a leader waits until it has applied what its log holds.
 const SETTLES: Duration = Duration::from_secs(2);
@@ -65,7 +67,7 @@ impl Dispatcher {
             node.audit.record(&call, audited, &done);
             done
         };
-        tokio::spawn(doing.in_current_span()).await.unwrap_or_else(|e| Err(Error::internal(e.to_string())))
+        task::spawn(doing.in_current_span()).await.unwrap_or_else(|e| Err(Error::internal(e.to_string())))
     }
 
     async fn route(self: &Arc<Self>, call: &Call, request: ClusterRequest) -> Result<serde_json::Value> {
@@ -104,81 +106,85 @@ impl Dispatcher {
     }
 
     /// Carries out `request` where this node leads.
-    pub async fn run_on_leader(
-        &self,
+    pub fn run_on_leader<'a>(
+        &'a self,
         consensus: Arc<Consensus>,
         request: ClusterRequest,
-        who: &Requester,
+        who: &'a Requester,
         limit: Duration,
-    ) -> Attempt<Value> {
-        if !self.local.options().distributed && !matches!(request.call, ClusterCall::Upgrade { .. }) {
-            return Err(Error::conflict(
-                "this node is standalone: set \"distributed\": true in its config.json and restart it",
-            ));
-        }
-        if let Some(not) = not_leading(&consensus) {
-            return Ok(Err(not));
-        }
-        let mut unconfirmed = None;
-        if !request.dry_run {
-            if request.call.may_find_it_done() {
-                match consensus.read_index(false).await {
-                    Ok(Ok(_)) => {}
-                    Ok(Err(not)) => return Ok(Err(not)),
-                    Err(e) => unconfirmed = Some(e),
+    ) -> BoxFuture<'a, Attempt<Value>> {
+        Box::pin(async move {
+            if !self.local.options().distributed && !matches!(request.call, ClusterCall::Upgrade { .. }) {
+                return Err(Error::conflict(
+                    "this node is standalone: set \"distributed\": true in its config.json and restart it",
+                ));
+            }
+            if let Some(not) = not_leading(&consensus) {
+                return Ok(Err(not));
+            }
+            let mut unconfirmed = None;
+            if !request.dry_run {
+                if request.call.may_find_it_done() {
+                    match consensus.read_index(false).await {
+                        Ok(Ok(_)) => {}
+                        Ok(Err(not)) => return Ok(Err(not)),
+                        Err(e) => unconfirmed = Some(e),
+                    }
+                }
+                // What an earlier leader has committed counts here too. One that commits nothing changes no membership either.
+                consensus.wait_applied(consensus.picture().last, limit.min(SETTLES)).await;
+            }
+            check_forwarded_permission(&self.local, &consensus, who.by.as_ref(), limit).await?;
+            // What stands in the way is said without a majority, too.
+            if let Some(e) = unconfirmed
+                && self.plan(&consensus, request.call.clone()).await?.allowed
+            {
+                return Err(e);
+            }
+            let principal = who.principal.as_str();
+            tracing::info!(call = request.call.name(), dry_run = request.dry_run, principal, "cluster call");
+            if let (ClusterCall::Upgrade { level }, true) = (&request.call, request.dry_run) {
+                return upgrade(&self.changes, &consensus, *level, true).await.map(Ok);
+            }
+            if request.dry_run {
+                let changes_members = matches!(
+                    request.call,
+                    ClusterCall::Deregister { .. } | ClusterCall::Promote { .. } | ClusterCall::Demote { .. }
+                );
+                let verdict = self.plan(&consensus, request.call).await?;
+                let verdict = if changes_members { verdict.where_confirmed() } else { verdict };
+                return serde_json::to_value(verdict).map(Ok).map_err(|e| Error::internal(e.to_string()));
+            }
+            match request.call {
+                ClusterCall::Register { url, description, asked, voter } => {
+                    let wanted = Registration { url, description, asked, voter };
+                    register(&self.changes, consensus, wanted, principal).await.map(Ok)
+                }
+                ClusterCall::Promote { node } => {
+                    promote(&self.changes, consensus, &node, principal, limit).await.map(Ok)
+                }
+                ClusterCall::Demote { node } => demote(&self.changes, consensus, &node, principal, limit).await,
+                ClusterCall::Deregister { node, force } => {
+                    deregister(&self.changes, consensus, &node, force, principal, limit).await
+                }
+                ClusterCall::Stop { node, force } => {
+                    stop_node(&self.changes, consensus, &node, force, principal, limit).await.map(Ok)
+                }
+                ClusterCall::Pause { node } => pause_node(&self.changes, consensus, &node, principal, limit).await,
+                ClusterCall::Resume { node } => {
+                    resume_node(&self.changes, &consensus, &node, principal, limit).await.map(Ok)
+                }
+                ClusterCall::Transfer { node } => {
+                    transfer_to(&self.changes, &consensus, &node, principal, limit).await.map(Ok)
+                }
+                ClusterCall::Upgrade { level } => {
+                    // No node may join meanwhile that does not support the level.
+                    let _queue = self.changes.lock(limit).await?;
+                    self.changes.events.record_intent(principal, "upgrade", "the cluster").await?;
+                    upgrade(&self.changes, &consensus, level, false).await.map(Ok)
                 }
             }
-            // What an earlier leader has committed counts here too. One that commits nothing changes no membership either.
-            consensus.wait_applied(consensus.picture().last, limit.min(SETTLES)).await;
-        }
-        check_forwarded_permission(&self.local, &consensus, who.by.as_ref(), limit).await?;
-        // What stands in the way is said without a majority, too.
-        if let Some(e) = unconfirmed
-            && self.plan(&consensus, request.call.clone()).await?.allowed
-        {
-            return Err(e);
-        }
-        let principal = who.principal.as_str();
-        tracing::info!(call = request.call.name(), dry_run = request.dry_run, principal, "cluster call");
-        if let (ClusterCall::Upgrade { level }, true) = (&request.call, request.dry_run) {
-            return upgrade(&self.changes, &consensus, *level, true).await.map(Ok);
-        }
-        if request.dry_run {
-            let changes_members = matches!(
-                request.call,
-                ClusterCall::Deregister { .. } | ClusterCall::Promote { .. } | ClusterCall::Demote { .. }
-            );
-            let verdict = self.plan(&consensus, request.call).await?;
-            let verdict = if changes_members { verdict.where_confirmed() } else { verdict };
-            return serde_json::to_value(verdict).map(Ok).map_err(|e| Error::internal(e.to_string()));
-        }
-        match request.call {
-            ClusterCall::Register { url, description, asked, voter } => {
-                let wanted = Registration { url, description, asked, voter };
-                register(&self.changes, consensus, wanted, principal).await.map(Ok)
-            }
-            ClusterCall::Promote { node } => promote(&self.changes, consensus, &node, principal, limit).await.map(Ok),
-            ClusterCall::Demote { node } => demote(&self.changes, consensus, &node, principal, limit).await,
-            ClusterCall::Deregister { node, force } => {
-                deregister(&self.changes, consensus, &node, force, principal, limit).await
-            }
-            ClusterCall::Stop { node, force } => {
-                stop_node(&self.changes, consensus, &node, force, principal, limit).await.map(Ok)
-            }
-            ClusterCall::Pause { node } => pause_node(&self.changes, consensus, &node, principal, limit).await,
-            ClusterCall::Resume { node } => {
-                resume_node(&self.changes, &consensus, &node, principal, limit).await.map(Ok)
-            }
-            ClusterCall::Transfer { node } => {
-                transfer_to(&self.changes, &consensus, &node, principal, limit).await.map(Ok)
-            }
-            ClusterCall::Upgrade { level } => {
-                // No node may join meanwhile that does not support the level.
-                let _queue = self.changes.lock(limit).await?;
-                self.changes.events.record_intent(principal, "upgrade", "the cluster").await?;
-                upgrade(&self.changes, &consensus, level, false).await.map(Ok)
-            }
-        }
+        })
     }
 
     /// What `call` would do, by the same computation that the deed goes by.

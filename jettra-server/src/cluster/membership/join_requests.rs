@@ -12,6 +12,7 @@ use crate::error::{Error, Result};
 use crate::limits;
 use crate::sys::log_limiter::LogLimiter;
 use crate::sys::supervise::DropGuard;
+use crate::sys::task;
 
 /// Nodes that may be registered at once because they asked for it.
 const ASKING: usize = 64;
@@ -50,7 +51,7 @@ impl JoinRequests {
             }
         }
         let node = self.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             // What it is told once counts from then on: it may have been promoted since.
             let voter = if voter { None } else { Some(false) };
             let call = ClusterCall::Register { url: url.clone(), description: None, asked: None, voter };

@@ -25,6 +25,7 @@ use crate::error::{Error, Result};
 use crate::peers::{NodeInfo, PeerError, Target};
 use crate::raft::{Consensus, Member};
 use crate::state::{Answer, MemberDoc, Op};
+use crate::sys::task;
 use crate::{feature, limits};
 
 /// How far a registration has come.
@@ -152,7 +153,7 @@ pub async fn register(
         }
         Ok::<_, Error>(joined)
     };
-    let joining = tokio::spawn(joining.in_current_span());
+    let joining = task::spawn(joining.in_current_span());
     let name = match tokio::time::timeout(limits::JOIN, joining).await {
         Ok(done) => match done.map_err(|e| Error::internal(e.to_string()))?? {
             Joined::Member { name, .. } => {

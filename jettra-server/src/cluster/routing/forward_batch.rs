@@ -13,6 +13,7 @@ use super::messages::{Forward, Forwarded, wrong_answer};
 use crate::error::Result;
 use crate::peers::{Peer, PeerError};
 use crate::raft::Envelope;
+use crate::sys::task;
 
 /// The largest command that shares a call.
 pub const MAX_COMMAND_BYTES: usize = 4 << 10;
@@ -52,7 +53,7 @@ impl ForwardBatcher {
             waiting.len() == 1
         };
         if is_first {
-            tokio::spawn(self.clone().flush());
+            task::spawn(self.clone().flush());
         }
         tokio::time::timeout(limit, replied).await.ok().and_then(Result::ok).unwrap_or_else(|| Err(peer.silent(limit)))
     }

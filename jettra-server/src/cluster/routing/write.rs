@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use jettra_client::wire::ErrorCode;
 use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
@@ -25,6 +26,7 @@ use crate::feature;
 use crate::planted::{self, Bug};
 use crate::raft::{Committed, Consensus};
 use crate::state::{Answer, Command, Head, Models, Op, RequestKey, stamp};
+use crate::sys::task;
 
 /// Commands whose size limits are checked concurrently. Each check may hold several large documents.
 const MAX_PREFLIGHTS: usize = 4;
@@ -67,29 +69,32 @@ impl Writer {
     }
 
     /// Proposes a command, and returns the recorded outcome if it is a retry that is rejected before it reaches the log.
-    pub async fn submit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
-        self.protect_restores(call, command)?;
-        let done = match &command.request {
-            Some(RequestKey::Step { principal, key, .. })
-                if self.local.state()?.feature_level() < feature::SESSION_STEPS =>
-            {
-                let key = RequestKey::Key { principal: principal.clone(), key: key.clone(), hash: String::new() };
-                self.commit_step_as(key, call, command).boxed().await
+    pub fn submit<'a>(self: &'a Arc<Self>, call: &'a Call, command: &'a Command) -> BoxFuture<'a, Result<Committed>> {
+        Box::pin(async move {
+            self.protect_restores(call, command)?;
+            let done = match &command.request {
+                Some(RequestKey::Step { principal, key, .. })
+                    if self.local.state()?.feature_level() < feature::SESSION_STEPS =>
+                {
+                    let key = RequestKey::Key { principal: principal.clone(), key: key.clone(), hash: String::new() };
+                    self.commit_step_as(key, call, command).boxed().await
+                }
+                _ => self.commit(call, command).await,
+            };
+            if command.op.depends_on_model() && done.as_ref().is_ok_and(|done| done.outcome.has_success()) {
+                call.models.make_final();
             }
-            _ => self.commit(call, command).await,
-        };
-        if command.op.depends_on_model() && done.as_ref().is_ok_and(|done| done.outcome.has_success()) {
-            call.models.make_final();
-        }
-        match done {
-            // These errors say that the request was not applied, which is untrue if an earlier attempt was.
-            Err(error)
-                if command.request.is_some() && matches!(error.code(), ErrorCode::StorageFull | ErrorCode::Busy) =>
-            {
-                self.recorded(call, command, &error).boxed().await.ok_or(error)
+            match done {
+                // These errors say that the request was not applied, which is untrue if an earlier attempt was.
+                Err(error)
+                    if command.request.is_some()
+                        && matches!(error.code(), ErrorCode::StorageFull | ErrorCode::Busy) =>
+                {
+                    self.recorded(call, command, &error).boxed().await.ok_or(error)
+                }
+                done => done,
             }
-            done => done,
-        }
+        })
     }
 
     /// Below [`feature::SESSION_STEPS`], this node checks the session's number, and the log gets only the step's `key`.
@@ -125,7 +130,7 @@ impl Writer {
 
     async fn local_outcome(&self, command: &Command) -> Option<Committed> {
         let (state, key, now_ms) = (self.local.state().ok()?, command.request.clone()?, self.clock.time_ms());
-        let read = tokio::task::spawn_blocking(move || {
+        let read = task::spawn_blocking(move || {
             let outcome = state.outcome_of(&key, now_ms).ok()??;
             Some(Committed { index: state.index_of(outcome.rev), outcome, second: None, waited: Duration::ZERO })
         });
@@ -256,7 +261,7 @@ impl Writer {
         let permit = tokio::time::timeout(call.left(), self.preflights.clone().acquire_owned()).await;
         let permit = permit.map_err(|_| Error::busy("too many large updates are in progress: try again"))?;
         let (state, command, now_ms) = (self.local.state()?, command.clone(), self.clock.time_ms());
-        let check = tokio::task::spawn_blocking(move || {
+        let check = task::spawn_blocking(move || {
             let _permit = permit;
             // The retry of an applied command only returns the recorded outcome.
             let is_retry = command.request.is_some_and(|key| matches!(state.outcome_of(&key, now_ms), Ok(Some(_))));

@@ -15,6 +15,7 @@ use crate::feature;
 use crate::raft::Consensus;
 use crate::state::{Audit, Command, NewEvent, Op, RequestKey};
 use crate::storage::Order;
+use crate::sys::task;
 
 /// How long writing one event may take.
 pub const EVENT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -139,7 +140,7 @@ impl EventLog {
     ) -> Result<Vec<Bytes>> {
         let state = self.local.state()?;
         let EventQuery { after, order, offset, limit } = query;
-        let read = tokio::task::spawn_blocking(move || state.events_where(after, order, offset, limit, passes));
+        let read = task::spawn_blocking(move || state.events_where(after, order, offset, limit, passes));
         read.await.map_err(|e| Error::internal(e.to_string()))?.map_err(|e| Error::internal(e.to_string()))
     }
 }
@@ -156,7 +157,7 @@ fn alarm_event(kind: EventKind, alarm: &str, node: Option<&str>, message: &str) 
 /// The newest events, oldest first, as far back as alarms are looked for.
 pub async fn recent_events(consensus: &Consensus) -> Vec<ClusterEvent> {
     let state = consensus.state();
-    match tokio::task::spawn_blocking(move || state.newest_events(RECENT)).await {
+    match task::spawn_blocking(move || state.newest_events(RECENT)).await {
         Ok(Ok(events)) => events,
         Ok(Err(e)) => {
             tracing::warn!(error = %e, "cannot read the cluster event log");

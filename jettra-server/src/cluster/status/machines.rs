@@ -13,6 +13,7 @@ use crate::cluster::local::node::LocalNode;
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
 use crate::sys::host_metrics::HostMetrics;
+use crate::sys::task;
 
 /// How long another machine's numbers are shown before they are asked for again.
 const FRESH: Duration = Duration::from_secs(2);
@@ -35,7 +36,7 @@ impl MachineCache {
     /// This machine's numbers.
     pub async fn own(&self) -> MachineMetrics {
         let machine = self.host.clone();
-        tokio::task::spawn_blocking(move || machine.sample()).await.unwrap_or_default()
+        task::spawn_blocking(move || machine.sample()).await.unwrap_or_default()
     }
 
     /// The numbers of all members' machines that tell them in time.

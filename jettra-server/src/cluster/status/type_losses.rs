@@ -18,6 +18,7 @@ use crate::error::Result;
 use crate::raft::Consensus;
 use crate::state::NewEvent;
 use crate::sys::random;
+use crate::sys::task;
 
 /// The `call` of the event.
 const CALL: &str = "store_typed_values";
@@ -57,7 +58,7 @@ impl TypeLosses {
 
         let collection = format!("{db}/{col}");
         let losses = self.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             if let Err(error) = losses.write(id, collection).await {
                 tracing::warn!(%error, "failed to record a conversion of typed values");
                 losses.checked.lock().remove(&id);

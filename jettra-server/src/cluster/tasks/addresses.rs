@@ -9,6 +9,7 @@ use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::addresses::{Address, Addresses, path};
 use crate::raft::Consensus;
 use crate::sys::checksummed;
+use crate::sys::task;
 
 /// How often the members are looked at.
 const EVERY: Duration = Duration::from_secs(1);
@@ -34,7 +35,7 @@ impl PeriodicTask for AddressRecorder {
             return;
         }
         let (path, content) = (path(&cx.local.options().data_dir), checksummed::json(&now));
-        let written = tokio::task::spawn_blocking(move || crate::sys::files::write(&path, &content?)).await;
+        let written = task::spawn_blocking(move || crate::sys::files::write(&path, &content?)).await;
         match written.map_err(io::Error::other).flatten() {
             Ok(()) => self.0 = Some(now),
             Err(e) => tracing::warn!(error = %e, "failed to store the members' addresses; retrying"),

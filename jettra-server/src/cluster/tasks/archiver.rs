@@ -28,6 +28,7 @@ use crate::raft::{Consensus, ServerState};
 use crate::state::{Backlog, Fingerprint, Halt, Redo, Settings};
 use crate::sys::age_key::Recipients;
 use crate::sys::supervise::contain;
+use crate::sys::task;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 /// A follower uploads once the head has been behind it and unchanged for this long.
@@ -315,5 +316,5 @@ async fn check_space(cx: &TaskContext, records: &[Redo]) -> Result<(), String> {
 async fn blocking<T: Send + 'static, E: ToString>(
     work: impl FnOnce() -> Result<T, E> + Send + 'static,
 ) -> Result<T, String> {
-    tokio::task::spawn_blocking(|| work().map_err(|e| e.to_string())).await.map_err(|e| e.to_string())?
+    task::spawn_blocking(|| work().map_err(|e| e.to_string())).await.map_err(|e| e.to_string())?
 }

@@ -10,6 +10,7 @@ use crate::feature;
 use crate::raft::Consensus;
 use crate::state::Op;
 use crate::sys::scheduler::{JobKind, LogJob};
+use crate::sys::task;
 
 /// The pause between two searches for expired documents.
 const IDLE: Duration = Duration::from_secs(1);
@@ -41,7 +42,7 @@ impl PeriodicTask for Expiry {
         let due_ms = cx.clock.time_ms().saturating_sub(backlog_ms);
         let state = consensus.state();
         // A store that fails stops the node.
-        if !matches!(tokio::task::spawn_blocking(move || state.has_overdue(due_ms)).await, Ok(Ok(true))) {
+        if !matches!(task::spawn_blocking(move || state.has_overdue(due_ms)).await, Ok(Ok(true))) {
             return self.reset();
         }
 

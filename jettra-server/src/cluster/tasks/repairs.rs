@@ -15,6 +15,7 @@ use crate::cluster::status::alarms::CORRUPTION;
 use crate::cluster::status::events::EVENT_TIMEOUT;
 use crate::raft::Consensus;
 use crate::state::NewEvent;
+use crate::sys::task;
 
 const RETRY: Duration = Duration::from_secs(1);
 const IDLE: Duration = Duration::from_secs(24 * 60 * 60);
@@ -41,7 +42,7 @@ impl PeriodicTask for RepairReport {
 
 async fn report(cx: &TaskContext) -> io::Result<()> {
     let dir = cx.local.options().data_dir.clone();
-    let Some(incident) = tokio::task::spawn_blocking(move || Incident::load(&dir)).await? else { return Ok(()) };
+    let Some(incident) = task::spawn_blocking(move || Incident::load(&dir)).await? else { return Ok(()) };
     metrics::gauge!("jettra_corruption_timestamp_seconds").set((incident.found_ms / 1000) as f64);
     cx.reads.catch_up_once(EVENT_TIMEOUT).await.map_err(io::Error::other)?;
     let name = cx.local.name();
@@ -55,5 +56,5 @@ async fn report(cx: &TaskContext) -> io::Result<()> {
         cx.events.write(&Call::internal(EVENT_TIMEOUT), key, &event).await.map_err(io::Error::other)?;
     }
     let dir = cx.local.options().data_dir.clone();
-    tokio::task::spawn_blocking(move || discard_states(&dir).and_then(|()| Incident::clear(&dir))).await?
+    task::spawn_blocking(move || discard_states(&dir).and_then(|()| Incident::clear(&dir))).await?
 }

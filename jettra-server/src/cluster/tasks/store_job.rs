@@ -9,6 +9,7 @@ use crate::raft::Consensus;
 use crate::state::{Halt, State};
 use crate::storage::Store;
 use crate::sys::scheduler::{Job, JobKind};
+use crate::sys::task;
 
 /// The usual pause of a job that has nothing to do.
 pub(super) const POLL: Duration = Duration::from_secs(1);
@@ -90,14 +91,14 @@ impl<J: StoreJob> PeriodicTask for Slices<J> {
             self.job = None;
             // This may close the replaced store, which blocks.
             let outdated = std::mem::take(&mut self.work);
-            tokio::task::spawn_blocking(move || drop(outdated));
+            task::spawn_blocking(move || drop(outdated));
         }
 
         let job = self.job.take().unwrap_or_else(|| cx.local.scheduler.start(J::KIND, ""));
         let input = Input { state, job, is_disk_low: cx.disk.missing_bytes() > 0 };
         let mut work = std::mem::take(&mut self.work);
         self.pause = POLL;
-        match tokio::task::spawn_blocking(move || run_slice(&mut work, input).map(|next| (work, next))).await {
+        match task::spawn_blocking(move || run_slice(&mut work, input).map(|next| (work, next))).await {
             Ok(Ok((work, (job, pause)))) => {
                 self.work = work;
                 self.job = job;

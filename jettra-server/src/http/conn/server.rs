@@ -22,6 +22,7 @@ use crate::limits;
 use crate::net::acceptor::{Accepted, Acceptor};
 use crate::net::connection::Wire;
 use crate::peers::Pace;
+use crate::sys::task;
 
 /// Bytes that HTTP/2 takes of an answer before the client has room for them.
 const STREAM_BYTES: usize = 64 << 10;
@@ -100,7 +101,7 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
                 }
             })
         };
-        tokio::spawn(async move {
+        task::spawn(async move {
             let opened = tokio::select! {
                 biased;
                 opened = tls::open(stream, tls, wire) => opened,

@@ -19,6 +19,7 @@ use crate::service::access::READ;
 use crate::service::access::{Grant, is_event_visible, visible_findings};
 use crate::service::quotas::QuotaPermit;
 use crate::service::stream::{Disconnected, Writer};
+use crate::sys::task;
 
 pub(super) const ROUTES: &[Route] = &[route!(GET "/api/cluster/stream", Access::Role(READ), Plain, [], stream)];
 
@@ -46,7 +47,7 @@ async fn stream(app: &Arc<App>, request: &Request) -> Result<Response> {
         _permits: (permit, quota),
     };
     feed.arrivals.send_modify(|count| *count += 1);
-    tokio::spawn(reader.run(writer));
+    task::spawn(reader.run(writer));
     Ok(Response::events(chunks))
 }
 

@@ -23,6 +23,7 @@ use crate::limits;
 use crate::net::connection::{AuthLevel, Connection};
 use crate::peers::{Admitted, LINE, PEER_HEADER, Refused, SEALED, far_end_is_ours, not_let_in};
 use crate::raft::incoming;
+use crate::sys::task;
 
 /// How long somebody without a session may take for a call.
 const STRANGER: Duration = Duration::from_secs(5);
@@ -43,7 +44,7 @@ impl Unauthenticated {
     /// `forbidden` to all others, with what to set.
     pub(super) async fn is_same_user(&self) -> Result<()> {
         let Ends { peer, local } = self.ends;
-        if tokio::task::spawn_blocking(move || far_end_is_ours(peer, local)).await.unwrap_or(false) {
+        if task::spawn_blocking(move || far_end_is_ours(peer, local)).await.unwrap_or(false) {
             return Ok(());
         }
         let message = "without a cluster secret only nodes of the same user on the same machine may do this: \

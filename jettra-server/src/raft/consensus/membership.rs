@@ -14,6 +14,7 @@ use crate::error::{Error, Result};
 use crate::raft::log::Member;
 use crate::raft::types::TypeConfig;
 use crate::sys::log_limiter::LogLimiter;
+use crate::sys::task;
 
 /// Limits the log lines of a paused node that campaigns.
 static TAKES_OVER: LazyLock<LogLimiter> = LazyLock::new(LogLimiter::default);
@@ -117,7 +118,7 @@ impl Consensus {
         + Send
         + 'static,
     ) -> Result<()> {
-        let changed = tokio::time::timeout(limit, tokio::spawn(change)).await;
+        let changed = tokio::time::timeout(limit, task::spawn(change)).await;
         let changed = changed.map_err(|_| Error::in_doubt("no majority confirmed the membership change in time"))?;
         match changed.map_err(|_| Error::in_doubt("the membership task failed: see the node's log"))? {
             Ok(_) => Ok(()),

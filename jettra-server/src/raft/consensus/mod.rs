@@ -42,6 +42,7 @@ use crate::state::State;
 use crate::sys::fatal::{FatalError, Kind};
 use crate::sys::latencies::Latencies;
 use crate::sys::scheduler::Scheduler;
+use crate::sys::task;
 
 /// Raft's timings and bounds.
 #[derive(Debug, Clone)]
@@ -145,7 +146,7 @@ impl Consensus {
         let paused = Arc::new(AtomicBool::new(is_paused));
         if !quiet.is_zero() {
             let (raft, paused) = (raft.clone(), paused.clone());
-            tokio::spawn(async move {
+            task::spawn(async move {
                 tokio::time::sleep(quiet).await;
                 raft.runtime_config().elect(!paused.load(Ordering::Relaxed));
             });
@@ -172,7 +173,7 @@ impl Consensus {
             contact: Contact::default(),
             quiet_until: Instant::now() + quiet,
         });
-        tokio::spawn(send_heartbeats(Arc::downgrade(&consensus), settings.heartbeat));
+        task::spawn(send_heartbeats(Arc::downgrade(&consensus), settings.heartbeat));
         Ok(consensus)
     }
 
@@ -274,7 +275,7 @@ impl Consensus {
             tracing::debug!(error = %e, "the log has failed before the shutdown");
         }
         let log = self.log.clone();
-        match tokio::task::spawn_blocking(move || log.write_mark()).await {
+        match task::spawn_blocking(move || log.write_mark()).await {
             Ok(Ok(())) => {}
             Ok(Err(e)) => tracing::warn!(error = %e, "failed to write the durable-log watermark"),
             Err(e) => tracing::warn!(error = %e, "failed to write the durable-log watermark"),

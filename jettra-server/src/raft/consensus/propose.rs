@@ -18,6 +18,7 @@ use crate::raft::log::{Member, Proposal};
 use crate::raft::types::TypeConfig;
 use crate::state::Outcome;
 use crate::sys::fatal::FatalError;
+use crate::sys::task;
 
 /// A command that was applied.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -179,7 +180,7 @@ impl<T: Send, E: Send, R: Future<Output = std::result::Result<T, E>> + Send + Un
 impl<R: Future + Send + Unpin + 'static> Drop for PendingWrite<R> {
     fn drop(&mut self) {
         if let Some((answer, permit)) = self.0.take() {
-            tokio::spawn(async move {
+            task::spawn(async move {
                 answer.await;
                 drop(permit);
             });

@@ -14,6 +14,7 @@ use crate::peers::Target;
 use crate::raft::log::LogStore;
 use crate::raft::retention::{Extent, Limit, LogGrowth, MemberPosition, Resources, Retention};
 use crate::raft::wire::Envelope;
+use crate::sys::task;
 use crate::sys::{fd_limit, host_metrics};
 
 /// A follower that has been silent for this long is not responsive.
@@ -137,7 +138,7 @@ impl Consensus {
         let peer = self.peers.get(&Target { url: member.url.clone(), raft_id: leader });
         let call = Envelope { cluster: self.cluster.clone(), from: self.id, to: leader, body: () };
         let floor = Arc::clone(&self.keeper.floor);
-        tokio::spawn(async move {
+        task::spawn(async move {
             match peer.call_json("/raft/rpc/log-floor", &call, FLOOR_TIMEOUT).await {
                 Ok(index) => floor.store(index, Relaxed),
                 Err(e) => tracing::debug!(error = %e, "the leader did not report which entries its members need"),

@@ -18,6 +18,7 @@ use raft_log::{ChunkId, RaftLog, Segment};
 
 use super::LogTypes;
 use crate::sys::fd_limit;
+use crate::sys::task;
 
 /// File descriptors needed to create a chunk.
 const FILES: usize = 2;
@@ -71,7 +72,7 @@ impl Chunks {
         // An empty chunk may have been removed. If a power cut restored it after further writes, the log would seem to have a
         // gap.
         let dir = dir.to_owned();
-        let synced = tokio::task::spawn_blocking(move || fd_limit::patiently(|| File::open(&dir))?.sync_all());
+        let synced = task::spawn_blocking(move || fd_limit::patiently(|| File::open(&dir))?.sync_all());
         synced.await.map_err(io::Error::other)??;
         self.awaited.store(false, Ordering::Relaxed);
         Ok(())
@@ -88,7 +89,7 @@ impl Chunks {
 }
 
 async fn wait_for(files: usize) -> io::Result<()> {
-    tokio::task::spawn_blocking(move || fd_limit::wait_for(files)).await.map_err(io::Error::other)?
+    task::spawn_blocking(move || fd_limit::wait_for(files)).await.map_err(io::Error::other)?
 }
 
 /// Removes the empty chunk that a failed attempt has left after the open one.

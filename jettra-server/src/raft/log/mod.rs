@@ -48,6 +48,7 @@ pub use self::survey::{Position, Survey};
 pub(super) use self::survey::{ends_and, entries_from};
 use crate::planted::{self, Bug};
 use crate::sys::fatal::FatalError;
+use crate::sys::task;
 
 /// A chunk is closed at a size between these; purging frees whole chunks. The library holds all of the newest one in memory, and an open
 /// file for each.
@@ -460,7 +461,7 @@ impl LogStore {
     /// I/O errors, which end the log.
     pub(super) async fn truncate_after(&self, last: Option<LogId>) -> io::Result<()> {
         let shared = self.shared.clone();
-        let marked = tokio::task::spawn_blocking(move || {
+        let marked = task::spawn_blocking(move || {
             let mut mark = shared.mark.lock();
             shared.durable.send_modify(|durable| {
                 // Flushes in flight refer to the log before the truncation.
@@ -545,7 +546,7 @@ impl LogStore {
 
         self.drain().await?;
         let log = self.clone();
-        let read = tokio::task::spawn_blocking(move || {
+        let read = task::spawn_blocking(move || {
             log.shared.queue.readers.fetch_add(1, Ordering::Relaxed);
             let read = log.read_blocking(start, end, max_bytes);
             log.shared.queue.readers.fetch_sub(1, Ordering::Relaxed);

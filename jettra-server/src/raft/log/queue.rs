@@ -17,6 +17,7 @@ use tokio::runtime::Handle;
 use tokio::sync::oneshot;
 
 use super::{Done, Entry, LogId, LogStore, StoredPayload, summary};
+use crate::sys::task;
 
 /// An upper limit on the size of a record without its payload.
 const RECORD_BYTES: usize = 40;
@@ -137,7 +138,7 @@ impl LogStore {
         let mut writes = self.shared.queue.writes.lock();
         if writes.is_none() {
             let log = self.clone();
-            tokio::task::spawn_blocking(move || log.work_on_queue());
+            task::spawn_blocking(move || log.work_on_queue());
         }
         writes.get_or_insert_default().push_back(write);
     }

@@ -20,6 +20,7 @@ use crate::service::activity::contention_log::Delay;
 use crate::service::context::Context;
 use crate::service::shared::Service;
 use crate::state::{Command, Op};
+use crate::sys::task;
 
 /// The time limit for sending a [`ConflictNotice`].
 const NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -171,7 +172,7 @@ fn announce(service: &Service, notice: &ConflictNotice) {
         let peer = service.cluster.peers.member(member.raft_id, &member.url);
         let cluster = consensus.cluster().to_owned();
         let envelope = Envelope { cluster, from, to: member.raft_id, body: notice.clone() };
-        tokio::spawn(async move { peer.call_json::<()>("/raft/rpc/conflict", &envelope, NOTICE_TIMEOUT).await.ok() });
+        task::spawn(async move { peer.call_json::<()>("/raft/rpc/conflict", &envelope, NOTICE_TIMEOUT).await.ok() });
     }
 }
 

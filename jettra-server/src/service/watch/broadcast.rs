@@ -21,6 +21,7 @@ use crate::error::Result;
 use crate::service::change_selection::{Selection, Users};
 use crate::state::{Changed, ChangesLimit, Scope, State, Subscription, Unread};
 use crate::sys::supervise::DropGuard;
+use crate::sys::task;
 
 /// Events that wait at a seat, at most.
 const QUEUED: usize = 1024;
@@ -141,7 +142,7 @@ impl Broadcast {
         }
         if !inner.running {
             inner.running = true;
-            tokio::spawn(run(self.clone(), cluster.clone(), now));
+            task::spawn(run(self.clone(), cluster.clone(), now));
         }
 
         inner.last += 1;

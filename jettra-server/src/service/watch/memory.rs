@@ -13,6 +13,7 @@ use jettra_client::wire::Position;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::state::{Changed, Changes, Halt};
+use crate::sys::task;
 
 /// Steps that are read at a time. Each holds its documents twice for a moment.
 const READERS: usize = 2;
@@ -156,7 +157,7 @@ impl Turn {
     /// Reads beside the async threads, and keeps what was read as texts.
     pub async fn read(self, read: impl FnOnce() -> Result<Changes, Halt> + Send + 'static) -> Result<Step, String> {
         // The turn goes along, so that it is not over before the reading is.
-        let written = tokio::task::spawn_blocking(move || {
+        let written = task::spawn_blocking(move || {
             let step = read().map(|changes| match changes {
                 Changes::Run { changes, through } => Step::Run {
                     events: changes.into_iter().map(|changed| self.memory.event(changed)).collect(),

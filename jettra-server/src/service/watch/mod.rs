@@ -38,6 +38,7 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::state::State;
+use crate::sys::task;
 
 /// The changes that a client wants.
 pub struct WatchSpec {
@@ -109,7 +110,7 @@ impl Watches {
             outbox: outbox.clone(),
             _permits: (permit, quota),
         };
-        tokio::spawn(watcher.run());
+        task::spawn(watcher.run());
         let reader = outbox::Reader::new(outbox);
         let chunks = futures_util::stream::unfold(reader, |reader| async move { Some((reader.take().await, reader)) });
         Ok((chunks.boxed(), index))

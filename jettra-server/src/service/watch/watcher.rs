@@ -22,6 +22,7 @@ use crate::service::change_selection::Selection;
 use crate::service::quotas::QuotaPermit;
 use crate::state::{ChangesLimit, State};
 use crate::sys::log_limiter::LogLimiter;
+use crate::sys::task;
 
 /// A client that leaves an event unread for this long is disconnected if other watchers wait for memory.
 const SLOW: Duration = Duration::from_secs(20);
@@ -202,7 +203,7 @@ impl Watcher {
             let (places, format) = (self.memory.filters.clone(), self.format);
             let place = self.telling_progress(places.acquire_owned()).await?.map_err(|_| End::Closed)?;
             // A filter may take long, and the async threads are those of all.
-            let filtered = tokio::task::spawn_blocking(move || {
+            let filtered = task::spawn_blocking(move || {
                 let _place = place;
                 events.retain_mut(|event| {
                     // A document that is deleted or no longer retained may have matched.

@@ -8,6 +8,7 @@ use crate::cluster::local::split_brain::FIRST_RAFT_ID;
 use crate::cluster::membership::changes::Changes;
 use crate::raft::{Consensus, ServerState};
 use crate::state::{Op, Settings};
+use crate::sys::task;
 
 const RETRY: Duration = Duration::from_millis(50);
 
@@ -26,7 +27,7 @@ pub async fn initialize(local: &LocalNode, consensus: &Consensus) -> Result<bool
     consensus.initialize((FIRST_RAFT_ID..).zip(founders).collect()).await?;
     // The note that the log has entries must not reach the disk before they do.
     let log = consensus.log().clone();
-    let synced = tokio::task::spawn_blocking(move || log.wait_durable()).await.map_err(|e| e.to_string())?;
+    let synced = task::spawn_blocking(move || log.wait_durable()).await.map_err(|e| e.to_string())?;
     synced.map_err(|e| e.to_string())?;
     local.identity.record_promised().await?;
     Ok(true)

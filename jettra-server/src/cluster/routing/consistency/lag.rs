@@ -13,6 +13,7 @@ use super::ReadBarrier;
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::raft::Consensus;
+use crate::sys::task;
 
 /// A confirmation serves reads for this long after it was requested.
 const MAX_AGE: Duration = Duration::from_secs(1);
@@ -63,7 +64,7 @@ impl ReadBarrier {
             return;
         }
         let node = self.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             if let Err(e) = node.read_index(true).await {
                 tracing::debug!(error = %e, "the commit index was not confirmed");
             }

@@ -11,6 +11,7 @@ use tokio::sync::watch;
 
 use crate::error::Result;
 use crate::sys::supervise::DropGuard;
+use crate::sys::task;
 
 type Answer = Option<Result<u64>>;
 
@@ -60,7 +61,7 @@ impl ReadRounds {
                 let answer = rounds.next.get_or_insert_with(|| watch::Sender::new(None)).subscribe();
                 if !rounds.running {
                     rounds.running = true;
-                    tokio::spawn(self.clone().run(round));
+                    task::spawn(self.clone().run(round));
                 }
                 answer
             };

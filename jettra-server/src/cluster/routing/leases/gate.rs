@@ -18,6 +18,7 @@ use crate::error::Error;
 use crate::feature;
 use crate::raft::{Consensus, NotLeader};
 use crate::state::Op;
+use crate::sys::task;
 
 /// The duration of a lease, not counting round trips, fsyncs and the holder's own work.
 const MIN_TERM: Duration = Duration::from_secs(1);
@@ -89,7 +90,7 @@ impl Gate {
         }
 
         count("granted");
-        tokio::spawn(entry.expire_after(self.term(consensus, Duration::from_millis(attempt_ms))));
+        task::spawn(entry.expire_after(self.term(consensus, Duration::from_millis(attempt_ms))));
         let state = consensus.state();
         Ok(Ok(state.index_of(state.applied().rev)))
     }

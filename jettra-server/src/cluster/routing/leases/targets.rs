@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use crate::document::filter::MeteredFilter;
 use crate::document::steps::StepBudget;
 use crate::state::{Modify, State};
+use crate::sys::task;
 
 /// The leased documents that are tested for one command. It waits for the leases on any further ones.
 pub(super) const MAX_TESTED: usize = 64;
@@ -16,7 +17,7 @@ pub(super) async fn unaffected(state: State, modify: &Modify, mut leased: BTreeS
     }
 
     let modify = modify.clone();
-    let test = tokio::task::spawn_blocking(move || {
+    let test = task::spawn_blocking(move || {
         let level = state.feature_level();
         let budget = StepBudget::at_level(level);
         let environment = modify.extension.map(|extension| extension.environment).unwrap_or_default();

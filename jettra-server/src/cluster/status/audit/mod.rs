@@ -27,6 +27,7 @@ use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::raft::Committed;
 use crate::state::{Answer, Audit, Command, Op};
+use crate::sys::task;
 
 /// Records administrative changes.
 pub struct AuditLog {
@@ -51,7 +52,7 @@ impl AuditLog {
 
         // A task of its own completes the record even if the client disconnects.
         let task = self.clone().write_audited(call.clone(), command.clone(), audited);
-        tokio::spawn(task.in_current_span()).await.unwrap_or_else(|e| Err(Error::internal(e.to_string())))
+        task::spawn(task.in_current_span()).await.unwrap_or_else(|e| Err(Error::internal(e.to_string())))
     }
 
     async fn write_audited(self: Arc<Self>, call: Call, command: Command, audited: AuditedAction) -> Result<Committed> {
@@ -117,7 +118,7 @@ impl AuditLog {
 
         let command = Command::new(Op::Audit(Audit { outcome: outcome.to_owned(), ..entry }));
         let writer = self.writer.clone();
-        tokio::spawn(async move {
+        task::spawn(async move {
             if let Err(error) = writer.commit(&Call::internal(EVENT_TIMEOUT), &command).await {
                 tracing::warn!(%error, "failed to write an entry to the audit log");
             }
