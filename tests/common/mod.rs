@@ -31,7 +31,7 @@ mod writers;
 pub use cluster::{Cluster, LIMIT};
 pub use host::{SmallDisk, faketime, require_root};
 pub use http::{Answer, Http, send};
-pub use node::{Node, Whereabouts, free_ports, member_config, program, run_to_end, signal};
+pub use node::{Node, Whereabouts, free_ports, member_config, program, run_to_end, shell_program, signal};
 pub use slow_disk::slow_fsync_library;
 pub use slow_resolver::slow_resolver_library;
 pub use wait::{SECOND, eventually};

@@ -14,17 +14,20 @@ use serde_json::{Value, json};
 use super::http::{Answer, Http, send};
 use super::wait::{SECOND, eventually};
 
-/// The program under test: cargo names it to the tests of its own crate; for those of other crates it
-/// lies beside the directory of their executables, once the workspace is built.
+/// The server under test.
 pub fn program() -> PathBuf {
-    option_env!("CARGO_BIN_EXE_jettra-server").map_or_else(
-        || {
-            let beside = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join("jettra-server");
-            assert!(beside.exists(), "{} is missing: build it with cargo build --workspace", beside.display());
-            beside
-        },
-        PathBuf::from,
-    )
+    built_program("jettra-server")
+}
+
+pub fn shell_program() -> PathBuf {
+    built_program("jettra-shell")
+}
+
+/// `CARGO_BIN_EXE_*` covers only the test's own package, and the compiler's `sh` wrapper may drop names with a hyphen.
+fn built_program(name: &str) -> PathBuf {
+    let program = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join(name);
+    assert!(program.exists(), "{} is missing: build it with cargo build --workspace", program.display());
+    program
 }
 
 /// Where a node runs, or ran last: for whoever must find it while somebody else starts and ends it.

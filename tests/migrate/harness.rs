@@ -104,7 +104,7 @@ impl Migration {
     pub fn start(source: &Side, target: &Side, options: &[&str]) -> Migration {
         let log = NamedTempFile::new().unwrap();
         let output = || log.as_file().try_clone().unwrap();
-        let mut command = Command::new(env!("CARGO_BIN_EXE_jettra-shell"));
+        let mut command = Command::new(crate::common::shell_program());
         command.env_clear().args(["migrate", &source.uri, "--to", &target.uri]).args(options);
         command.stdin(Stdio::piped()).stdout(output()).stderr(output()).kill_on_drop(true);
         Migration { child: command.spawn().unwrap(), log }

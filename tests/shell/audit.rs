@@ -33,7 +33,7 @@ async fn the_changes_of_all_databases_are_printed_with_their_names() {
         node.post(&format!("/api/doc?db={db}&col=c"), json!({ "n": n })).await.ok();
     }
 
-    let mut shell = Command::new(env!("CARGO_BIN_EXE_jettra-shell"));
+    let mut shell = Command::new(crate::common::shell_program());
     shell.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").arg(node.url());
     let mut child = shell.args(["-c", "show changes from=0 {n: 1}"]).stdout(Stdio::piped()).spawn().unwrap();
     let output = BufReader::new(child.stdout.take().unwrap());

@@ -25,13 +25,9 @@ impl Run {
     }
 }
 
-fn program() -> &'static str {
-    env!("CARGO_BIN_EXE_jettra-shell")
-}
-
 /// Runs the shell with these arguments and this input until it ends.
 async fn shell(arguments: &[&str], input: &str) -> Run {
-    let mut command = Command::new(program());
+    let mut command = Command::new(crate::common::shell_program());
     // What is said last counts.
     command
         .args(["--format", "table"])
@@ -74,7 +70,7 @@ async fn the_pages_session_at_a_terminal() {
     let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
     let talk = move || {
         let home = tempfile::tempdir().unwrap();
-        let mut command = std::process::Command::new(program());
+        let mut command = std::process::Command::new(crate::common::shell_program());
         command.env("TERM", "xterm").env("JETTRA_HISTORY", home.path().join("history"));
         command.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD");
         let mut session = Session::spawn(command).unwrap();
@@ -313,7 +309,7 @@ fn the_shell_answers_to_its_old_name() {
     for folder in ["jettra-shell/target", "target/debug"] {
         std::fs::create_dir_all(root.join(folder)).unwrap();
     }
-    std::os::unix::fs::symlink(program(), root.join("target/debug/jettra-shell")).unwrap();
+    std::os::unix::fs::symlink(crate::common::shell_program(), root.join("target/debug/jettra-shell")).unwrap();
     let original = std::path::Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(launcher);
     std::os::unix::fs::symlink(original, root.join(launcher)).unwrap();
     let version = |program: &std::path::Path| {
@@ -321,7 +317,7 @@ fn the_shell_answers_to_its_old_name() {
         (run.status.success(), String::from_utf8(run.stdout).unwrap())
     };
     let old_name = root.join(launcher);
-    assert_eq!(version(&old_name), version(std::path::Path::new(program())));
+    assert_eq!(version(&old_name), version(&crate::common::shell_program()));
 }
 
 /// The three commands of `docs/operate/security.md`.

@@ -68,7 +68,7 @@ async fn the_printed_command_runs_an_installed_shell() {
         install(program(), folder);
     }
     for folder in [&both, &shell] {
-        install(env!("CARGO_BIN_EXE_jettra-shell"), folder);
+        install(crate::common::shell_program(), folder);
     }
     for (folder, path, by_name) in
         [(&both, &empty, false), (&both, &both, true), (&both, &shell, false), (&server, &shell, true)]

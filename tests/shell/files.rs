@@ -10,7 +10,7 @@ use crate::common::{Node, SECOND};
 /// Runs commands in the database `shop`, with `dir` as the working and home directory. Returns the exit code, the
 /// standard output and the standard error.
 async fn run(node: &Node, dir: &Path, format: &str, commands: &str) -> (i32, String, String) {
-    let mut shell = tokio::process::Command::new(env!("CARGO_BIN_EXE_jettra-shell"));
+    let mut shell = tokio::process::Command::new(crate::common::shell_program());
     shell.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").env("HOME", dir).current_dir(dir).kill_on_drop(true);
     let output = shell.args([&node.url(), "--format", format, "-c", &format!("use shop\n{commands}")]).output();
     let output = tokio::time::timeout(60 * SECOND, output).await.unwrap().unwrap();

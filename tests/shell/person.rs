@@ -42,7 +42,7 @@ impl Person {
         let config = directory.path().join("config.toml");
         let connection = format!("connection = 'test'\n[connections.test]\nurl = '{}'\n", default_node.url());
         std::fs::write(&config, connection).unwrap();
-        let mut command = Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
+        let mut command = Command::new(crate::common::shell_program());
         command.args(arguments).env("TERM", "xterm").env("JETTRA_HISTORY", directory.path().join("state/history"));
         command.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").env_remove("NO_COLOR");
         command.env_remove("JETTRA_URL").env("JETTRA_SHELL_CONFIG", &config);

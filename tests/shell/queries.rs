@@ -5,7 +5,7 @@ use serde_json::json;
 
 /// Runs commands in the database `shop`. Gives the exit code, what was printed, and what was complained of.
 pub async fn run(node: &Node, commands: &str) -> (i32, String, String) {
-    let mut shell = tokio::process::Command::new(env!("CARGO_BIN_EXE_jettra-shell"));
+    let mut shell = tokio::process::Command::new(crate::common::shell_program());
     shell.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").kill_on_drop(true);
     let shell =
         shell.args([&node.url(), "--format", "table", "--keep-going", "-c", &format!("use shop\n{commands}")]).output();

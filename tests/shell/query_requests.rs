@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 /// Exit code, standard output, standard error.
 fn run(node: &FakeNode, arguments: &[&str], input: &str) -> (i32, String, String) {
-    let mut command = Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
+    let mut command = Command::new(crate::common::shell_program());
     command
         .args([&node.url(), "--format", "table"])
         .args(arguments)
@@ -27,7 +27,7 @@ fn commands(node: &FakeNode) -> Vec<String> {
 #[test]
 fn programs_are_given_documents_as_they_are() {
     let node = shop();
-    let mut command = Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
+    let mut command = Command::new(crate::common::shell_program());
     let output = command.args([&node.url(), "-c", "use shop; find users"]).output().unwrap();
     let printed = String::from_utf8(output.stdout).unwrap();
     let wanted = "{\"_id\":\"ada\",\"born\":1815}\n{\"_id\":\"mary\",\"born\":1797}\n";

@@ -20,7 +20,7 @@ struct Entry {
 }
 
 fn output_of(arguments: &[&str]) -> String {
-    let output = Command::new(env!("CARGO_BIN_EXE_jettra-shell")).env_clear().args(arguments).output().unwrap();
+    let output = Command::new(crate::common::shell_program()).env_clear().args(arguments).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     String::from_utf8(output.stdout).unwrap()
 }

@@ -31,7 +31,7 @@ struct Run {
 }
 
 fn shell(dir: &Path, args: &[impl AsRef<std::ffi::OsStr>], stdin: &str) -> Output {
-    let mut command = assert_cmd::Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
+    let mut command = assert_cmd::Command::new(crate::common::shell_program());
     command.env_clear().env("JETTRA_SHELL_CONFIG", "/nonexistent").current_dir(dir);
     command.args(args).write_stdin(stdin).output().unwrap()
 }

@@ -60,7 +60,7 @@ logout
 async fn every_route_has_a_command() {
     let (node, folder) = (Node::standalone(json!({})).await, tempfile::tempdir().unwrap());
     let run = |script: &str, environment: &[(&str, &str)]| {
-        let mut shell = Command::new(env!("CARGO_BIN_EXE_jettra-shell"));
+        let mut shell = Command::new(crate::common::shell_program());
         shell.env_clear().envs(environment.iter().copied()).env("JETTRA_NEW_PASSWORD", "first-password");
         shell.current_dir(&folder).timeout(3 * LIMIT).args([&node.url(), "--timeout", "60", "-k", "-c", script]);
         let output = shell.output().unwrap();

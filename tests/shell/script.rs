@@ -4,7 +4,7 @@ use assert_cmd::Command;
 use jettra_client::testing::{FakeCluster, FakeNode};
 
 fn shell(url: &str) -> Command {
-    let mut command = Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
+    let mut command = Command::new(crate::common::shell_program());
     command
         .args([url, "--format", "table"])
         .env_remove("JETTRA_USER")
@@ -105,9 +105,9 @@ fn commands_come_from_several_places_and_clusters_have_names() {
     // What is given counts more than the environment, and the first failure is told.
     assert_eq!(run(shell(&node.url()).env("JETTRA_URL", down.url()).args(["-c", "show dbs"])).0, 0);
     assert_eq!(run(shell(&node.url()).args(["-k", "-c", "nosuch", "-c", "show dbs"])).0, 1);
-    let (_, out, _) = run(Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell")).args(["completions", "bash"]));
+    let (_, out, _) = run(Command::new(crate::common::shell_program()).args(["completions", "bash"]));
     assert!(out.contains("--cacert"));
-    let (_, out, _) = run(Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell")).arg("man"));
+    let (_, out, _) = run(Command::new(crate::common::shell_program()).arg("man"));
     assert!(out.contains(".TH jettra-shell") && out.contains("Exit codes"), "{out}");
     // A password that others can read is not used.
     std::fs::write(&config, format!("[connections.shop]\nurl = \"{}\"\npassword = \"x\"\n", node.url())).unwrap();
@@ -247,7 +247,7 @@ fn a_password_is_shown_to_the_cluster_that_it_belongs_to_and_to_nobody_else() {
 fn a_password_on_the_command_line_does_not_stay_there() {
     let node = FakeNode::start().unwrap();
     node.next(jettra_client::testing::Mishap::Silence);
-    let mut command = std::process::Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
+    let mut command = std::process::Command::new(crate::common::shell_program());
     command.arg(node.url()).env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD");
     command.args(["-u", "admin", "-p", "TOPSECRET", "--timeout", "3600", "-c", "show dbs"]);
     let mut child = command.stdout(std::process::Stdio::null()).spawn().unwrap();
@@ -269,7 +269,7 @@ fn who_reads_no_further_ends_the_shell_quietly() {
     let many: String =
         (0..2_000).map(|n| format!("insert c {{\"_id\":\"{n}\",\"text\":\"{}\"}}\n", "x".repeat(200))).collect();
     assert_eq!(run(shell(&node.url()).write_stdin(format!("use t\n{many}"))).0, 0);
-    let mut command = std::process::Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
+    let mut command = std::process::Command::new(crate::common::shell_program());
     command.args([&node.url(), "-c", "use t; find c limit 0; find c limit 0"]);
     let mut child = command.stdout(std::process::Stdio::piped()).stderr(std::process::Stdio::piped()).spawn().unwrap();
     let mut first = [0; 16];
@@ -295,7 +295,7 @@ fn a_document_over_very_many_lines_takes_no_longer_than_its_bytes() {
 
 #[test]
 fn help_and_version() {
-    let bare = || Command::new(assert_cmd::cargo::cargo_bin!("jettra-shell"));
+    let bare = || Command::new(crate::common::shell_program());
     assert!(run(bare().arg("--version")).1.starts_with("jettra-shell "));
     assert!(run(bare().arg("--help")).1.contains("--keep-going"));
     let down = FakeNode::start().unwrap();

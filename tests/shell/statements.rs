@@ -26,7 +26,7 @@ fn run(command: &mut Command) -> Run {
 }
 
 fn shell(url: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_jettra-shell"));
+    let mut command = Command::new(crate::common::shell_program());
     command.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").env("JETTRA_SHELL_CONFIG", "/nonexistent");
     command.args([url, "--timeout", "60", "-c", "use shop"]);
     command

@@ -19,7 +19,7 @@ async fn filled_node() -> Node {
 }
 
 fn spawn(node: &Node, format: &str, script: &str) -> Child {
-    let mut shell = Command::new(env!("CARGO_BIN_EXE_jettra-shell"));
+    let mut shell = Command::new(crate::common::shell_program());
     shell.env_clear().args([&node.url(), "-c", &format!("use shop; format {format}; {script}")]);
     shell.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }

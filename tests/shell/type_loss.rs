@@ -23,7 +23,7 @@ async fn lost_types_are_noted_on_standard_error() {
         ("find c {at: new Date()}", false),
         ("create db b --model bson; use b; insert c {at: new Date()}", false),
     ] {
-        let mut shell = assert_cmd::Command::new(env!("CARGO_BIN_EXE_jettra-shell"));
+        let mut shell = assert_cmd::Command::new(crate::common::shell_program());
         shell.env_clear().current_dir(&directory).timeout(3 * LIMIT).arg(node.url());
         let output = shell.args(["-c", &format!("use fresh; {script}")]).output().unwrap();
 

@@ -12,7 +12,7 @@ const ID: &str = "ObjectId('65a000000000000000000001')";
 
 /// The output of a script that succeeds in the database `shop`.
 fn run(node: &Node, flags: &[&str], script: &str) -> String {
-    let mut shell = assert_cmd::Command::new(env!("CARGO_BIN_EXE_jettra-shell"));
+    let mut shell = assert_cmd::Command::new(crate::common::shell_program());
     shell.env_clear().timeout(3 * LIMIT).arg(node.url()).args(flags);
     let output = shell.write_stdin(format!("use shop\n{script}")).output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));

@@ -243,7 +243,7 @@ fn raise_own_limit() {
 fn limited(dir: &Path, arguments: &str) -> PathBuf {
     let script = dir.join("limited");
     let text =
-        format!("#!/bin/sh\nulimit {arguments} || exit 99\nexec {} \"$@\"\n", env!("CARGO_BIN_EXE_jettra-server"));
+        format!("#!/bin/sh\nulimit {arguments} || exit 99\nexec {} \"$@\"\n", crate::common::program().display());
     std::fs::write(&script, text).unwrap();
     std::fs::set_permissions(&script, std::os::unix::fs::PermissionsExt::from_mode(0o755)).unwrap();
     script

@@ -232,7 +232,7 @@ impl Demo {
     fn launch(arguments: &[&str]) -> Self {
         let folder = tempfile::tempdir().unwrap();
         let port = free_ports(3);
-        let mut command = Command::new(env!("CARGO_BIN_EXE_jettra-server"));
+        let mut command = Command::new(crate::common::program());
         command.args(["demo", "--port", &port.to_string()]).args(arguments);
         command.current_dir(folder.path()).env("TMPDIR", folder.path()).kill_on_drop(true);
         let mut process = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -342,7 +342,7 @@ async fn the_demo_reports_a_node_that_dies_and_keeps_what_dir_holds() {
     assert!(folder.path().join("kept/node2/data").is_dir());
 
     // Taken up again, with what it had.
-    let mut again = Command::new(env!("CARGO_BIN_EXE_jettra-server"));
+    let mut again = Command::new(crate::common::program());
     again.args(["demo", "--dir", "kept", "--port", &port.to_string()]).current_dir(folder.path()).kill_on_drop(true);
     let again = again.stdout(Stdio::null()).spawn().unwrap();
     eventually(60 * SECOND, "the document is there again", async || match get(&document).await? {

@@ -38,7 +38,7 @@ async fn a_node_serves_and_stops_though_nobody_takes_its_log() {
 async fn a_start_that_is_refused_says_its_code_whoever_reads() {
     let root = tempfile::tempdir().unwrap();
     let run = |stdout: Stdio, stderr: Stdio, arguments: &[&str]| {
-        let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_jettra-server"));
+        let mut command = tokio::process::Command::new(crate::common::program());
         command.args(arguments).current_dir(root.path()).stdin(Stdio::null()).stdout(stdout).stderr(stderr);
         let mut child = command.kill_on_drop(true).spawn().unwrap();
         async move {

@@ -95,7 +95,7 @@ async fn a_demo_keeps_what_it_has_to_itself() {
     let root = tempfile::tempdir().unwrap();
     let port = free_ports(1).to_string();
     let dir = root.path().join("demo");
-    let mut demo = tokio::process::Command::new(env!("CARGO_BIN_EXE_jettra-server"));
+    let mut demo = tokio::process::Command::new(crate::common::program());
     demo.args(["demo", "--nodes", "1", "--port", &port, "--dir", dir.to_str().unwrap()]).kill_on_drop(true);
     let mut demo = demo.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     eventually(LIMIT, "the demo's node has a state", async || {
