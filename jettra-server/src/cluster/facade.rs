@@ -174,6 +174,11 @@ impl Cluster {
         all.into_iter().filter_map(|(id, peer)| Some((id, peer.report?))).collect()
     }
 
+    /// The report of another member, without the cache; `None` if it does not respond.
+    pub async fn fresh_report(&self, consensus: &Consensus, raft_id: u64, url: &str) -> Option<Report> {
+        super::status::report::fetch_report(&self.local, consensus, raft_id, url).await
+    }
+
     /// Writes an audit entry in the background. If that fails, only the log line remains.
     pub fn audit<T>(self: &Arc<Self>, call: &Call, audited: AuditedAction, answered: &Result<T>) {
         self.status.audit.record(call, audited, answered);

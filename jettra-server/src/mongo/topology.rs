@@ -6,6 +6,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
@@ -120,16 +121,33 @@ impl ReplicaSet {
         self.published.subscribe().wait_for(|(current, _)| *current > version).await.ok();
     }
 
+    fn set_address(&self, id: u64, address: Option<String>) {
+        match address {
+            Some(address) => self.addresses.lock().insert(id, address),
+            None => self.addresses.lock().remove(&id),
+        };
+    }
+
     /// Collects the members' addresses until the node stops.
     pub async fn discover(&self) {
         loop {
             if let Some(consensus) = self.cluster.running() {
-                for (id, report) in self.cluster.reports(&consensus).await {
-                    match report.driver_address {
-                        Some(address) => self.addresses.lock().insert(id, address),
-                        None => self.addresses.lock().remove(&id),
-                    };
+                let reports = self.cluster.reports(&consensus).await;
+                for (id, report) in &reports {
+                    self.set_address(*id, report.driver_address.clone());
                 }
+
+                // The cache also keeps failures, and a member does not respond while it joins.
+                let mut unknown = consensus.state().members();
+                unknown.retain(|member| {
+                    !reports.contains_key(&member.raft_id) && !self.addresses.lock().contains_key(&member.raft_id)
+                });
+                let retries = unknown.iter().map(|member| async {
+                    if let Some(report) = self.cluster.fresh_report(&consensus, member.raft_id, &member.url).await {
+                        self.set_address(member.raft_id, report.driver_address);
+                    }
+                });
+                join_all(retries).await;
             }
             tokio::time::sleep(DISCOVERY_INTERVAL).await;
         }
