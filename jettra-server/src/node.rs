@@ -98,7 +98,7 @@ pub(crate) async fn run_until(
     std::mem::forget(lock);
     let auth = Auth::new(cluster.clone(), config.admin_password.as_ref().map(|p| p.expose().to_owned()));
     let service = Service::new(cluster.clone(), auth.clone(), config.clone());
-    let mongo_server = Arc::new(mongo::Server::new(service.clone()));
+    let mongo_server = mongo::Server::new(service.clone());
     let app = App::start(service.clone(), mongo_server.clone(), prometheus.clone());
     cluster.keep("the expiry of transactions", transactions::expire_periodically(service.clone()));
     cluster.keep("the cleanup of failed restores", restore::clean_up_periodically(service.clone()));

@@ -96,6 +96,7 @@ pub(super) fn defaults() -> Config {
         metrics_public: false,
         sql_exact_arithmetic: false,
         mongo_defer_unique_checks: false,
+        mongo_list_system_names: false,
         heartbeat: timings.heartbeat,
         election_min: timings.election_min,
         election_max: timings.election_max,
@@ -165,6 +166,9 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         mongo_defer_unique_checks: values
             .switch(keys::MONGO_DEFER_UNIQUE_CHECKS)?
             .unwrap_or(default.mongo_defer_unique_checks),
+        mongo_list_system_names: values
+            .switch(keys::MONGO_LIST_SYSTEM_NAMES)?
+            .unwrap_or(default.mongo_list_system_names),
         heartbeat: timings.heartbeat,
         election_min: timings.election_min,
         election_max: timings.election_max,

@@ -1,4 +1,4 @@
-//! The score or distance of a search result, which `$meta` reads.
+//! The score, distance, index key or random rank of a result, which `$meta` reads.
 //!
 //! It travels through a plan as the first member of its document, so sorts, spills and `$unwind` carry it like any
 //! field. The member's name contains an unescaped control character, which no checked document can contain.
@@ -7,6 +7,7 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 
+use super::compose::ObjectWriter;
 use super::index_fault::IndexFault;
 use super::model::ValueModel;
 use super::path::Path;
@@ -26,15 +27,33 @@ pub enum Meta {
     Distance,
     Point,
     VectorScore,
+    IndexKey,
+    /// The rank that `$sample` drew.
+    Random,
+}
+
+/// The metadata that a query reads. Index keys and random ranks are attached only on demand.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct MetaSet(u8);
+
+impl MetaSet {
+    pub fn add(&mut self, meta: Meta) {
+        self.0 |= 1 << meta as u8;
+    }
+
+    pub fn has(self, meta: Meta) -> bool {
+        self.0 & (1 << meta as u8) != 0
+    }
 }
 
 impl Meta {
-    const ALL: [Meta; 4] = [Meta::TextScore, Meta::VectorScore, Meta::Distance, Meta::Point];
+    const ALL: [Meta; 6] =
+        [Meta::TextScore, Meta::VectorScore, Meta::Distance, Meta::Point, Meta::IndexKey, Meta::Random];
 
     pub fn parse(operand: Value<'_>) -> Result<Meta> {
         Meta::ALL.into_iter().find(|meta| meta.name() == operand.text()).ok_or_else(|| {
             Error::bad_request(format!(
-                "$meta takes textScore, vectorSearchScore, geoNearDistance or geoNearPoint, not {}",
+                "$meta takes textScore, vectorSearchScore, geoNearDistance, geoNearPoint, indexKey or randVal, not {}",
                 quoted(operand)
             ))
         })
@@ -46,14 +65,24 @@ impl Meta {
             Meta::Distance => "geoNearDistance",
             Meta::Point => "geoNearPoint",
             Meta::VectorScore => "vectorSearchScore",
+            Meta::IndexKey => "indexKey",
+            Meta::Random => "randVal",
         }
+    }
+
+    /// Whether it is missing, instead of an error, for a document that does not have it.
+    pub fn is_optional(self) -> bool {
+        matches!(self, Meta::IndexKey | Meta::Random)
     }
 
     /// The sort key that puts the best score or the least distance first.
     pub fn sort_part(self, model: ValueModel) -> Result<SortPart> {
+        if self == Meta::IndexKey {
+            return Err(Error::bad_request("indexKey cannot be sorted by: sort by the paths of the index"));
+        }
         Ok(SortPart {
             path: Path::parse(&format!("{FIELD}.{}", self.name()), model)?,
-            is_descending: matches!(self, Meta::TextScore | Meta::VectorScore),
+            is_descending: matches!(self, Meta::TextScore | Meta::VectorScore | Meta::Random),
         })
     }
 
@@ -69,6 +98,9 @@ impl Meta {
     /// `bad_request` if the document does not come from such a search.
     pub fn of(self, document: Value<'_>) -> Result<Option<Value<'_>>> {
         let value = of(document.bytes()).and_then(|all| document.model().value(all).member(self.name()));
+        if self.is_optional() {
+            return Ok(value);
+        }
         Ok(Some(value.ok_or_else(|| self.unavailable())?).filter(|value| !value.is_null()))
     }
 
@@ -77,6 +109,8 @@ impl Meta {
             Meta::TextScore => "$text",
             Meta::VectorScore => "$vectorSearch",
             Meta::Distance | Meta::Point => "$near or $geoNear",
+            Meta::IndexKey => "an index",
+            Meta::Random => "$sample",
         };
         IndexFault::NoMetadata.error(format!("{} is not available: it needs a query with {search}", self.name()))
     }
@@ -95,6 +129,20 @@ pub fn attach(document: Bytes, metadata: &[u8]) -> Bytes {
         [b'{', members @ ..] => [OPENING, metadata, b",", members].concat().into(),
         _ => document,
     }
+}
+
+/// Adds one value to the metadata of a document, or replaces it.
+pub fn set(document: Bytes, meta: Meta, value: &[u8]) -> Bytes {
+    let mut json = Vec::new();
+    let mut object = ObjectWriter::new(&mut json);
+    let known = ValueModel::Json.value(of(&document).unwrap_or(b"{}"));
+    for (name, other) in known.members().filter(|(name, _)| name != meta.name()) {
+        object.key(&name).extend_from_slice(&other);
+    }
+    object.key(meta.name()).extend_from_slice(value);
+    object.end();
+
+    attach(detach(document), &json)
 }
 
 /// A document as users see it.

@@ -3,6 +3,9 @@
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use parking_lot::Mutex;
+
+use super::metadata::{Meta, MetaSet};
 use super::model::ValueModel;
 use super::parse_limits::{OPERATOR_PARTS, ParseLimits};
 use super::semantics::Semantics;
@@ -21,6 +24,8 @@ pub(crate) struct Together {
     parts: AtomicUsize,
     /// The value of `$$NOW` in milliseconds since 1970, fixed at its first use.
     pub now_ms: OnceLock<u64>,
+    /// The operands of `$meta`.
+    pub metadata: Mutex<MetaSet>,
     /// The seed of `$rand` inside `apply`, and the number of values that were drawn.
     seed: Option<(u64, AtomicU64)>,
 }
@@ -122,6 +127,16 @@ impl Place {
             "the regular expressions take more than {} MiB together: use fewer, or simpler ones",
             limit >> 20
         )))
+    }
+
+    /// Records that the query reads `meta`.
+    pub fn require(&self, meta: Meta) -> Result<(), Error> {
+        if !self.semantics.has(feature::VIEW_SYNTAX) && !matches!(meta, Meta::TextScore | Meta::Distance | Meta::Point)
+        {
+            return Err(self.error(format!("$meta does not take {}", meta.name())));
+        }
+        self.together.metadata.lock().add(meta);
+        Ok(())
     }
 
     pub fn below(&self, name: &str) -> Place {

@@ -41,6 +41,8 @@ fn change(changed: &Changed) -> Bytes {
     let (op, id, to) = match &changed.change {
         Change::Saved { id } => (ChangeOp::Save, for_client(id), None),
         Change::Deleted { id } | Change::Expired { id } => (ChangeOp::Delete, for_client(id), None),
+        // Watchers do not receive these.
+        Change::Defined => return Bytes::new(),
         Change::Dropped => (ChangeOp::DeleteCollection, None, None),
         Change::Renamed { db, col } => {
             (ChangeOp::RenameCollection, None, Some(CollectionPath { db: db.clone(), col: col.clone() }))
@@ -91,6 +93,7 @@ mod tests {
             change: kind,
             detail: None,
             is_new: false,
+            collection: 1,
             doc: doc.map(|doc| Bytes::from_static(doc.as_bytes())),
         };
         let id = || "a\"\n".to_owned();

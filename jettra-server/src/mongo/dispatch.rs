@@ -232,6 +232,10 @@ async fn run_counted(command: &Command, request: &Request<'_>) -> Result<Reply> 
     if command.kind == Kind::Read && request.names_oplog() {
         Box::pin(request.reject_missing_oplog()).await?;
     }
+    if let Some(uuid) = fields.get("collectionUUID").filter(|_| command.options.contains(&"collectionUUID")) {
+        Box::pin(commands::check_collection_uuid(request, command.name, uuid)).await?;
+    }
+
     let is_timed = command.kind != Kind::Public && !(command.name == "getMore" && awaits_data(request));
     let (started, _active) = (Instant::now(), counters.active[class as usize].enter());
     let reply = request.service.with_current_models(&request.context, || (command.run)(request)).await?;

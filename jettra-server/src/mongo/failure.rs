@@ -82,6 +82,7 @@ causes! {
     TIMEOUT = "timeout", 262, "ExceededTimeLimit";
     NOT_IN_TRANSACTION = "not_in_transaction", 263, "OperationNotSupportedInTransaction";
     STREAM_FATAL = "stream_fatal", 280, "ChangeStreamFatalError";
+    UUID_MISMATCH = "uuid_mismatch", 361, "CollectionUUIDMismatch";
     HISTORY_LOST = "history_lost", 286, "ChangeStreamHistoryLost";
     NO_PLAN = IndexFault::NoPlan.id(), 291, "NoQueryExecutionPlans";
     MECHANISM_UNAVAILABLE = "mechanism_unavailable", 334, "MechanismUnavailable";

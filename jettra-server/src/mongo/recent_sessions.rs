@@ -1,12 +1,13 @@
 //! The logical sessions that have recently sent a command to this node.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 
 use bson::RawDocument;
 use parking_lot::Mutex;
 use smol_str::SmolStr;
 use uuid::Uuid;
 
+use crate::service::sessions::SessionUse;
 use crate::sys::clock::now_ms;
 
 /// The idle time after which a session has expired.
@@ -15,9 +16,9 @@ pub const SESSION_MINUTES: u32 = 30;
 const MAX_RECENT_SESSIONS: usize = 20_000;
 
 #[derive(Clone, PartialEq, Eq, Hash)]
-pub struct SessionKey {
-    pub user: SmolStr,
-    pub id: Uuid,
+struct SessionKey {
+    user: SmolStr,
+    id: Uuid,
 }
 
 impl SessionKey {
@@ -26,7 +27,7 @@ impl SessionKey {
     }
 }
 
-/// The last use of each session, in milliseconds since 1970. Only `$listLocalSessions` reads it.
+/// The last use of each session, in milliseconds since 1970. Only the stages that list sessions read it.
 #[derive(Default)]
 pub struct RecentSessions(Mutex<HashMap<SessionKey, u64>>);
 
@@ -48,8 +49,12 @@ impl RecentSessions {
         }
     }
 
-    pub fn list(&self) -> HashMap<SessionKey, u64> {
-        self.0.lock().clone()
+    pub fn list(&self, users: Option<&HashSet<String>>) -> Vec<SessionUse> {
+        let all = self.0.lock();
+        let wanted = all.iter().filter(|(key, _)| users.is_none_or(|users| users.contains(key.user.as_str())));
+        wanted
+            .map(|(key, used_ms)| SessionUse { user: key.user.to_string(), id: key.id.into_bytes(), used_ms: *used_ms })
+            .collect()
     }
 
     pub fn expire(&self) {

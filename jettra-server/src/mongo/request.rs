@@ -17,6 +17,7 @@ use crate::dialect::Operation;
 use crate::dialect::command::Parser;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
+use crate::query::logical::CommandTime;
 use crate::service::execute::{Delivery, Outcome, execute};
 use crate::service::{Context, Namespace, Service, catalog, tail};
 
@@ -94,7 +95,11 @@ impl<'a> Request<'a> {
         self.service.wait_until_readable(&self.context).boxed().await?;
         let consensus = self.service.cluster.consensus()?;
         let time = ClusterTime::recent(&consensus.state(), consensus.applied_index());
-        Parser::at_time(model, command, Some(time.typed().to_json()))
+        Parser::at_time(
+            model,
+            command,
+            CommandTime { cluster_time: Some((time.seconds, time.increment)), ..CommandTime::now() },
+        )
     }
 
     fn mentions_cluster_time(&self) -> bool {
@@ -145,10 +150,8 @@ pub fn collection(fields: &Fields<'_>) -> Result<CollectionName> {
 }
 
 /// Fails unless the collection exists.
-pub async fn find_collection(request: &Request<'_>, (db, name): &Namespace) -> Result<catalog::CollectionSize> {
-    let found = catalog::size(request.service, &request.context, db, name).await?;
-    request.service.cluster.state()?.check_stored(db, name)?;
-    found.ok_or_else(|| Error::not_found(format!("ns does not exist: {db}.{name}")))
+pub async fn find_collection(request: &Request<'_>, namespace: &Namespace) -> Result<catalog::CollectionSize> {
+    catalog::stored_size(request.service, &request.context, namespace).await
 }
 
 /// The result of a command that has succeeded, without the field `ok`.
@@ -176,4 +179,13 @@ impl Reply {
 /// An int64 in Extended JSON.
 pub fn long(number: u64) -> serde_json::Value {
     serde_json::json!({ "$numberLong": number.to_string() })
+}
+
+/// Parses `database.collection`.
+pub fn qualified(name: Option<&str>, field: &str) -> Result<Namespace> {
+    let (db, col) = name
+        .ok_or_else(|| missing(field))?
+        .split_once('.')
+        .ok_or_else(|| Error::invalid_name(format!("{field} must be database.collection")))?;
+    Ok((DatabaseName::parse(db)?, CollectionName::parse(col)?))
 }

@@ -1,5 +1,6 @@
 //! The state that all connections share.
 
+use std::collections::HashSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -18,7 +19,7 @@ use super::topology::ReplicaSet;
 use crate::service::Service;
 use crate::service::cursors::{self, Registry};
 use crate::service::response_budget::ResponseBudget;
-use crate::service::sessions::{SessionOwner, SessionSet};
+use crate::service::sessions::{SessionOwner, SessionSet, SessionUse};
 
 /// The interval at which the node looks for a leader.
 const TICK: Duration = Duration::from_millis(100);
@@ -51,8 +52,8 @@ pub struct Server {
 }
 
 impl Server {
-    pub fn new(service: Arc<Service>) -> Server {
-        Server {
+    pub fn new(service: Arc<Service>) -> Arc<Server> {
+        let server = Arc::new(Server {
             replica_set: ReplicaSet::of(&service),
             counters: Counters::default(),
             waiting_replies: ResponseBudget::new(
@@ -68,7 +69,9 @@ impl Server {
             started: Instant::now(),
             process_id: ObjectId::from_bytes(crate::sys::random::bytes()),
             leader_seen: Mutex::default(),
-        }
+        });
+        server.service.statistics.get_or_init(|| Arc::<Server>::downgrade(&server));
+        server
     }
 
     pub fn max_document_bytes(&self) -> usize {
@@ -125,6 +128,10 @@ impl Server {
 }
 
 impl SessionOwner for Server {
+    fn recent(&self, users: Option<&HashSet<String>>) -> Vec<SessionUse> {
+        self.sessions.list(users)
+    }
+
     fn release<'a>(&'a self, sessions: &'a SessionSet) -> BoxFuture<'a, ()> {
         self.close_cursors(sessions);
         self.transactions.abort(&self.service, sessions).boxed()

@@ -15,6 +15,8 @@ use crate::service::changes::Poller;
 pub struct Token {
     pub position: Position,
     pub phase: Phase,
+    /// The number of fragments of the next event that have been returned.
+    pub fragments: u32,
 }
 
 /// A drop or a rename is followed by `invalidate` at the same position.
@@ -27,7 +29,8 @@ pub enum Phase {
 
 impl Token {
     pub fn to_json(self) -> String {
-        format!(r#"{{"_data":"{:016X}{:08X}{:02X}"}}"#, self.position.rev, self.position.n, self.phase as u8)
+        let fragments = if self.fragments > 0 { format!("{:08X}", self.fragments) } else { String::new() };
+        format!(r#"{{"_data":"{:016X}{:08X}{:02X}{fragments}"}}"#, self.position.rev, self.position.n, self.phase as u8)
     }
 
     pub fn parse(fields: &Fields<'_>) -> Result<Token> {
@@ -35,10 +38,11 @@ impl Token {
         let part = |range| u64::from_str_radix(text.get(range)?, 16).ok();
         let token = || {
             let phase = *[Phase::Open, Phase::Ending, Phase::Invalidated].get(part(24..26)? as usize)?;
-            Some(Token { position: Position { rev: part(0..16)?, n: part(16..24)? as u32 }, phase })
+            let fragments = if text.len() > 26 { part(26..34)? as u32 } else { 0 };
+            Some(Token { fragments, position: Position { rev: part(0..16)?, n: part(16..24)? as u32 }, phase })
         };
         token()
-            .filter(|_| text.len() == 26)
+            .filter(|_| matches!(text.len(), 26 | 34))
             .ok_or_else(|| fail(Cause::INVALID_RESUME_TOKEN, "this resume token was not issued by JettraDB"))
     }
 }
@@ -73,6 +77,10 @@ pub struct ChangeStream {
     pub pipeline_reads_images: bool,
     pub full_document: FullDocument,
     pub pre_image: PreImage,
+    /// `showExpandedEvents`.
+    pub is_expanded: bool,
+    /// Whether the pipeline ended with `$changeStreamSplitLargeEvent`.
+    pub splits_events: bool,
     /// The last event that was returned or skipped.
     pub token: Token,
     /// The time of that event, unless the stream has just been opened.

@@ -212,7 +212,7 @@ fn record(
 }
 
 /// Like [`explain`] for the plan of a `SELECT`, which joins and sorts after its scan. `sorted` is the scan that would
-/// satisfy `ORDER BY`, given an index.
+/// satisfy `ORDER BY`, given an index. `obstacles` are the reasons against vector indexes, by name.
 ///
 /// # Errors
 /// As [`explain`].
@@ -222,10 +222,17 @@ pub fn explain_select(
     revision: u64,
     plan: Plan,
     sorted: Option<Scan>,
+    obstacles: &[(String, &str)],
 ) -> Result<Vec<u8>> {
     let stages = plan.pipeline.stages.clone();
     let run = |executor: &Executor| exec::run(plan, executor)?.try_fold(0, |rows, row| row.map(|_| rows + 1));
     let mut report = record(database, budget, revision, run)?;
+    for candidate in report.candidates.iter_mut().filter(|candidate| candidate["why"] == "no_condition") {
+        if let Some((_, reason)) = obstacles.iter().find(|(index, _)| candidate["index"] == *index) {
+            candidate["why"] = (*reason).into();
+        }
+    }
+
     for stage in stages {
         match stage.operator {
             Operator::Join(join) => report.joins.push(join_access(&join, &database.executor(budget.clone()))?),

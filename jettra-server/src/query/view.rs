@@ -11,8 +11,8 @@ use super::cursor::Cursor;
 use super::exec::{Collections, Executor, Sources};
 use super::logical::Scan;
 use super::memory::Budget;
-use super::source::{Entry, Found, Index, Items, Positioned, Source};
-use super::views::WithViews;
+use super::source::{Entry, Found, Held, Index, Items, Positioned, Source};
+use super::views::{Reporter, WithViews};
 use crate::document::index_contents::Contents;
 use crate::document::options::CollectionOptions;
 use crate::document::sort::NaturalOrder;
@@ -194,6 +194,7 @@ type OpenCollection = Box<dyn Fn(&str) -> Arc<dyn Source> + Send + Sync>;
 /// The collections of a database at one revision. Each is opened once.
 pub struct Database {
     open: OpenCollection,
+    reporter: Option<Arc<Reporter>>,
     sources: Mutex<BTreeMap<String, Arc<dyn Source>>>,
     model: ValueModel,
 }
@@ -201,12 +202,29 @@ pub struct Database {
 impl Database {
     /// The collections that `open` returns, such as those of a transaction.
     pub fn new(model: ValueModel, open: impl Fn(&str) -> Arc<dyn Source> + Send + Sync + 'static) -> Self {
-        Database { open: Box::new(open), sources: Mutex::default(), model }
+        Database { open: Box::new(open), reporter: None, sources: Mutex::default(), model }
     }
 
     /// The stored collections of `db` at the revision of `pin`.
     pub fn at(state: State, db: DatabaseName, pin: Pin, model: ValueModel) -> Self {
         Database::new(model, move |name| Arc::new(Pinned::new(state.collection_at(&db, name, &pin), model)))
+    }
+
+    /// Lets plans read statistics.
+    #[must_use]
+    pub fn with_reporter(self, reporter: Option<Arc<Reporter>>) -> Self {
+        Database { reporter, ..self }
+    }
+
+    /// Adds a collection that is computed when a query reads it, unless one of that name is stored.
+    #[must_use]
+    pub fn with_computed(self, name: &'static str, compute: impl Fn() -> Held + Send + Sync + 'static) -> Self {
+        let stored = self.open;
+        let open = move |wanted: &str| -> Arc<dyn Source> {
+            let source = stored(wanted);
+            if wanted == name && !source.exists() { Arc::new(compute()) } else { source }
+        };
+        Database { open: Box::new(open), ..self }
     }
 
     /// Replaces one collection.
@@ -235,7 +253,7 @@ impl Database {
     pub(super) fn executor_on(self: &Arc<Self>, stored: Arc<dyn Collections>, budget: Budget) -> Executor {
         let database = self.clone();
         let options_of = Arc::new(move |name: &str| database.source(name).options().cloned());
-        Executor::new(Arc::new(WithViews::new(stored, options_of)), budget)
+        Executor::new(Arc::new(WithViews::new(stored, options_of, self.reporter.clone())), budget)
     }
 
     pub fn is_view(&self, name: &str) -> bool {

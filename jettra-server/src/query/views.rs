@@ -2,12 +2,13 @@
 //! then moves those towards the indexes of the source.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 
 use super::exec::{self, Access, Collections, Executor};
-use super::logical::{Dependencies, Input, Operator, Pipeline, Plan, Scan, SortKey};
+use super::logical::{CommandTime, Dependencies, Input, Operator, Pipeline, Plan, Report, Scan, SortKey, Variables};
 use super::memory::Budget;
 use super::optimize::optimize;
 use super::source::{Found, Items};
@@ -25,6 +26,9 @@ pub const MAX_VIEW_DEPTH: usize = 20;
 /// Finds the options of a collection by name.
 pub type OptionsOf = dyn Fn(&str) -> Option<Arc<CollectionOptions>> + Send + Sync;
 
+/// Computes the statistics on a collection. It may block.
+pub type Reporter = dyn Fn(&str, &Report) -> Result<Vec<Bytes>> + Send + Sync;
+
 /// Stored collections, and the views on them.
 #[derive(Clone)]
 pub(super) struct WithViews {
@@ -32,12 +36,14 @@ pub(super) struct WithViews {
     options_of: Arc<OptionsOf>,
     /// A join scans a view many times.
     parsed: Arc<Mutex<HashMap<Arc<str>, Pipeline>>>,
+    reporter: Option<Arc<Reporter>>,
+    time: OnceLock<CommandTime>,
     depth: usize,
 }
 
 impl WithViews {
-    pub fn new(stored: Arc<dyn Collections>, options_of: Arc<OptionsOf>) -> Self {
-        WithViews { stored, options_of, parsed: Arc::default(), depth: 0 }
+    pub fn new(stored: Arc<dyn Collections>, options_of: Arc<OptionsOf>, reporter: Option<Arc<Reporter>>) -> Self {
+        WithViews { stored, options_of, parsed: Arc::default(), reporter, time: OnceLock::new(), depth: 0 }
     }
 
     fn is_view(&self, name: &str) -> bool {
@@ -49,7 +55,11 @@ impl WithViews {
         if let Some(known) = parsed.get(&scan.collection) {
             return Ok(known.clone());
         }
-        let pipeline = Pipeline::parse_view(&view.pipeline, scan.filter.model())?;
+
+        let model = scan.filter.model();
+        let time = *self.time.get_or_init(|| scan.time.unwrap_or_else(CommandTime::now));
+        let json = Variables::built_in(time, model).bind_pipeline(view.pipeline.to_vec())?;
+        let pipeline = Pipeline::parse_view(&json, model)?;
         budget.take(Plan::aggregate(view.source.as_str(), pipeline.clone()).memory(), "the definition of a view")?;
         parsed.insert(scan.collection.clone(), pipeline.clone());
         Ok(pipeline)
@@ -64,6 +74,9 @@ impl Collections for WithViews {
         };
         if self.depth == MAX_VIEW_DEPTH {
             return Err(too_deep(&scan.collection));
+        }
+        if scan.bounds.is_some() {
+            return Err(CollectionFault::IsView.error(format!("min and max need an index: query {}", view.source)));
         }
         budget.step()?;
         let collation = self.collation(&scan.collection);
@@ -102,6 +115,17 @@ impl Collections for WithViews {
             _ => false,
         };
         Ok(Access { is_narrowed, is_ordered: false })
+    }
+
+    fn report(&self, collection: &str, report: &Report) -> Result<Vec<Bytes>> {
+        match &self.reporter {
+            Some(reporter) => reporter(collection, report),
+            None => self.stored.report(collection, report),
+        }
+    }
+
+    fn fix_time(&self, time: CommandTime) {
+        self.time.get_or_init(|| time);
     }
 
     fn collation(&self, collection: &str) -> Collation {

@@ -4,8 +4,9 @@ use futures_util::FutureExt as _;
 use jettra_client::wire::DatabaseInfo;
 
 use super::access::{ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, DROP_DATABASE, INSPECT};
-use super::context::Context;
+use super::context::{Context, Namespace};
 use super::shared::Service;
+use super::system_views;
 use crate::document::ValueModel;
 use crate::document::names::SYSTEM_DATABASE;
 use crate::document::{CollectionName, DatabaseName};
@@ -112,6 +113,23 @@ impl CollectionSize {
         let indexes = indexes.map(|(index, _)| (index.definition.name.clone(), state.index_bytes(&index))).collect();
         Some(CollectionSize { name: name.clone(), history_bytes, documents: stats.count, bytes: stats.bytes, indexes })
     }
+
+    fn of_views(state: &State, db: &DatabaseName, name: &CollectionName) -> Option<Self> {
+        if name.as_str() != system_views::NAME {
+            return None;
+        }
+
+        let views = system_views::documents(db, &state.pin());
+        let bytes = views.iter().map(|(_, body)| body.len() as u64).sum();
+        let documents = views.len() as u64;
+        (documents > 0).then(|| CollectionSize {
+            name: name.clone(),
+            documents,
+            bytes,
+            history_bytes: 0,
+            indexes: Vec::new(),
+        })
+    }
 }
 
 /// The sizes of a database's collections, without the reserved ones.
@@ -138,7 +156,15 @@ pub async fn size(
     if !db.is_system() {
         context.principal.check(INSPECT, db.as_str())?;
     }
-    Ok(CollectionSize::of(&service.cluster.state()?, db, name))
+    let state = service.cluster.state()?;
+    Ok(CollectionSize::of(&state, db, name).or_else(|| CollectionSize::of_views(&state, db, name)))
+}
+
+/// Like [`size`], but fails for a view or a missing collection.
+pub async fn stored_size(service: &Service, context: &Context, (db, name): &Namespace) -> Result<CollectionSize> {
+    let found = size(service, context, db, name).await?;
+    service.cluster.state()?.check_stored(db, name)?;
+    found.ok_or_else(|| Error::not_found(format!("ns does not exist: {db}.{name}")))
 }
 
 pub async fn drop_database(service: &Service, context: &Context, name: DatabaseName) -> Result<u64> {

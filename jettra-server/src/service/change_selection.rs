@@ -7,7 +7,7 @@ use jettra_client::wire::Position;
 use super::access::{ALL_DATABASES, READ};
 use crate::auth::Principal;
 use crate::document::{CollectionName, DatabaseName};
-use crate::state::{ChangeAccess, Changed, Changes, ChangesLimit, Halt, Scope, State, User};
+use crate::state::{Change, ChangeAccess, Changed, Changes, ChangesLimit, Halt, Scope, State, User};
 
 pub(super) type Users = BTreeMap<String, User>;
 
@@ -32,10 +32,19 @@ impl Selection {
 
     /// The next changes after `after`, up to revision `upto`. Blocks.
     pub fn read(&self, state: &State, after: Position, upto: u64, limit: ChangesLimit) -> Result<Changes, Halt> {
+        let mut read = self.read_all(state, after, upto, limit)?;
+        if let Changes::Run { changes, .. } = &mut read {
+            changes.retain(|changed| changed.change != Change::Defined);
+        }
+        Ok(read)
+    }
+
+    /// Like [`Self::read`], including [`Change::Defined`].
+    pub fn read_all(&self, state: &State, after: Position, upto: u64, limit: ChangesLimit) -> Result<Changes, Halt> {
         let wanted = |db: &str, col: &str| self.scope.covers(db, col);
         let users = state.users();
         if self.may_read(&users, ALL_DATABASES) {
-            return state.changes(after, upto, wanted, limit);
+            return state.all_changes(after, upto, wanted, limit);
         }
 
         let may_read = |db: &str| self.scope.covers_database(db) && self.may_read(&users, db);

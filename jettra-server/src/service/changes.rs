@@ -143,7 +143,7 @@ impl Poller {
         }
 
         let selection = Selection::new(self.scope.clone(), &context.principal);
-        let read = service.read_state(move |state| Ok((selection.read(state, after, upto, STEP)?, permit)));
+        let read = service.read_state(move |state| Ok((selection.read_all(state, after, upto, STEP)?, permit)));
         let (Changes::Run { mut changes, mut through }, permit) = read.await? else {
             return Err(Error::new(
                 ErrorCode::Compacted,
@@ -160,14 +160,19 @@ impl Poller {
     }
 }
 
+/// The position after which a read begins with the change at `position`.
+pub fn preceding(position: Position) -> Position {
+    match position.n.checked_sub(1) {
+        Some(n) => Position { n, ..position },
+        None => Position::after(position.rev - 1),
+    }
+}
+
 /// Removes the drop that precedes a rename onto an existing collection. If the read ended at a drop, the next one
 /// repeats it, so that it sees both.
 fn merge_replacements(changes: &mut Vec<Changed>, through: &mut Position) {
     if changes.pop_if(|last| last.change == Change::Dropped && last.position == *through).is_some() {
-        *through = match through.n.checked_sub(1) {
-            Some(n) => Position { n, ..*through },
-            None => Position::after(through.rev - 1),
-        };
+        *through = preceding(*through);
     }
     changes.dedup_by(|next, dropped| {
         let is_replaced = dropped.change == Change::Dropped
@@ -193,6 +198,7 @@ mod tests {
             change,
             doc: None,
             is_new: false,
+            collection: 1,
             before: None,
             detail: None,
         };

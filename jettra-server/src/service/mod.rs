@@ -9,6 +9,7 @@
 //! - [`contention`]: the leases that updates and transactions take after a conflict
 //! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
+//! - [`system_views`]: the definitions of views as a collection
 //! - [`describe`], [`integrity`]: the fields of a collection, and a scrub of it on request
 //! - [`options`], [`tail`], `output`: collection options, following a capped collection, and `$out` and `$merge`
 //! - [`import`], [`export`], [`backups`], [`restore`], [`undo`]: bulk data, written through `bulk_load`
@@ -68,6 +69,7 @@ mod shared;
 mod snapshots;
 pub mod statements;
 pub mod stream;
+pub mod system_views;
 pub mod tail;
 mod transactional_update;
 pub mod transactions;

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 
+use super::activity::reports;
 use super::context::{Context, Namespace};
 use super::parsing::off_runtime;
 use super::shared::Service;
@@ -16,6 +17,7 @@ use crate::document::place::quoted;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Cause, CollectionFault, Error, Result};
 use crate::feature;
+use crate::query::logical::Pipeline;
 use crate::query::views::check_view;
 use crate::state::{CollectionAction, IndexChange, Op, State};
 
@@ -129,7 +131,16 @@ pub async fn alter(service: &Service, context: &Context, (db, name): Namespace, 
         changes: String::from_utf8_lossy(&changes).into_owned(),
         index: index_change.as_ref().map(|(_, change)| change.clone()),
     };
-    Ok(Altered { index: catalog::change(service, &context, Op::Collection { db, name, action }).await?, index_change })
+    let toggled = index_change.as_ref().filter(|(old, change)| change.hidden == Some(!old.hidden));
+    let toggled = toggled.and_then(|(old, _)| {
+        state.indexes(&db, &name).into_iter().find(|(index, _)| index.definition.name == old.name)
+    });
+
+    let index = catalog::change(service, &context, Op::Collection { db, name, action }).await?;
+    if let Some((toggled, _)) = toggled {
+        reports::reset_index_usage(service, &context, toggled.id.0).boxed().await?;
+    }
+    Ok(Altered { index, index_change })
 }
 
 /// Renames a collection. With `drops_target`, it replaces one that has the new name in the same step.
@@ -183,29 +194,20 @@ fn checked(
     let (state, db) = (state.clone(), db.clone());
     off_runtime(|| {
         let options = parse()?;
-        check_view_level(&options, state.feature_level())?;
+        let level = options_level(&state);
         check_view(name.as_str(), &options, &move |other| state.collection_options(&db, other))?;
+        check_view_level(&options, level)?;
         Ok(options)
     })
 }
 
 /// Every member must be able to read a view.
 fn check_view_level(options: &CollectionOptions, level: u64) -> Result<()> {
-    const OPERATORS: [&str; 8] = [
-        "$setWindowFields",
-        "$fill",
-        "$densify",
-        "$median",
-        "$percentile",
-        "$sampleRate",
-        "$toHashedIndexKey",
-        "$const",
-    ];
-
-    let needed = feature::WINDOWS;
+    let needed = feature::VIEW_SYNTAX;
     let Some(view) = options.view.as_ref().filter(|_| level < needed) else { return Ok(()) };
-    let Some(name) = json::names(&view.pipeline).find(|name| OPERATORS.contains(&&**name)) else { return Ok(()) };
+    let Err(error) = Pipeline::check_level(options.model.value(&view.pipeline), level) else { return Ok(()) };
 
+    let name = error.location().unwrap_or("this pipeline");
     let message = format!("{name} in a view needs feature level {needed}: run cluster upgrade");
     Err(Error::conflict(message).because(Cause::FeatureLevel, needed))
 }

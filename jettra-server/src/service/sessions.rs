@@ -43,8 +43,20 @@ impl SessionSet {
     }
 }
 
+/// The last command of a session.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct SessionUse {
+    pub user: String,
+    /// The UUID that the driver has chosen.
+    pub id: [u8; 16],
+    pub used_ms: u64,
+}
+
 /// The protocol that knows the cursors and transactions of sessions.
 pub trait SessionOwner: Send + Sync {
+    /// The unexpired sessions of some or all users on this node.
+    fn recent(&self, users: Option<&HashSet<String>>) -> Vec<SessionUse>;
+
     /// Closes the cursors of the sessions, and rolls back their transactions.
     fn release<'a>(&'a self, sessions: &'a SessionSet) -> BoxFuture<'a, ()>;
 }

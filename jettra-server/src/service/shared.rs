@@ -13,6 +13,7 @@ use super::context::Context;
 use super::cursors::cursor::Cursor;
 use super::cursors::registry::Registry;
 use super::parsing::ParseBudget;
+use super::query::statistics::StatisticsSource;
 use super::query_pool::QueryPool;
 use super::quotas::Quotas;
 use super::response_budget::ResponseBudget;
@@ -51,6 +52,7 @@ pub struct Service {
     pub quotas: Quotas,
     /// Set if this node serves a protocol with sessions.
     pub session_owner: OnceLock<Weak<dyn SessionOwner>>,
+    pub statistics: OnceLock<Weak<dyn StatisticsSource>>,
     /// The memory budget of responses that are collected for another node.
     pub(super) relay_budget: ResponseBudget,
     pub(super) activity: Arc<Tracker>,
@@ -116,6 +118,7 @@ impl Service {
             parse_budget: ParseBudget::new(query_memory.request_bytes()),
             quotas: Quotas::new(&config),
             session_owner: OnceLock::new(),
+            statistics: OnceLock::new(),
             relay_budget: ResponseBudget::new(4 * Self::MAX_RELAYED_BYTES),
             restores: Restores::default(),
             snapshots: Snapshots::default(),

@@ -68,7 +68,7 @@ impl View {
         let stored = OnceCell::new();
         move |collection: CollectionId, changed: &Changed| {
             changed.position.rev < self.meta.redacted_below()
-                && !matches!(changed.change, Change::Dropped | Change::Renamed { .. })
+                && !matches!(changed.change, Change::Defined | Change::Dropped | Change::Renamed { .. })
                 && !system::is_system(collection)
                 && (changed.position.rev < self.core.policies.of(collection).purged.rev
                     || !stored.get_or_init(|| self.core.stored_collections()).contains(&collection))

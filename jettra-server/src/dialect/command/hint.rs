@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::json;
 
 use super::arguments::{Arguments, Usage, unsupported};
-use super::parser::collation;
+use super::parser::{Parser, collation};
 use crate::dialect::operation::Modification;
 use crate::document::filter::{Condition, Test};
 use crate::document::index_pattern::KeyPattern;
@@ -76,9 +76,14 @@ fn has_geometry(path: &Path, model: ValueModel) -> Option<Test> {
 }
 
 /// A scan that uses the hinted index if that can serve it.
-pub(super) fn hinted_scan(collection: &CollectionName, filter: Filter, hint: Hint) -> Scan {
+pub(super) fn hinted_scan(parser: &Parser, collection: &CollectionName, filter: Filter, hint: Hint) -> Scan {
     let filter = hint.members.filter(|members| !filter.implies(members)).into_iter().fold(filter, Filter::and);
-    Scan { hint: hint.name.map(IndexChoice::Name), is_hint_optional: true, ..Scan::new(collection.as_str(), filter) }
+    Scan {
+        hint: hint.name.map(IndexChoice::Name),
+        is_hint_optional: true,
+        time: Some(parser.variables.time()),
+        ..Scan::new(collection.as_str(), filter)
+    }
 }
 
 impl Hint {

@@ -15,7 +15,7 @@ pub use self::arguments::{Argument, Arguments, NOT_SUPPORTED, Usage, missing, un
 pub use self::hint::{Hint, Indexes, named_index};
 pub use self::index::{INDEX_OPTIONS, parse_index};
 pub use self::parser::{Parser, collation, time_limit};
-pub use self::reads::{parse_aggregate, parse_count, parse_distinct, parse_find, pipeline_json};
+pub use self::reads::{is_joined_report, parse_aggregate, parse_count, parse_distinct, parse_find, pipeline_json};
 pub use self::writes::{
     bypasses_validation, is_ordered, parse_delete, parse_find_and_modify, parse_update, returning_document,
 };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use super::arguments::{Argument, Arguments, Usage};
 use crate::document::{Collation, Filter, Sort, ValueModel};
 use crate::error::Result;
-use crate::query::logical::{FindProjection, Variables};
+use crate::query::logical::{CommandTime, FindProjection, Variables};
 use crate::sys::blocking::off_runtime;
 
 /// Parses arguments in the value model of a database, with the variables of a command's `let`.
@@ -16,11 +16,11 @@ pub struct Parser {
 
 impl Parser {
     pub fn new(model: ValueModel, command: &dyn Arguments) -> Result<Parser> {
-        Parser::at_time(model, command, None)
+        Parser::at_time(model, command, CommandTime::now())
     }
 
-    /// A parser with the JSON of `$$CLUSTER_TIME`.
-    pub fn at_time(model: ValueModel, command: &dyn Arguments, time: Option<Vec<u8>>) -> Result<Parser> {
+    /// A parser with given values of `$$NOW` and `$$CLUSTER_TIME`.
+    pub fn at_time(model: ValueModel, command: &dyn Arguments, time: CommandTime) -> Result<Parser> {
         let evaluate = || Variables::parse(model.value(&command.to_object("let", Usage::Query(model))?), time);
         // Even a short expression can take long.
         let variables = if command.has("let") { off_runtime(evaluate) } else { evaluate() };

@@ -1,14 +1,16 @@
 //! `find`, `aggregate`, `count` and `distinct`.
 
+use std::sync::Arc;
+
 use super::arguments::{Arguments, Usage, missing};
 use super::hint::{Hint, hinted_scan};
 use super::parser::{Parser, collation};
 use crate::dialect::operation::{Find, Operation, Statement};
 use crate::document::field_set::FieldSet;
 use crate::document::path::Path;
-use crate::document::{CollectionName, Filter};
+use crate::document::{CollectionName, Filter, Value};
 use crate::error::Result;
-use crate::query::logical::{Operator, Pipeline, Scan};
+use crate::query::logical::{Dependencies, FindProjection, KeyBounds, Operator, Pipeline, Scan};
 
 pub fn parse_find(
     parser: &Parser,
@@ -17,16 +19,36 @@ pub fn parse_find(
     hint: Hint,
 ) -> Result<Statement> {
     let filter = parser.filter(fields, "filter")?;
-    let projection = parser.projection(fields, "projection")?;
+    let mut projection = parser.projection(fields, "projection")?;
+    if fields.is_set("returnKey")? {
+        projection = FindProjection::index_key();
+    } else if fields.is_set("showRecordId")? {
+        projection = projection.with_record_id();
+    }
+    let sort = parser.sort(fields)?;
+    let bounds = key_bounds(parser, fields)?;
 
     let scan = Scan {
-        sort: hint.order_or(parser.sort(fields)?),
+        sort: if bounds.is_some() { sort } else { hint.order_or(sort) },
+        bounds,
         collation: collation(fields)?,
         offset: fields.coerced_count("skip")?.unwrap_or(0),
         limit: fields.coerced_count("limit")?.filter(|limit| *limit > 0),
-        ..hinted_scan(collection, filter, hint)
+        ..hinted_scan(parser, collection, filter, hint)
     };
     Ok(Operation::Find(Box::new(Find { scan, fields: projection, is_one: false })))
+}
+
+fn key_bounds(parser: &Parser, fields: &dyn Arguments) -> Result<Option<Arc<KeyBounds>>> {
+    let bound = |name| -> Result<_> {
+        if !fields.has(name) {
+            return Ok(None);
+        }
+        Ok(Some(fields.to_object(name, Usage::Data(parser.model))?).filter(|json| json != b"{}"))
+    };
+    let min = bound("min")?;
+    let max = bound("max")?;
+    Ok((min.is_some() || max.is_some()).then(|| Arc::new(KeyBounds { min, max })))
 }
 
 pub fn pipeline_json(parser: &Parser, fields: &dyn Arguments) -> Result<Vec<u8>> {
@@ -45,7 +67,7 @@ pub fn parse_aggregate(
     let pipeline = Pipeline::parse(pipeline, parser.model)?;
     let order = hint.order_or(parser.sort(fields)?);
 
-    let mut scan = hinted_scan(collection, Filter::all(parser.model), hint);
+    let mut scan = hinted_scan(parser, collection, Filter::all(parser.model), hint);
     if shows_input_order(&pipeline) {
         scan.sort = order;
     }
@@ -74,7 +96,7 @@ pub fn parse_count(
         offset,
         limit,
         collation: collation(fields)?,
-        ..hinted_scan(collection, parser.filter(fields, "query")?, hint)
+        ..hinted_scan(parser, collection, parser.filter(fields, "query")?, hint)
     }))
 }
 
@@ -86,6 +108,16 @@ pub fn parse_distinct(
 ) -> Result<Statement> {
     let key = fields.string("key")?.ok_or_else(|| missing("key"))?;
     let path = Path::parse(&key, parser.model).map_err(|error| fields.locate("key", error))?;
-    Ok(Operation::Distinct { scan: hinted_scan(collection, parser.filter(fields, "query")?, hint), path }
+    Ok(Operation::Distinct { scan: hinted_scan(parser, collection, parser.filter(fields, "query")?, hint), path }
         .with_collation(collation(fields)?))
+}
+
+/// Whether a pipeline combines `$collStats` or `$indexStats` with stored collections, which needs the query engine.
+/// Statistics alone need no permission to read documents.
+pub fn is_joined_report(pipeline: Value<'_>) -> bool {
+    let has = |stage: Option<Value<'_>>, names: [&str; 2]| {
+        stage.is_some_and(|stage| names.iter().any(|name| stage.member(name).is_some()))
+    };
+    has(pipeline.elements().next(), ["$collStats", "$indexStats"])
+        && (Dependencies::of("", pipeline).collections.len() > 1 || has(pipeline.elements().last(), ["$out", "$merge"]))
 }

@@ -14,6 +14,7 @@ use crate::document::index_pattern::KeyPattern;
 use crate::document::names::shown;
 use crate::document::value::Kind;
 use crate::error::Result;
+use crate::query::logical::CommandTime;
 
 /// Options that cannot change a result: every write waits for a majority, indexes are built in the background, and
 /// large sorts use the disk.
@@ -30,6 +31,8 @@ pub(super) struct Call {
     pub chained: Options,
     /// Set by [`Call::options`].
     pub settings: Settings,
+    /// The time that the reader has put in place of `$$NOW`.
+    time: CommandTime,
 }
 
 impl Call {
@@ -48,7 +51,10 @@ impl Call {
                 return Err(reader.unexpected("',' or ')'"));
             }
         }
-        Ok(Call::of(method, place, arguments, reader.model))
+        Ok(Call {
+            time: CommandTime { now_ms, cluster_time: None },
+            ..Call::of(method, place, arguments, reader.model)
+        })
     }
 
     pub fn of(method: &str, place: Place, arguments: Vec<Located>, model: ValueModel) -> Call {
@@ -60,7 +66,13 @@ impl Call {
             model,
             chained,
             settings: Settings::default(),
+            time: CommandTime::now(),
         }
+    }
+
+    /// A parser for a query, whose views get the time of this call.
+    pub fn parser(&self, options: &Options) -> Result<command::Parser> {
+        command::Parser::at_time(self.model, options, self.time)
     }
 
     /// Fails if an argument is left, so that none is ignored.

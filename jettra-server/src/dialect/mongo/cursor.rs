@@ -25,6 +25,10 @@ pub(super) static CURSOR_METHODS: &[Entry<CursorMethod>] = &[
     entry("limit", "`(n)`; 0 means no limit", number),
     entry("projection", "`(projection)`", |call, chain| chain.set(call, Kind::Object, "an object such as {name: 1}")),
     entry("hint", "`(name or keys)`: uses this index, or fails if it cannot serve the query", hint),
+    entry("min", "`({path: value, …})`: starts at this key of the hinted index", key_bound),
+    entry("max", "`({path: value, …})`: ends before this key of the hinted index", key_bound),
+    entry("returnKey", "`(enabled?)`: returns index keys instead of documents", switch),
+    entry("showRecordId", "`(enabled?)`: adds `$recordId`, a hash of `_id`", switch),
     entry("maxTimeMS", "`(n)`: the time limit. Also after `aggregate`", number),
     entry(
         "explain",
@@ -140,6 +144,16 @@ impl Chain {
 
 fn number(call: &mut Call, chain: &mut Chain) -> Result<()> {
     chain.set(call, Kind::Number, "a number")
+}
+
+fn key_bound(call: &mut Call, chain: &mut Chain) -> Result<()> {
+    chain.set(call, Kind::Object, "an object such as {age: 18}")
+}
+
+fn switch(call: &mut Call, chain: &mut Chain) -> Result<()> {
+    let value = call.optional(&[Kind::True, Kind::False], "true or false")?;
+    chain.options.set(&call.method, value.unwrap_or_else(|| call.implied(true)));
+    Ok(())
 }
 
 fn hint(call: &mut Call, chain: &mut Chain) -> Result<()> {

@@ -5,7 +5,7 @@ use super::helpers::delegate;
 use super::options::{Located, Options};
 use super::target::Target;
 use crate::dialect::action::{Action, Catalog};
-use crate::dialect::command::{self, Arguments, Parser};
+use crate::dialect::command::{self, Arguments};
 use crate::dialect::operation::Statement;
 use crate::document::CollectionName;
 use crate::document::compose::ArrayWriter;
@@ -14,20 +14,33 @@ use crate::document::value::Kind;
 use crate::error::Result;
 
 /// The first stages that the `aggregate` command evaluates instead of the query engine.
-const COMMAND_STAGES: [&str; 5] = ["$indexStats", "$listSearchIndexes", "$collStats", "$currentOp", "$changeStream"];
+const COMMAND_STAGES: [&str; 6] =
+    ["$listSessions", "$indexStats", "$listSearchIndexes", "$collStats", "$currentOp", "$changeStream"];
 
 /// `find` and `findOne`.
 pub(super) fn find(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
     let filter = call.object()?;
     let projection = if call.take_if(&[Kind::Null]).is_some() { None } else { call.object()? };
-    let mut options = call.options(&["collation", "hint", "let", "sort", "skip", "limit", "projection"])?;
+    let mut options = call.options(&[
+        "collation",
+        "hint",
+        "let",
+        "sort",
+        "skip",
+        "limit",
+        "projection",
+        "min",
+        "max",
+        "returnKey",
+        "showRecordId",
+    ])?;
     options.set("filter", filter);
     if !options.has("projection") {
         options.set("projection", projection);
     }
 
     let hint = target.hint(&mut options)?;
-    let mut statement = command::parse_find(&Parser::new(call.model, &options)?, &target.collection, &options, hint)?;
+    let mut statement = command::parse_find(&call.parser(&options)?, &target.collection, &options, hint)?;
     if let Statement::Find(find) = &mut statement
         && call.method == "findOne"
     {
@@ -44,7 +57,7 @@ pub(super) fn count(call: &mut Call, target: &mut Target<'_>) -> Result<Action> 
     options.set("query", filter);
 
     let hint = target.hint(&mut options)?;
-    command::parse_count(&Parser::new(call.model, &options)?, &target.collection, &options, hint).map(Action::from)
+    command::parse_count(&call.parser(&options)?, &target.collection, &options, hint).map(Action::from)
 }
 
 pub(super) fn distinct(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
@@ -55,12 +68,12 @@ pub(super) fn distinct(call: &mut Call, target: &mut Target<'_>) -> Result<Actio
     options.set("query", filter);
 
     let hint = target.hint(&mut options)?;
-    command::parse_distinct(&Parser::new(call.model, &options)?, &target.collection, &options, hint).map(Action::from)
+    command::parse_distinct(&call.parser(&options)?, &target.collection, &options, hint).map(Action::from)
 }
 
 pub(super) fn aggregate(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
     let options = aggregate_options(call)?;
-    if begins_with(&options, &COMMAND_STAGES) {
+    if begins_with(&options, &COMMAND_STAGES) && !options.value("pipeline").is_some_and(command::is_joined_report) {
         return report(call, target.catalog, target.collection.as_str().into(), &options);
     }
     pipeline(call, target, options)
@@ -109,7 +122,7 @@ fn begins_with(options: &Options, stages: &[&str]) -> bool {
 
 fn pipeline(call: &Call, target: &mut Target<'_>, mut options: Options) -> Result<Action> {
     let hint = target.hint(&mut options)?;
-    let parser = Parser::new(call.model, &options)?;
+    let parser = call.parser(&options)?;
     let json = command::pipeline_json(&parser, &options)?;
     let statement = command::parse_aggregate(&parser, &target.collection, &json, &options, hint)?;
 

@@ -18,8 +18,6 @@ const EQUIVALENTS: &[(&str, &str)] = &[
     ("exists", "use db.getCollectionInfos({name: …})"),
     ("runCommand", "use db.runCommand"),
     ("getPlanCache", "use explain"),
-    ("min max", "use a filter with $gte and $lt"),
-    ("returnKey showRecordId", "use a projection"),
     ("readPref readConcern", "reads are linearizable unless the request sets another consistency"),
     ("close isClosed isExhausted objsLeftInBatch", "the client manages the cursor; use `it` in jettra-shell"),
     ("watch", "use `watch` in jettra-shell"),

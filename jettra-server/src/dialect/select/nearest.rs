@@ -60,6 +60,27 @@ impl Select {
         Ok(())
     }
 
+    /// For each vector index on the path that the query is ordered by, the reason that applies if it is not used.
+    pub fn vector_obstacles(&self, collection: &str, executor: &Executor) -> Vec<(String, &'static str)> {
+        let Some(distance) = self.order.first().and_then(|first| self.distance(first)) else { return Vec::new() };
+
+        let mut obstacles = Vec::new();
+        for (index, field) in executor.collections.vector_fields(collection) {
+            if field.path != *distance.path {
+                continue;
+            }
+            let reason = if field.similarity != distance.similarity {
+                "other_similarity"
+            } else if field.check(&distance.vector).is_err() {
+                "unsuitable_vector"
+            } else {
+                "not_nearest_rows"
+            };
+            obstacles.push((index, reason));
+        }
+        obstacles
+    }
+
     fn distance<'a>(&self, term: &'a Order) -> Option<Distance<'a>> {
         let similarity = term.by.similarity().filter(|_| self.groups.is_none())?;
         let Scalar::Call(_, operands) = &term.by else { return None };

@@ -163,7 +163,8 @@ impl Parser {
             return Ok(Node::Literal(operand.into()));
         }
         if name == "$meta" && at.limits.has_searches {
-            return Meta::parse(operand).map(Node::Meta).map_err(|error| here.error(error.message()));
+            let meta = Meta::parse(operand).map_err(|error| here.error(error.message()))?;
+            return here.require(meta).map(|()| Node::Meta(meta));
         }
         if name == "$date" {
             let moment = date_literal::parse(operand).map_err(|message| here.error(message))?;

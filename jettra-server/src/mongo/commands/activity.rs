@@ -21,6 +21,7 @@ use crate::query::logical::Pipeline;
 use crate::service::access::MONITOR;
 use crate::service::activity::reports;
 use crate::service::parsing::off_runtime;
+use crate::service::{Context, Namespace, Service};
 
 const SLOW_LOG: &str =
     "read the slow-query log with `show slow queries` in jettra-shell or on the web UI's Activity page";
@@ -159,32 +160,35 @@ pub async fn kill_op(request: &Request<'_>) -> Result<Reply> {
     Reply::of(&json!({ "info": if was_running { "attempting to kill op" } else { "the operation is not running" } }))
 }
 
-/// A pipeline that begins with `$indexStats`.
-pub async fn index_stats(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
+/// The rows of `$indexStats`.
+pub async fn index_rows(
+    service: &Service,
+    context: &Context,
+    namespace: &Namespace,
+    options: &Fields<'_>,
+) -> Result<Vec<Bytes>> {
     options.check_known("$indexStats", |_| false)?;
-    let namespace @ (db, col) = &request.namespace()?;
-    let definitions = indexes::existing(request, &request.context, namespace).await?;
-    let list = reports::index_usage(request.service, &request.context, Some(db), Some(col)).await?;
+    let (db, col) = namespace;
+    let definitions = indexes::existing(service, context, namespace).await?;
+    let list = reports::index_usage(service, context, Some(db), Some(col)).await?;
     let mut rows = Vec::new();
     for usage in list.indexes.iter().filter(|usage| usage.collection == col.as_str()) {
         let spec: Value = match definitions.iter().find(|definition| definition.name == usage.name) {
             Some(definition) => serde_json::from_slice(&indexes::describe(definition))
                 .map_err(|error| Error::internal(error.to_string()))?,
-            None if usage.name == PRIMARY => {
-                indexes::primary(&request.service.cluster.state()?.collation(db, col.as_str()))
-            }
+            None if usage.name == PRIMARY => indexes::primary(&service.cluster.state()?.collation(db, col.as_str())),
             None => continue,
         };
         rows.push(document(&json!({
             "name": spec["name"],
             "key": spec["key"],
-            "host": request.service.cluster.name(),
+            "host": service.cluster.name(),
             "accesses": { "ops": long(usage.uses), "since": { "$date": long(usage.since) } },
             "spec": spec,
             "missingNodes": list.missing_nodes,
         }))?);
     }
-    run_later_stages(request, &format!("{db}.{col}"), &rows, stages)
+    Ok(rows)
 }
 
 /// The level is always 0, at which MongoDB also logs slow queries without writing `system.profile`.

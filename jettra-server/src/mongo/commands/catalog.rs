@@ -1,22 +1,24 @@
 //! Databases and collections.
 
+use bson::RawBsonRef;
 use jettra_client::wire::ErrorCode;
 use serde_json::json;
 
+use super::collection_uuid::{self, catalog_uuid};
 use crate::dialect::command::{Argument, Arguments as _, Parser};
-use crate::document::compose::ObjectWriter;
+use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::extended::Typed;
 use crate::document::json::compact as compact_json;
 use crate::document::names::SYSTEM_DATABASE;
 use crate::document::options::{CHANGES, NAMES};
-use crate::document::{CollectionName, DatabaseName, ValueModel};
-use crate::error::{Error, Result};
+use crate::document::{CollectionName, DatabaseName, Value, ValueModel};
+use crate::error::Result;
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, recast, unsupported};
 use crate::mongo::fields::missing;
-use crate::mongo::request::{Reply, Request, find_collection};
+use crate::mongo::request::{Reply, Request, find_collection, qualified};
 use crate::service::output::copy::{self, Purpose};
-use crate::service::{Namespace, access, catalog, database_options, options};
+use crate::service::{access, catalog, database_options, options, system_views};
 
 fn done(index: u64) -> Reply {
     Reply { index, ..Reply::empty() }
@@ -31,7 +33,13 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     if request.fields.flag("autoIndexId")? == Some(false) {
         return Err(unsupported("a collection without an _id index"));
     }
-    let json = selected(request, NAMES, request.ensure_database(&db).await?)?;
+
+    // A view stores no documents, so their limits and their validation have no effect.
+    let is_view = request.fields.get("viewOn").is_some();
+    let has_effect = |name: &&str| {
+        !is_view || !matches!(*name, "capped" | "size" | "max" | "validator" | "validationLevel" | "validationAction")
+    };
+    let json = selected(request, NAMES.into_iter().filter(has_effect), request.ensure_database(&db).await?)?;
     options::create(request.service, &request.context, (db, name), &json).await.map(done)
 }
 
@@ -56,12 +64,24 @@ fn selected(
             ("size" | "max" | "cappedSize" | "cappedMax", Some(Argument::Fraction(number))) => {
                 Some(number.unwrap_or(0).to_string().into_bytes())
             }
+            ("pipeline", Some(Argument::Array)) => {
+                request.fields.json(name, Target::query(model))?.map(|json| without_nulls(model.value(&json)))
+            }
             _ => request.fields.json(name, Target::query(model))?,
         };
         value.into_iter().for_each(|value| object.key(name).extend(value));
     }
     object.end();
     Ok(json)
+}
+
+/// MongoDB skips the null stages of a view.
+fn without_nulls(stages: Value<'_>) -> Vec<u8> {
+    let mut json = Vec::new();
+    let mut array = ArrayWriter::new(&mut json);
+    stages.elements().filter(|stage| !stage.is_null()).for_each(|stage| array.push(&stage));
+    array.end();
+    json
 }
 
 /// `collMod`.
@@ -143,24 +163,22 @@ pub async fn drop_database(request: &Request<'_>) -> Result<Reply> {
     catalog::drop_database(request.service, &request.context, request.database()?).await.map(done)
 }
 
-/// Parses `database.collection`.
-pub fn qualified(name: Option<&str>, field: &str) -> Result<Namespace> {
-    let (db, col) = name
-        .ok_or_else(|| missing(field))?
-        .split_once('.')
-        .ok_or_else(|| Error::invalid_name(format!("{field} must be database.collection")))?;
-    Ok((DatabaseName::parse(db)?, CollectionName::parse(col)?))
-}
-
 pub async fn rename(request: &Request<'_>) -> Result<Reply> {
     let (db, from) = qualified(request.fields.first().and_then(|(_, name)| name.as_str()), "renameCollection")?;
     let (to_db, to) = qualified(request.fields.text("to")?, "to")?;
+    let drops_target = match request.fields.get("dropTarget") {
+        Some(uuid @ RawBsonRef::Binary(_)) => {
+            collection_uuid::check(request, &(to_db.clone(), to.clone()), uuid).await?;
+            true
+        }
+        _ => request.fields.is_set("dropTarget")?,
+    };
+
     if to_db != db {
-        let purpose = Purpose::Move { drops_target: request.fields.is_set("dropTarget")? };
+        let purpose = Purpose::Move { drops_target };
         return copy::run(request.service, &request.context, (db, from), (to_db, to), purpose).await.map(done);
     }
-    match options::rename(request.service, &request.context, db, (from, to), request.fields.is_set("dropTarget")?).await
-    {
+    match options::rename(request.service, &request.context, db, (from, to), drops_target).await {
         Err(error) if error.code() == ErrorCode::Conflict => Err(recast(&error, Cause::NAMESPACE_EXISTS)),
         renamed => renamed.map(done),
     }
@@ -173,15 +191,23 @@ pub fn filtered(request: &Request<'_>, entries: impl Iterator<Item = impl ToStri
     entries.map(|entry| entry.to_string()).filter_map(passing).collect()
 }
 
-/// The same on every node and after a rename, and new for a collection or an index that is created again.
-pub fn catalog_uuid(cluster: &str, id: u64) -> uuid::Uuid {
-    let hash = blake3::hash(format!("{cluster}/{id}").as_bytes());
-    uuid::Builder::from_random_bytes(std::array::from_fn(|n| hash.as_bytes()[n])).into_uuid()
+/// Whether a list considers a name that MongoDB always has. Released programs expect only the names that they created.
+fn lists_system_name(request: &Request<'_>, name: &str) -> Result<bool> {
+    let filter = request.fields.object("filter", Target::query(ValueModel::Bson))?;
+    Ok(request.service.config.mongo_list_system_names
+        || String::from_utf8_lossy(&filter).contains(&format!("\"{name}\"")))
 }
 
 pub async fn list_collections(request: &Request<'_>) -> Result<Reply> {
     let (db, is_name_only) = (request.database()?, request.fields.is_set("nameOnly")?);
-    let (collections, _) = options::list(request.service, &request.context, &db).await?;
+    let (mut collections, _) = options::list(request.service, &request.context, &db).await?;
+    if collections.iter().any(options::Described::is_view)
+        && collections.iter().all(|collection| collection.name.as_str() != system_views::NAME)
+        && lists_system_name(request, system_views::NAME)?
+    {
+        collections.push(options::Described { name: CollectionName::parse(system_views::NAME)?, options: None });
+    }
+
     let consensus = request.service.cluster.consensus()?;
 
     let entry = |collection: &options::Described| {
@@ -213,8 +239,19 @@ pub async fn list_collections(request: &Request<'_>) -> Result<Reply> {
 pub async fn list_databases(request: &Request<'_>) -> Result<Reply> {
     let (databases, _) = catalog::databases(request.service, &request.context).await?;
     let is_name_only = request.fields.is_set("nameOnly")?;
+    let mut names: Vec<_> =
+        databases.iter().map(|database| database.name.as_str()).filter(|name| *name != SYSTEM_DATABASE).collect();
+    for name in ["admin", "config", "local"] {
+        if !names.contains(&name)
+            && request.context.principal.can(access::INSPECT, name)
+            && lists_system_name(request, name)?
+        {
+            names.insert(names.partition_point(|other| *other < name), name);
+        }
+    }
+
     let mut entries = Vec::new();
-    for name in databases.iter().map(|database| &database.name).filter(|name| *name != SYSTEM_DATABASE) {
+    for name in names {
         if is_name_only {
             entries.push(json!({ "name": name }));
             continue;

@@ -4,6 +4,7 @@ use bson::{RawBsonRef, RawDocument};
 use bytes::Bytes;
 use serde_json::json;
 
+use super::expanded_event;
 use crate::document::extended::Typed;
 use crate::document::json::push_string;
 use crate::document::names::{STANDARD_COLLECTIONS, is_reserved};
@@ -60,6 +61,10 @@ impl ChangeStream {
     /// Advances to a change, and returns its event if clients see one.
     pub(super) async fn describe(&mut self, request: &Request<'_>, changed: &Changed) -> Result<Option<Event>> {
         self.token.position = changed.position;
+        self.token.fragments = 0;
+        if changed.change == Change::Defined && !self.is_expanded {
+            return Ok(None);
+        }
         if self.db.is_none() && changed.names().all(|(db, col)| is_internal(db, col)) {
             return Ok(None);
         }
@@ -77,12 +82,16 @@ impl ChangeStream {
 
         // The standard collections go only with their database. A stream over all databases follows a renamed one.
         let leaves_scope = changed.change == Change::Dropped || self.db.is_some();
-        let (event, ends_stream) = match &changed.change {
+        let (mut event, ends_stream) = match &changed.change {
             Change::Dropped | Change::Renamed { .. } if changed.col == STANDARD_COLLECTIONS[0] && leaves_scope => {
                 let database = json!({ "db": changed.db }).to_string().into_bytes();
                 (Event::new("dropDatabase").with("ns", database), self.db.is_some())
             }
             _ if is_reserved(&changed.col) => return Ok(None),
+            Change::Defined => {
+                let operation = changed.detail_member("event").map(Value::text).unwrap_or_default();
+                (Event::in_collection(&operation, changed), false)
+            }
             Change::Dropped => (Event::in_collection("drop", changed), self.col.is_some()),
             Change::Renamed { db, col } => {
                 (Event::in_collection("rename", changed).with("to", namespace(db, col)), self.col.is_some())
@@ -93,6 +102,9 @@ impl ChangeStream {
             },
         };
         self.token.phase = if ends_stream { Phase::Ending } else { Phase::Open };
+        if self.is_expanded && !is_reserved(&changed.col) {
+            expanded_event::add_fields(&mut event.fields, changed, request.service.cluster.consensus()?.cluster())?;
+        }
 
         let time_ms = changed.detail_member("time").and_then(Value::integer).unwrap_or(second as i64 * 1_000);
         Ok(Some(event.with("wallTime", Typed::Date(time_ms).to_json())))

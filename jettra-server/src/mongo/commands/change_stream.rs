@@ -10,7 +10,9 @@ use jettra_client::wire::{ErrorCode, Position};
 use tokio::sync::Mutex;
 
 use super::change_event::Event;
+use super::{expanded_event, split_event};
 use crate::document::compose::ObjectWriter;
+use crate::document::size::bson_bytes_over;
 use crate::document::{CollectionName, DatabaseName, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::mongo::batch::Batch;
@@ -25,11 +27,12 @@ use crate::query::logical::Pipeline;
 use crate::service::changes::{self, Polled, Poller};
 use crate::service::parsing::ParseCost;
 
-const OPTIONS: [&str; 6] = [
+const OPTIONS: [&str; 7] = [
     "allChangesForCluster",
     "fullDocument",
     "fullDocumentBeforeChange",
     "resumeAfter",
+    "showExpandedEvents",
     "startAfter",
     "startAtOperationTime",
 ];
@@ -49,15 +52,9 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
         "required" => PreImage::Required,
         _ => return Err(Error::bad_request("fullDocumentBeforeChange must be off, whenAvailable or required")),
     };
-    if let Some((name, _)) = ValueModel::Bson
-        .value(stages)
-        .elements()
-        .skip(1)
-        .flat_map(Value::members)
-        .find(|(name, _)| !STAGES.contains(&&**name))
-    {
-        return Err(Error::bad_request(format!("{name} is not permitted in a $changeStream pipeline")));
-    }
+    let before_split = split_event::strip_stage(stages)?;
+    let stages = before_split.as_deref().unwrap_or(stages);
+    check_stages(stages)?;
 
     let col = request.fields.first().and_then(|(_, name)| name.as_str()).map(CollectionName::parse).transpose()?;
     let db = match (request.database()?, options.is_set("allChangesForCluster")?) {
@@ -90,11 +87,16 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
                 ));
             }
         },
+        is_expanded: options.is_set("showExpandedEvents")?,
+        splits_events: before_split.is_some(),
         pre_image,
         token: start(request, options, now).await?,
         time: None,
         start_second: start_time.map_or(0, |time| time.seconds.into()),
     };
+    if stream.is_expanded {
+        expanded_event::check_available(&request.service.cluster.state()?, stream.db.as_ref())?;
+    }
     if let (Some(db), Some(col)) = (&stream.db, &stream.col) {
         request.service.cluster.state()?.check_stored(db, col)?;
     }
@@ -107,8 +109,16 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
     reply(&name, id, batch, token)
 }
 
+fn check_stages(stages: &[u8]) -> Result<()> {
+    let mut later = ValueModel::Bson.value(stages).elements().skip(1).flat_map(Value::members);
+    match later.find(|(name, _)| !STAGES.contains(&&**name)) {
+        Some((name, _)) => Err(Error::bad_request(format!("{name} is not permitted in a $changeStream pipeline"))),
+        None => Ok(()),
+    }
+}
+
 async fn start(request: &Request<'_>, options: &Fields<'_>, now: Position) -> Result<Token> {
-    let open = |position| Token { position, phase: Phase::Open };
+    let open = |position| Token { position, phase: Phase::Open, fragments: 0 };
     let token = match (options.get("resumeAfter"), options.get("startAfter"), options.get("startAtOperationTime")) {
         (None, None, None) => open(now),
         (Some(_), None, None) => Token::parse(&options.nested("resumeAfter")?)?,
@@ -191,7 +201,10 @@ impl ChangeStream {
             };
             let Some(event) = event else { continue };
             let Some(row) = self.render(request, event).await.transpose() else { continue };
+            let row = row.and_then(|row| self.next_fragment(request, row, before.fragments));
             match row.and_then(|row| Ok(batch.add(&row, ValueModel::Bson)?.then_some(row.len()))) {
+                // The next batch reads the same change again.
+                Ok(Some(_)) if self.token.fragments > 0 => break,
                 Ok(Some(added)) => bytes += added,
                 Err(error) if batch.rows() == 0 => return Err(error),
                 // The earlier events are delivered first, also if this one will fail.
@@ -202,6 +215,15 @@ impl ChangeStream {
             }
         }
         Ok(batch)
+    }
+
+    /// The event itself, unless it must be split. `returned` counts its earlier fragments.
+    fn next_fragment(&mut self, request: &Request<'_>, event: Bytes, returned: u32) -> Result<Bytes> {
+        let is_large = || bson_bytes_over(&event, ValueModel::Bson, request.server.max_document_bytes()).is_some();
+        if self.splits_events && (returned > 0 || is_large()) {
+            return split_event::fragment(&event, returned, &mut self.token);
+        }
+        Ok(event)
     }
 
     /// The document of the event at the current token, unless the pipeline drops it.

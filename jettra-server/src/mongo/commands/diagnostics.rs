@@ -3,6 +3,7 @@
 use serde_json::{Map, Value, json};
 
 use super::{COMMANDS, Command, Kind, replica_set};
+use crate::config::Config;
 use crate::error::Result;
 use crate::mongo::counters::{Class, Counter, Counters, OPERATIONS};
 use crate::mongo::request::{Reply, Request, long};
@@ -13,8 +14,7 @@ use crate::sys::clock::now_ms;
 use crate::sys::host_metrics::{major_page_faults, memory_limit, resident_bytes, virtual_bytes};
 
 /// The address of this node's port.
-pub fn host(request: &Request<'_>) -> String {
-    let config = &request.service.config;
+pub fn host(config: &Config) -> String {
     let own = || format!("{}:{}", config.advertise_url.host(), config.mongo_port.unwrap_or(0));
     config.mongo_advertise.clone().unwrap_or_else(own)
 }

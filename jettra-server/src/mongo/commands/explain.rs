@@ -21,6 +21,15 @@ use crate::mongo::request::{self, Reply, Request};
 use crate::query::logical::Operator;
 use crate::service::indexes;
 
+const MAX_BYTES_BEFORE_TRIALS: usize = 256 << 10;
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Verbosity {
+    Plans,
+    Statistics,
+    Trials,
+}
+
 /// Release 0.2.0 explained these commands even with an unknown option, or an invalid hint or projection, so none is an error.
 pub fn is_lenient(command: &str) -> bool {
     matches!(command, "find" | "count")
@@ -29,17 +38,22 @@ pub fn is_lenient(command: &str) -> bool {
 pub async fn explain(request: &Request<'_>) -> Result<Reply> {
     let command = request.fields.first().and_then(|(_, command)| command.as_document());
     let command = Fields::of(command.ok_or_else(|| fail(Cause::TYPE_MISMATCH, "explain takes a command"))?)?;
-    run(request, &command, request.fields.get("verbosity") != Some(RawBsonRef::String("queryPlanner"))).await
+    let verbosity = match request.fields.get("verbosity").and_then(RawBsonRef::as_str) {
+        Some("queryPlanner") => Verbosity::Plans,
+        Some("executionStats") => Verbosity::Statistics,
+        _ => Verbosity::Trials,
+    };
+    run(request, &command, verbosity).await
 }
 
 pub async fn aggregate_or_explain(request: &Request<'_>) -> Result<Reply> {
     if request.fields.is_set("explain")? {
-        return Box::pin(run(request, request.fields, true)).await;
+        return Box::pin(run(request, request.fields, Verbosity::Statistics)).await;
     }
     read::aggregate(request).await
 }
 
-async fn run(request: &Request<'_>, command: &Fields<'_>, wants_statistics: bool) -> Result<Reply> {
+async fn run(request: &Request<'_>, command: &Fields<'_>, verbosity: Verbosity) -> Result<Reply> {
     let name = command.first().map_or("", |(name, _)| name).to_ascii_lowercase();
     let statement = match &*name {
         "update" => Some(only_statement(command, "updates", write::UPDATE_FIELDS)?),
@@ -71,8 +85,8 @@ async fn run(request: &Request<'_>, command: &Fields<'_>, wants_statistics: bool
     let (report, stages) = (model.value(&report), Stages { indexes: &indexes, write_stage, has_statistics: false });
     cost.run(|| write_plans(out, stages, report))?;
     out.end();
-    if wants_statistics {
-        cost.run(|| write_statistics(out, Stages { has_statistics: true, ..stages }, report))?;
+    if verbosity != Verbosity::Plans {
+        cost.run(|| write_statistics(out, Stages { has_statistics: true, ..stages }, report, verbosity))?;
     }
     out.document("serverInfo");
     out.string("host", request.service.cluster.url());
@@ -161,7 +175,7 @@ fn write_plans(out: &mut Writer, stages: Stages<'_>, report: Value<'_>) -> Resul
     Ok(())
 }
 
-fn write_statistics(out: &mut Writer, stages: Stages<'_>, report: Value<'_>) -> Result<()> {
+fn write_statistics(out: &mut Writer, stages: Stages<'_>, report: Value<'_>, verbosity: Verbosity) -> Result<()> {
     let ms = report.member("ms").and_then(|ms| serde_json::from_slice::<f64>(&ms).ok()).map_or(0, |ms| ms as i32);
     out.document("executionStats");
     out.json("executionSuccess", b"true", report.model())?;
@@ -174,6 +188,31 @@ fn write_statistics(out: &mut Writer, stages: Stages<'_>, report: Value<'_>) -> 
     out.count("nReturned", count(report, "returned"));
     out.scalar("executionTimeMillisEstimate", Typed::Int(ms));
     out.end();
+    // The list repeats every plan, which must not make the reply too large.
+    if verbosity == Verbosity::Trials && out.bytes() < MAX_BYTES_BEFORE_TRIALS {
+        write_trials(out, stages, report)?;
+    }
+    out.end();
+    Ok(())
+}
+
+/// The work of the winner, and of each rejected plan in its trial. The list is empty if there was no choice.
+fn write_trials(out: &mut Writer, stages: Stages<'_>, report: Value<'_>) -> Result<()> {
+    let plans = report
+        .member("rejectedPlans")
+        .into_iter()
+        .flat_map(|rejected| std::iter::once(report).chain(rejected.elements()));
+
+    out.array("allPlansExecution");
+    for (n, plan) in plans.enumerate() {
+        out.document(n);
+        out.count("totalKeysExamined", count(plan, "keysExamined"));
+        out.count("totalDocsExamined", count(plan, "documentsExamined"));
+        out.document("executionStages");
+        stages.write(out, plan)?;
+        out.end();
+        out.end();
+    }
     out.end();
     Ok(())
 }

@@ -21,7 +21,7 @@ use crate::mongo::failure::{Cause, fail, recast};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request, find_collection};
 use crate::service::indexes::{self, CreationStatus};
-use crate::service::{Context, Namespace, access, catalog, documents};
+use crate::service::{Context, Namespace, Service, access, catalog, documents};
 use crate::state::IndexBy;
 use crate::{feature, limits};
 
@@ -111,11 +111,11 @@ fn definition(fields: &Fields<'_>, model: ValueModel, default: &Collation) -> Re
 
 /// The indexes that exist or are being built. As in Atlas, only the search index commands see vector indexes.
 pub(super) async fn existing(
-    request: &Request<'_>,
+    service: &Service,
     context: &Context,
     namespace: &Namespace,
 ) -> Result<Vec<IndexDefinition>> {
-    let list = indexes::list(request.service, context, namespace).await?;
+    let list = indexes::list(service, context, namespace).await?;
     Ok(list
         .indexes
         .iter()
@@ -128,7 +128,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let namespace = request.namespace()?;
     access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
     let (specifications, model) = (request.documents("indexes")?, request.ensure_database(&namespace.0).await?);
-    let before = existing(request, &request.context, &namespace).await?;
+    let before = existing(request.service, &request.context, &namespace).await?;
     let default = request.service.cluster.state()?.collation(&namespace.0, namespace.1.as_str());
     let wanted = specifications
         .into_iter()
@@ -152,7 +152,7 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     for group in wanted.split_inclusive(|index| index.unique || index.special.is_some()) {
         build_together(request, &mut context, deadline, &namespace, group).await?;
     }
-    let after = existing(request, &context, &namespace).await?;
+    let after = existing(request.service, &context, &namespace).await?;
     if is_new && after.is_empty() {
         catalog::create_collection(request.service, &context, namespace.0, namespace.1).await?;
     }
@@ -295,9 +295,8 @@ pub async fn drop(request: &Request<'_>) -> Result<Reply> {
     let (namespace, fields) = (request.namespace()?, request.fields);
     access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
     find_collection(request, &namespace).await?;
-    let all = existing(request, &request.context, &namespace).await?;
-    let names: Vec<&str> = match fields.get("index").ok_or_else(|| missing("index"))? {
-        RawBsonRef::String("*") => all.iter().map(|index| index.name.as_str()).collect(),
+    let all = existing(request.service, &request.context, &namespace).await?;
+    let mut names: Vec<&str> = match fields.get("index").ok_or_else(|| missing("index"))? {
         RawBsonRef::String(name) => vec![name],
         RawBsonRef::Array(_) => {
             fields.array("index", 64)?.into_iter().flatten().map(|name| name.as_str().unwrap_or_default()).collect()
@@ -314,6 +313,10 @@ pub async fn drop(request: &Request<'_>) -> Result<Reply> {
             ]
         }
     };
+    if names == ["*"] {
+        names = all.iter().map(|index| index.name.as_str()).collect();
+    }
+
     let names: Vec<&str> =
         names.into_iter().map(|name| named_index(all.iter(), name).map_or(name, |index| index.name.as_str())).collect();
     match names.iter().find(|name| !all.iter().any(|index| index.name == **name)) {
@@ -332,7 +335,7 @@ pub async fn drop(request: &Request<'_>) -> Result<Reply> {
 pub async fn list(request: &Request<'_>) -> Result<Reply> {
     let namespace = request.namespace()?;
     find_collection(request, &namespace).await?;
-    let secondary = existing(request, &request.context, &namespace).await?;
+    let secondary = existing(request.service, &request.context, &namespace).await?;
     let default = request.service.cluster.state()?.collation(&namespace.0, namespace.1.as_str());
     let mut rows: Vec<_> =
         std::iter::once(primary(&default).to_string().into_bytes()).chain(secondary.iter().map(describe)).collect();
@@ -354,7 +357,7 @@ fn add_builds(request: &Request<'_>, (db, col): &Namespace, rows: &mut [Vec<u8>]
     for row in rows {
         let name = ValueModel::Json.value(row).member("name").map(|name| name.text()).unwrap_or_default();
         let building = indexes.iter().find(|(index, _)| index.definition.name == name && !index.is_ready());
-        let id = building.map(|(index, _)| super::catalog::catalog_uuid(consensus.cluster(), index.id.0));
+        let id = building.map(|(index, _)| super::collection_uuid::catalog_uuid(consensus.cluster(), index.id.0));
         let build = match id {
             Some(id) if wraps_all => format!(r#","indexBuildInfo":{{"buildUUID":{{"$uuid":"{id}"}}}}"#),
             Some(id) => format!(r#","buildUUID":{{"$uuid":"{id}"}}"#),

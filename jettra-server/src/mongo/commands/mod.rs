@@ -5,8 +5,10 @@ mod arguments;
 mod catalog;
 mod change_event;
 mod change_stream;
+mod collection_uuid;
 mod diagnostics;
 mod dumps;
+mod expanded_event;
 mod explain;
 mod handshake;
 mod hint;
@@ -16,9 +18,11 @@ mod login;
 mod plan_stages;
 mod read;
 mod replica_set;
+mod report_stages;
 mod roles;
 mod search_indexes;
 mod sessions;
+mod split_event;
 mod stable_api;
 mod statistics;
 mod tailable;
@@ -32,6 +36,7 @@ mod write;
 
 use futures_util::future::BoxFuture;
 
+pub use self::collection_uuid::check_argument as check_collection_uuid;
 pub use self::explain::is_lenient as is_explained_leniently;
 use super::request::{Reply, Request};
 use crate::error::Result;
@@ -87,20 +92,21 @@ macro_rules! commands {
 commands! {
     "find", Read, read::find,
         ["filter", "sort", "projection", "skip", "limit", "batchSize", "singleBatch", "hint", "collation", "let", "allowDiskUse",
-         "allowPartialResults", "noCursorTimeout", "oplogReplay", "tailable", "awaitData"],
+         "allowPartialResults", "noCursorTimeout", "oplogReplay", "tailable", "awaitData", "min", "max", "returnKey",
+         "showRecordId", "collectionUUID"],
         "A cursor reads one snapshot. It closes after 10 idle minutes, even with `noCursorTimeout`";
-    "insert", Write, write::insert, ["documents", "ordered", "bypassDocumentValidation"], "";
-    "update", Write, write::update, ["updates", "ordered", "let", "bypassDocumentValidation"],
+    "insert", Write, write::insert, ["documents", "ordered", "bypassDocumentValidation", "collectionUUID"], "";
+    "update", Write, write::update, ["updates", "ordered", "let", "bypassDocumentValidation", "collectionUUID"],
         "A statement takes `q`, `u`, `upsert`, `multi`, `arrayFilters`, `sort`, `hint` and `collation`";
-    "delete", Write, write::delete, ["deletes", "ordered", "let", "bypassDocumentValidation"], "A statement takes `q`, `limit`, `hint` and `collation`";
+    "delete", Write, write::delete, ["deletes", "ordered", "let", "bypassDocumentValidation", "collectionUUID"], "A statement takes `q`, `limit`, `hint` and `collation`";
     "findAndModify", Write, write::find_and_modify,
         ["query", "sort", "update", "remove", "new", "fields", "upsert", "arrayFilters", "hint", "collation", "let",
          "bypassDocumentValidation"], "";
-    "getMore", Read, read::get_more, ["collection", "batchSize"], "";
+    "getMore", Read, read::get_more, ["collection", "batchSize", "term"], "";
     "killCursors", Read, read::kill_cursors, ["cursors"], "";
     "aggregate", Read, explain::aggregate_or_explain,
-        ["pipeline", "cursor", "explain", "hint", "collation", "let", "allowDiskUse", "bypassDocumentValidation"],
-        "The first stage may also be `$changeStream`, `$collStats`, `$currentOp`, `$documents`, `$indexStats`, `$listLocalSessions` or `$listSearchIndexes`";
+        ["pipeline", "cursor", "explain", "hint", "collation", "let", "allowDiskUse", "bypassDocumentValidation", "collectionUUID"],
+        "The first stage may also be `$changeStream`, `$collStats`, `$currentOp`, `$documents`, `$indexStats`, `$listLocalSessions`, `$listSessions` or `$listSearchIndexes`";
     "count", Read, read::count, ["query", "skip", "limit", "hint", "collation", "fields"], "";
     "distinct", Read, read::distinct, ["key", "query", "hint", "collation"], "";
     "explain", Other, explain::explain, ["verbosity"],
@@ -120,21 +126,21 @@ commands! {
         "Only in JettraDB. `true`, `false` or `null` sets the [default](collections.md#insertion-order) of the database";
     "collMod", Other, catalog::alter,
         ["cappedSize", "cappedMax", "validator", "validationLevel", "validationAction", "viewOn", "pipeline",
-         "changeStreamPreAndPostImages", "index", "dryRun"],
+         "changeStreamPreAndPostImages", "index", "dryRun", "collectionUUID"],
         "`index` changes `expireAfterSeconds`, `hidden` or `prepareUnique`, or sets `unique`";
     "convertToCapped", Other, catalog::convert_to_capped, ["size"],
         "Keeps the indexes and the last documents. Fails if the collection is written to meanwhile";
     "cloneCollectionAsCapped", Other, catalog::clone_as_capped, ["toCollection", "size"],
         "Copies the options and the last documents, but no index";
-    "drop", Other, catalog::drop_collection, [], "";
-    "renameCollection", Other, catalog::rename, ["to", "dropTarget", "stayTemp"],
+    "drop", Other, catalog::drop_collection, ["collectionUUID"], "";
+    "renameCollection", Other, catalog::rename, ["to", "dropTarget", "stayTemp", "collectionUUID"],
         "Into another database, it copies the collection without its history, then drops the source unless that has changed";
     "dropDatabase", Other, catalog::drop_database, [], "";
     "listCollections", Other, catalog::list_collections, ["filter", "nameOnly", "authorizedCollections", "cursor"], "";
     "listDatabases", Other, catalog::list_databases, ["filter", "nameOnly", "authorizedDatabases"], "";
-    "createIndexes", Other, indexes::create, ["indexes", "commitQuorum", "ignoreUnknownIndexOptions"],
+    "createIndexes", Other, indexes::create, ["indexes", "commitQuorum", "ignoreUnknownIndexOptions", "collectionUUID"],
         "Starts the builds in order. If the documents violate one index, the others may remain";
-    "dropIndexes", Other, indexes::drop, ["index"], "";
+    "dropIndexes", Other, indexes::drop, ["index", "collectionUUID"], "";
     "listIndexes", Other, indexes::list, ["cursor", "includeBuildUUIDs", "includeIndexBuildInfo"], "";
     "createSearchIndexes", Other, search_indexes::create, ["indexes"],
         "Only [vector indexes](vector-search.md). They are ready when the command returns";
@@ -153,7 +159,7 @@ commands! {
         "Scrubs this node's copy of the documents and indexes. It does not run the validator, and rejects `repair`";
     "validateDBMetadata", Other, stable_api::validate_metadata, ["apiParameters", "db", "collection"],
         "Lists the text and sparse indexes, which version 1 of MongoDB's Stable API excludes";
-    "compact", Other, catalog::compact, ["force"], "Frees nothing, because the storage engine compacts automatically";
+    "compact", Other, catalog::compact, ["force"], "Does nothing and reports 0 bytes freed, because the storage engine compacts automatically";
     "fsync", Other, handshake::ping, ["async"], "Has no effect, because every acknowledged write is on disk";
     "currentOp", Other, activity::current_op, ["$ownOps", "$all"],
         "Covers all nodes and shows queries without their values. `$all` adds this node's idle connections. Other fields are a filter";

@@ -5,10 +5,10 @@ use futures_util::StreamExt;
 
 use super::arguments::admit;
 use super::hint::hinted_index;
-use super::{activity, change_stream, search_indexes, statistics, tailable};
+use super::{activity, change_stream, report_stages, search_indexes, tailable};
 use crate::dialect::Operation;
 use crate::dialect::command::{
-    Hint, Parser, collation, parse_aggregate, parse_count, parse_distinct, parse_find, pipeline_json,
+    Hint, Parser, collation, is_joined_report, parse_aggregate, parse_count, parse_distinct, parse_find, pipeline_json,
 };
 use crate::document::extended::Typed;
 use crate::document::names::STANDARD_COLLECTIONS;
@@ -20,6 +20,7 @@ use crate::mongo::batch::Batch;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{self, Fields, missing};
 use crate::mongo::request::{Reply, Request};
+use crate::query::logical::ReportKind;
 use crate::service::Namespace;
 use crate::service::cursors::{self, FirstBatch};
 use crate::service::execute::{Delivery, Outcome, execute};
@@ -28,8 +29,15 @@ use crate::service::stream::{Chunk, Output};
 /// MongoDB's default.
 pub const FIRST_BATCH: usize = 101;
 /// The first stages that the port runs instead of the query engine.
-const PORT_STAGES: [&str; 6] =
-    ["$changeStream", "$currentOp", "$indexStats", "$collStats", "$listSearchIndexes", "$listLocalSessions"];
+const PORT_STAGES: [&str; 7] = [
+    "$changeStream",
+    "$currentOp",
+    "$indexStats",
+    "$collStats",
+    "$listSearchIndexes",
+    "$listLocalSessions",
+    "$listSessions",
+];
 
 pub async fn find(request: &Request<'_>) -> Result<Reply> {
     let (namespace, fields) = (request.namespace()?, request.fields);
@@ -89,6 +97,7 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
     let (cost, _permit) = admit(request).await?;
     let json = cost.run(|| pipeline_json(&parser, fields))?;
     match first.as_ref().and_then(|stage| Some((stage.first()?.0, stage))) {
+        _ if is_joined_report(model.value(&json)) => {}
         Some((name, _))
             if PORT_STAGES.contains(&name) && collation(fields)?.is_some_and(|collation| !collation.is_simple()) =>
         {
@@ -100,16 +109,18 @@ pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
         Some((name @ "$currentOp", stage)) => {
             return activity::current_op_stage(request, &stage.nested(name)?, &json).await;
         }
-        Some((name @ "$listLocalSessions", stage)) => {
-            return super::sessions::list(request, &stage.nested(name)?, &json);
+        Some((name @ ("$listLocalSessions" | "$listSessions"), stage)) => {
+            return super::sessions::list(request, name, &stage.nested(name)?, &json).await;
         }
         Some((name @ "$indexStats", stage)) => {
-            return activity::index_stats(request, &stage.nested(name)?, &json).await;
+            return report_stages::run(request, ReportKind::Indexes, &stage.nested(name)?, &json).await;
         }
         Some((name @ "$listSearchIndexes", stage)) => {
             return search_indexes::list(request, &stage.nested(name)?, &json).await;
         }
-        Some((name @ "$collStats", stage)) => return statistics::stage(request, &stage.nested(name)?, &json).await,
+        Some((name @ "$collStats", stage)) => {
+            return report_stages::run(request, ReportKind::Collection, &stage.nested(name)?, &json).await;
+        }
         Some(("$documents", _)) if request.namespace().is_ok() => {
             return Err(fail(Cause::INVALID_NAMESPACE, "$documents needs {aggregate: 1}, not a collection"));
         }
@@ -184,7 +195,7 @@ pub async fn kill_cursors(request: &Request<'_>) -> Result<Reply> {
 async fn prepare(request: &Request<'_>) -> Result<(Namespace, Parser, Hint)> {
     let namespace = request.namespace()?;
     let hint = hinted_index(request, &namespace, request.fields).await?;
-    let parser = Parser::new(request.model(&namespace.0).await, request.fields)?;
+    let parser = request.parser(request.model(&namespace.0).await, request.fields).await?;
     Ok((namespace, parser, hint))
 }
 

@@ -13,13 +13,12 @@ use crate::document::json::push_string;
 use crate::error::Result;
 use crate::mongo::failure::{Cause, fail};
 use crate::mongo::fields::{Fields, missing};
-use crate::mongo::recent_sessions::{SESSION_MINUTES, SessionKey};
+use crate::mongo::recent_sessions::SESSION_MINUTES;
 use crate::mongo::request::{Reply, Request};
 use crate::mongo::sessions::session_id;
 use crate::service::Context;
-use crate::service::access::MONITOR;
 use crate::service::activity::reports;
-use crate::service::sessions::SessionSet;
+use crate::service::sessions::{SessionSet, SessionUse};
 
 /// Drivers end at most this many sessions with one command. It also limits a list of users.
 const MAX_ENDED_SESSIONS: usize = 10_000;
@@ -101,39 +100,46 @@ fn user_names(fields: &Fields<'_>, name: &str) -> Result<Option<HashSet<String>>
     Ok(Some(names))
 }
 
-/// A pipeline that begins with `$listLocalSessions`.
-pub fn list(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
-    options.check_known("$listLocalSessions", |name| matches!(name, "users" | "allUsers"))?;
+/// A pipeline that begins with `stage`, which is `$listLocalSessions` or `$listSessions`.
+pub async fn list(request: &Request<'_>, stage: &str, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
+    let is_local = stage == "$listLocalSessions";
+    let collection = if is_local { "$cmd.aggregate".to_owned() } else { request.namespace()?.1.to_string() };
+    let namespace = format!("{}.{collection}", request.database()?);
+    if !is_local && namespace != "config.system.sessions" {
+        return Err(fail(Cause::INVALID_NAMESPACE, "$listSessions must run on config.system.sessions"));
+    }
+
+    options.check_known(stage, |name| matches!(name, "users" | "allUsers"))?;
     let principal = &request.context.principal;
     let own = HashSet::from([principal.name.clone()]);
     let named = user_names(options, "users")?.filter(|names| !names.is_empty());
     let users = match (named, options.is_set("allUsers")?) {
         (Some(_), true) => return Err(fail(Cause::INVALID_OPTIONS, "give users or allUsers, not both")),
         (None, true) => None,
-        (named, false) => Some(named.unwrap_or_else(|| own.clone())),
+        (named, false) => Some(named.unwrap_or(own)),
     };
-    if users.as_ref() != Some(&own) {
-        principal.require(MONITOR)?;
-    }
 
-    let mut sessions = request.server.sessions.list();
-    sessions.retain(|key, _| users.as_ref().is_none_or(|users| users.contains(key.user.as_str())));
-    let rows: Vec<_> = sessions.iter().map(|(key, used_ms)| describe(key, *used_ms)).collect();
-    run_later_stages(request, &format!("{}.$cmd.aggregate", request.database()?), &rows, stages)
+    let sessions = reports::sessions(request.service, &request.context, users, is_local).await?;
+    let rows: Vec<_> = sessions.iter().map(|session| describe(session, is_local)).collect();
+    run_later_stages(request, &namespace, &rows, stages)
 }
 
-fn describe(key: &SessionKey, used_ms: u64) -> Bytes {
-    let user = format!("{}@admin", key.user);
+fn describe(session: &SessionUse, is_local: bool) -> Bytes {
+    let user = format!("{}@admin", session.user);
     let mut out = Vec::new();
     let mut row = ObjectWriter::new(&mut out);
 
     let mut id = ObjectWriter::new(row.key("_id"));
-    Typed::Binary { subtype: 4, bytes: key.id.as_bytes().to_vec().into() }.write(id.key("id"));
+    Typed::Binary { subtype: 4, bytes: session.id.to_vec().into() }.write(id.key("id"));
     Typed::Binary { subtype: 0, bytes: Sha256::digest(&user).to_vec().into() }.write(id.key("uid"));
     id.end();
 
-    Typed::Date(used_ms as i64).write(row.key("lastUse"));
-    push_string(row.key("user"), &user);
+    Typed::Date(session.used_ms as i64).write(row.key("lastUse"));
+    if is_local {
+        push_string(row.key("user"), &user);
+    } else {
+        row.key("user").extend(serde_json::json!({ "name": user }).to_string().bytes());
+    }
     row.end();
     out.into()
 }

@@ -10,14 +10,15 @@ use crate::mongo::batch::Batch;
 use crate::mongo::counters::Latency;
 use crate::mongo::failure::Cause;
 use crate::mongo::fields::Fields;
-use crate::mongo::request::{Reply, Request, find_collection, long};
+use crate::mongo::request::{Reply, Request, long, qualified};
+use crate::mongo::server::Server;
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
-use crate::service::Namespace;
 use crate::service::activity::reports;
 use crate::service::catalog::{self, CollectionSize};
 use crate::service::parsing::{ParseCost, off_runtime};
+use crate::service::{Context, Namespace, Service};
 use crate::sys::clock::now_ms;
 
 fn scale(options: &Fields<'_>) -> Result<u64> {
@@ -57,11 +58,11 @@ pub async fn database(request: &Request<'_>) -> Result<Reply> {
 }
 
 /// Documents are stored in the order of `_id`, so that index takes no space of its own.
-async fn describe(request: &Request<'_>, namespace: &Namespace, options: &Fields<'_>) -> Result<Value> {
+async fn describe(service: &Service, context: &Context, namespace: &Namespace, options: &Fields<'_>) -> Result<Value> {
     let scale = scale(options)?;
-    let collection = find_collection(request, namespace).await?;
+    let collection = catalog::stored_size(service, context, namespace).await?;
     let indexes = collection.indexes.iter().map(|(name, bytes)| (name.clone(), json!(bytes / scale)));
-    let options = request.service.cluster.state()?.collection_options(&namespace.0, namespace.1.as_str());
+    let options = service.cluster.state()?.collection_options(&namespace.0, namespace.1.as_str());
     let cap = options.and_then(|options| options.cap);
     let mut stats = json!({
         "ns": format!("{}.{}", namespace.0, namespace.1),
@@ -86,7 +87,7 @@ async fn describe(request: &Request<'_>, namespace: &Namespace, options: &Fields
 
 /// Unlike the stage, the commands describe a missing collection as empty.
 async fn describe_or_empty(request: &Request<'_>, namespace: Namespace) -> Result<Value> {
-    match describe(request, &namespace, request.fields).await {
+    match describe(request.service, &request.context, &namespace, request.fields).await {
         Err(error) if Cause::of(&error) == Cause::NAMESPACE_NOT_FOUND => Ok(json!({
             "ns": format!("{}.{}", namespace.0, namespace.1), "count": 0, "size": 0, "storageSize": 0, "nindexes": 0,
             "indexSizes": {}, "totalIndexSize": 0, "totalSize": 0, "scaleFactor": scale(request.fields)?,
@@ -101,38 +102,43 @@ pub async fn collection(request: &Request<'_>) -> Result<Reply> {
 
 pub async fn data_size(request: &Request<'_>) -> Result<Reply> {
     let name = request.fields.first().and_then(|(_, name)| name.as_str());
-    let stats = describe_or_empty(request, super::catalog::qualified(name, "dataSize")?).await?;
+    let stats = describe_or_empty(request, qualified(name, "dataSize")?).await?;
     Reply::of(&json!({ "size": stats["size"], "numObjects": stats["count"], "estimate": false }))
 }
 
-/// A pipeline that begins with `$collStats`.
-pub async fn stage(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
-    let namespace @ (db, col) = &request.namespace()?;
+/// The row of `$collStats`.
+pub async fn collection_row(
+    server: &Server,
+    context: &Context,
+    namespace: &Namespace,
+    options: &Fields<'_>,
+) -> Result<Bytes> {
+    let (db, col) = namespace;
+    let service = &*server.service;
     let mut row =
-        json!({ "ns": format!("{db}.{col}"), "host": host(request), "localTime": { "$date": long(now_ms()) } });
+        json!({ "ns": format!("{db}.{col}"), "host": host(&service.config), "localTime": { "$date": long(now_ms()) } });
 
     // Released programs read the sizes without requesting them. Only a view or a missing collection has none.
     let needs_sizes = options.get("storageStats").or(options.get("count")).is_some();
-    let exists = catalog::size(request.service, &request.context, db, col).await?.is_some();
-    if needs_sizes || db.is_system() || (exists && request.service.cluster.state()?.check_stored(db, col).is_ok()) {
-        let stats = describe(request, namespace, &options.nested("storageStats")?).await?;
+    let exists = catalog::size(service, context, db, col).await?.is_some();
+    if needs_sizes || db.is_system() || (exists && service.cluster.state()?.check_stored(db, col).is_ok()) {
+        let stats = describe(service, context, namespace, &options.nested("storageStats")?).await?;
         row["count"] = stats["count"].clone();
         row["storageStats"] = stats;
     }
 
     if options.get("queryExecStats").is_some() {
-        let scans = long(reports::full_scans(request.service, &request.context, db, col)?);
+        let scans = long(reports::full_scans(service, context, db, col)?);
         row["queryExecStats"] = json!({ "collectionScans": { "total": scans, "nonTailable": scans } });
     }
     if options.get("latencyStats").is_some() {
-        row["latencyStats"] = latencies(request, options.nested("latencyStats")?.is_set("histograms")?)?;
+        row["latencyStats"] = latencies(server, namespace, options.nested("latencyStats")?.is_set("histograms")?);
     }
-    run_later_stages(request, row["ns"].as_str().unwrap_or_default(), &[super::activity::document(&row)?], stages)
+    super::activity::document(&row)
 }
 
-fn latencies(request: &Request<'_>, has_histograms: bool) -> Result<Value> {
-    let (db, col) = request.namespace()?;
-    let usage = request.server.counters.usage((db.as_str(), col.as_str())).unwrap_or_default();
+fn latencies(server: &Server, (db, col): &Namespace, has_histograms: bool) -> Value {
+    let usage = server.counters.usage((db.as_str(), col.as_str())).unwrap_or_default();
     let [reads, writes, commands] = usage.latencies;
 
     // As in MongoDB, no collection is charged for a whole transaction.
@@ -144,7 +150,7 @@ fn latencies(request: &Request<'_>, has_histograms: bool) -> Result<Value> {
         }
         fields
     });
-    Ok(json!({ "reads": reads, "writes": writes, "commands": commands, "transactions": transactions }))
+    json!({ "reads": reads, "writes": writes, "commands": commands, "transactions": transactions })
 }
 
 /// Passes the rows that a pipeline's first stage has produced through its other stages.

@@ -30,6 +30,10 @@ pub async fn open(request: &Request<'_>, namespace: Namespace, find: Find, size:
             "a tailable cursor takes neither singleBatch nor a sort other than {$natural: 1}",
         ));
     }
+    if find.scan.bounds.is_some() {
+        return Err(Error::bad_request("a tailable cursor takes neither min nor max"));
+    }
+
     let mut cursor = TailableCursor {
         tail: Tail::new(namespace.clone()),
         namespace,

@@ -11,10 +11,10 @@ use super::{
     window,
 };
 use crate::document::compose::ObjectWriter;
-use crate::document::metadata;
+use crate::document::metadata::{self, Meta};
 use crate::document::{Collate, ValueModel};
 use crate::error::Result;
-use crate::query::logical::{Input, Operator, Pipeline, Plan, Stage};
+use crate::query::logical::{Demand, Input, Operator, Pipeline, Plan, Scan, Stage};
 use crate::query::memory::{Budget, RowMemory};
 use crate::query::optimize::{optimize, window_order};
 use crate::query::source::{Held, Items, Source};
@@ -55,6 +55,10 @@ pub fn run_on_documents(pipeline: &Pipeline, documents: &[Bytes], budget: Budget
 }
 
 fn start(mut plan: Plan, executor: &Executor) -> Result<Rows> {
+    if let Input::Scan(Scan { time: Some(time), .. }) = &plan.input {
+        executor.collections.fix_time(*time);
+    }
+
     let collation = match &mut plan.input {
         Input::Scan(scan) => scan.collation.get_or_insert_with(|| executor.default_collation(&scan.collection)).clone(),
         Input::Documents(_) => executor.collation().clone(),
@@ -96,11 +100,18 @@ fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
     let is_source = |stage: &Stage| matches!(stage.operator, Operator::Facet(_) | Operator::Documents(_));
     let mut rows: Rows = match &mut plan.input {
         _ if stages.first().is_some_and(is_source) => Box::new(std::iter::empty()),
+        Input::Scan(scan) if let Some(Stage { operator: Operator::Report(report), label }) = stages.first() => {
+            documents::report(report, scan, executor, executor.budget.reservation(label.clone()))?
+        }
         Input::Scan(scan) => {
             // These operators have no `$meta`, and would take the metadata of a view's search for a field.
             scan.has_metadata = !stages
                 .iter()
                 .any(|stage| matches!(stage.operator, Operator::Output(..) | Operator::Join(_) | Operator::Distinct));
+            scan.has_index_keys |= plan.pipeline.metadata.has(Meta::IndexKey);
+            if scan.has_index_keys {
+                scan.demand = Demand::Documents;
+            }
             if executor.collections.is_observed(&scan.collection) {
                 scan.reads = Stage::reads(&stages);
             }
@@ -159,8 +170,12 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
         Operator::AutoBuckets(spec, division) => auto_buckets::run(spec, division, input, model, memory)?,
         Operator::Densify(spec) => densify::run(spec, input, executor.collation().clone(), memory)?,
         Operator::Documents(expression) => documents::run(&expression, memory)?,
+        // It has replaced the scan.
+        Operator::Report(_) => input,
         Operator::Distinct => distinct::run(input, model, executor.collation().clone(), memory),
-        Operator::Sort { key, limit } => sort::run(key, limit, input, model, executor, memory)?,
+        Operator::Sort { key, limit } => {
+            sort::run(key, limit, input, model, executor, memory, facet_input.pipeline.metadata)?
+        }
         Operator::SortNullRuns { keys, limit } => sort::null_runs(keys, limit, input, model, memory),
         Operator::Skip(count) => {
             Box::new(input.enumerate().filter_map(move |(n, row)| (n >= count || row.is_err()).then_some(row)))

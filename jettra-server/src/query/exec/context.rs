@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use super::row::Rows;
 use super::scan::find;
 use crate::document::path::Path;
@@ -9,8 +11,8 @@ use crate::document::path_set::PathSet;
 use crate::document::sort::NaturalOrder;
 use crate::document::vector::VectorField;
 use crate::document::{Collate, Collation, Filter, Sort};
-use crate::error::Result;
-use crate::query::logical::{Plan, Scan};
+use crate::error::{Error, Result};
+use crate::query::logical::{CommandTime, Plan, Report, Scan};
 use crate::query::memory::Budget;
 use crate::query::optimize::candidates::Planner;
 use crate::query::source::{Found, Items, Source};
@@ -37,6 +39,17 @@ pub trait Collections: Send + Sync {
     /// # Errors
     /// As [`find`].
     fn access(&self, collection: &str, filter: &Filter, sort: &Sort) -> Result<Access>;
+
+    /// The rows of `$collStats` or `$indexStats`.
+    ///
+    /// # Errors
+    /// `bad_request` for invalid options; `not_found`.
+    fn report(&self, collection: &str, _report: &Report) -> Result<Vec<Bytes>> {
+        Err(Error::bad_request(format!("the statistics of {collection} are not available in this operation")))
+    }
+
+    /// Sets the time for all views, unless it is set.
+    fn fix_time(&self, _time: CommandTime) {}
 
     /// See [`Source::collation`].
     fn collation(&self, _collection: &str) -> Collation {

@@ -169,7 +169,7 @@ impl Foreign {
 
     /// A table on the join key, unless an index serves the join or there is no such key.
     fn build_table(&self, Lookup { operands, pipeline }: &Lookup) -> Result<Option<JoinTable>> {
-        let Some(from) = operands.from.as_deref() else { return Ok(None) };
+        let Some(from) = operands.from.as_deref().filter(|_| !pipeline.is_report()) else { return Ok(None) };
         let model = pipeline.model;
         let is_indexed = |path: &Path| {
             let probe =

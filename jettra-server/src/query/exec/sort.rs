@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use super::context::Executor;
 use super::row::{self, Row, Rows};
-use crate::document::metadata::Meta;
+use crate::document::geo::float_json;
+use crate::document::metadata::{self, Meta, MetaSet};
 use crate::document::{ValueModel, order_key};
 use crate::error::Result;
 use crate::query::logical::{OrderKey, SortKey};
@@ -17,6 +18,7 @@ pub(super) fn run(
     model: ValueModel,
     executor: &Executor,
     memory: Reservation,
+    wanted: MetaSet,
 ) -> Result<Rows> {
     let (mut sorter, mut key) = (Sorter::new(memory, limit), Vec::new());
     let metadata = if let SortKey::Paths(sort) = &by { sort.parts.iter().find_map(Meta::of_sort) } else { None };
@@ -39,7 +41,21 @@ pub(super) fn run(
         }
         sorter.push(&key, row.document())?;
     }
+
+    if matches!(by, SortKey::Random { .. }) && wanted.has(Meta::Random) {
+        return with_ranks(sorter, model);
+    }
     documents(sorter)
+}
+
+/// The documents of a sample, each with a rank. The ranks fall from 1 to 0.
+fn with_ranks(sorter: Sorter, model: ValueModel) -> Result<Rows> {
+    Ok(Box::new(sorter.finish()?.map(move |record| {
+        let record = record?;
+        let draw = record.key().first_chunk().copied().map_or(0, u64::from_be_bytes);
+        let rank = (!draw >> 11) as f64 / (1_u64 << 53) as f64;
+        Ok(Row::Document(metadata::set(record.into_payload(), Meta::Random, &float_json(rank, model))))
+    })))
 }
 
 pub(super) fn documents(sorter: Sorter) -> Result<Rows> {

@@ -6,6 +6,7 @@
 use crate::document::ValueModel;
 use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::expression::{Expression, is_variable};
+use crate::document::extended::Typed;
 use crate::document::json::push_string;
 use crate::document::names::shown;
 use crate::document::place::Place;
@@ -162,7 +163,7 @@ fn expression(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) ->
         Kind::Object => {
             let renamed = json.member("as").map(Value::text);
             members(json, out, |name, operand, out| match (name, &renamed) {
-                ("$literal" | "$const", _) => append(out, &operand),
+                ("$literal" | "$const" | "$elemMatch", _) => append(out, &operand),
                 // Inside a loop its own variable is meant.
                 ("in" | "cond", Some(own)) => expression(operand, &without(variables, |name| name == own), out),
                 ("in", None) if json.member("vars").is_some() => {
@@ -192,48 +193,74 @@ fn reference(json: Value<'_>, variables: &[Variable<'_>], out: &mut Vec<u8>) -> 
         return Ok(());
     };
     check_size(out.len() + value.len())?;
+    // In a `json` database, `$literal` would make the date an object.
+    if name == "NOW" && json.model().is_json() {
+        return append(out, &value);
+    }
+
     let mut literal = ObjectWriter::new(out);
     literal.key("$literal").extend_from_slice(&value);
     literal.end();
     Ok(())
 }
 
+/// The values of `$$NOW` and `$$CLUSTER_TIME` for all statements and views of a command.
+#[derive(Debug, Clone, Copy)]
+pub struct CommandTime {
+    pub now_ms: u64,
+    /// The seconds and the increment of the timestamp, if a driver's command uses it.
+    pub cluster_time: Option<(u32, u32)>,
+}
+
+impl CommandTime {
+    pub fn now() -> CommandTime {
+        CommandTime { now_ms: crate::sys::clock::now_ms(), cluster_time: None }
+    }
+}
+
 /// The variables of a command's `let`, evaluated once.
 pub struct Variables {
     values: Vec<(String, Option<Vec<u8>>)>,
+    time: CommandTime,
     model: ValueModel,
 }
 
 impl Variables {
-    /// Evaluates an object of constant expressions. `cluster_time` is the value of `$$CLUSTER_TIME`, if it is known.
+    pub fn built_in(time: CommandTime, model: ValueModel) -> Variables {
+        Variables { values: Vec::new(), time, model }
+    }
+
+    pub fn time(&self) -> CommandTime {
+        self.time
+    }
+
+    /// Evaluates an object of constant expressions, each of which sees the earlier ones.
     ///
     /// # Errors
     /// `bad_request` for an invalid name or expression; `too_large`.
-    pub fn parse(definitions: Value<'_>, cluster_time: Option<Vec<u8>>) -> Result<Variables> {
+    pub fn parse(definitions: Value<'_>, time: CommandTime) -> Result<Variables> {
         let model = definitions.model();
-        let values = Vec::from_iter(cluster_time.map(|time| ("CLUSTER_TIME".to_owned(), Some(time))));
-        let built_in = Variables { values, model };
-        if definitions == b"{}" {
-            return Ok(built_in);
-        }
-
-        let json = built_in.bind(definitions.to_vec(), expression)?;
-        let definitions = model.value(&json);
-        let mut values = built_in.values;
+        let mut variables = Variables::built_in(time, model);
         let mut bytes = 0;
+        // The expressions share their limits on patterns and work.
         let mut at = None;
-        // Parsed together, the expressions share their limits on patterns and work.
-        let expressions = definitions.members().map(|(name, json)| {
+
+        for (name, json) in definitions.members() {
             check_name(&name)?;
-            Ok((name, Expression::parse(json, at.get_or_insert_with(|| Place::query(model).below("let")))?))
-        });
-        for (name, expression) in expressions.collect::<Result<Vec<_>>>()? {
-            let value = expression.evaluate(b"{}")?.map(|value| value.into_owned());
-            bytes += value.as_ref().map_or(0, Vec::len);
+            let at = at.get_or_insert_with(|| Place::query(model).below("let"));
+            let mut bound = json.to_vec();
+            if json.windows(2).any(|bytes| bytes == b"$$") {
+                // Binding searches all earlier variables.
+                at.count_parts(variables.values.len() / 64)?;
+                bound = variables.bind(bound, expression)?;
+            }
+            let value = Expression::parse(model.value(&bound), at)?.evaluate(b"{}")?.map(|value| value.into_owned());
+
+            bytes += value.as_ref().map_or(0, Vec::len) + bound.len().saturating_sub(json.len());
             check_size(bytes)?;
-            values.push((name.into_owned(), value));
+            variables.values.push((name.into_owned(), value));
         }
-        Ok(Variables { values, model })
+        Ok(variables)
     }
 
     /// A pipeline with the values in place of the variables. Like the other forms, it fails with `too_large`.
@@ -254,10 +281,17 @@ impl Variables {
         json: Vec<u8>,
         write: impl Fn(Value<'_>, &[Variable<'_>], &mut Vec<u8>) -> Result<()>,
     ) -> Result<Vec<u8>> {
-        if self.values.is_empty() {
+        if self.values.is_empty() && !json.windows(3).any(|bytes| bytes == b"$$N" || bytes == b"$$C") {
             return Ok(json);
         }
-        let variables: Vec<_> = self.values.iter().map(|(name, value)| (&**name, value.as_deref())).collect();
+
+        let now = Typed::Date(self.time.now_ms as i64).to_json();
+        let cluster_time =
+            self.time.cluster_time.map(|(seconds, increment)| Typed::Timestamp { seconds, increment }.to_json());
+        let mut variables: Vec<_> = self.values.iter().map(|(name, value)| (&**name, value.as_deref())).collect();
+        variables.push(("NOW", Some(&now)));
+        variables.extend(cluster_time.as_deref().map(|time| ("CLUSTER_TIME", Some(time))));
+
         let mut out = Vec::with_capacity(json.len());
         write(self.model.value(&json), &variables, &mut out).map(|()| out)
     }

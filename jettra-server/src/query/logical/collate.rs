@@ -45,6 +45,7 @@ impl Collate for Operator {
             Operator::Sort { .. }
             | Operator::Values(_)
             | Operator::Distinct
+            | Operator::Report(_)
             | Operator::Densify(_)
             | Operator::Skip(_)
             | Operator::Limit(_)

@@ -10,6 +10,7 @@
 //! - `fill`, `densify`: the stages that complete a series; `partition_fields`: their partitions
 //! - `reads`: the paths that a transaction must validate
 //! - `target`: the operands of `$out` and `$merge`; `granularity`: the bounds of `$bucketAuto`
+//! - `report`: the stages that return statistics; `view_level`: the stages that an older member cannot read
 //! - `redact`: a plan without its values; `collate`: a plan under a collation
 
 pub(super) mod accumulator;
@@ -37,25 +38,28 @@ mod projection;
 pub(super) mod ranking;
 mod reads;
 mod redact;
+mod report;
 mod target;
 mod unwind;
 mod vector_search;
+mod view_level;
 mod window;
 
 pub(super) use crate::document::reshape::placed;
 pub use accumulator::{Accumulator, Summary};
-pub use bind::Variables;
+pub use bind::{CommandTime, Variables};
 pub use columns::{Column, Output};
 pub use demand::Demand;
-pub(super) use dependencies::Dependencies;
+pub use dependencies::Dependencies;
 pub(super) use graph::GraphLookup;
 pub use group::Group;
 pub use join::Join;
 pub use order::{OrderBy, OrderKey, SortKey};
 pub(super) use parse::bound_pipeline;
 pub(super) use plan::{Facets, Lookup};
-pub use plan::{IndexChoice, Input, Operator, Pipeline, Plan, Scan, Stage};
+pub use plan::{IndexChoice, Input, KeyBounds, Operator, Pipeline, Plan, Scan, Stage};
 pub use projection::FindProjection;
+pub use report::{Report, ReportKind};
 pub use target::{Merge, Target, WhenMatched, WhenNotMatched};
 pub(super) use unwind::Unwind;
 #[cfg(test)]

@@ -16,18 +16,22 @@ use super::lookup::{LookupOperands, Template};
 use super::order::SortKey;
 use super::plan::{Input, Lookup, Operator, Pipeline, Plan, Stage};
 use super::positions;
+use super::report::{self, ReportKind};
 use super::target::Target;
 use super::unwind::Unwind;
 use super::vector_search;
+use super::view_level;
 use super::window::Window;
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Place, quoted};
 use crate::document::index_fault::IndexFault;
 use crate::document::json;
+use crate::document::metadata::Meta;
 use crate::document::names::shown;
 use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::reshape::{Shape, omits_id, parse_new_root, projects_id};
+use crate::document::semantics::Semantics;
 use crate::document::sort::Sort;
 use crate::document::table::{self, Entry, entry};
 use crate::document::update::UpdatePipeline;
@@ -113,6 +117,16 @@ static STAGES: &[Entry<Definition>] = &[
         (documents, never),
     ),
     entry(
+        "$collStats",
+        "`{latencyStats?, storageStats?, count?, queryExecStats?}`: statistics on the collection. Only as the first stage",
+        (|json, at| report::parse(ReportKind::Collection, json, at), never),
+    ),
+    entry(
+        "$indexStats",
+        "`{}`: the usage of each index. Only as the first stage",
+        (|json, at| report::parse(ReportKind::Indexes, json, at), never),
+    ),
+    entry(
         "$bucketAuto",
         "`{groupBy, buckets, output?, granularity?}`: groups by ranges with about equally many documents. `granularity` rounds the bounds to `R5` to `R80`, `E6` to `E192`, `1-2-5` or `POWERSOF2`",
         (auto_buckets, never),
@@ -192,6 +206,14 @@ impl Pipeline {
         Ok(pipeline)
     }
 
+    /// Checks that a member at feature level `level` can parse the stages of a view.
+    ///
+    /// # Errors
+    /// As [`Pipeline::parse`].
+    pub fn check_level(json: Value<'_>, level: u64) -> Result<()> {
+        pipeline(json, &Place { semantics: Semantics::Level(level), ..Place::query(json.model()) }).map(drop)
+    }
+
     /// Parses the pipeline of an update, whose stages turn one document into another.
     ///
     /// # Errors
@@ -260,9 +282,10 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
             break;
         }
         let (parse, keeps_id) = table::find(STAGES, &name).ok_or_else(|| unknown(&name, &here))?.value;
-        if name == "$documents" && first + n > 0 {
-            return Err(here.error("$documents must be the first stage"));
+        if matches!(&*name, "$documents" | "$collStats" | "$indexStats") && first + n > 0 {
+            return Err(here.error(format!("{name} must be the first stage")));
         }
+        view_level::check(&name, operand, n, &here)?;
         has_text_ids &= keeps_id(operand);
         let label = Consumer::Stage(here.text.as_str().into());
         let operators = parse(operand, &here)?;
@@ -278,7 +301,7 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
         positions::keep(&mut stages);
     }
     let memory = PARSED_BYTES_PER_BYTE * json.len() + at.together.regexes.load(Ordering::Relaxed);
-    Ok(Pipeline { stages, target, model: at.model, memory })
+    Ok(Pipeline { stages, target, model: at.model, memory, metadata: *at.together.metadata.lock() })
 }
 
 /// A search needs an index, so it must be the first stage.
@@ -447,6 +470,7 @@ fn facet(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
         let facet = pipeline(stages, &at.below(&name))?;
         match facet.stages.iter().find(|stage| matches!(stage.operator, Operator::Facet(_))) {
             Some(inner) => Err(Place::of(inner.label.name(), at.model).error("$facet cannot be nested in $facet")),
+            None if facet.is_report() => Err(at.below(&name).error("statistics cannot be read in $facet")),
             None if facet.has_own_documents() => Err(at.below(&name).error("$documents cannot be used in $facet")),
             None if stages.elements().any(|stage| stage.member("$vectorSearch").is_some()) => {
                 Err(at.below(&name).error("$vectorSearch cannot be used in $facet: use $unionWith"))
@@ -467,6 +491,7 @@ fn replace_root(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
 
 fn sort(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     let sort = Sort::of_json(json).map_err(|error| at.error(error.message()))?;
+    sort.parts.iter().filter_map(Meta::of_sort).try_for_each(|meta| at.require(meta))?;
     if sort.parts.is_empty() { Err(at.error("$sort needs a path")) } else { Ok(vec![sort_by(sort)]) }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::bind::CommandTime;
 use super::columns::Output;
 use super::demand::Demand;
 use super::densify::Densify;
@@ -15,13 +16,14 @@ use super::join::Join;
 use super::lookup::LookupOperands;
 use super::order::{OrderKey, SortKey};
 use super::projection::FindProjection;
+use super::report::Report;
 use super::target::Target;
 use super::unwind::Unwind;
 use super::window::Window;
 use crate::document::expression::Expression;
 use crate::document::field_set::FieldSet;
 use crate::document::index_pattern::KeyPattern;
-use crate::document::metadata;
+use crate::document::metadata::{self, MetaSet};
 use crate::document::path::Path;
 use crate::document::path_set::PathSet;
 use crate::document::reshape::{Shape, replace_root};
@@ -70,6 +72,21 @@ pub struct Scan {
     pub has_metadata: bool,
     /// The collation of the whole query; `None` for the collection's default.
     pub collation: Option<Collation>,
+    /// Whether the metadata includes the key through which an index found the document.
+    pub has_index_keys: bool,
+    /// Restricts the scan to a part of the hinted index, whose order applies unless there is a sort.
+    pub bounds: Option<Arc<KeyBounds>>,
+    /// The time for the views that the query reads; by default that of its first scan.
+    pub time: Option<CommandTime>,
+}
+
+/// `min` and `max` of a find: JSON objects with a value for each path of an index.
+#[derive(Debug)]
+pub struct KeyBounds {
+    /// Inclusive.
+    pub min: Option<Vec<u8>>,
+    /// Exclusive.
+    pub max: Option<Vec<u8>>,
 }
 
 /// An index, as a statement refers to it.
@@ -88,6 +105,7 @@ pub struct Pipeline {
     pub model: ValueModel,
     /// An estimate of the memory of the operands, including compiled patterns.
     pub(super) memory: usize,
+    pub(in crate::query) metadata: MetaSet,
 }
 
 #[derive(Debug, Clone)]
@@ -118,6 +136,8 @@ pub enum Operator {
     Window(Arc<Window>),
     /// The elements of an array, in place of the input.
     Documents(Arc<Expression>),
+    /// Statistics on the collection, in place of its documents.
+    Report(Arc<Report>),
     /// Keeps the first of equal rows.
     Distinct,
     /// A stable sort, of which only the first `limit` rows are needed.
@@ -178,6 +198,9 @@ impl Scan {
             reads: PathSet::All,
             has_metadata: false,
             collation: None,
+            has_index_keys: false,
+            bounds: None,
+            time: None,
         }
     }
 
@@ -217,6 +240,7 @@ impl Plan {
         let mut plan = Plan::scan(scan);
         if !projection.is_whole() {
             plan.pipeline.memory = projection.memory();
+            plan.pipeline.metadata = projection.metadata();
             plan.push("the projection", Operator::Project(Arc::new(projection), filter));
         }
         plan
@@ -255,12 +279,17 @@ impl Plan {
 
 impl Pipeline {
     pub fn empty(model: ValueModel) -> Pipeline {
-        Pipeline { stages: Vec::new(), target: None, model, memory: 0 }
+        Pipeline { stages: Vec::new(), target: None, model, memory: 0, metadata: MetaSet::default() }
     }
 
     /// Whether it begins with `$documents`, and therefore does not read its input.
     pub fn has_own_documents(&self) -> bool {
         self.stages.first().is_some_and(|stage| matches!(stage.operator, Operator::Documents(_)))
+    }
+
+    /// Whether it begins with `$collStats` or `$indexStats`.
+    pub fn is_report(&self) -> bool {
+        self.stages.first().is_some_and(|stage| matches!(stage.operator, Operator::Report(_)))
     }
 
     /// Whether each result has an `_id` of its own, which names the group or the input row that it comes from.

@@ -6,9 +6,10 @@ use bytes::{Bytes, BytesMut};
 
 use super::demand::Demand;
 use crate::document::compose::ObjectWriter;
+use crate::document::extended::Typed;
 use crate::document::field_set::FieldSet;
 use crate::document::filter::Place;
-use crate::document::metadata;
+use crate::document::metadata::{self, Meta, MetaSet};
 use crate::document::path_set::PathSet;
 use crate::document::projection::QueryProjection;
 use crate::document::reshape::Shape;
@@ -22,6 +23,7 @@ use crate::limits::PARSED_BYTES_PER_BYTE;
 pub struct FindProjection {
     form: Form,
     memory: usize,
+    metadata: MetaSet,
 }
 
 #[derive(Debug, Clone)]
@@ -32,6 +34,10 @@ enum Form {
     Computed(Shape),
     /// A projection, and the `$meta` fields that are added to its result. They do not make it an inclusion.
     WithMetadata(Box<FindProjection>, Shape),
+    /// `returnKey`: the index key in place of the document.
+    IndexKey,
+    /// `showRecordId`: a projection, followed by the field `$recordId`.
+    WithRecordId(Box<FindProjection>),
 }
 
 impl Collate for FindProjection {
@@ -39,14 +45,26 @@ impl Collate for FindProjection {
         match &mut self.form {
             Form::Paths(paths) => paths.collate(collation),
             Form::Computed(shape) => shape.collate(collation),
-            Form::WithMetadata(fields, _) => fields.collate(collation),
+            Form::WithMetadata(fields, _) | Form::WithRecordId(fields) => fields.collate(collation),
+            Form::IndexKey => {}
         }
     }
 }
 
 impl FindProjection {
     pub fn whole(model: ValueModel) -> Self {
-        FindProjection { form: Form::Paths(QueryProjection::whole(model)), memory: 0 }
+        FindProjection { form: Form::Paths(QueryProjection::whole(model)), memory: 0, metadata: MetaSet::default() }
+    }
+
+    pub fn index_key() -> Self {
+        let mut metadata = MetaSet::default();
+        metadata.add(Meta::IndexKey);
+        FindProjection { form: Form::IndexKey, memory: 0, metadata }
+    }
+
+    #[must_use]
+    pub fn with_record_id(self) -> Self {
+        FindProjection { memory: self.memory, metadata: self.metadata, form: Form::WithRecordId(Box::new(self)) }
     }
 
     /// Parses a JSON object or a comma-separated list of paths.
@@ -60,6 +78,7 @@ impl FindProjection {
             _ => Ok(FindProjection {
                 form: Form::Paths(QueryProjection::parse(text, model)?),
                 memory: PARSED_BYTES_PER_BYTE * text.map_or(0, str::len),
+                metadata: MetaSet::default(),
             }),
         }
     }
@@ -71,7 +90,11 @@ impl FindProjection {
     pub fn of_json(json: Value<'_>) -> Result<Self> {
         let memory = PARSED_BYTES_PER_BYTE * json.len();
         if !is_computed(json) {
-            return Ok(FindProjection { form: Form::Paths(QueryProjection::of_json(json)?), memory });
+            return Ok(FindProjection {
+                form: Form::Paths(QueryProjection::of_json(json)?),
+                memory,
+                metadata: MetaSet::default(),
+            });
         }
         let at = Place::query(json.model()).below("$project");
         if json.members().any(|(_, choice)| choice.member("$meta").is_some()) {
@@ -79,13 +102,13 @@ impl FindProjection {
                 [false, true].map(|is_meta| members_where(json, |choice| choice.member("$meta").is_some() == is_meta));
             let others = Box::new(Self::of_json(at.model.value(&others))?);
             let memory = memory.max(others.memory);
-            return Ok(FindProjection {
-                form: Form::WithMetadata(others, Shape::add_fields(at.model.value(&added), &at)?),
-                memory,
-            });
+            *at.together.metadata.lock() = others.metadata;
+            let form = Form::WithMetadata(others, Shape::add_fields(at.model.value(&added), &at)?);
+            return Ok(FindProjection { form, memory, metadata: *at.together.metadata.lock() });
         }
         let form = Form::Computed(Shape::project(json, &at)?);
-        Ok(FindProjection { form, memory: memory + at.together.regexes.load(Ordering::Relaxed) })
+        let metadata = *at.together.metadata.lock();
+        Ok(FindProjection { form, metadata, memory: memory + at.together.regexes.load(Ordering::Relaxed) })
     }
 
     pub fn is_whole(&self) -> bool {
@@ -109,7 +132,7 @@ impl FindProjection {
         match &self.form {
             Form::Paths(paths) => paths.reads(),
             Form::Computed(shape) => shape.inputs(FieldSet::ALL).into(),
-            Form::WithMetadata(..) => PathSet::All,
+            Form::WithMetadata(..) | Form::IndexKey | Form::WithRecordId(_) => PathSet::All,
         }
     }
 
@@ -123,6 +146,10 @@ impl FindProjection {
 
     pub fn has_positional(&self) -> bool {
         matches!(&self.form, Form::Paths(paths) if paths.arrays.has_positional())
+    }
+
+    pub(super) fn metadata(&self) -> MetaSet {
+        self.metadata
     }
 
     pub(super) fn memory(&self) -> usize {
@@ -144,6 +171,16 @@ impl FindProjection {
                     "$project",
                 );
             }
+            Form::IndexKey => {
+                let key = Meta::IndexKey.of(filter.model().value(&document))?;
+                return Ok(Bytes::copy_from_slice(key.map_or(b"{}", Value::bytes)));
+            }
+            Form::WithRecordId(others) => {
+                let id = record_id(filter.model().value(&document));
+                let fields = metadata::detach(others.apply(document, filter)?);
+                let comma: &[u8] = if fields == "{}" { b"" } else { b"," };
+                return Ok([&fields[..fields.len() - 1], comma, br#""$recordId":"#, &id, b"}"].concat().into());
+            }
             Form::Paths(paths) => paths,
         };
         let document = arrays.narrow(metadata::detach(document), filter)?;
@@ -154,6 +191,13 @@ impl FindProjection {
         fields.write(&document, &mut out);
         Ok(out.freeze())
     }
+}
+
+/// Documents are stored by `_id` and have no number, so a record is identified by 63 bits of a hash of that key.
+fn record_id(document: Value<'_>) -> Vec<u8> {
+    let hash = blake3::hash(&document.member("_id").unwrap_or(document).order_key());
+    let id = i64::from_be_bytes(std::array::from_fn(|n| hash.as_bytes()[n])) & i64::MAX;
+    if document.model().is_bson() { Typed::Long(id).to_json() } else { id.to_string().into_bytes() }
 }
 
 fn members_where(json: Value<'_>, is_kept: impl Fn(Value<'_>) -> bool) -> Vec<u8> {

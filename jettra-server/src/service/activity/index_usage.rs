@@ -39,6 +39,12 @@ impl IndexCounters {
         }
     }
 
+    pub fn reset(&self, index: u64) {
+        if let Some(counter) = self.0.write().get_mut(&index) {
+            *counter = Counter::default();
+        }
+    }
+
     /// The number of uses, and the time at which counting began.
     pub fn get(&self, index: u64) -> (u64, u64) {
         self.0

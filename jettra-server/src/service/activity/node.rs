@@ -1,5 +1,6 @@
 //! One node's part of a report. [`Request`] and [`Response`] are the format of the `activity` RPC.
 
+use std::collections::HashSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use crate::document::DatabaseName;
 use crate::error::{Cause, Error, Result};
 use crate::service::context::{Context, Namespace};
 use crate::service::relay::call_member;
-use crate::service::sessions::SessionSet;
+use crate::service::sessions::{SessionSet, SessionUse};
 use crate::service::shared::{Service, blocking};
 use crate::state::{Index, MemberDoc, State};
 use crate::sys::scheduler::{JobStatus, Scheduler};
@@ -39,6 +40,13 @@ pub enum Request {
         db: Option<String>,
         primary: Option<String>,
     },
+    ResetIndexUsage {
+        index: u64,
+    },
+    /// The sessions of these users, or of all.
+    Sessions {
+        users: Option<HashSet<String>>,
+    },
     Jobs,
     KillSessions(SessionSet),
     Kill {
@@ -58,6 +66,7 @@ pub struct Response {
     /// For each index id: the uses, and the time at which counting began.
     pub(super) index_usage: Vec<(u64, (u64, u64))>,
     pub(super) jobs: Vec<BackgroundJob>,
+    pub(super) sessions: Vec<SessionUse>,
     pub(super) kill: KillResult,
 }
 
@@ -76,12 +85,15 @@ pub(super) enum KillResult {
 pub async fn respond(service: &Service, request: Request) -> Result<Response> {
     let (tracker, state, node) = (service.activity.clone(), service.cluster.state()?, service.cluster.name());
     let scheduler = service.cluster.local.scheduler.clone();
-    let killed = if let Request::KillSessions(sessions) = &request { Some(sessions.clone()) } else { None };
-    let response = blocking(move || Ok(response(&tracker, &scheduler, &state, &node, request))).await?;
+    let owner = service.session_owner.get().and_then(Weak::upgrade);
+    let for_owner = request.clone();
+    let mut response = blocking(move || Ok(response(&tracker, &scheduler, &state, &node, request))).await?;
 
-    // A rollback waits for the running statement, so that is killed first.
-    if let Some((sessions, owner)) = killed.zip(service.session_owner.get().and_then(Weak::upgrade)) {
-        owner.release(&sessions).await;
+    match (for_owner, owner) {
+        // A rollback waits for the running statement, so that is killed first.
+        (Request::KillSessions(sessions), Some(owner)) => owner.release(&sessions).await,
+        (Request::Sessions { users }, Some(owner)) => response.sessions = owner.recent(users.as_ref()),
+        _ => {}
     }
     Ok(response)
 }
@@ -112,6 +124,8 @@ fn response(tracker: &Tracker, scheduler: &Scheduler, state: &State, node: &str,
             let primary = db.as_deref().zip(primary.as_deref()).and_then(|(db, col)| state.primary_index(db, col));
             response.index_usage = ids.chain(primary).map(|id| (id, tracker.indexes.get(id))).collect();
         }
+        Request::ResetIndexUsage { index } => tracker.indexes.reset(index),
+        Request::Sessions { .. } => {}
         Request::Jobs => {
             let jobs = scheduler.jobs().into_iter().take(limits::LISTED_OPERATIONS);
             response.jobs = jobs.map(|status| job_report(node, status)).collect();
@@ -201,6 +215,7 @@ async fn call(service: &Service, member: &MemberDoc, request: &Request, timeout:
         Request::Contention { .. } => feature::LEASES,
         Request::Jobs => feature::JOB_REPORTS,
         Request::KillSessions(_) => feature::SESSION_KILLS,
+        Request::Sessions { .. } | Request::ResetIndexUsage { .. } => feature::MORE_ACTIVITY,
         _ => feature::ACTIVITY,
     };
     if service.cluster.state()?.feature_level() < level {

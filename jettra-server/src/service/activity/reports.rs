@@ -1,7 +1,7 @@
 //! The activity of the whole cluster, as far as the caller may see it. Without `db`, a report covers all readable databases.
 
 use std::cmp::Reverse;
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 
 use jettra_client::wire::{ContentionList, IndexUsage, IndexUsageList, JobList, OperationList, SlowQueryList};
 
@@ -14,7 +14,7 @@ use crate::error::{Error, Result};
 use crate::query::Budget;
 use crate::service::access::{self, KILL_OPERATIONS, MONITOR};
 use crate::service::context::Context;
-use crate::service::sessions::SessionSet;
+use crate::service::sessions::{SessionSet, SessionUse};
 use crate::service::shared::Service;
 
 fn checked(context: &Context, db: Option<&DatabaseName>) -> Result<Option<String>> {
@@ -84,6 +84,36 @@ pub async fn kill_sessions(service: &Service, context: &Context, sessions: Sessi
 
     let (_, missing) = node::call_all(service, context, Request::KillSessions(sessions)).await?;
     Ok(missing)
+}
+
+/// The sessions of some or all users, on this node or on all that respond.
+///
+/// # Errors
+/// `forbidden` for the sessions of other users, unless the caller may monitor the cluster.
+pub async fn sessions(
+    service: &Service,
+    context: &Context,
+    users: Option<HashSet<String>>,
+    is_local: bool,
+) -> Result<Vec<SessionUse>> {
+    if users.as_ref().is_none_or(|users| users.iter().any(|user| *user != context.principal.name)) {
+        context.principal.require(MONITOR)?;
+    }
+    let request = Request::Sessions { users };
+    if is_local {
+        return Ok(node::respond(service, request).await?.sessions);
+    }
+
+    let (responses, _) = node::call_all(service, context, request).await?;
+    let mut all: Vec<_> = responses.into_iter().flat_map(|response| response.sessions).collect();
+    all.sort_by(|a, b| (&a.user, a.id, b.used_ms).cmp(&(&b.user, b.id, a.used_ms)));
+    all.dedup_by(|a, b| a.id == b.id && a.user == b.user);
+    Ok(all)
+}
+
+/// Restarts the count of an index on the members that respond.
+pub(in crate::service) async fn reset_index_usage(service: &Service, context: &Context, index: u64) -> Result<()> {
+    node::call_all(service, context, Request::ResetIndexUsage { index }).await.map(drop)
 }
 
 pub async fn slow_queries(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<SlowQueryList> {

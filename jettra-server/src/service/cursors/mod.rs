@@ -93,6 +93,8 @@ pub(super) async fn open(
             .iter()
             .all(|stage| matches!(&stage.operator, Operator::Project(fields, _) if !fields.is_computed()))
         && scan.collation.as_ref().is_none_or(Collation::is_simple)
+        && scan.bounds.is_none()
+        && namespace.1.as_str() != super::system_views::NAME
         && let Some(id) = scan.filter.only_id()
     {
         let found = documents::get_stored(service, context, namespace.clone(), id).await?.document;

@@ -4,7 +4,7 @@ use crate::dialect::{Modification, Operation, Statement};
 use crate::document::CollectionName;
 use crate::error::Result;
 use crate::query;
-use crate::query::logical::{Demand, Scan};
+use crate::query::logical::{Demand, Input, Scan};
 use crate::service::query::view::View;
 
 /// The report as JSON. Nothing is written, so the right to read is enough.
@@ -12,7 +12,18 @@ pub(super) fn report(view: &View, statement: Statement) -> Result<Vec<u8>> {
     match statement {
         Operation::Select(select) => {
             let plan = select.plan(&view.executor)?;
-            query::explain_select(&view.database, &view.executor.budget, view.pin.rev(), plan, select.scan())
+            let obstacles = match &plan.input {
+                Input::Scan(scan) => select.vector_obstacles(&scan.collection, &view.executor),
+                Input::Documents(_) => Vec::new(),
+            };
+            query::explain_select(
+                &view.database,
+                &view.executor.budget,
+                view.pin.rev(),
+                plan,
+                select.scan(),
+                &obstacles,
+            )
         }
         Operation::Count(scan) => query::explain(&view.database, &view.executor.budget, view.pin.rev(), |executor| {
             executor.scan(&Scan { demand: Demand::Count, ..scan })?.try_fold(0, |count, found| found.map(|_| count + 1))

@@ -25,7 +25,7 @@ use crate::service::context::{Context, Namespace};
 use crate::service::shared::{Service, internal};
 use crate::service::snapshots::{NEWEST, Snapshots};
 use crate::service::stream::{Output, Sink, StreamError};
-use crate::service::transactions;
+use crate::service::{system_views, transactions};
 use crate::state::{Pin, State};
 use crate::transaction::{Entered, Session};
 
@@ -180,6 +180,7 @@ async fn admit_and_run(
     let deadline = query_deadline(context, is_full_scan);
     let admission_time = || deadline.saturating_duration_since(Instant::now()).min(limits::SCAN);
     let has_space = disk_check(service);
+    let reporter = super::statistics::reporter(service, context, &namespace.0);
 
     let quota = service.quotas.queries.acquire(&context.principal, 1, admission_time()).await?;
     let job = move |sink: &mut Sink<Head>| {
@@ -197,7 +198,8 @@ async fn admit_and_run(
             None => (None, Budget::new(&pool, check)),
         };
         let view = open(&state, namespace, &overlay, (at, pin), session.as_ref(), model).and_then(|(database, pin)| {
-            let (actual, database) = (database.model(), Arc::new(database));
+            let actual = database.model();
+            let database = Arc::new(database.with_reporter(reporter));
             if model.is_some_and(|expected| expected != actual) {
                 return Err(actual.mismatch(db.as_str()));
             }
@@ -294,6 +296,7 @@ fn open(
     };
     let model = state.value_model_at(&db, &pin).or(expected).or_else(|| state.value_model(&db)).unwrap_or_default();
     let database = Database::at(state.clone(), db.clone(), pin.clone(), model);
+    let database = system_views::add_to(database, db.clone(), pin.clone());
     if !overlay.is_empty() {
         return Ok((database.with(col.as_str(), overlaid(state, (&db, &col), overlay, &pin, model)?), pin));
     }

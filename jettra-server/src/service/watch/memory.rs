@@ -196,6 +196,7 @@ mod tests {
             change: Change::Saved { id: n.to_string() },
             detail: None,
             is_new: false,
+            collection: 1,
             doc: Some(vec![b'x'; *size].into()),
         };
         Changes::Run { changes: sizes.iter().enumerate().map(changed).collect(), through: Position::after(1) }

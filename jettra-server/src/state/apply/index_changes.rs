@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::namespaces::next_id;
-use super::{indexes, rules, size_limits};
+use super::{indexes, rules, schema_events, size_limits};
 use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, json};
 use crate::error::{CollectionFault, Error};
@@ -42,6 +42,7 @@ pub(super) fn alter(
         CollectionFault::IndexNotFound.error(format!("{db}/{col} has no index {} that is ready", shown(&change.name)))
     })?;
     if let Some(name) = &change.replacement {
+        schema_events::index(stage, db, col, "dropIndexes", &old.definition.as_unique(name));
         return replace(stage, old, name).map(|()| true);
     }
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::namespaces::{collection_for_writing, next_id, save_doc};
-use super::{rules, size_limits};
+use super::{rules, schema_events, size_limits};
 use crate::document::duplicate_key::unique_violation;
 use crate::document::extended::id::for_client;
 use crate::document::index_contents::Contents;
@@ -107,6 +107,7 @@ pub(super) fn create(
         backfill: None,
     };
     set(stage, index)?;
+    schema_events::index(stage, db, col, "createIndexes", definition);
     Ok(CHANGED)
 }
 
@@ -153,6 +154,7 @@ pub(super) fn delete_index(
             rules::check_drop(stage, db.as_str(), col.as_str(), Some(&index.definition.field()))?;
         }
         drop_index(stage, index)?;
+        schema_events::index(stage, db, col, "dropIndexes", &index.definition);
     }
     Ok(Answer::Done { changed: !named.is_empty() })
 }

@@ -26,6 +26,7 @@ mod restore_limits;
 mod rule_changes;
 mod rules;
 pub(super) mod salvage;
+mod schema_events;
 mod sequence;
 mod size_limits;
 mod users;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{json, options, restore_limits, users};
+use super::{json, options, restore_limits, schema_events, users};
 use crate::document::ValueModel;
 use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::options::CollectionOptions;
@@ -31,6 +31,7 @@ pub(super) fn collection_for_writing(
         let model = catalog.model(db.as_str()).unwrap_or_default();
         options::store(stage, (db, name), collection, CollectionOptions::in_insertion_order(model))?;
     }
+    schema_events::created(stage, db, name);
     Ok(collection)
 }
 

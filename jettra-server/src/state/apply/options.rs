@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::namespaces::{check_database, create_without_options, next_id, save_doc};
-use super::{catalog, index_changes, rules, size_limits, window_lock};
+use super::{catalog, index_changes, rules, schema_events, size_limits, window_lock};
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, json};
 use crate::error::{CollectionFault, Error};
@@ -89,6 +89,7 @@ fn create(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, validator_le
         super::indexes::create(stage, db, name, &IndexDefinition::of_collated_ids(&options.collation, model)?)?;
     }
     store(stage, (db, name), collection, options)?;
+    schema_events::created(stage, db, name);
     Ok(true)
 }
 
@@ -100,9 +101,22 @@ fn alter(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, index: Option
     let changes = json::compact(text.as_bytes(), model).map_err(not_json)?;
     let options = CollectionOptions::changed(current, model.value(&changes), stage.core.feature_level)?;
 
+    let named_index = |stage: &Stage<'_>| {
+        let name = &index?.name;
+        let indexes = stage.core.catalog.indexes(collection);
+        indexes.iter().find(|known| known.definition.name == *name).map(|known| known.definition.to_json())
+    };
+    let mut detail = vec![("options", changes.to_vec()), ("oldOptions", options_json(stage, collection).into())];
+    detail.extend(named_index(stage).map(|json| ("oldIndex", json)));
+
     let has_new_options = store(stage, (db, name), collection, options)?;
     let has_new_index =
         index.map_or(Ok(false), |change| index_changes::alter(stage, (db, name), collection, change))?;
+
+    if has_new_options || (has_new_index && index.is_some_and(|change| change.vector_fields.is_none())) {
+        detail.extend(named_index(stage).map(|json| ("index", json)));
+        schema_events::record(stage, db, name, "modify", &detail);
+    }
     Ok(has_new_options || has_new_index)
 }
 

@@ -10,6 +10,8 @@
 //! In a `bson` database, 8 is added to the operations of a saved, deleted or expired document (11, 12, 15). The rest is its id,
 //! written as a name, and then the JSON of [`Changed::detail`].
 //!
+//! From [`crate::feature::SCHEMA_EVENTS`] on, a `bson` database also has operation 17, with an empty id and a detail.
+//!
 //! A purge redacts a record: it becomes the deletion of an empty id, with only the time as its detail.
 
 use bytes::Bytes;
@@ -31,6 +33,9 @@ pub enum Change {
     Expired {
         id: String,
     },
+    /// The collection was created, or its options or indexes changed. The detail has `event` (`create`, `modify`,
+    /// `createIndexes` or `dropIndexes`) and `time`, and may have `options`, `index`, `oldOptions` and `oldIndex`.
+    Defined,
     Dropped,
     /// The collection or its database was renamed to these names.
     Renamed {
@@ -44,6 +49,8 @@ pub enum Change {
 pub struct Changed {
     /// The revision and the position within it.
     pub position: Position,
+    /// The id of the collection.
+    pub collection: u64,
     /// The name of the database before the change.
     pub db: String,
     /// The name of the collection before the change.
@@ -69,6 +76,7 @@ pub struct Changed {
 const LONG: u8 = u8::MAX;
 
 const RENAMED: u8 = 6;
+const DEFINED: u8 = 9;
 /// The operation of a record that saves share.
 const SAVES: u8 = 8;
 /// Added to the operation of a record that has a detail.
@@ -121,6 +129,7 @@ impl Change {
             Change::Saved { id } => (3, id.as_str()),
             Change::Deleted { id } => (4, id.as_str()),
             Change::Dropped => (5, ""),
+            Change::Defined => (DEFINED, ""),
             Change::Renamed { .. } => (RENAMED, ""),
             Change::Expired { id } => (7, id.as_str()),
         };
@@ -220,7 +229,7 @@ impl Changed {
         let (operation, mut rest) = rest.split_first()?;
         let (db, col) = (take_name(&mut rest)?, take_name(&mut rest)?);
         let (mut operation, mut detail) = (*operation, None);
-        if matches!(operation.checked_sub(DETAILED), Some(3 | 4 | 7)) {
+        if matches!(operation.checked_sub(DETAILED), Some(3 | 4 | 7 | DEFINED)) {
             let id = take_name(&mut rest)?;
             (operation, detail, rest) = (operation - DETAILED, Some(Bytes::copy_from_slice(rest)), id.as_bytes());
         }
@@ -229,6 +238,7 @@ impl Changed {
             3 => Change::Saved { id: id()? },
             4 => Change::Deleted { id: id()? },
             5 => Change::Dropped,
+            DEFINED => Change::Defined,
             RENAMED => Change::Renamed { db: take_name(&mut rest)?.to_owned(), col: take_name(&mut rest)?.to_owned() },
             7 => Change::Expired { id: id()? },
             SAVES => Change::Saved { id: take_name(&mut rest)?.to_owned() },
@@ -240,6 +250,7 @@ impl Changed {
         let first = last.n.checked_sub(u32::try_from(changes.len() - 1).ok()?)?;
         let changes = (first..=last.n).zip(changes).map(|(n, change)| Changed {
             position: Position { n, ..last },
+            collection: u64::from_be_bytes(*collection),
             db: db.to_owned(),
             col: col.to_owned(),
             change,

@@ -51,7 +51,7 @@ pub struct ChangeAccess<'a> {
 }
 
 impl State {
-    /// Like [`State::changes`], for a restricted user. A change that precedes the user's rights must belong to a
+    /// Like [`State::all_changes`], for a restricted user. A change that precedes the user's rights must belong to a
     /// database that the user may read, and not to an earlier one with the same name.
     pub fn changes_within(
         &self,
@@ -91,6 +91,17 @@ impl State {
     /// The next changes after `after`, up to revision `upto`, whose names are `wanted`. A rename matches by either
     /// name. Nothing is pinned, so a concurrent compaction gives `Changes::Compacted`.
     pub fn changes(
+        &self,
+        after: Position,
+        upto: u64,
+        wanted: impl Fn(&str, &str) -> bool,
+        limit: ChangesLimit,
+    ) -> Result<Changes, Halt> {
+        self.changes_of(after, upto, wanted, limit, |_, changed| changed.change != Change::Defined)
+    }
+
+    /// Like [`State::changes`], including [`Change::Defined`].
+    pub fn all_changes(
         &self,
         after: Position,
         upto: u64,

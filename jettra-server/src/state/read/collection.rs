@@ -120,6 +120,16 @@ impl State {
     }
 }
 
+impl Pin {
+    /// The views of a database, with their definitions.
+    pub(crate) fn views(&self, db: &DatabaseName) -> Vec<(&CollectionName, &CollectionOptions)> {
+        let catalog = &self.view().core.catalog;
+        let collections = catalog.database(db.as_str()).into_iter().flat_map(|database| database.collections.iter());
+        let described = collections.filter_map(|(name, id)| Some((name, &*catalog.options(*id)?.options)));
+        described.filter(|(_, options)| options.view.is_some()).collect()
+    }
+}
+
 impl CollectionView {
     pub fn indexes(&self) -> &[Arc<Index>] {
         &self.indexes

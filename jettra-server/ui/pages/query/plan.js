@@ -12,6 +12,9 @@ const WASTE = 8;
 
 const REASONS = {
   no_condition: "the query has no condition on its fields",
+  other_similarity: "it ranks vectors by another similarity",
+  unsuitable_vector: "it does not accept the query vector",
+  not_nearest_rows: "the query needs more than the nearest documents",
   hidden: "it is hidden",
   not_first_path: "the query has no condition on its first field",
   not_ready: "the index is still building, or its build failed",

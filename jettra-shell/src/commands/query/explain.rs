@@ -140,6 +140,9 @@ fn ranges(paths: &Value) -> String {
 fn reason(why: &str) -> &str {
     match why {
         "no_condition" => "the query has no condition on its fields",
+        "other_similarity" => "it ranks vectors by another similarity",
+        "unsuitable_vector" => "it does not accept the query vector",
+        "not_nearest_rows" => "the query needs more than the nearest documents",
         "hidden" => "it is hidden",
         "not_first_path" => "the query has no condition on its first field",
         "not_ready" => "the index is not ready",

@@ -7,16 +7,13 @@ use bson::rawdoc;
 use md5::{Digest as _, Md5};
 use serde_json::json;
 
-use super::nested::{batch, extended, run};
+use super::nested::{batch, run};
 use crate::error::Result;
 use crate::mongo::decode::invalid;
 use crate::mongo::failure::{Cause, fail};
 use crate::mongo::frame::MAX_DOCUMENTS;
 use crate::mongo::request::{Reply, Request};
-use crate::service::access;
-
-/// The collection in which MongoDB stores the definitions of views.
-pub const VIEWS: &str = "system.views";
+use crate::service::{access, system_views};
 
 pub async fn db_hash(request: &Request<'_>) -> Result<Reply> {
     let started = std::time::Instant::now();
@@ -34,12 +31,9 @@ pub async fn db_hash(request: &Request<'_>) -> Result<Reply> {
     for collection in batch(&listing)?.1 {
         let name = collection.get_str("name").map_err(invalid)?;
         let options = collection.get_document("options").map_err(invalid)?;
-        let is_view = options.get_str("viewOn").is_ok();
+        let name = if options.get_str("viewOn").is_ok() { system_views::NAME } else { name };
 
-        if is_view && is_wanted(VIEWS) {
-            let definition = extended(rawdoc! { "_id": format!("{db}.{name}") }, options, &[])?;
-            hashers.entry(VIEWS).or_default().update(definition.as_bytes());
-        } else if !is_view && is_wanted(name) {
+        if is_wanted(name) && !hashers.contains_key(name) {
             let is_capped = options.get_bool("capped").unwrap_or(false);
             hash_documents(request, db.as_str(), name, is_capped, hashers.entry(name).or_default()).await?;
             capped.extend(is_capped.then_some(name));

@@ -8,7 +8,6 @@ use bson::{RawBson, RawBsonRef, RawDocument, RawDocumentBuf, rawdoc};
 use serde_json::json;
 
 use super::diff;
-use super::hash::VIEWS;
 use super::nested::{batch, extended, run};
 use crate::document::names::shown;
 use crate::error::{Error, Result};
@@ -17,6 +16,7 @@ use crate::mongo::decode::invalid;
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request};
+use crate::service::system_views::NAME as VIEWS;
 
 pub async fn apply_ops(request: &Request<'_>) -> Result<Reply> {
     // The writes of a statement would share one idempotency key, so the later ones would count as retries.

@@ -8,9 +8,8 @@ use bson::{RawBsonRef, RawDocument};
 
 use crate::document::names::shown;
 use crate::error::Result;
-use crate::mongo::commands::catalog::qualified;
 use crate::mongo::failure::{Cause, fail, write_brief_error, write_error};
-use crate::mongo::request::{Reply, Request};
+use crate::mongo::request::{Reply, Request, qualified};
 use crate::service::catalog;
 
 const ADVICE: &str = "create the users with createUser, and omit them with --nsExclude 'admin.system.*'";

@@ -5,12 +5,15 @@
 //! - `natural`: a whole collection in insertion order
 //! - `race`: the choice between paths; `alternatives`: filters with a large `$or`
 //! - `covered`: scans that read no documents
+//! - `bounded`: scans between two keys of an index; `index_keys`: the key of each result
 //! - `observed`: scans whose results a transaction records
 //! - `search`: scans with `$text`, `$near` or `$vectorSearch`
 
 mod alternatives;
+mod bounded;
 mod covered;
 mod entries;
+mod index_keys;
 mod natural;
 mod observed;
 mod ordered;
@@ -72,7 +75,7 @@ pub fn find(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<It
 /// # Errors
 /// As [`find`].
 pub fn count(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<u64> {
-    if scan.filter.is_all() && scan.hint.is_none() && scan.after.is_none() {
+    if scan.filter.is_all() && scan.hint.is_none() && scan.bounds.is_none() && scan.after.is_none() {
         let count = source.count().saturating_sub(scan.offset as u64);
         return Ok(scan.limit.map_or(count, |limit| count.min(limit as u64)));
     }
@@ -92,6 +95,12 @@ pub(in crate::query) fn start(
 
     let scan = &*resolved(&**source, scan)?;
     search::check_sort(scan)?;
+    if let Some(bounds) = &scan.bounds {
+        let reader = Reader::new(source, scan, budget)?;
+        let (hits, path) = bounded::start(&reader, bounds)?;
+        return Ok(page(reader, hits, path, Vec::new()));
+    }
+
     let Some(condition) = scan.filter.test.search() else { return start_planned(source, scan, budget) };
     if let Some(query) = scan.filter.vector_query() {
         return search::vector::start(source, scan, query, budget);
@@ -232,7 +241,10 @@ fn page(
                 hit.body = covered::stand_in(&reader, &path, &hit);
                 reader.fetch(&mut hit)?;
             }
-            if let Some(body) = hit.body {
+            if let Some(mut body) = hit.body {
+                if reader.scan.has_index_keys {
+                    body = index_keys::attach(&reader, &path, &hit.id, body)?;
+                }
                 reader.work.count_returned();
                 return Ok(Some(Found { id: hit.id, body }));
             }

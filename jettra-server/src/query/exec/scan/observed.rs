@@ -19,7 +19,8 @@ pub fn observer(source: &dyn Source, scan: &Scan) -> Option<Box<dyn Observer>> {
         Demand::Sample { .. } => true,
         _ => false,
     };
-    if is_capped || needs_no_scan || scan.hint.is_some() || scan.after.is_some() || scan.filter.has_search() {
+    let depends_on_index = scan.hint.is_some() || scan.bounds.is_some() || scan.has_index_keys;
+    if is_capped || needs_no_scan || depends_on_index || scan.after.is_some() || scan.filter.has_search() {
         return None;
     }
 

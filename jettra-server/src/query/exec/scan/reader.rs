@@ -184,15 +184,16 @@ impl Reader {
         (paths, direction(rest.first().is_some_and(|id| id.is_descending)))
     }
 
+    /// Whether a path through the documents counts as a use of the `_id` index, and not as a collection scan.
+    pub fn uses_primary(&self, path: &Access) -> bool {
+        path.is_narrowed() || (path.is_ordered() && !self.scan.sort.is_natural() && self.id_order().is_some())
+    }
+
     /// Counts a use of the indexes of the chosen path.
     pub fn record_use(&self, path: &Access) {
         let index_of = |branch: &Access| match branch.as_index() {
             Some(access) => Some(access.index.id),
-            None if branch.is_narrowed()
-                || (branch.is_ordered() && !self.scan.sort.is_natural() && self.id_order().is_some()) =>
-            {
-                self.source.primary_index()
-            }
+            None if self.uses_primary(branch) => self.source.primary_index(),
             None => self.source.primary_index().map(Budget::full_scan_id),
         };
         path.branches().iter().filter_map(index_of).for_each(|index| self.budget.used_index(index));

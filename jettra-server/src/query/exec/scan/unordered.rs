@@ -148,12 +148,14 @@ impl Collector {
 
     /// The matching documents, in the order of the scan.
     pub fn finish(mut self) -> Result<Items<Hit>> {
-        let (reader, path) = (self.reader.clone(), self.cursor.path.clone());
+        let reader = self.reader.clone();
+        let path = self.cursor.path.clone();
         let mut order = reader.id_order();
         let hits = match &path {
             Access::Documents { ids, .. } => reader.screened_documents(ids.clone()),
             _ if self.advance(u64::MAX)? => {
-                let (mut hits, mut memory) = (self.hits.unwrap_or_default(), self.memory);
+                let mut hits = self.hits.unwrap_or_default();
+                let mut memory = self.memory;
                 sort(&mut hits, &reader);
                 order = reader.tiebreaker_order();
                 reader.source.announce(hits.len().min(self.needed.unwrap_or(usize::MAX)));

@@ -65,6 +65,7 @@ fn check_scans(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), Ans
         let met = match &change.change {
             Change::Renamed { db, col } => here.into_iter().chain(places.get(&(&**db, &**col))).min(),
             Change::Dropped => here,
+            Change::Defined => None,
             Change::Saved { id } | Change::Deleted { id } | Change::Expired { id } => match here {
                 Some(n) if changed[*n].has(stage, since, id, &mut known)? => here,
                 _ => None,

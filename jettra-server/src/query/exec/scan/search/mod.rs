@@ -54,6 +54,7 @@ pub fn check_sort(scan: &Scan) -> Result<()> {
     let is_missing = |meta: &Meta| match meta {
         // A sort follows the limit of `$vectorSearch`, so it is never part of that scan.
         Meta::VectorScore => true,
+        _ if meta.is_optional() => false,
         _ => !scan.filter.has_search() || scan.filter.has_near() == (*meta == Meta::TextScore),
     };
     scan.sort.parts.iter().filter_map(Meta::of_sort).find(is_missing).map_or(Ok(()), |meta| Err(meta.unavailable()))
