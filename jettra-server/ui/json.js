@@ -5,7 +5,8 @@
 //   fault(text, isAny)         what is wrong with a document, or with any value: { message, at, line, column }, or null
 //   rangeAt(text, path)        where "$or.1.age" stands in it, or the nearest thing around that: { from, to }, or null
 //   print(text, emit, limit)   emit(kind, part) gives it indented; false when it was cut;   pretty(text, limit)  { text, isCut }
-//                              Both take inline(text, from): { literal, source } prints that value as `source`, on one line
+//                              Both take inline(text, from): { literal, source } prints that value as `source`, on one line;
+//                              emit gets it as its third argument
 //   itemsOf(text)              what the outermost value has, as far as it goes: { items: [{ name, kind, from, to }], isWhole }
 //   membersOf(text)            { name: text of its value } of an object;   elementsOf(text)  the texts of a list's values
 //   plain(literal)             the text that a literal stands for
@@ -111,16 +112,16 @@ export function rangeAt(text, path) {
 
 export function print(text, emit, limit = Infinity, inline = null) {
   let [depth, isFirst, isNamed, left, skipped] = [0, true, false, limit, 0];
-  const put = (kind, part) => {
-    if (left > 0) emit(kind, part.length > left ? part.slice(0, left) : part);
+  const put = (kind, part, whole) => {
+    if (left > 0) emit(kind, part.length > left ? part.slice(0, left) : part, whole);
     left -= part.length;
     return left >= 0;
   };
   const line = () => put("", `\n${"  ".repeat(depth)}`);
   return walk(text, (kind, from, to) => {
     if (from < skipped) return true;
-    const whole = kind === "{" ? inline?.(text, from) : null;
-    if (whole) [kind, skipped] = ["typed", from + whole.literal.length];
+    const whole = kind === "{" || kind === "[" ? inline?.(text, from) : null;
+    if (whole) [kind, skipped] = [kind === "[" ? "number" : "typed", from + whole.literal.length];
     const part = whole?.source ?? text.slice(from, to);
     if (kind === "}" || kind === "]") {
       depth -= 1;
@@ -132,7 +133,7 @@ export function print(text, emit, limit = Infinity, inline = null) {
     isFirst = kind === "{" || kind === "[";
     isNamed = kind === "name";
     depth += isFirst;
-    return put(isFirst ? "" : kind, part) && (!isNamed || put("", ": "));
+    return put(isFirst ? "" : kind, part, whole) && (!isNamed || put("", ": "));
   });
 }
 

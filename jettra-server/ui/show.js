@@ -3,13 +3,14 @@
 
 import { button } from "./dialog.js";
 import { h } from "./dom.js";
-import { bytes, count } from "./format.js";
+import { bytes, count, counted } from "./format.js";
 import { itemsOf, plain, print, seen } from "./json.js";
-import { typedAt, withConstructors } from "./values.js";
+import { inlineAt, typedAt, withConstructors } from "./values.js";
 
 const SHOWN = 100_000;
 const VALUE_SHOWN = 1000;
 const CELL_SHOWN = 80;
+const INLINE_SHOWN = 200;
 const BRANCHES = 100;
 
 // Buttons of which one is pressed.
@@ -40,15 +41,37 @@ export function saveBlob(name, blob) {
   setTimeout(() => URL.revokeObjectURL(url), 60_000);
 }
 
+// A long vector is folded, so that it does not push the later fields out of the view.
+function folded(value) {
+  if (!value || value.source.length <= INLINE_SHOWN) return value;
+
+  const { literal, source } = value;
+  const isArray = literal[0] === "[";
+  const end = isArray ? source.lastIndexOf(" ", CELL_SHOWN) + 1 || 1 : CELL_SHOWN;
+  const size = isArray ? counted(literal.split(",").length, "number") : sizeOf(source);
+  return { literal, source: `${source.slice(0, end)}…${source.at(-1)}`, full: source, size };
+}
+
+function unfoldButton(element, { full, size }) {
+  const unfold = button(`Show ${size}`, () => {
+    element.textContent = seen(full, SHOWN);
+    element.tabIndex = -1;
+    element.focus();
+    unfold.remove();
+  }, "small show-unfold");
+  return unfold;
+}
+
 export function jsonView(text, isBson, limit = SHOWN) {
   const box = h("pre", { class: "show-json" });
   let rest = "";
-  const isWhole = print(text, (kind, part) => {
+  const isWhole = print(text, (kind, part, value) => {
     if (kind) {
-      box.append(rest, h("bdi", { class: `show-json-${kind}` }, seen(part)));
+      const element = h("bdi", { class: `show-json-${kind}` }, seen(part));
+      box.append(rest, element, value?.full ? unfoldButton(element, value) : "");
       rest = "";
     } else rest += part;
-  }, limit, isBson ? typedAt : null);
+  }, limit, (all, from) => folded(inlineAt(all, from, isBson)));
   box.append(rest, isWhole ? "" : "…");
   return isWhole ? box : [box, h("p", { class: "muted small-text" }, `Truncated to the first ${count(limit)} characters of ${sizeOf(text)}.`)];
 }

@@ -1,4 +1,4 @@
-// The values that a bson database wraps in Extended JSON, in forms that people can read.
+// Vectors, and the values that a bson database wraps in Extended JSON, in forms that people can read.
 
 import { plain, walk } from "./json.js";
 
@@ -65,6 +65,20 @@ export function typedAt(text, from = 0) {
     // An id in the address bar can be malformed.
     return null;
   }
+}
+
+const NUMBERS = /\[[-+\d.eE,]+\]/y;
+
+/**
+ * The value at an offset of compact JSON, if it belongs on one line: an array of numbers, or a wrapped value.
+ * @type {(text: string, from: number, isBson: boolean) => {literal: string, source: string} | null}
+ */
+export function inlineAt(text, from, isBson) {
+  NUMBERS.lastIndex = from;
+  const literal = NUMBERS.exec(text)?.[0];
+  if (literal) return { literal, source: literal.replaceAll(",", ", ") };
+
+  return isBson ? typedAt(text, from) : null;
 }
 
 const STRING_OR_WRAPPED = new RegExp(`${WRAPPED.source}|${STRING}`, "g");

@@ -10,7 +10,7 @@ import { fill, h, setText } from "../../dom.js";
 import { placeOf } from "../query/language.js";
 import { comparison } from "./compare.js";
 import { fault, pretty, seen } from "../../json.js";
-import { typeChanges, typedAt } from "../../values.js";
+import { typeChanges, inlineAt } from "../../values.js";
 import { create, isBson, jsonOf, nameOf, newAttempt, readDocument, replace } from "./store.js";
 
 const NEW = "{\n  \n}";
@@ -32,7 +32,7 @@ session.addEventListener("change", () => {
 
 export function editor({ place, id, base, context, done }) {
   const key = keyOf(place, id);
-  const begun = base ? pretty(base.text, Infinity, isBson(place.db) ? typedAt : null).text : NEW;
+  const begun = base ? pretty(base.text, Infinity, (text, from) => inlineAt(text, from, isBson(place.db))).text : NEW;
   const draft = drafts.get(key);
   let rev = draft ? draft.rev : base?.rev ?? null;
   let [wrong, checking] = [null, null];

@@ -8,6 +8,9 @@ import { button, failure, openDialog } from "../../dialog.js";
 import { fill, h, say, setText } from "../../dom.js";
 import { jsonOf } from "./store.js";
 
+// The name that the server gives to an index without one.
+const defaultName = (keys) => (keys.some(([, type]) => typeof type === "string") ? keys.flat().join("_") : keys.map(([path]) => path).join(","));
+
 export async function newIndex({ db, col }, { paths = [""], fields = [] } = {}) {
   const list = h("ul", { class: "index-keys" });
   const known = h("datalist", { id: "index-fields" }, fields.map((path) => h("option", { value: path })));
@@ -39,11 +42,14 @@ export async function newIndex({ db, col }, { paths = [""], fields = [] } = {}) 
   const filter = field("Partial index: include only documents that match this filter", { placeholder: "{\"paid\": true}", class: "mono" });
   const expires = field("TTL: delete documents this many seconds after the time in the field", { inputmode: "numeric", placeholder: "never" });
   const name = field("Name", { placeholder: "defaults to the field names" });
-  const dimensions = field("Dimensions", { inputmode: "numeric", placeholder: "384" });
+  const dimensions = field("Dimensions", { inputmode: "numeric", id: "index-dimensions", placeholder: "the length of each vector, such as 384" });
   const similarity = h("select", null, ["cosine", "dotProduct", "euclidean"].map((value) => h("option", { value }, value)));
   const vector = h("div");
   const isVector = () => [...list.querySelectorAll("select")].some((select) => select.value === "vector");
-  list.addEventListener("change", () => fill(vector, isVector() ? [dimensions, h("label", { class: "field" }, h("span", null, "Similarity"), similarity)] : []));
+  list.addEventListener("change", () => {
+    fill(vector, isVector() ? [dimensions, h("label", { class: "field" }, h("span", null, "Similarity"), similarity)] : []);
+    for (const option of [unique, sparse, filter, expires]) option.hidden = isVector();
+  });
   const more = h("details", null, h("summary", null, "More options"), filter, expires, name);
   const outcome = h("div", { "aria-live": "polite" });
   const form = h("form", { novalidate: true, id: "index-form" }, known, list, button("Add a field", () => addKey().focus(), "small ghost"), vector, unique, sparse, more, outcome);
@@ -54,14 +60,20 @@ export async function newIndex({ db, col }, { paths = [""], fields = [] } = {}) 
   async function body() {
     const keys = [...list.children].map((row) => [row.querySelector("input").value.trim(), Number(row.querySelector("select").value) || row.querySelector("select").value]).filter(([path]) => path);
     if (keys.length === 0) throw new Error("Enter at least one field.");
-    const given = { database: db, collection: col, keys, unique: unique.input.checked, sparse: sparse.input.checked };
+    const given = { database: db, collection: col, keys };
     if (name.input.value.trim()) given.name = name.input.value.trim();
-    if (isVector()) Object.assign(given, { numDimensions: Number(dimensions.input.value), similarity: similarity.value });
+    const called = given.name ?? defaultName(keys);
+    if (isVector()) {
+      if (!/^[1-9]\d*$/.test(dimensions.input.value.trim())) throw new Error("Enter the number of dimensions.");
+      return [JSON.stringify({ ...given, numDimensions: Number(dimensions.input.value), similarity: similarity.value }), called];
+    }
+
+    Object.assign(given, { unique: unique.input.checked, sparse: sparse.input.checked });
     const seconds = expires.input.value.trim();
     if (seconds && !/^\d{1,12}$/.test(seconds)) throw new Error("The TTL must be a whole number of seconds.");
     if (seconds) given.expireAfterSeconds = Number(seconds);
     const condition = await jsonOf(db, filter.input.value.trim(), true);
-    return [JSON.stringify(given).replace(/}$/, () => (condition ? `,"filter":${condition}}` : "}")), given.name ?? keys.map(([path]) => path).join(",")];
+    return [JSON.stringify(given).replace(/}$/, () => (condition ? `,"filter":${condition}}` : "}")), called];
   }
 
   async function make() {

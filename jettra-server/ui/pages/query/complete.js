@@ -7,19 +7,29 @@ import { BEFORE, collectionsOf } from "./language.js";
 
 const MOST = 60;
 const list = (words) => words.split(" ");
-const CONDITIONS = list("$eq $ne $gt $gte $lt $lte $in $nin $exists $type $regex $options $all $size $elemMatch $mod $not");
+const CONDITIONS = list("$eq $ne $gt $gte $lt $lte $in $nin $exists $type $regex $options $all $size $elemMatch $mod $not $geoWithin $geoIntersects $near $nearSphere");
 const LOGIC = list("$and $or $nor $expr");
-const STAGES = list("$match $project $addFields $set $unset $group $sort $limit $skip $unwind $lookup $count $sortByCount $facet $sample $replaceRoot $replaceWith $bucket $bucketAuto $setWindowFields $densify $fill $documents $vectorSearch");
+const STAGES = list("$match $project $addFields $set $unset $group $sort $limit $skip $unwind $lookup $count $sortByCount $facet $sample $replaceRoot $replaceWith $bucket $bucketAuto $setWindowFields $densify $fill $documents $vectorSearch $geoNear $unionWith");
 const ACCUMULATORS = list("$sum $avg $min $max $count $first $last $push $addToSet $stdDevPop $stdDevSamp $median $percentile");
 const EXPRESSIONS = list("$add $subtract $multiply $divide $mod $eq $ne $gt $gte $lt $lte $and $or $not $cond $ifNull $switch $literal $getField $concat $toLower $toUpper $substrCP $strLenCP $split $trim $regexMatch $size $arrayElemAt $in $filter $map $reduce $slice $concatArrays $type $toString $toInt $toDouble $dateTrunc $dateToString $year $month $dayOfMonth");
 const UPDATES = list("$set $unset $inc $mul $min $max $rename $push $pull $pullAll $addToSet $pop $currentDate $setOnInsert $bit");
 const METHODS = list("find findOne countDocuments estimatedDocumentCount distinct aggregate insertOne insertMany updateOne updateMany replaceOne deleteOne deleteMany findOneAndUpdate findOneAndReplace findOneAndDelete bulkWrite createIndex createIndexes getIndexes dropIndex dropIndexes createSearchIndex getSearchIndexes updateSearchIndex dropSearchIndex findAndModify stats validate");
+const ARGUMENTS = new Map([
+  ["$vectorSearch", "index path queryVector limit filter"],
+  ["$setWindowFields", "partitionBy sortBy output"],
+  ["$geoWithin", "$geometry $centerSphere $box $polygon $center"],
+  ["$geoIntersects", "$geometry"],
+  ["$near", "$geometry $minDistance $maxDistance"],
+  ["$nearSphere", "$geometry $minDistance $maxDistance"],
+  ["$geometry", "type coordinates"],
+]);
 const BEHIND = list("sort skip limit explain");
 const SQL = ["SELECT", "FROM", "WHERE", "AND", "OR", "NOT", "IN", "BETWEEN", "LIKE", "ILIKE", "IS NULL", "IS NOT NULL", "ORDER BY", "ASC", "DESC", "GROUP BY", "HAVING", "LIMIT", "OFFSET",
   "JOIN", "LEFT JOIN", "ON", "AS", "DISTINCT", "COUNT(*)", "COUNT(", "SUM(", "AVG(", "MIN(", "MAX(", "CASE", "WHEN", "THEN", "ELSE", "END", "COALESCE(", "LOWER(", "UPPER(", "LENGTH(", "ROUND(",
+  "OVER (", "PARTITION BY", "QUALIFY", "ROW_NUMBER()", "RANK()", "LAG(", "LEAD(", "COSINE_DISTANCE(", "L2_DISTANCE(", "INNER_PRODUCT(",
   "EXPLAIN", "INSERT INTO", "VALUES", "UPDATE", "SET", "DELETE FROM", "CREATE INDEX", "CREATE UNIQUE INDEX", "DROP INDEX", "TRUE", "FALSE", "NULL", "FIND IN", "AGGREGATE IN", "PIPELINE", "DOC"];
 
-export const WORDS = new Set(SQL.flatMap((words) => words.match(/[A-Z]+/g)));
+export const WORDS = new Set(SQL.flatMap((words) => words.match(/\w+/g)));
 
 export function complete(text, caret, known) {
   const before = text.slice(0, caret);
@@ -89,6 +99,7 @@ function namesIn(before, open, kind, paths) {
   if (isPipeline && open.length === (kind === "shell" ? 3 : 2)) return named(STAGES, "stage");
   if (/\.(?:update\w*|findOneAndUpdate)\s*\(/.test(before) && open.length === 2 && /,\s*$/.test(before.slice(open[0], open[1]))) return operators(UPDATES);
   if (["", "$match", "$and", "$or", "$nor", "$elemMatch"].includes(owner)) return [...paths, ...operators(LOGIC)];
+  if (ARGUMENTS.has(owner)) return operators(list(ARGUMENTS.get(owner)));
   if (owner === "$not") return operators(CONDITIONS);
   if (owner === "$expr") return operators(EXPRESSIONS);
   if (owner[0] === "$") return paths;

@@ -21,7 +21,7 @@ export function kindOf(text) {
 
 // What stands before the name of a collection, and what stands behind one that has no other name.
 export const BEFORE = String.raw`\b(?:FROM|JOIN|INTO|UPDATE|(?:FIND|AGGREGATE)\s+IN|INDEX\s+(?:\w+\s+)?ON)\s+`;
-const CLAUSE = /^(?:ON|JOIN|INNER|LEFT|WHERE|GROUP|HAVING|ORDER|LIMIT|OFFSET|SET|VALUES|DOC|PIPELINE)$/i;
+const CLAUSE = /^(?:ON|JOIN|INNER|LEFT|WHERE|GROUP|HAVING|WINDOW|QUALIFY|ORDER|LIMIT|OFFSET|SET|VALUES|DOC|PIPELINE)$/i;
 
 export function collectionsOf(text) {
   const code = codeOf(text, true);

@@ -24,6 +24,7 @@ const REASONS = {
   fewer_equalities: "another index covers more conditions",
   does_not_sort: "the index does not provide the sort order",
   array_bounds: "array values prevent using both range bounds",
+  other_collation: "the index has another collation than the query",
   hint_names_other: "the hint names another index",
 };
 
@@ -31,15 +32,17 @@ export function planView(text, { advise }) {
   // As texts, so that numbers in filters stay as they were written.
   const all = membersOf(text);
   const { keysExamined: keys, documentsExamined: documents, returned, sortInMemory: sorts, ms, revision, candidates, advice } = JSON.parse(text);
-  const isRanked = JSON.parse(all.plan).stage === "vectorSearch";
+  const { stage, cachedVectorsExamined: vectors = 0 } = JSON.parse(all.plan);
+  const isRanked = stage === "vectorSearch";
   const isWasteful = Boolean(advice) || (!isRanked && Math.max(keys, documents) > WASTE * Math.max(returned, 1));
   // An index that leads to an eighth of the documents is left for reading all of them.
-  const isLeft = keys > 0 && documents > keys;
+  const isLeft = !isRanked && keys > 0 && documents > keys;
   const costly = isWasteful ? (/"stage":"scan"/.test(all.plan) ? "scan" : "fetch") : sorts && !isRanked ? "sort" : null;
-  const verdict = costly === "scan" ? ["warn", `Full collection scan: ${counted(documents, "document")} read, ${count(returned)} returned.`]
+  const verdict = isRanked ? [advice ? "warn" : "", `Exact vector search: ${counted(vectors, "cached vector")} compared, ${counted(documents, "document")} read, ${count(returned)} returned.`]
+    : costly === "scan" ? ["warn", `Full collection scan: ${counted(documents, "document")} read, ${count(returned)} returned.`]
     : costly === "fetch" && isLeft ? ["warn", `The index is not selective enough, so the collection was scanned: ${counted(documents, "document")} read, ${count(returned)} returned.`]
       : costly === "fetch" ? ["warn", `The index selects ${counted(documents, "document")}, of which ${count(returned)} ${returned === 1 ? "matches" : "match"}.`]
-        : costly === "sort" ? ["", `${counted(returned, "document")} sorted in memory. An index in this order would avoid the sort.`]
+        : costly === "sort" ? ["", `${counted(returned, "document")} sorted in memory. An index in this order can avoid the sort, except after a group or in an SQL window.`]
           : ["good", `Efficient plan: ${counted(documents, "document")} read, ${count(returned)} returned.`];
   const figure = (name, value) => h("div", null, h("dt", null, name), h("dd", null, value));
   const paths = advice ? pathsOf(advice) : null;
@@ -51,7 +54,7 @@ export function planView(text, { advise }) {
       figure("Sorted in memory", sorts ? "yes" : "no"), figure("Duration", duration(ms)), figure("Revision", count(revision))),
     h("div", { class: "columns" },
       h("section", { "aria-labelledby": "steps-title" }, h("h3", { id: "steps-title" }, "Plan (last step first)"),
-        tree(all.plan, { costly, sorts, documents, returned, keys, isLeft })),
+        tree(all.plan, { costly, sorts, documents, returned, keys, isLeft, isRanked })),
       h("section", { "aria-labelledby": "candidates-title" }, h("h3", { id: "candidates-title" }, "Candidate indexes"), candidatesTable(candidates))));
 }
 
@@ -61,15 +64,15 @@ function step(kind, title, about, costly, inputs = []) {
   return h("li", null, card, inputs.length ? h("ul", { class: "query-plan" }, inputs) : null);
 }
 
-function tree(plan, { costly, sorts, documents, returned, keys, isLeft }) {
+function tree(plan, { costly, sorts, documents, returned, keys, isLeft, isRanked }) {
   const text = (...parts) => h("p", { class: "muted small-text" }, parts);
   const draw = (raw) => {
     const { stage, index, direction, filter, input, inputs, range, ranges } = membersOf(raw);
     const way = direction === "\"backward\"" ? ", backwards" : "";
     const name = index && JSON.parse(index);
     switch (JSON.parse(stage)) {
-      case "fetch": return step("fetch", "Fetch and filter documents", [h("code", { class: "query-condition" }, seen(filter, 1000)), text(`${count(returned)} of ${count(documents)} matched`)], costly, [draw(input)]);
-      case "scan": return step("scan", "Scan the collection", text(`${counted(documents, "document")} by _id${way}`), costly);
+      case "fetch": return step("fetch", "Fetch and filter documents", [h("code", { class: "query-condition" }, seen(filter, 1000)), isRanked ? null : text(`${count(returned)} of ${count(documents)} matched`)], costly, [draw(input)]);
+      case "scan": return step("scan", "Scan the collection", isRanked ? null : text(`${counted(documents, "document")} by _id${way}`), costly);
       case "vectorSearch": return step("vector", ["Rank by the vector index ", h("bdi", { class: "mono" }, seen(name, 120))], null, costly, input ? [draw(input)] : []);
       case "union": return step("union", "Union, without duplicates", null, costly, elementsOf(inputs).map(draw));
       case "index": return step("index", ["Scan the index ", h("bdi", { class: "mono" }, seen(name, 120))], [
