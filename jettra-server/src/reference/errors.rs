@@ -20,7 +20,9 @@ fn describe(code: ErrorCode) -> (&'static str, &'static str) {
         ErrorCode::QuorumAtRisk => {
             ("The membership change would leave the cluster without a majority.", "After the step in the message")
         }
-        ErrorCode::ValidationFailed => ("The document violates a validation rule.", "No"),
+        ErrorCode::ValidationFailed => {
+            ("The document violates a validator or a rule, or a row of an import is invalid.", "No")
+        }
         ErrorCode::TooLarge => ("The request exceeds a limit on size, memory or work.", "In smaller parts"),
         ErrorCode::Compacted => {
             ("The requested revision or watch position is no longer retained.", "From a newer revision")

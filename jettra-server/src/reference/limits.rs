@@ -63,7 +63,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
     ("Requests", &[
         ("Time to send the request head; also the idle timeout of a connection", Time(Reported("headSeconds"))),
         ("Time to send a request body", Time(Reported("bodySeconds"))),
-        ("Largest `timeout=`", Time(Reported("requestSeconds"))),
+        ("`timeout=`, and `maxTimeMS` in mongosh text; a larger value is reduced to this", Time(Reported("requestSeconds"))),
         ("Concurrent requests on one HTTP/2 connection", Count(Reported("http2Streams"))),
         ("Body of a request that needs no credentials, such as a login", Bytes(size(limits::PUBLIC_BODY))),
     ]),
@@ -86,8 +86,10 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Values in a whole query; a stage, field, condition or operator counts as 8", Count(size(ParseLimits::QUERY.total_parts))),
         ("Size of a regular expression", Bytes(size(ParseLimits::QUERY.pattern_bytes))),
         ("Compiled size of all regular expressions of a query", Bytes(size(ParseLimits::QUERY.total_compiled_bytes))),
-        ("Size of a filter in an index, a watch, `$pull` or `arrayFilters`", Bytes(size(ParseLimits::REPLICATED.filter_bytes))),
+        ("Size of a filter in an index, a validator, a watch, `$pull` or `arrayFilters`", Bytes(size(ParseLimits::REPLICATED.filter_bytes))),
         ("The same in a `bson` database", Bytes(size(ParseLimits::REPLICATED_BSON.filter_bytes))),
+        ("Values of `$in` and other lists in such a filter", Count(size(ParseLimits::REPLICATED.list_values))),
+        ("The same in a `bson` database", Count(size(ParseLimits::REPLICATED_BSON.list_values))),
         ("Conditions in such a filter", Count(size(ParseLimits::REPLICATED.conditions))),
         ("Size of a regular expression in such a filter or in a rule", Bytes(size(ParseLimits::REPLICATED.pattern_bytes))),
         ("Fields in a projection", Count(size(limits::FIELDS))),
@@ -105,7 +107,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Nesting depth of SQL", Count(Private("dialect/sql/syntax.rs", "DEEPEST"))),
         ("Collections in an SQL statement", Count(Private("dialect/sql/from.rs", "COLLECTIONS"))),
         ("Paths of an update operator, or values of `$each`", Count(Private("document/update/mod.rs", "MAX_OPERANDS"))),
-("Components of all paths of an update", Count(Private("dialect/change.rs", "MAX_PATH_COMPONENTS"))),
+        ("Components of all paths of an update", Count(Private("dialect/change.rs", "MAX_PATH_COMPONENTS"))),
         ("Open `at=` snapshots per node", Count(Private("service/snapshots.rs", "MAX_SNAPSHOTS"))),
         ("Idle time of such a snapshot", Time(Private("service/snapshots.rs", "MAX_IDLE"))),
         ("Lifetime of such a snapshot", Time(Private("service/snapshots.rs", "MAX_AGE"))),
@@ -117,8 +119,8 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Entries of one document in an ordinary index of a `json` database", Count(size(crate::document::index_key::MAX_JSON_KEYS))),
         ("Array paths that an index records; beyond them, every path counts as an array", Count(size(crate::document::multikey::MAX_ARRAY_PATHS))),
         ("Stored length of a key; longer keys are truncated, and results stay exact", Bytes(size(crate::document::index_key::CUT))),
-        ("Length of `$search`", Bytes(size(crate::document::text::query::MAX_SEARCH_BYTES))),
-        ("Phrases in `$search`", Count(size(crate::document::text::matcher::MAX_PHRASES))),
+        ("Length of the search string of `$text`", Bytes(size(crate::document::text::query::MAX_SEARCH_BYTES))),
+        ("Phrases in that string", Count(size(crate::document::text::matcher::MAX_PHRASES))),
         ("Dimensions of a vector", Count(size(crate::document::vector::MAX_DIMENSIONS))),
         ("Fields of a vector index, as JSON", Bytes(size(crate::document::special_index::vector::MAX_FIELDS_BYTES))),
         ("Vertices of a stored shape", Count(size(crate::document::geo::geojson::MAX_STORED_VERTICES))),
@@ -158,6 +160,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Readers of `/api/cluster/stream` (web UI tabs) per node", Count(Reported("pageStreams"))),
     ]),
     ("MongoDB protocol", &[
+        ("Wait for a leader or a majority; only the work of a command may use a larger `maxTimeMS`", time(limits::TIMEOUT)),
         ("Documents in one message", Count(Private("mongo/frame.rs", "MAX_DOCUMENTS"))),
         ("Size of a message before login", Bytes(Private("mongo/memory.rs", "SMALL_MESSAGE_BYTES"))),
         ("Change streams that read the change log concurrently", Count(Private("limits.rs", "CHANGE_READERS"))),
@@ -205,10 +208,10 @@ fn read_constant(path: &str, name: &str) -> u64 {
     found[1].replace('_', "").parse::<u64>().unwrap() << shift
 }
 
-fn row(&(description, figure): &(&str, Figure)) -> [String; 3] {
+fn row(&(description, figure): &(&str, Figure)) -> [String; 2] {
     let (Count(source) | Bytes(source) | Time(source)) = figure;
     let (value, name) = match source {
-        Reported(name) => (TABLE.iter().find(|entry| entry.0 == name).expect(name).1, format!("`{name}`")),
+        Reported(name) => (TABLE.iter().find(|entry| entry.0 == name).expect(name).1, format!(" (`{name}`)")),
         Constant(value) => (value, String::new()),
         Private(path, name) => (read_constant(path, name), String::new()),
     };
@@ -217,17 +220,17 @@ fn row(&(description, figure): &(&str, Figure)) -> [String; 3] {
         Bytes(_) => bytes(value),
         Time(_) => millis(value * 1000),
     };
-    [description.to_owned(), value, name]
+    [format!("{description}{name}"), value]
 }
 
 #[test]
 fn the_page_lists_every_limit() {
     let section = |&(title, limits): &(&str, &[(&str, Figure)])| {
-        format!("## {title}\n\n{}", table(["Limit", "Value", "Name in `/api/config`"], limits.iter().map(row)))
+        format!("## {title}\n\n{}", table(["Limit", "Value"], limits.iter().map(row)))
     };
     let content = SECTIONS.iter().map(section).collect::<Vec<_>>().join("\n");
     for (name, _) in TABLE {
-        assert!(content.contains(&format!("| `{name}` |")), "describe {name} in SECTIONS");
+        assert!(content.contains(&format!("(`{name}`) |")), "describe {name} in SECTIONS");
     }
     check_region("limits.md", "limits", &content);
 }

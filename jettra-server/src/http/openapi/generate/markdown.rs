@@ -9,14 +9,28 @@ const INTRODUCTION: &str = include_str!("introduction.md");
 /// The query parameters that follow from a route's kind. The page describes them once.
 const COMMON: [&str; 6] = ["consistency", "min_index", "max_lag", "timeout", "forward", "tx"];
 
+/// Any other parameter is described once if this many routes give it the same type and description.
+const MIN_SHARING_ROUTES: usize = 3;
+
+/// The schemas whose fields or values another generated page lists.
+const DESCRIBED_ELSEWHERE: [(&str, &str); 2] = [
+    (
+        "ClusterSettings",
+        "the [settings](configuration.md#cluster-settings), which are integers unless marked as strings",
+    ),
+    ("ErrorCode", "the [codes](errors.md)"),
+];
+
 pub fn page(document: &Value) -> String {
-    let mut page = vec![INTRODUCTION.trim_end().to_owned(), common_parameters(), response_headers(document)];
+    let recurring = recurring_parameters(document);
+    let mut page = vec![INTRODUCTION.trim_end().to_owned(), common_parameters(&recurring), response_headers(document)];
+
     for tag in items(&document["tags"]) {
         page.push(format!("## {}\n\n{}", text(&tag["name"]), text(&tag["description"])));
         let (aliases, own): (Vec<_>, Vec<_>) = operations(document)
             .filter(|(_, operation)| operation["tags"][0] == tag["name"])
             .partition(|(_, operation)| operation["x-jettra-alias-of"].is_string());
-        page.extend(own.iter().map(|(route, operation)| operation_section(route, operation)));
+        page.extend(own.iter().map(|(route, operation)| operation_section(route, operation, &recurring)));
         if !aliases.is_empty() {
             let row = |(route, operation): &(String, &Value)| {
                 let original = text(&operation["x-jettra-alias-of"]);
@@ -49,13 +63,58 @@ fn common() -> Vec<Value> {
     in_query.map(|parameter| parameter.to_json("query", false)).chain(in_headers).collect()
 }
 
-fn common_parameters() -> String {
+/// The parameters that several routes define alike. Of two definitions with one name, the more frequent is chosen.
+fn recurring_parameters(document: &Value) -> Vec<&Value> {
+    let common = common();
+    let mut uses: Vec<&Value> = operations(document)
+        .filter(|(_, operation)| operation["x-jettra-alias-of"].is_null())
+        .flat_map(|(_, operation)| items(&operation["parameters"]))
+        .filter(|parameter| !common.contains(parameter))
+        .collect();
+    uses.sort_by_key(|parameter| text(&parameter["name"]).to_lowercase());
+
+    let mut recurring = Vec::new();
+    for namesakes in uses.chunk_by(|a, b| a["name"] == b["name"]) {
+        let count = |parameter: &Value| namesakes.iter().filter(|other| **other == parameter).count();
+        let most_frequent = namesakes.iter().copied().max_by_key(|parameter| count(parameter)).unwrap();
+        if count(most_frequent) >= MIN_SHARING_ROUTES {
+            recurring.push(most_frequent);
+        }
+    }
+    recurring
+}
+
+fn common_parameters(recurring: &[&Value]) -> String {
     format!(
         "## Common parameters\n\nEvery route except the probes and the web UI accepts `timeout`, `forward`, `X-Request-Id` and \
-         `X-Jettra-Forward`. Each route lists which of the others it accepts; \"read options\" are `consistency`, `min_index` \
-         and `max_lag`. A name marked with `?` is optional.\n\n{}",
-        parameter_table(common().iter())
+         `X-Jettra-Forward`. Each route lists the others that it takes, and has a table of its own parameters. \
+         A name marked with `?` is optional, and so are these groups:\n\n\
+         - *Read options* are `consistency`, `min_index` and `max_lag`.\n\
+         - *Conditions* are `If-Match` and `If-None-Match`.\n\
+         - *Retry headers* are `Idempotency-Key` and `Jettra-Session`.\n\n{}",
+        parameter_table(recurring.iter().copied().chain(&common()))
     )
+}
+
+/// The line that names the common parameters of a route, unless it has only those of every route.
+fn common_parameter_line(parameters: &[&Value]) -> Option<String> {
+    let names: Vec<String> = parameters
+        .iter()
+        .filter(|parameter| {
+            !["timeout", "forward", "X-Request-Id", "X-Jettra-Forward"].contains(&text(&parameter["name"]))
+        })
+        .map(|parameter| field_name(text(&parameter["name"]), parameter["required"] == true))
+        .collect();
+    if names.is_empty() {
+        return None;
+    }
+
+    let names = names
+        .join(", ")
+        .replace("`consistency`?, `min_index`?, `max_lag`?", "read options")
+        .replace("`If-Match`?, `If-None-Match`?", "conditions")
+        .replace("`Idempotency-Key`?, `Jettra-Session`?", "retry headers");
+    Some(format!("- [Takes](#common-parameters): {names}."))
 }
 
 fn response_headers(document: &Value) -> String {
@@ -67,14 +126,13 @@ fn response_headers(document: &Value) -> String {
     )
 }
 
-fn operation_section(route: &str, operation: &Value) -> String {
+fn operation_section(route: &str, operation: &Value, recurring: &[&Value]) -> String {
     let about = format!("{}. {}", text(&operation["summary"]), operation["description"].as_str().unwrap_or_default());
     let mut section = vec![format!("### {route}"), about.trim_end().to_owned()];
     let common = common();
-    let (shared, own): (Vec<_>, Vec<_>) = items(&operation["parameters"]).partition(|one| common.contains(one));
-    if !own.is_empty() {
-        section.push(parameter_table(own.into_iter()));
-    }
+    let (shared, own): (Vec<_>, Vec<_>) =
+        items(&operation["parameters"]).partition(|one| common.contains(one) || recurring.contains(one));
+
     let access = match operation["x-jettra-role"].as_str() {
         Some(role) => match operation["x-jettra-other-role"].as_str() {
             Some(other) => format!("`{role}` or `{other}`"),
@@ -84,15 +142,7 @@ fn operation_section(route: &str, operation: &Value) -> String {
         None => "`admin` or `clusterMonitor`, or none for the node's own OS user on its host".to_owned(),
     };
     let mut facts = vec![format!("- Role: {access}. Operation id: `{}`.", text(&operation["operationId"]))];
-    let accepted = shared.iter().filter_map(|parameter| match text(&parameter["name"]) {
-        "consistency" => Some("read options".to_owned()),
-        "min_index" | "max_lag" | "timeout" | "forward" | "X-Request-Id" | "X-Jettra-Forward" => None,
-        name => Some(format!("`{name}`")),
-    });
-    let accepted: Vec<String> = accepted.collect();
-    if !accepted.is_empty() {
-        facts.push(format!("- Also accepts: {}.", accepted.join(", ")));
-    }
+    facts.extend(common_parameter_line(&shared));
     let label = if operation["requestBody"]["required"] == true { "Body" } else { "Optional body" };
     facts.extend(bodies(label, &operation["requestBody"]["content"]));
     facts.extend(bodies("Response", &operation["responses"]["200"]["content"]));
@@ -102,6 +152,10 @@ fn operation_section(route: &str, operation: &Value) -> String {
         facts.push(format!("- Response headers: {}.", names.join(", ")));
     }
     section.push(facts.join("\n"));
+
+    if !own.is_empty() {
+        section.push(parameter_table(own.into_iter()));
+    }
     section.join("\n\n")
 }
 
@@ -123,6 +177,11 @@ fn parameter_table<'a>(parameters: impl Iterator<Item = &'a Value>) -> String {
 }
 
 fn schema_section(name: &str, schema: &Value) -> String {
+    if let Some((_, reference)) = DESCRIBED_ELSEWHERE.iter().find(|(described, _)| *described == name) {
+        let summary = text(&schema["description"]).lines().next().unwrap();
+        return format!("### {name}\n\n{summary} See {reference}.");
+    }
+
     let head = format!("### {name}\n\n{}", text(&schema["description"]));
     if schema["anyOf"].is_array() {
         return format!("{head}\n\nType: {}.", type_name(schema));
