@@ -1,10 +1,8 @@
 """What the kernel tells of processes in /proc, and how they are held and let go."""
 import collections
-import contextlib
 import os
 import re
 import signal
-import subprocess
 import threading
 import time
 
@@ -125,13 +123,17 @@ def wait_until_idle(pids, limit=30):
             return
 
 
-def stop(process):
-    """Terminates a child process, and kills it after 30 seconds."""
-    process.terminate()
-    with contextlib.suppress(subprocess.TimeoutExpired):
-        process.wait(30)
-    process.kill()
-    process.wait()
+def wait_for_compactions(pids: list[int], limit: float = 120, rounds: int = 1) -> None:
+    """JettraDB starts its last compactions after two quiet seconds."""
+    for _ in range(rounds):
+        time.sleep(2.5)
+        wait_until_idle(pids, limit)
+
+
+def memory_mib(pid: int, field: str) -> float:
+    """A field of the process's status, such as VmHWM; 0 after its exit."""
+    found = re.search(rf"{field}:\s+(\d+)", read(f"/proc/{pid}/status"))
+    return int(found[1]) / 1024 if found else 0
 
 
 def send(pids, number):

@@ -1,4 +1,4 @@
-"""Formats the samples of `run` as Markdown tables. Every figure is a median over the rounds."""
+"""Formats the samples of `compare` as Markdown tables. Every figure is a median over the rounds."""
 
 from __future__ import annotations
 

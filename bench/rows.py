@@ -1,4 +1,4 @@
-"""The rows of `run`: what is measured, what it is compared with, and the target."""
+"""The rows of `compare`: what is measured, what it is compared with, and the target."""
 
 from __future__ import annotations
 

@@ -7,16 +7,14 @@ import struct
 from collections.abc import Iterator
 from typing import Any, BinaryIO
 
+from launcher import Failed
+
 OP_MSG = 2013
 INT32 = struct.Struct("<i")
 # The sizes of the BSON types double, ObjectId, boolean, date, null, int32, timestamp and int64.
 FIXED_SIZES = {1: 8, 7: 12, 8: 1, 9: 8, 10: 0, 16: 4, 17: 8, 18: 8}
 # For strings, documents, arrays and binary data: the bytes that their length prefix does not count.
 EXTRA_SIZES = {2: 4, 3: 0, 4: 0, 5: 5}
-
-
-class Failed(Exception):
-    """An error reply or a wrong result."""
 
 
 class Int64(int):

@@ -54,7 +54,7 @@ def log_index(system: System) -> int:
     """The leader's last applied entry; 0 for MongoDB."""
     if not isinstance(system, Jettra):
         return 0
-    with urllib.request.urlopen(f"{system.url(system.leader())}/api/dbs", timeout=10) as response:
+    with urllib.request.urlopen(f"{system.cluster.leader().http.url}/api/dbs", timeout=10) as response:
         return int(response.headers["X-Jettra-Index"])
 
 

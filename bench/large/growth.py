@@ -13,8 +13,7 @@ import time
 from pathlib import Path
 
 import processes
-from limited import Node
-from wire import Failed
+from launcher import Failed, Mongod, Node
 
 from . import nodes, orders, traffic
 from .nodes import Options, report
@@ -32,7 +31,7 @@ def hot_set(options: Options) -> list[int]:
     return random.Random(1).choices(range(tenth(options) * orders.BATCH), k=HOT_ORDERS)
 
 
-def hot_costs(node: Node, options: Options) -> list[float]:
+def hot_costs(node: Node | Mongod, options: Options) -> list[float]:
     """The median CPU time of each kind of request in microseconds."""
 
     def cost(request: orders.Request) -> float:
@@ -45,7 +44,7 @@ def hot_costs(node: Node, options: Options) -> list[float]:
     return [statistics.median(cost(request) for _ in range(3)) for request in orders.REQUESTS.values()]
 
 
-def load(name: str, node: Node, options: Options) -> None:
+def load(name: str, node: Node | Mongod, options: Options) -> None:
     with traffic.connect(node.mongo_port) as client:
         orders.create_indexes(client, "orders")
 
@@ -55,11 +54,11 @@ def load(name: str, node: Node, options: Options) -> None:
     hot = []
     for part in range(10):
         began = time.monotonic()
-        before = node.cpu_seconds()
+        before = processes.processor_seconds([node.pid])
         loader.run(node.mongo_port, "orders", range(part * tenth(options), (part + 1) * tenth(options)))
-        cpu.append(node.cpu_seconds() - before)
+        cpu.append(processes.processor_seconds([node.pid]) - before)
         elapsed += time.monotonic() - began
-        memory = max(memory, node.anonymous_mib())
+        memory = max(memory, processes.memory_mib(node.pid, "RssAnon"))
         print(f"{name}: {part + 1}/10, {cpu[-1]:.1f} s of CPU, slowest {max(loader.latencies):.2f} s", file=sys.stderr)
         if part in (0, 9):
             hot.append(hot_costs(node, options))
@@ -121,7 +120,7 @@ def store(options: Options) -> contextlib.AbstractContextManager[Node]:
 
 
 def random_access(options: Options) -> None:
-    def measure(name: str, node: Node) -> None:
+    def measure(name: str, node: Node | Mongod) -> None:
         ids = traffic.uniform(10 * tenth(options) * orders.BATCH)
         nodes.settle(node)
         traffic.saturate(node.mongo_port, orders.get, ids, RANDOM_CLIENTS, options.seconds / 2)
@@ -134,8 +133,8 @@ def random_access(options: Options) -> None:
     if options.mongod:
         load_mongodb(options)
         evict(options.data / "mongodb")
-        with nodes.mongodb(options) as node:
-            measure("MongoDB", node)
+        with nodes.mongodb(options) as mongod:
+            measure("MongoDB", mongod)
 
 
 def grouping(options: Options) -> None:

@@ -5,11 +5,11 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from limited import Node
+from launcher import Node
 from shop.client import DURABLE
 
 from . import growth, nodes, orders, traffic
-from .nodes import Options, call, report
+from .nodes import Options, report
 
 # The jobs that change data work on a second collection, so that the store can be used again.
 SCRATCH = "scratch"
@@ -23,32 +23,32 @@ def jobs(node: Node, options: Options) -> dict[str, Callable[[], object]]:
             client.command(body | DURABLE)
 
     def scrub() -> None:
-        call(node, "PUT", "/api/cluster/settings", {"scrubIntervalMs": 1_000})
-        nodes.wait("the scrub", lambda: nodes.metric(node, "jettra_scrub_progress") > 0)
+        node.http.call("PUT", "/api/cluster/settings", {"scrubIntervalMs": 1_000})
+        nodes.wait("the scrub starts", lambda: node.http.metric("jettra_scrub_progress") > 0)
         time.sleep(options.seconds)
-        call(node, "PUT", "/api/cluster/settings", {"scrubIntervalMs": 0})
+        node.http.call("PUT", "/api/cluster/settings", {"scrubIntervalMs": 0})
 
     def backup() -> None:
-        file = call(node, "POST", "/api/backup?db=shop")["file"]
-        call(node, "DELETE", f"/api/backup?file={file}")
+        file = node.http.call("POST", "/api/backup?db=shop")["file"]
+        node.http.call("DELETE", f"/api/backup?file={file}")
 
     def delete() -> None:
         oldest = {"_id": {"$lt": orders.object_id(growth.tenth(options) * orders.BATCH // 5)}}
         command({"delete": SCRATCH, "deletes": [{"q": oldest, "limit": 0}]})
 
     def purge() -> None:
-        call(node, "POST", f"/api/history/purge?db=shop&col={SCRATCH}")
-        nodes.wait("the purge", lambda: not call(node, "GET", "/api/history?db=shop")["purging"])
+        node.http.call("POST", f"/api/history/purge?db=shop&col={SCRATCH}")
+        nodes.wait("the purge ends", lambda: not node.http.call("GET", "/api/history?db=shop")["purging"])
 
     def drop() -> None:
         before = nodes.disk_bytes(state)
         end = time.monotonic() + 3 * options.seconds
-        call(node, "PUT", "/api/cluster/settings", {"recoveryWindowMs": 0})
+        node.http.call("PUT", "/api/cluster/settings", {"recoveryWindowMs": 0})
         command({"drop": SCRATCH})
-        nodes.wait("the release of space", lambda: nodes.disk_bytes(state) < before * 0.95 or time.monotonic() > end)
+        nodes.wait("space is released", lambda: nodes.disk_bytes(state) < before * 0.95 or time.monotonic() > end)
         nodes.settle(node)
         report("Space that the drop freed", f"{(before - nodes.disk_bytes(state)) / 1e9:.2f} GB")
-        call(node, "PUT", "/api/cluster/settings", {"recoveryWindowMs": 3_600_000})
+        node.http.call("PUT", "/api/cluster/settings", {"recoveryWindowMs": 3_600_000})
 
     index = {"createIndexes": SCRATCH, "indexes": [{"key": {"number": 1}, "name": "number"}]}
     return {

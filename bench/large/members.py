@@ -8,11 +8,10 @@ import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-from limited import Node
-from wire import Failed
+from launcher import Failed, Node
 
 from . import growth, nodes, orders, traffic
-from .nodes import Options, metric, report
+from .nodes import Options, report
 
 # Ten minutes at 2,000 writes a second.
 MISSED_WRITES = 1_200_000
@@ -35,7 +34,7 @@ def join_seconds(options: Options, leader: Node, has_traffic: bool) -> float:
                 return traffic.beside(leader.mongo_port, growth.hot_set(options), join)[0]
             return traffic.timed(join)
         finally:
-            nodes.call(leader, "POST", "/api/cluster/deregister", {"url": nodes.url(member)})
+            leader.http.call("POST", "/api/cluster/deregister", {"url": member.http.url})
 
 
 def joining(options: Options) -> None:
@@ -51,17 +50,17 @@ def three_nodes(options: Options) -> None:
         leader = members[0]
         for member in members[1:]:
             nodes.join(leader, member)
-        nodes.wait("three voters", lambda: nodes.call(leader, "GET", "/api/cluster")["quorum"]["active"] == 3)
+        nodes.wait("three voters are active", lambda: leader.http.call("GET", "/api/cluster")["quorum"]["active"] == 3)
         with traffic.connect(leader.mongo_port) as client:
             orders.create_indexes(client, "orders")
 
-        term = metric(leader, "jettra_raft_term")
+        term = leader.http.metric("jettra_raft_term")
         loader = traffic.Load()
         seconds = traffic.timed(lambda: loader.run(leader.mongo_port, "orders", range(orders.batches_in(gigabytes))))
         for member in members[1:]:
             nodes.catch_up(leader, member)
 
-        elections = max(metric(member, "jettra_raft_term") for member in members) - term
+        elections = max(member.http.metric("jettra_raft_term") for member in members) - term
         result = f"{loader.errors}; {elections:.0f}; {max(loader.latencies):.2f} s; {seconds:.0f} s"
         report(f"{gigabytes:g} GB into three nodes: errors; elections; slowest batch; elapsed", result)
 

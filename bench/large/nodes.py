@@ -4,19 +4,15 @@ from __future__ import annotations
 
 import contextlib
 import json
-import re
 import time
-import urllib.request
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any
 
-import clusters
 import processes
-from limited import Node, memory_limit, standalone
+from launcher import DEFAULT, Mongod, Node, wait_until
+from limited import memory_limit
 from shop import servers
-from wire import Failed
 
 MEMORY_BYTES = 2 << 30
 # The defaults of a node in a container of that size.
@@ -44,60 +40,40 @@ def jettra(options: Options, folder: Path, is_first: bool = True) -> Iterator[No
     with contextlib.suppress(FileNotFoundError):
         settings["Port"] = json.loads((folder / "config.json").read_text())["Port"]
 
-    with memory_limit(MEMORY_BYTES, True) as limit, standalone(options.server, folder, settings, limit) as node:
+    with memory_limit(MEMORY_BYTES, True) as limit, Node(options.server, folder, settings, limit.launch) as node:
         if is_first:
-            call(node, "PUT", "/api/cluster/settings", {"scrubIntervalMs": 0})
+            node.http.call("PUT", "/api/cluster/settings", {"scrubIntervalMs": 0})
         yield node
 
 
 @contextlib.contextmanager
-def mongodb(options: Options, is_limited: bool = True) -> Iterator[Node]:
+def mongodb(options: Options, is_limited: bool = True) -> Iterator[Node | Mongod]:
     assert options.mongod
     # The smaller cache is its default under the limit.
     cache = ["--wiredTigerCacheSizeGB", "0.5" if is_limited else "2"]
-    with (
-        memory_limit(MEMORY_BYTES, True) as limit,
-        servers.mongodb(options.mongod, options.data / "mongodb", limit if is_limited else None, cache) as server,
-    ):
-        yield Node(server.pid, 0, server.client.socket.getpeername()[1])
-
-
-def url(node: Node) -> str:
-    return f"http://127.0.0.1:{node.port}"
-
-
-def call(node: Node, method: str, path: str, body: object = None) -> Any:
-    data = None if body is None else json.dumps(body).encode()
-    with urllib.request.urlopen(urllib.request.Request(url(node) + path, data, method=method), timeout=7_200) as reply:
-        return json.load(reply)
-
-
-def metric(node: Node, name: str) -> float:
-    with urllib.request.urlopen(f"{url(node)}/metrics", timeout=60) as reply:
-        return sum(map(float, re.findall(rf"^{name}(?:{{.*}})? (\S+)$", reply.read().decode(), re.MULTILINE)))
+    with memory_limit(MEMORY_BYTES, True) as limit:
+        launch = limit.launch if is_limited else DEFAULT
+        with servers.mongodb(options.mongod, options.data / "mongodb", launch, cache) as server:
+            yield server.process
 
 
 def wait(what: str, condition: Callable[[], object]) -> None:
     """Polls rarely, so that waiting takes little CPU time."""
-    end = time.monotonic() + 3_600
-    while not condition():
-        if time.monotonic() > end:
-            raise Failed(f"{what} took more than an hour")
-        time.sleep(0.5)
+    wait_until(what, condition, seconds=3_600, pause=0.5)
 
 
 def join(leader: Node, member: Node, is_voter: bool = True) -> None:
-    call(leader, "POST", "/api/cluster/register", {"url": url(member), "voter": is_voter})
+    leader.http.call("POST", "/api/cluster/register", {"url": member.http.url, "voter": is_voter})
     catch_up(leader, member)
 
 
 def catch_up(leader: Node, member: Node) -> None:
-    index = metric(leader, "jettra_raft_applied_index")
-    wait("the start", lambda: clusters.answers(f"{url(member)}/readyz"))
-    wait("catching up", lambda: metric(member, "jettra_raft_applied_index") >= index)
+    index = leader.http.metric("jettra_raft_applied_index")
+    wait("the member is ready", lambda: member.http.answers("/readyz"))
+    wait("the member has caught up", lambda: member.http.metric("jettra_raft_applied_index") >= index)
 
 
-def settle(node: Node) -> None:
+def settle(node: Node | Mongod) -> None:
     """Waits for the compactions that follow writes."""
     time.sleep(3)
     processes.wait_until_idle([node.pid], limit=300)

@@ -17,8 +17,8 @@ from dataclasses import dataclass, field
 import bson
 import processes
 import wire
+from launcher import Failed
 from shop.client import Client
-from wire import Failed
 
 from . import orders
 

@@ -15,8 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 import bson
 import processes
 import wire
-from limited import Node
-from wire import Failed
+from launcher import Failed, Node
 
 from . import nodes, orders, traffic
 from .members import scratch
@@ -65,7 +64,7 @@ def create_collections(node: Node) -> None:
     index = {"key": {"at": 1}, "name": "at", "expireAfterSeconds": 3_600}
     with traffic.connect(node.mongo_port) as client:
         # The collections that a database starts with count towards the limit.
-        nodes.call(node, "PUT", "/api/cluster/settings", {"maxCollections": 2 * COLLECTIONS})
+        node.http.call("PUT", "/api/cluster/settings", {"maxCollections": 2 * COLLECTIONS})
         for n in range(COLLECTIONS):
             client.command({"createIndexes": f"c{n}", "indexes": [index]})
 

@@ -11,8 +11,8 @@ from pathlib import Path
 import numpy as np
 import onnxruntime
 from huggingface_hub import hf_hub_download
+from launcher import Failed
 from tokenizers import Tokenizer
-from wire import Failed
 
 from .data import Matrix, normalized
 

@@ -3,16 +3,15 @@
 from __future__ import annotations
 
 import contextlib
-import os
-import shutil
 import struct
 import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import clusters
 import psycopg
+from launcher import HOST
+from peers import Postgres
 
 from .data import DIMENSIONS, LIMIT, QUERIES, Dataset, Timing, timed
 
@@ -20,34 +19,15 @@ from .data import DIMENSIONS, LIMIT, QUERIES, Dataset, Timing, timed
 EF_SEARCH = (40, 200, 1000)
 
 
-class Postgres(clusters.Postgres):
-    def __init__(self, programs: str) -> None:
-        self.program_folder = programs
-        super().__init__()
-
-    def programs(self) -> str:  # type: ignore[override]
-        return self.program_folder
-
-    @contextlib.contextmanager
-    def alone(self, folder: Path, memory_mb: int) -> Iterator[Any]:
-        """Yields a connection to a server without standbys."""
-        folder.mkdir()
-        if os.getuid() == 0:
-            folder.parent.chmod(0o711)
-            shutil.chown(folder, "postgres", "postgres")
-        self.run("initdb", "-D", str(folder), "-U", "postgres", "-A", "trust", "--no-sync")
-
-        port = clusters.free_ports(1)
-        with (folder / "postgresql.conf").open("a") as file:
-            file.write(f"{self.settings}port = {port}\n")
-            file.write(f"shared_buffers = {2 * memory_mb}MB\nmaintenance_work_mem = {memory_mb}MB\n")
-
-        self.run("pg_ctl", "-D", str(folder), "-w", "-l", str(folder / "log"), "start")
-        try:
-            with psycopg.connect(host="127.0.0.1", port=port, user="postgres", autocommit=True) as connection:
-                yield connection
-        finally:
-            self.run("pg_ctl", "-D", str(folder), "-m", "immediate", "stop")
+@contextlib.contextmanager
+def connected(programs: str, folder: Path, memory_mb: int) -> Iterator[Any]:
+    """Yields a connection to a new server without standbys."""
+    server = Postgres(programs)
+    settings = f"shared_buffers = {2 * memory_mb}MB\nmaintenance_work_mem = {memory_mb}MB\n"
+    with contextlib.ExitStack() as cleanup:
+        server.start_primary(folder.absolute(), cleanup, settings)
+        with psycopg.connect(host=HOST, port=server.first_port, user="postgres", autocommit=True) as connection:
+            yield connection
 
 
 def load(connection: Any, data: Dataset) -> None:
@@ -61,7 +41,7 @@ def load(connection: Any, data: Dataset) -> None:
 
 def measure(programs: str, folder: Path, data: Dataset, seconds: float) -> Iterator[tuple[str, Timing, str]]:
     """Yields a name, the times and a note for each `ef_search`."""
-    with Postgres(programs).alone(folder, 64 + (2 * data.vectors.nbytes >> 20)) as connection:
+    with connected(programs, folder, 64 + (2 * data.vectors.nbytes >> 20)) as connection:
         load(connection, data)
         version = connection.execute("SELECT extversion FROM pg_extension WHERE extname = 'vector'").fetchone()[0]
 

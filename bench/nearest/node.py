@@ -6,12 +6,11 @@ import contextlib
 import random
 import threading
 import time
-import urllib.request
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
 import bson
-from limited import Node
+from launcher import Node
 from shop.client import Client
 from shop.data import Document
 
@@ -107,8 +106,3 @@ class Collection:
                 client.command({"update": "items", "updates": [{"q": {"_id": self.document(n)["_id"]}, "u": change}]})
                 count += 1
         return count / (time.monotonic() - began)
-
-    def metric(self, name: str) -> float:
-        with urllib.request.urlopen(f"http://127.0.0.1:{self.node.port}/metrics", timeout=60) as response:
-            lines = response.read().decode().splitlines()
-        return sum(float(line.split()[-1]) for line in lines if line.startswith(name))

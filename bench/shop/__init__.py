@@ -1,1 +1,1 @@
-"""The workload of `bench/application`: the database of an online shop."""
+"""The workload of `bench/run application`: the database of an online shop."""

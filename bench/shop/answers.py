@@ -7,7 +7,7 @@ from typing import Any
 
 import bson
 import wire
-from wire import Failed
+from launcher import Failed
 
 from .client import Client
 from .commands import SELECTING_STAGES, Command

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import bson
 import wire
-from wire import Failed
+from launcher import Failed
 
 from .commands import COMMIT, Command
 from .data import Document

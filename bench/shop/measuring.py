@@ -9,7 +9,7 @@ import zlib
 from collections.abc import Iterator
 from typing import Any
 
-from wire import Failed
+from launcher import Failed
 
 from . import answers
 from .commands import COMMIT, Command

@@ -5,14 +5,12 @@ import contextlib
 import http.client
 import json
 import socket
-import subprocess
-import tempfile
-import time
 from collections.abc import Iterator, Sequence
-from pathlib import Path
 from typing import Any
 
-START_SECONDS = 120
+import launcher
+
+SMALL_CACHE = ["--wiredTigerCacheSizeGB", "0.25"]
 
 
 class Rejected(Exception):
@@ -23,26 +21,6 @@ def free_port() -> int:
     with socket.socket() as listener:
         listener.bind(("127.0.0.1", 0))
         return int(listener.getsockname()[1])
-
-
-@contextlib.contextmanager
-def serve(command: Sequence[str], directory: str, port: int) -> Iterator[int]:
-    """Runs a server until the block ends. Yields its process id once the port accepts connections."""
-    log = Path(directory, "server.log")
-    with log.open("wb") as output:
-        process = subprocess.Popen(command, cwd=directory, stdout=output, stderr=output)
-    try:
-        deadline = time.monotonic() + START_SECONDS
-        while True:
-            with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=1):
-                break
-            if process.poll() is not None or time.monotonic() > deadline:
-                raise RuntimeError(f"{command[0]} did not start:\n{log.read_text()[-2000:]}")
-            time.sleep(0.1)
-        yield process.pid
-    finally:
-        process.kill()
-        process.wait()
 
 
 class Node:
@@ -80,26 +58,14 @@ class Node:
 
 @contextlib.contextmanager
 def jettra(program: str, settings: dict[str, Any] | None = None) -> Iterator[Node]:
-    port = free_port()
-    config = {**(settings or {}), "Host": "127.0.0.1", "Port": port, "distributed": False}
-    with tempfile.TemporaryDirectory() as directory:
-        Path(directory, "config.json").write_text(json.dumps(config))
-        with serve([str(Path(program).resolve())], directory, port) as pid:
-            node = Node(port, pid)
-            deadline = time.monotonic() + START_SECONDS
-            while node.request("GET", "/api/dbs")[0] != 200:
-                if time.monotonic() > deadline:
-                    raise RuntimeError("the node did not become ready")
-                time.sleep(0.1)
-            with contextlib.closing(node.connection):
-                yield node
+    with launcher.Node(program, None, {"MongoPort": None, **(settings or {})}, launcher.INHERITING) as server:
+        node = Node(server.port, server.pid)
+        with contextlib.closing(node.connection):
+            yield node
 
 
 @contextlib.contextmanager
 def mongod(program: str, *flags: str) -> Iterator[int]:
     """Yields the port of a new mongod."""
-    port = free_port()
-    with tempfile.TemporaryDirectory() as directory:
-        options = ["--bind_ip", "127.0.0.1", "--port", str(port), "--nounixsocket", "--wiredTigerCacheSizeGB", "0.25"]
-        with serve([program, "--dbpath", directory, *options, *flags], directory, port):
-            yield port
+    with launcher.Mongod(program, [*SMALL_CACHE, *flags]) as server:
+        yield server.port

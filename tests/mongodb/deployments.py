@@ -1,18 +1,11 @@
 """Throwaway deployments on loopback: a JettraDB cluster and MongoDB."""
 from __future__ import annotations
 
-import base64
 import contextlib
-import http.client
-import itertools
 import json
 import os
-import secrets
 import signal
-import ssl
-import subprocess
 import tempfile
-import time
 import urllib.parse
 from collections.abc import Callable, Iterator
 from dataclasses import asdict, dataclass, field
@@ -21,8 +14,8 @@ from typing import Any
 
 import pymongo
 import servers
+from launcher import HOST, INHERITING, Cluster, Endpoint, issue_certificate, wait_until
 
-HOST = "127.0.0.1"
 # Needs percent-encoding in a URI.
 PASSWORD = "correct:horse@9"
 VARIABLE = "MONGODB_DEPLOYMENT"
@@ -50,17 +43,7 @@ class Deployment:
 
     def http(self, method: str, path: str, body: Any = None, node: int = 0) -> tuple[int, str]:
         """Calls JettraDB's HTTP API as the administrator. Returns the status and the body of the response."""
-        port, headers = self.http_ports[node], {}
-        if self.ca is None:
-            connection = http.client.HTTPConnection(HOST, port, timeout=30)
-        else:
-            context = ssl.create_default_context(cafile=self.ca)
-            connection = http.client.HTTPSConnection(HOST, port, timeout=30, context=context)
-            headers["Authorization"] = "Basic " + base64.b64encode(f"admin:{PASSWORD}".encode()).decode()
-        with contextlib.closing(connection):
-            connection.request(method, path, None if body is None else json.dumps(body), headers)
-            response = connection.getresponse()
-            return response.status, response.read().decode()
+        return Endpoint(self.http_ports[node], self.ca, self.ca and PASSWORD).request(method, path, body)
 
     def kill_leader(self) -> None:
         """Sends SIGKILL to the leader. All nodes must be running."""
@@ -80,27 +63,6 @@ class Deployment:
         return Deployment(**json.loads(os.environ[VARIABLE]))
 
 
-def wait_until(description: str, condition: Callable[[], bool]) -> None:
-    deadline = time.monotonic() + servers.START_SECONDS
-    while not condition():
-        if time.monotonic() > deadline:
-            raise RuntimeError(f"timed out waiting until {description}")
-        time.sleep(0.1)
-
-
-def free_ports(count: int) -> list[int]:
-    ports: set[int] = set()
-    while len(ports) < count:
-        ports.add(servers.free_port())
-    return list(ports)
-
-
-def is_formed(deployment: Deployment) -> bool:
-    """Whether every node is ready and accepts the administrator."""
-    requests = itertools.product(range(len(deployment.ports)), ("/readyz", "/api/dbs"))
-    return all(deployment.http("GET", path, node=node)[0] == 200 for node, path in requests)
-
-
 @contextlib.contextmanager
 def jettra(program: str, size: int = 3, secure: bool = False, **settings: Any) -> Iterator[Deployment]:
     """Runs a cluster until the block ends. If the block raises, prints the end of each node's log."""
@@ -114,58 +76,32 @@ def restartable_jettra(
 ) -> Iterator[tuple[Deployment, Callable[[int], None]]]:
     """Like `jettra`, and also yields a function that restarts one node as the manual's rolling restart does."""
 
-    def start(node: int) -> None:
-        server = servers.serve([program], f"{root}/node{node}", deployment.http_ports[node])
-        deployment.pids[f"node{node}"] = nodes.enter_context(server)
+    def restart(number: int) -> None:
+        node = cluster.nodes[number]
+        wait_until("it is safe to stop", lambda: node.http.answers(f"/api/cluster/safe-to-stop?node=node{number}"))
+        node.terminate()
+        node.start()
+        deployment.pids[f"node{number}"] = node.pid
+        wait_until("the node is ready", lambda: node.http.answers("/readyz"))
 
-    def restart(node: int) -> None:
-        def succeeds(path: str) -> bool:
-            return deployment.http("GET", path, node=node)[0] == 200
-
-        wait_until("the node is safe to stop", lambda: succeeds(f"/api/cluster/safe-to-stop?node=node{node}"))
-        pid = deployment.pids[f"node{node}"]
-        os.kill(pid, signal.SIGTERM)
-        # `servers.serve` reaps the process.
-        flags = os.WEXITED | os.WNOHANG | os.WNOWAIT
-        wait_until("the node has exited", lambda: os.waitid(os.P_PID, pid, flags) is not None)
-        start(node)
-        wait_until("the node is ready", lambda: succeeds("/readyz"))
-
-    with tempfile.TemporaryDirectory() as root, contextlib.ExitStack() as nodes:
-        ports = free_ports(2 * size)
-        deployment = Deployment(ports[:size], ports[size:])
-        shared: dict[str, Any] = {"Host": HOST, "distributed": size > 1, "ClusterSecret": secrets.token_hex(16)}
-        shared |= settings
+    with tempfile.TemporaryDirectory() as root:
         if secure:
-            subprocess.run([program, "certs", HOST], cwd=root, check=True, stdout=subprocess.DEVNULL)
-            deployment.ca = f"{root}/certs/ca.pem"
-            shared |= {"TlsCert": f"{root}/certs/{HOST}/cert.pem", "AdminPassword": PASSWORD}
-        first = f"{'https' if secure else 'http'}://{HOST}:{deployment.http_ports[0]}"
-        try:
-            for number, port in enumerate(deployment.ports):
-                config = {**shared, "NodeID": f"node{number}", "Port": deployment.http_ports[number], "MongoPort": port}
-                if size > 1:
-                    config |= {"Peers": [first]} if number else {"Bootstrap": True}
-                directory = Path(root, f"node{number}")
-                directory.mkdir()
-                (directory / "config.json").write_text(json.dumps(config))
-                (directory / "config.json").chmod(0o600)
-                start(number)
-            wait_until("the cluster has formed", lambda: is_formed(deployment))
+            settings |= {"TlsCert": str(issue_certificate(program, Path(root))), "AdminPassword": PASSWORD}
+
+        with Cluster(program, Path(root), {"distributed": size > 1, **settings}, INHERITING, size) as cluster:
+            deployment = Deployment(
+                ports=[node.mongo_port for node in cluster.nodes],
+                http_ports=[node.port for node in cluster.nodes],
+                ca=cluster.nodes[0].http.ca,
+                pids={node.config["NodeID"]: node.pid for node in cluster.nodes},
+            )
             yield deployment, restart
-        except Exception:
-            for log in sorted(Path(root).glob("*/server.log")):
-                print(f"-- {log.parent.name}", *log.read_text().splitlines()[-10:], sep="\n")
-            raise
 
 
 @contextlib.contextmanager
 def mongod(*options: str) -> Iterator[Deployment]:
-    port = servers.free_port()
-    with tempfile.TemporaryDirectory() as directory:
-        common = ["--bind_ip", HOST, "--port", str(port), "--nounixsocket", "--wiredTigerCacheSizeGB", "0.25"]
-        with servers.serve(["mongod", "--dbpath", directory, *common, *options], directory, port):
-            yield Deployment([port])
+    with servers.mongod("mongod", *options) as port:
+        yield Deployment([port])
 
 
 @contextlib.contextmanager

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures clients that compete for documents, on three nodes of JettraDB and of MongoDB, and prints Markdown.
 
 Needs Linux and pymongo. bench/README.md describes the workloads.
@@ -10,18 +9,18 @@ import argparse
 import contextlib
 import re
 import shutil
-import signal
 import sys
 import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 
-import clusters
+import harness
 from contended import running, tpcc
 from contended.workloads import WORKLOADS
+from harness import program
 from jettra import Jettra
 from peers import MongoDB
-from system import System, build_generator, program
+from system import System
 
 
 def parse_options() -> argparse.Namespace:
@@ -51,8 +50,8 @@ def parse_options() -> argparse.Namespace:
     if min(options.clients, options.operations, options.tpcc_rounds) < 1 or min(options.round_trips) < 0:
         parser.error("counts must be at least 1, and round trips at least 0")
 
-    options.generator = options.generator or build_generator()
-    options.server = options.server or clusters.build("--profile", "dist", "--bin", "jettra-server")["jettra-server"]
+    options.generator = options.generator or harness.build_generator()
+    options.server = options.server or harness.build_server()
     return options
 
 
@@ -65,8 +64,7 @@ def start(options: argparse.Namespace, delay_ms: int, stack: contextlib.ExitStac
 
     folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="jettra-bench-", dir=options.dir))
     for system in systems:
-        stack.callback(system.stop)
-        system.start(f"{folder}/{system.name}")
+        stack.enter_context(system.running(Path(folder, system.name)))
         system.suspend()
     return systems
 
@@ -107,14 +105,9 @@ def compare(systems: list[System], options: argparse.Namespace) -> None:
 
 def main() -> None:
     options = parse_options()
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
 
     for round_trip_ms in options.round_trips:
         with contextlib.ExitStack() as stack:
             systems = start(options, round_trip_ms // 2, stack)
             print(f"\n## Round trip of {round_trip_ms} ms\n\n{'; '.join(system.version for system in systems)}")
             compare(systems, options)
-
-
-if __name__ == "__main__":
-    main()

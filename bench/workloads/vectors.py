@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures vector search, one query at a time, beside FAISS's exact index and pgvector's HNSW. Prints Markdown. Fails
 if an answer of JettraDB differs from brute force."""
 
@@ -19,13 +18,12 @@ from pathlib import Path
 # Idle threads of these libraries spin, which would slow the measured ones. FAISS gets its threads from shards.
 os.environ.update(OMP_NUM_THREADS="1", OPENBLAS_NUM_THREADS="1")
 
-import clusters
+import harness
 import numpy as np
 import processes
-from limited import Limit, standalone
+from launcher import Failed, Launch, Node
 from nearest.data import LIMIT, Dataset, Matrix, Timing
 from nearest.node import GROUPS, Collection
-from wire import Failed
 
 PARTS = ["jettra", "filters", "writes", "faiss", "pgvector"]
 CORES = sorted(os.sched_getaffinity(0))
@@ -43,14 +41,12 @@ def report(name: str, threads: int, timing: Timing, expected: list[list[int]], n
 
 def measure_node(given: argparse.Namespace, items: Collection, threads: int, expected: list[list[int]]) -> None:
     cold_seconds = items.first_query_seconds()
-    # The last compactions start after two quiet seconds.
-    time.sleep(2.5)
-    processes.wait_until_idle([items.node.pid], limit=given.settle)
+    processes.wait_for_compactions([items.node.pid], limit=given.settle)
 
-    before = items.metric("jettra_vector_candidates_total")
+    before = items.node.http.metric("jettra_vector_candidates_total")
     quiet = items.measure({}, given.seconds)
-    candidates = (items.metric("jettra_vector_candidates_total") - before) / len(quiet.answers)
-    size = items.metric("jettra_vector_cache_bytes") / items.data.vectors.size
+    candidates = (items.node.http.metric("jettra_vector_candidates_total") - before) / len(quiet.answers)
+    size = items.node.http.metric("jettra_vector_cache_bytes") / items.data.vectors.size
     note = f"{candidates:.0f} documents read; {size:.2f} bytes per dimension; {cold_seconds:.1f} s after a restart"
     report("JettraDB", threads, quiet, expected, note)
 
@@ -66,14 +62,14 @@ def measure_node(given: argparse.Namespace, items: Collection, threads: int, exp
 def measure(given: argparse.Namespace, data: Dataset, folder: Path) -> None:
     expected = data.nearest()
     if "jettra" in given.only:
-        with standalone(given.server, folder / "node", {}) as node:
+        with Node(given.server, folder / "node") as node:
             began = time.monotonic()
             Collection(node, data, given.arrays).load()
             print(f"loaded in {time.monotonic() - began:.0f} s", file=sys.stderr)
 
         for threads in given.threads:
-            cores = Limit("CPU affinity", functools.partial(os.sched_setaffinity, 0, CORES[:threads]))
-            with standalone(given.server, folder / "node", {}, cores) as node:
+            cores = Launch(prepare=functools.partial(os.sched_setaffinity, 0, CORES[:threads]))
+            with Node(given.server, folder / "node", {}, cores) as node:
                 measure_node(given, Collection(node, data, given.arrays), threads, expected)
 
     # Only the selected systems must be installed.
@@ -108,7 +104,7 @@ def data_set(text: str) -> tuple[str, int]:
 
 def arguments() -> argparse.Namespace:
     sets = [("real", 0), ("blended", 100_000), ("blended", 1_000_000)]
-    cached = Path(clusters.ROOT, "target/bench/embeddings.npy")
+    cached = Path(harness.ROOT, "target/bench/embeddings.npy")
 
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--server", type=os.path.abspath, help="a jettra-server binary; built by default")
@@ -138,7 +134,7 @@ def arguments() -> argparse.Namespace:
 def main() -> None:
     given = arguments()
     if "jettra" in given.only and not given.server:
-        given.server = clusters.build("--profile", "dist", "--bin", "jettra-server")["jettra-server"]
+        given.server = harness.build_server()
 
     for kind, size in given.sets:
         data = Dataset(kind, size, None if kind == "random" else embeddings(given.embeddings, given.phrases))
@@ -146,10 +142,3 @@ def main() -> None:
         print("| System | Threads | Median, ms | 95th percentile, ms | Recall | Notes |\n|---|--:|--:|--:|--:|---|")
         with tempfile.TemporaryDirectory(dir=given.dir) as folder:
             measure(given, data, Path(folder))
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except Failed as error:
-        sys.exit(f"vectors: {error}")

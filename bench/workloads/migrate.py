@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Compares `jettra-shell migrate` with `mongodump | mongorestore`, and measures its cutover. Prints Markdown.
 
 The source is a replica set of one member with orders of 2,000 bytes and two indexes. Each run has a new standalone
@@ -15,7 +14,6 @@ import random
 import re
 import statistics
 import subprocess
-import sys
 import tempfile
 import threading
 import time
@@ -23,14 +21,13 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import clusters
+import harness
 import processes
+from harness import program
 from large import orders
-from limited import standalone
+from launcher import Failed, Node
 from shop.client import Client
 from shop.servers import mongodb
-from system import program
-from wire import Failed
 
 Figures = dict[str, float]
 WRITER_INTERVAL = 0.05
@@ -60,8 +57,7 @@ def migrate(shell: str, source: int, target: int, stop_writers: Callable[[], Non
         for line in process.stdout:
             if end := re.match(r"\w+ +(found|built|the copy is verified)", line):
                 ends.setdefault(end[1], time.monotonic())
-            if memory := re.search(r"VmHWM:\s+(\d+)", processes.read(f"/proc/{process.pid}/status")):
-                peak = int(memory[1]) * 1024 / 1e6
+            peak = max(peak, processes.memory_mib(process.pid, "VmHWM") * 2**20 / 1e6)
             if "type 'cutover'" in line:
                 stop_writers()
                 os.write(process.stdin.fileno(), b"cutover\n")
@@ -108,7 +104,7 @@ def migrate_under_writes(shell: str, source: int, target: int, documents: int, r
 @contextlib.contextmanager
 def new_target(server: str, root: str, documents: int) -> Iterator[int]:
     """Yields the port of an empty node, and afterwards checks that it has received everything."""
-    with tempfile.TemporaryDirectory(dir=root) as folder, standalone(server, Path(folder), {}) as node:
+    with tempfile.TemporaryDirectory(dir=root) as folder, Node(server, Path(folder)) as node:
         yield node.mongo_port
         with contextlib.closing(Client(node.mongo_port)) as client:
             found = client.command({"collStats": "orders"})
@@ -133,9 +129,8 @@ def parse_arguments() -> argparse.Namespace:
 
 def main() -> None:
     arguments = parse_arguments()
-    build = ["--profile", "dist", "--bin"]
-    server = arguments.server or clusters.build(*build, "jettra-server")["jettra-server"]
-    shell = arguments.shell or clusters.build(*build, "jettra-shell", "-F", "jettra-shell/migrate")["jettra-shell"]
+    server = arguments.server or harness.build_server()
+    shell = arguments.shell or harness.build("--bin", "jettra-shell", "-F", "jettra-shell/migrate")["jettra-shell"]
     batches = orders.batches_in(arguments.megabytes / 1000)
     documents = batches * orders.BATCH
 
@@ -145,7 +140,7 @@ def main() -> None:
             source.client.command(orders.insert("orders", batch))
         orders.create_indexes(source.client, "orders")
 
-        port = source.client.socket.getpeername()[1]
+        port = source.process.port
         runs: dict[str, Callable[[int], Figures]] = {
             "mongodump and mongorestore": lambda target: dump_and_restore(port, target),
             "migrate": lambda target: migrate(shell, port, target, lambda: None),
@@ -157,14 +152,7 @@ def main() -> None:
                 for figure, value in runs[name](target).items():
                     results[name, figure].append(value)
 
-    print(f"{clusters.version(server)}, {arguments.megabytes} MB, rounds: {arguments.rounds}\n")
+    print(f"{harness.version(server)}, {arguments.megabytes} MB, rounds: {arguments.rounds}\n")
     print("| Run | Measurement | Median | Maximum |\n|---|---|--:|--:|")
     for (name, figure), values in results.items():
         print(f"| {name} | {figure} | {statistics.median(values):.1f} | {max(values):.1f} |")
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except Failed as error:
-        sys.exit(f"failed: {error}")

@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Reads a large collection through the shell: into a pipe, compared with mongoexport on the same node, and up to the
 first page at a terminal. Prints Markdown. Fails if a result is incomplete."""
 
@@ -22,12 +21,11 @@ import time
 from dataclasses import dataclass
 from pathlib import Path
 
-import clusters
+import harness
 import processes
-from limited import Node, standalone
+from launcher import Failed, Node
 from shop.client import Client
 from shop.data import Dataset
-from wire import Failed
 
 STATEMENTS = ["db.orders.find()", "SELECT * FROM orders", "find orders --limit 0", "aggregate orders []"]
 PROMPT = b"jettra"
@@ -49,10 +47,7 @@ def load(node: Node, count: int) -> None:
     with contextlib.closing(Client(node.mongo_port)) as client:
         while batch := list(itertools.islice(orders, 2000)):
             client.command({"insert": "orders", "documents": batch})
-
-    # The last compactions start after two quiet seconds.
-    time.sleep(2.5)
-    processes.wait_until_idle([node.pid], limit=600)
+    processes.wait_for_compactions([node.pid], limit=600)
 
 
 def environment(folder: Path) -> dict[str, str]:
@@ -102,13 +97,14 @@ def first_page_ms(shell: list[str], statement: str, folder: Path) -> float:
         read_until(terminal, FIRST_ROW, PROMPT)
         return (time.monotonic() - began) * 1000
     finally:
-        processes.stop(process)
+        process.kill()
+        process.wait()
         os.close(terminal)
         os.close(device)
 
 
 def measure(given: argparse.Namespace, node: Node, folder: Path) -> None:
-    shell = [given.shell, f"http://127.0.0.1:{node.port}"]
+    shell = [given.shell, node.http.url]
     commands = {statement: [*shell, "--format", "ndjson", "-c", f"use shop; {statement}"] for statement in STATEMENTS}
     if given.mongoexport:
         address = f"mongodb://127.0.0.1:{node.mongo_port}/shop"
@@ -150,17 +146,10 @@ def main() -> None:
         parser.error("GNU time is not installed")
 
     if not given.server or not given.shell:
-        built = clusters.build("--profile", "dist", "--bin", "jettra-server", "--bin", "jettra-shell")
+        built = harness.build("--bin", "jettra-server", "--bin", "jettra-shell")
         given.server = given.server or built["jettra-server"]
         given.shell = given.shell or built["jettra-shell"]
 
-    with tempfile.TemporaryDirectory(dir=given.dir) as name, standalone(given.server, Path(name, "node"), {}) as node:
+    with tempfile.TemporaryDirectory(dir=given.dir) as name, Node(given.server, Path(name, "node")) as node:
         load(node, given.documents)
         measure(given, node, Path(name))
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except Failed as error:
-        sys.exit(f"pipe: {error}")

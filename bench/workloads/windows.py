@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures the CPU time of `$setWindowFields` on JettraDB and MongoDB, and prints a Markdown table.
 
 Each shape runs on both servers, and on JettraDB also with ten times the rows and with ten times the frame. A `$group`
@@ -14,11 +13,11 @@ import tempfile
 from datetime import datetime, timedelta
 from pathlib import Path
 
-import clusters
+import harness
+from harness import program
 from shop import servers
 from shop.data import Document
 from shop.measuring import timed
-from system import program
 
 FRAME_ROWS = 100
 PARTITIONS = 4
@@ -105,7 +104,7 @@ def main() -> None:
     options = parser.parse_args()
     if options.documents < 1:
         parser.error("--documents must be positive")
-    binary = options.server or clusters.build("--profile", "dist", "--bin", "jettra-server")["jettra-server"]
+    binary = options.server or harness.build_server()
 
     with (
         tempfile.TemporaryDirectory() as folder,
@@ -121,7 +120,3 @@ def main() -> None:
         print("| shape | JettraDB | MongoDB | ratio | 10× rows | 10× frame |\n|---|--:|--:|--:|--:|--:|")
         for name in shapes(FRAME_ROWS):
             print(measure(name, ours, theirs), flush=True)
-
-
-if __name__ == "__main__":
-    main()

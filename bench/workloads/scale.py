@@ -1,4 +1,3 @@
-#!/usr/bin/env python3
 """Measures a large store on nodes with 2 GiB of memory, beside MongoDB under the same limit, and prints Markdown.
 
 Needs Linux and pymongo. bench/README.md describes the parts.
@@ -9,16 +8,13 @@ from __future__ import annotations
 import argparse
 import contextlib
 import shutil
-import signal
-import sys
 import tempfile
 from pathlib import Path
 
-import clusters
+import harness
+from harness import program
 from large import growth, jobs, members, nodes, width
 from limited import memory_limit
-from system import program
-from wire import Failed
 
 PARTS = {
     "cluster": members.three_nodes,
@@ -53,8 +49,7 @@ def parse_arguments() -> argparse.Namespace:
 
 def main() -> None:
     arguments = parse_arguments()
-    server = arguments.server or clusters.build("--profile", "dist", "--bin", "jettra-server")["jettra-server"]
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    server = arguments.server or harness.build_server()
 
     with contextlib.ExitStack() as stack:
         root = arguments.data or stack.enter_context(tempfile.TemporaryDirectory(dir="/var/tmp"))
@@ -65,14 +60,7 @@ def main() -> None:
         )
 
         with memory_limit(nodes.MEMORY_BYTES, True) as limit:
-            print(f"{clusters.version(server)}, {options.gigabytes:g} GB, memory limited by {limit.name}\n")
+            print(f"{harness.version(server)}, {options.gigabytes:g} GB, memory limited by {limit.name}\n")
         print("| Measurement | Result |\n|---|--:|")
         for part in arguments.only:
             PARTS[part](options)
-
-
-if __name__ == "__main__":
-    try:
-        main()
-    except Failed as error:
-        sys.exit(f"failed: {error}")

@@ -1,0 +1,43 @@
+"""A minimal HTTP client for prebuilt requests, which takes little CPU time."""
+
+from __future__ import annotations
+
+import contextlib
+import socket
+
+from launcher import HOST, Failed
+
+
+def request(method: str, path: str, body: bytes = b"", headers: str = "") -> bytes:
+    return f"{method} {path} HTTP/1.1\r\nhost: {HOST}\r\n{headers}content-length: {len(body)}\r\n\r\n".encode() + body
+
+
+class Client:
+    def __init__(self, port: int) -> None:
+        self.socket = socket.create_connection((HOST, port), timeout=120)
+        self.input = self.socket.makefile("rb")
+
+    def close(self) -> None:
+        self.input.close()
+        self.socket.close()
+
+    def receive(self) -> bytes:
+        """Returns the body of a successful response, which must not be chunked."""
+        status = self.input.readline()
+        length = 0
+        while header := self.input.readline().strip():
+            if header.lower().startswith(b"content-length:"):
+                length = int(header.partition(b":")[2])
+
+        body = self.input.read(length)
+        if not status.startswith(b"HTTP/1.1 2"):
+            raise Failed(f"{status!r} {body[:300]!r}")
+        return body
+
+    def exchange(self, data: bytes) -> bytes:
+        self.socket.sendall(data)
+        return self.receive()
+
+
+def connect(port: int) -> contextlib.closing[Client]:
+    return contextlib.closing(Client(port))
