@@ -6,10 +6,11 @@ use std::fmt;
 use std::sync::OnceLock;
 
 use bytes::Bytes;
-use serde::de::{DeserializeOwned, IgnoredAny};
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 
+use crate::bare_id::is_bare_id;
 use crate::codec::Codec;
 use crate::error::{Error, Result};
 
@@ -39,11 +40,6 @@ pub struct Document {
 struct Head<'a> {
     #[serde(rename = "_id", borrow, default)]
     id: Option<Cow<'a, str>>,
-}
-
-/// Whether a string `_id` of a `bson` database identifies its document without quotes.
-pub(crate) fn is_bare_id(text: &str) -> bool {
-    !text.is_empty() && !text.starts_with('{') && serde_json::from_str::<IgnoredAny>(text).is_err()
 }
 
 impl Document {

@@ -15,7 +15,7 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::document::is_bare_id;
+use crate::bare_id::is_bare_id;
 use crate::error::{Error, Result};
 
 /// Converts a filter, a patch or any other value to Extended JSON that preserves its types.

@@ -89,6 +89,8 @@ pub use nearest::{edit_distance, nearest};
 #[cfg(feature = "http")]
 mod api;
 #[cfg(feature = "http")]
+mod bare_id;
+#[cfg(feature = "http")]
 mod builder;
 #[cfg(feature = "http")]
 mod client;

@@ -1,7 +1,5 @@
 //! Tracks the ObjectIds, UUIDs and dates in mongosh text, which a `json` database stores as strings.
 
-use super::operation::Statement;
-
 /// Where typed values have occurred in the text that was read so far.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct Conversions {
@@ -23,10 +21,5 @@ impl Conversions {
     /// Whether writing the text stores a typed value.
     pub fn are_in_data(self) -> bool {
         self.occur_in_data || (self.occur_in_filter && self.has_upsert)
-    }
-
-    /// Whether the statement that was parsed from the text stores a typed value.
-    pub fn are_stored_by(self, statement: &Statement) -> bool {
-        statement.writes() && self.are_in_data()
     }
 }

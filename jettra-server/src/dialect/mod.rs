@@ -179,7 +179,7 @@ fn parse_in_model(
 
 fn converted(action: Action, reader: &Reader<'_>) -> Converted<Action> {
     let stores_types =
-        matches!(&action, Action::Operation(statement, _) if reader.conversions.are_stored_by(statement));
+        matches!(&action, Action::Operation(statement, _) if statement.writes() && reader.conversions.are_in_data());
     Converted { value: action, loses_types: reader.model.is_json() && stores_types }
 }
 

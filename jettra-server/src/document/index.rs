@@ -6,12 +6,12 @@ use super::collation::{self, Collate, Collation};
 use super::compose::ObjectWriter;
 use super::expiry::date_ms;
 use super::filter::Filter;
-use super::index_collation::{self, VERSION_MEMBER};
 use super::index_key::{self, KeyVersion, Missing};
 use super::index_pattern::KeyPattern;
 use super::json::push_string;
 use super::model::ValueModel;
 use super::names::shown;
+use super::place::quoted;
 use super::sort::{Sort, SortPart};
 use super::special_index::text::TextIndex;
 use super::special_index::vector::{self, VectorIndex};
@@ -25,6 +25,8 @@ use crate::error::{Error, Result};
 pub const PRIMARY: &str = "_id";
 /// The member of a stored definition that has its [`KeyVersion`], unless that is 1.
 const KEY_VERSION: &str = "keyVersion";
+/// The member of a stored definition that has the [`collation::VERSION`] of its sort keys.
+const VERSION_MEMBER: &str = "collationVersion";
 /// What a definition may say, and where its index goes.
 const MEMBERS: &[&str] = &[
     "analyzer",
@@ -246,7 +248,7 @@ impl IndexDefinition {
             return Err(Error::bad_request("prepareUnique needs an index with only ascending and descending keys"));
         }
         let background = given("background").map(|_| flag("background")).transpose()?;
-        let declared_collation = index_collation::parse(json)?;
+        let declared_collation = parse_collation(json)?;
         if let (Some(filter), Some(collation)) = (&mut filter, &declared_collation) {
             filter.collate(collation);
         }
@@ -482,6 +484,18 @@ fn check_name(name: &str) -> Result<()> {
             shown(name)
         )))
     }
+}
+
+/// Reads the collation of a definition.
+fn parse_collation(definition: Value<'_>) -> Result<Option<Collation>> {
+    if let Some(other) = definition.member(VERSION_MEMBER).filter(|version| version.text() != collation::VERSION) {
+        return Err(Error::bad_request(format!(
+            "the index has the collation data {}, but this version has {}",
+            quoted(other),
+            collation::VERSION
+        )));
+    }
+    definition.member("collation").map_or(Ok(None), Collation::parse)
 }
 
 #[cfg(test)]

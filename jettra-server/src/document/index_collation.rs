@@ -1,28 +1,13 @@
 //! The collation of an index.
 
-use super::collation::{Collation, VERSION};
+use super::collation::Collation;
 use super::index::IndexDefinition;
 use super::model::ValueModel;
-use super::place::quoted;
 use super::special_index::Layout;
-use super::value::Value;
-use crate::error::{Error, Result};
+use crate::error::Result;
 
-/// The member of a stored definition that has the [`VERSION`] of its sort keys.
-pub(super) const VERSION_MEMBER: &str = "collationVersion";
 /// The name of the index that keeps ids unique under the default collation of their collection.
 const COLLATED_IDS: &str = "_id_";
-
-/// Reads the collation of a definition.
-pub(super) fn parse(definition: Value<'_>) -> Result<Option<Collation>> {
-    if let Some(other) = definition.member(VERSION_MEMBER).filter(|version| version.text() != VERSION) {
-        return Err(Error::bad_request(format!(
-            "the index has the collation data {}, but this version has {VERSION}",
-            quoted(other)
-        )));
-    }
-    definition.member("collation").map_or(Ok(None), Collation::parse)
-}
 
 impl IndexDefinition {
     /// The collation of its keys. Those of a special index compare by code points.

@@ -10,9 +10,7 @@ use bytes::Bytes;
 use super::compose::ObjectWriter;
 use super::index_fault::IndexFault;
 use super::model::ValueModel;
-use super::path::Path;
 use super::place::quoted;
-use super::sort::SortPart;
 use super::value::Value;
 use crate::error::{Error, Result};
 
@@ -47,7 +45,7 @@ impl MetaSet {
 }
 
 impl Meta {
-    const ALL: [Meta; 6] =
+    pub(super) const ALL: [Meta; 6] =
         [Meta::TextScore, Meta::VectorScore, Meta::Distance, Meta::Point, Meta::IndexKey, Meta::Random];
 
     pub fn parse(operand: Value<'_>) -> Result<Meta> {
@@ -73,23 +71,6 @@ impl Meta {
     /// Whether it is missing, instead of an error, for a document that does not have it.
     pub fn is_optional(self) -> bool {
         matches!(self, Meta::IndexKey | Meta::Random)
-    }
-
-    /// The sort key that puts the best score or the least distance first.
-    pub fn sort_part(self, model: ValueModel) -> Result<SortPart> {
-        if self == Meta::IndexKey {
-            return Err(Error::bad_request("indexKey cannot be sorted by: sort by the paths of the index"));
-        }
-        Ok(SortPart {
-            path: Path::parse(&format!("{FIELD}.{}", self.name()), model)?,
-            is_descending: matches!(self, Meta::TextScore | Meta::VectorScore | Meta::Random),
-        })
-    }
-
-    /// The inverse of [`Meta::sort_part`].
-    pub fn of_sort(part: &SortPart) -> Option<Meta> {
-        let name = part.path.text().strip_prefix(FIELD)?.strip_prefix('.')?;
-        Meta::ALL.into_iter().find(|meta| meta.name() == name)
     }
 
     /// The value for a document; `None` if it matched only another branch of an `$or`.

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 
 use super::collation::{Collate, Collation};
 use super::json::{self, push_string};
-use super::metadata::Meta;
+use super::metadata::{FIELD, Meta};
 use super::model::ValueModel;
 use super::names::{shown, shown_in};
 use super::path::Path;
@@ -293,6 +293,25 @@ impl SortPart {
     pub(crate) fn push_value(&self, key: &mut Vec<u8>, document: Value<'_>, collation: &Collation) {
         let value = extreme(&self.path, document, self.is_descending, collation);
         collation.push_key(key, value.as_deref(), self.is_descending, document.model());
+    }
+}
+
+impl Meta {
+    /// The sort key that puts the best score or the least distance first.
+    pub fn sort_part(self, model: ValueModel) -> Result<SortPart> {
+        if self == Meta::IndexKey {
+            return Err(Error::bad_request("indexKey cannot be sorted by: sort by the paths of the index"));
+        }
+        Ok(SortPart {
+            path: Path::parse(&format!("{FIELD}.{}", self.name()), model)?,
+            is_descending: matches!(self, Meta::TextScore | Meta::VectorScore | Meta::Random),
+        })
+    }
+
+    /// The inverse of [`Meta::sort_part`].
+    pub fn of_sort(part: &SortPart) -> Option<Meta> {
+        let name = part.path.text().strip_prefix(FIELD)?.strip_prefix('.')?;
+        Meta::ALL.into_iter().find(|meta| meta.name() == name)
     }
 }
 

@@ -8,10 +8,7 @@ use serde_json::Value;
 use serde_json::value::RawValue;
 
 #[cfg(test)]
-use super::openapi::generate::{
-    requests::BatchOperationKind,
-    schemas::{Document, Either, Filter, JsonObject},
-};
+use super::openapi::generate::schemas::{BatchOperationKind, Document, Either, Filter, JsonObject};
 use crate::dialect;
 use crate::document::ValueModel;
 

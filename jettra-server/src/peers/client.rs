@@ -10,10 +10,11 @@ use reqwest::Upgraded;
 use serde::de::DeserializeOwned;
 use tokio::io::{ReadHalf, WriteHalf};
 
+use super::body::{MAX_UNAUTHENTICATED_BYTES, read_bounded};
 use super::connection::explain;
 use super::directory::Peer;
 use super::slot::Session;
-use super::unauthenticated::{HANDSHAKE, MAX_UNAUTHENTICATED_BYTES, read_bounded};
+use super::unauthenticated::HANDSHAKE;
 use super::{LINE, Line, NodeInfo, PEER_HEADER, PeerError, Receiver, SEALED, Sender, StreamKey};
 use crate::error::{Cause, Error, Refusal};
 

@@ -23,9 +23,9 @@ use tokio_util::either::Either;
 use url::{Position, Url};
 
 use super::IdentityRequest;
+use super::body::{MAX_UNAUTHENTICATED_BYTES, read_bounded};
 use super::proof::Nonce;
 use super::resolver::Resolver;
-use super::unauthenticated::{MAX_UNAUTHENTICATED_BYTES, read_bounded};
 use crate::sys::task;
 
 /// The head start of each address of a host over the next one (RFC 8305).

@@ -24,12 +24,13 @@
 //! # Layout
 //!
 //! - [`Peers`], [`Peer`]: the calling side; `handshake`, `slot`: opening and caching its session
-//! - `pool`: its connections; `connection`, `resolver`: opening one
+//! - `pool`: its connections; `connection`, `resolver`: opening one; `body`: reading a response
 //! - [`Sessions`]: the called side; [`Pace`]: the rate limit on proofs
 //! - [`Handshake`], [`Key`]: proofs and encryption; [`Line`]: a message stream on a dedicated connection
 //! - `unauthenticated`, `own_process`: calls without a session; `socket_owner`: the owner of a local connection
 //! - [`Hearing`], `round_trips`, `clocks`: each member's last contact, distance and wall clock
 
+mod body;
 mod client;
 mod clocks;
 mod connection;

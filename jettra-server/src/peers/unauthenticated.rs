@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
 use jettra_client::wire::ErrorBody;
 use serde::de::DeserializeOwned;
 
+use super::body::{MAX_UNAUTHENTICATED_BYTES, read_bounded};
 use super::directory::Peer;
 use super::proof::Nonce;
 use super::{IdentityAnswer, PeerError, RPC_VERSION};
@@ -13,8 +13,6 @@ use crate::error::{Cause, Error, Refusal};
 
 /// The timeout of a handshake.
 pub(super) const HANDSHAKE: Duration = Duration::from_secs(2);
-/// The maximum size of an unauthenticated response.
-pub(super) const MAX_UNAUTHENTICATED_BYTES: usize = 4 << 10;
 
 impl Peer {
     /// Calls `path` without a session. The response is not authenticated.
@@ -57,20 +55,6 @@ fn parse_unauthenticated<T: DeserializeOwned>(url: &str, status: u16, answer: &[
         });
     }
     serde_json::from_slice(answer).map_err(|_| PeerError::Unproved(format!("{url} is not a JettraDB node")))
-}
-
-pub(super) async fn read_bounded(mut response: reqwest::Response, limit: usize) -> Result<Bytes, String> {
-    let mut whole = BytesMut::new();
-    while let Some(chunk) = response.chunk().await.map_err(|e| e.to_string())? {
-        if whole.len() + chunk.len() > limit {
-            return Err(format!("the response exceeds {limit} bytes"));
-        }
-        if whole.is_empty() && response.content_length() == Some(chunk.len() as u64) {
-            return Ok(chunk);
-        }
-        whole.extend_from_slice(&chunk);
-    }
-    Ok(whole.freeze())
 }
 
 /// Checks the peer's RPC version, and returns its nonce.

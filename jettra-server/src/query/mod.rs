@@ -2,8 +2,7 @@
 //!
 //! From the lowest layer to the highest:
 //! - [`memory`]: the node's memory pool, and spilling
-//! - [`source`]: the documents and indexes of a collection
-//! - [`observer`]: how a transaction records the results of scans
+//! - [`source`]: the documents and indexes of a collection, and how a transaction records the results of scans
 //! - `cursor`: the token with which HTTP requests the next page
 //! - [`logical`]: the plan that a find, a pipeline or a `SELECT` becomes
 //! - `optimize`: rewrite rules, and access paths
@@ -22,7 +21,6 @@ pub mod memory;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod model;
-pub mod observer;
 mod optimize;
 pub mod source;
 #[cfg(test)]

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::logical::Scan;
 use super::memory::Budget;
-use super::observer::Observable;
 use crate::document::index::IndexDefinition;
 use crate::document::index_contents::Contents;
 use crate::document::index_key::KeyVersion;
@@ -208,6 +208,39 @@ pub trait Source: Send + Sync {
     fn first_entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
         self.entries(index, from, to, order)
     }
+}
+
+/// A collection whose scans can be validated by their results instead of by the ranges that they examine.
+pub trait Observable {
+    /// Begins to record a collated scan; `None` if its ranges must be recorded instead. `is_narrowed` says whether the
+    /// scan can avoid reading the whole collection.
+    fn observe(&self, scan: &Scan, is_narrowed: &dyn Fn() -> bool) -> Option<Box<dyn Observer>>;
+}
+
+/// Records one scan.
+pub trait Observer {
+    /// The same documents, including the transaction's own, without a record of what is examined.
+    fn source(&self) -> Arc<dyn Source>;
+
+    /// Records whole matching documents as they are consumed. They include those that the offset skips.
+    ///
+    /// # Errors
+    /// `too_large` if the transaction has read too much.
+    fn record(self: Box<Self>, matches: Items<Found>, candidates: Candidates<'_>) -> Result<Items<Found>>;
+
+    /// Records a scan without its matches, so that any write that leaves a document matching is a conflict. The caller
+    /// must record the documents whose removal would change its result.
+    fn record_unread_matches(&self);
+
+    /// Records that the scan has failed, which any document may have caused.
+    fn record_failure(&self);
+}
+
+/// The documents that can match a scan, according to its access path.
+pub enum Candidates<'a> {
+    Ids(Vec<&'a str>),
+    Ranges,
+    Collection,
 }
 
 /// A few documents that are in memory.

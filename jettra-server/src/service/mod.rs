@@ -5,7 +5,7 @@
 //! - [`access`]: the roles that operations require; every operation checks them itself
 //! - [`execute`]: runs the queries and updates of every entry point; [`queries`] and [`statements`] parse them from text
 //! - [`documents`], [`update_spec`], [`update_many`], `update_one`, `modify_command`, `update_sequence`, [`bulk_write`], [`query`], [`cursors`], [`transactions`]: reads and writes
-//! - `transactional_update`: an update inside a transaction
+//! - `transactional_update`: an update inside a transaction; `update_writes`: the writes that an update computes
 //! - [`contention`]: the leases that updates and transactions take after a conflict
 //! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
@@ -13,6 +13,7 @@
 //! - [`describe`], [`integrity`]: the fields of a collection, and a scrub of it on request
 //! - [`options`], [`tail`], `output`: collection options, following a capped collection, and `$out` and `$merge`
 //! - [`import`], [`export`], [`backups`], [`restore`], [`undo`]: bulk data, written through `bulk_load`
+//! - `restore_progress`: the restores and undos that are running
 //! - `job`: the steps of a write that takes many commands; `update_parts`, `update_slices`: such an update
 //! - [`watch`], [`changes`]: the change feed, pushed and polled; `change_selection`: the part that a stream gets
 //! - [`users`], [`admin`], [`audit`], [`backup_schedule`], [`health`]: administration
@@ -62,6 +63,7 @@ pub mod quotas;
 pub mod relay;
 pub mod response_budget;
 pub mod restore;
+mod restore_progress;
 mod rules;
 pub mod search_indexes;
 pub mod sessions;
@@ -81,6 +83,7 @@ mod update_parts;
 mod update_sequence;
 mod update_slices;
 pub mod update_spec;
+mod update_writes;
 pub mod users;
 pub mod violations;
 pub mod watch;

@@ -7,7 +7,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::activity::contention_log::Delay;
 use super::activity::tracker::Tracker;
-use super::contention::attempts::Attempts;
+use super::contention::registry::Attempts;
 use super::contention::shapes;
 use super::context::Context;
 use super::cursors::cursor::Cursor;
@@ -17,7 +17,7 @@ use super::query::statistics::StatisticsSource;
 use super::query_pool::QueryPool;
 use super::quotas::Quotas;
 use super::response_budget::ResponseBudget;
-use super::restore::Restores;
+use super::restore_progress::Restores;
 use super::sessions::SessionOwner;
 use super::snapshots::Snapshots;
 use super::stream::{self, Limits, Output, Sink, StreamError};

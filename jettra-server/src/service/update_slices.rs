@@ -9,28 +9,11 @@ use super::activity::contention_log::Delay;
 use super::activity::tracker::Tracked;
 use super::context::Context;
 use super::shared::Service;
-use super::update_spec::UpdateResult;
+use super::update_spec::{PendingPart, UpdateResult};
 use crate::error::{Cause, Result};
 use crate::query::Cursor;
-use crate::state::{Command, Op, Write};
+use crate::state::{Command, Op};
 use crate::sys::scheduler::LogJob;
-
-/// The position of a written document in its part.
-#[derive(Debug)]
-pub(super) struct WritePosition {
-    pub cursor: Cursor,
-    /// The matches up to and including the document.
-    pub matched: u64,
-}
-
-/// A part whose writes are computed but not proposed.
-#[derive(Debug)]
-pub(super) struct PendingPart {
-    pub matched: u64,
-    pub writes: Vec<Write>,
-    /// One for each write.
-    pub positions: Vec<WritePosition>,
-}
 
 /// A slice was rejected. The caller searches again, and commits the next part as one command.
 pub(super) struct Interruption {

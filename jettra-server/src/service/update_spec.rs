@@ -9,14 +9,13 @@ use serde::{Deserialize, Serialize};
 use super::documents::unexpected_result;
 use super::job::StepSize;
 use super::parsing::ParseCost;
-use super::update_slices::PendingPart;
 use crate::dialect::{Change, Modification, Returning};
 use crate::document::update::Update;
 use crate::document::{Collate, Collation, ValueModel};
 use crate::error::Result;
 use crate::query::Cursor;
 use crate::query::logical::FindProjection;
-use crate::state::{self, Image};
+use crate::state::{self, Image, Write};
 
 /// The result of an update or a delete.
 #[derive(Debug, Serialize, Deserialize)]
@@ -69,6 +68,23 @@ impl UpdateResult {
         written.retain(|result| result.rev == rev);
         Ok(UpdateResult { document: document.map(Bytes::from), ..UpdateResult::new(matched, &written, index) })
     }
+}
+
+/// The position of a written document in its part.
+#[derive(Debug)]
+pub(super) struct WritePosition {
+    pub cursor: Cursor,
+    /// The matches up to and including the document.
+    pub matched: u64,
+}
+
+/// A part whose writes are computed but not proposed.
+#[derive(Debug)]
+pub(super) struct PendingPart {
+    pub matched: u64,
+    pub writes: Vec<Write>,
+    /// One for each write.
+    pub positions: Vec<WritePosition>,
 }
 
 /// An update or a delete, and how it is carried out.

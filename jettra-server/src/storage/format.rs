@@ -1,10 +1,14 @@
 //! The mark that says what wrote a store.
 
+use std::fmt;
 use std::fs;
 use std::io::Write as _;
 use std::path::Path;
+use std::str::FromStr;
 
-use super::{EngineKind, Result, StorageError};
+use serde::Serialize;
+
+use super::{Result, StorageError};
 use crate::sys::fatal::Kind;
 
 /// What stands in the mark of each engine's stores; one made otherwise is refused before it is touched.
@@ -12,6 +16,37 @@ const FORMATS: [(EngineKind, &str); 2] = [
     (EngineKind::Sled, "jettradb documents, format 2, sled 1.0.0-alpha.124, leaf fanout 256\n"),
     (EngineKind::Fjall, "jettradb documents, format 3, lsm-tree 3\n"),
 ];
+
+/// An engine that keeps documents on disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum EngineKind {
+    /// The tree of fjall.
+    Fjall,
+    /// sled 1.0 alpha.
+    Sled,
+}
+
+impl fmt::Display for EngineKind {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            EngineKind::Fjall => "fjall",
+            EngineKind::Sled => "sled",
+        })
+    }
+}
+
+impl FromStr for EngineKind {
+    type Err = ();
+
+    fn from_str(name: &str) -> Result<Self, ()> {
+        match name {
+            "fjall" => Ok(EngineKind::Fjall),
+            "sled" => Ok(EngineKind::Sled),
+            _ => Err(()),
+        }
+    }
+}
 
 /// The engine with which the store at `path` was made; a new one is marked as made with the one that is `wanted`.
 pub(super) fn check(path: &Path, wanted: EngineKind) -> Result<EngineKind> {

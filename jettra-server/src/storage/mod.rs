@@ -57,8 +57,8 @@ use bytes::Bytes;
 
 use crate::sys::fatal::Kind;
 pub use batch::Batch;
-pub use format::{detect_engine, record_engine};
-pub use open::{EngineKind, Options};
+pub use format::{EngineKind, detect_engine, record_engine};
+pub use open::Options;
 pub use parallel::{CorePermit, Cores, ParallelScan, Screen, Screened};
 pub use salvage::Remains;
 pub use scan::{Scan, as_slice, read_ahead_bytes};

@@ -1,45 +1,10 @@
 //! Which engine a directory was made with, and its store.
 
-use std::fmt;
 use std::path::Path;
-use std::str::FromStr;
-
-use serde::Serialize;
 
 use super::fjall::FjallEngine;
 use super::sled::{SledConfig, SledEngine};
-use super::{Engine, Result, Store, format};
-
-/// An engine that keeps documents on disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-pub enum EngineKind {
-    /// The tree of fjall.
-    Fjall,
-    /// sled 1.0 alpha.
-    Sled,
-}
-
-impl fmt::Display for EngineKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            EngineKind::Fjall => "fjall",
-            EngineKind::Sled => "sled",
-        })
-    }
-}
-
-impl FromStr for EngineKind {
-    type Err = ();
-
-    fn from_str(name: &str) -> Result<Self, ()> {
-        match name {
-            "fjall" => Ok(EngineKind::Fjall),
-            "sled" => Ok(EngineKind::Sled),
-            _ => Err(()),
-        }
-    }
-}
+use super::{Engine, EngineKind, Result, Store, format};
 
 /// How stores are opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

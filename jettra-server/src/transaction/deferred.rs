@@ -2,12 +2,11 @@
 
 use bytes::Bytes;
 
-use super::session::{Session, failed};
+use super::session::{Operators, Session, failed};
 use super::writes::Place;
 use crate::document::MergePatch;
 use crate::document::path_set::PathSet;
 use crate::document::steps::{MAX_STEPS, StepBudget};
-use crate::document::update::Update;
 use crate::error::Result;
 use crate::feature;
 use crate::state::{Action, DeferredUpdate, RULES, Write};
@@ -16,12 +15,6 @@ use crate::state::{Action, DeferredUpdate, RULES, Write};
 const MAX_DEFERRED_STEPS: u64 = MAX_STEPS / 16;
 /// Steps for each byte of a document with a deferred update. They limit the stored versions that a transaction retains.
 const RETAINED_BYTE_STEPS: u64 = 8;
-
-/// The operators that computed the document of a write.
-pub struct Operators<'a> {
-    pub parsed: &'a Update,
-    pub logged: DeferredUpdate,
-}
 
 impl Session {
     /// Whether updates of this collection may be committed as operators.

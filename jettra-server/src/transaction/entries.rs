@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use super::memory::{Charge, MAX_BYTES};
-use super::writes::OwnDocument;
+use super::own_document::OwnDocument;
 use crate::error::{Error, Result};
 use crate::query::source::{Entry, Index};
 

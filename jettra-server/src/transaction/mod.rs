@@ -6,7 +6,8 @@
 //! at the revision of its beginning.
 //!
 //! - [`Transactions`]: those of this node, and their end
-//! - `work`: what one has read and written; `writes`: its uncommitted documents; `entries`: their index entries
+//! - `work`: what one has read and written
+//! - `writes`, `own_document`: its uncommitted documents; `entries`: their index entries
 //! - `memory`: the limit that all transactions share
 //! - `reads`: its read set; `observer`, `recorded_scan`: the records of scans; `deferred`: updates that commit as operators
 //! - `id`: what an id says
@@ -18,6 +19,7 @@ mod entries;
 mod id;
 mod memory;
 mod observer;
+mod own_document;
 mod reads;
 mod recorded_scan;
 mod session;
@@ -36,11 +38,10 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
-pub use self::deferred::Operators;
 pub use self::id::{begun_ms, is_on};
 use self::memory::Charge;
 pub use self::reads::READS;
-pub use self::session::Session;
+pub use self::session::{Operators, Session};
 #[cfg(test)]
 pub use self::work::BSON_WRITE_BYTES;
 use self::work::Work;

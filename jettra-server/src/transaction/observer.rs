@@ -10,8 +10,7 @@ use crate::document::Sort;
 use crate::document::path_set::PathSet;
 use crate::error::Result;
 use crate::query::logical::Scan;
-use crate::query::observer::{Candidates, Observable, Observer};
-use crate::query::source::{Found, Items, Source};
+use crate::query::source::{Candidates, Found, Items, Observable, Observer, Source};
 use crate::state::{ObservedQuery, ScanPosition};
 
 /// A scan of a whole collection that returns more documents depends on the collection, which keeps its commit small.

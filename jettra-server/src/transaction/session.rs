@@ -7,19 +7,21 @@ use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
 
 use super::Entered;
-use super::deferred::Operators;
+use super::own_document::OwnDocument;
 use super::reads::Read;
 use super::work::Work;
-use super::writes::{OwnDocument, Place, WriteKind};
+use super::writes::{Place, WriteKind};
 use crate::document::extended::id::for_client;
 use crate::document::names::shown_in;
 use crate::document::path_set::PathSet;
 use crate::document::sort::NaturalOrder;
 use crate::document::steps::StepBudget;
-use crate::document::update::UpdateTime;
+use crate::document::update::{Update, UpdateTime};
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{CollectionFault, Error, Result};
-use crate::state::{Action, Halt, InsertPosition, KeyRejection, Pin, RequestKey, State, Write, WriteResult};
+use crate::state::{
+    Action, DeferredUpdate, Halt, InsertPosition, KeyRejection, Pin, RequestKey, State, Write, WriteResult,
+};
 
 /// What a request reads and writes in a transaction, on one thread.
 pub struct Session {
@@ -28,6 +30,12 @@ pub struct Session {
     bypasses_validation: bool,
     pub(super) work: Arc<Mutex<Work>>,
     _turn: OwnedMutexGuard<()>,
+}
+
+/// The operators that computed the document of a write.
+pub struct Operators<'a> {
+    pub parsed: &'a Update,
+    pub logged: DeferredUpdate,
 }
 
 /// A document as a transaction sees it, and its revision: 0 where it has written it itself.

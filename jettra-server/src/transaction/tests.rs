@@ -322,7 +322,7 @@ async fn index_entries_and_writes_stop_at_the_memory_limit_and_free_their_memory
 
     drop(others);
     assert_eq!(count_entries().unwrap(), 103);
-    let document = writes::OwnDocument { body: Bytes::new(), position: None };
+    let document = own_document::OwnDocument { body: Bytes::new(), position: None };
     let too_many =
         entries::Entries::default().add(entries::EntryOrder::Insertion, "a", &document, memory::MAX_BYTES).unwrap_err();
     assert_eq!(too_many.code(), jettra_client::wire::ErrorCode::TooLarge);

@@ -7,8 +7,9 @@ use bytes::Bytes;
 
 use super::entries::{Entries, EntryOrder};
 use super::memory::Charge;
+use super::own_document::OwnDocument;
 use super::reads::{ReadSet, Recorder};
-use super::writes::{OwnDocument, Place, WriteKind, Writes};
+use super::writes::{Place, WriteKind, Writes};
 use crate::document::ValueModel;
 use crate::document::path_set::PathSet;
 use crate::error::{Error, Result};

@@ -10,6 +10,7 @@ use bytes::Bytes;
 
 use super::entries::{Entries, EntryOrder};
 use super::memory::Charge;
+use super::own_document::OwnDocument;
 use crate::document::multikey::Multikey;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument, ValueModel};
 use crate::error::Result;
@@ -22,14 +23,6 @@ pub(super) type Place = (DatabaseName, CollectionName);
 
 /// The documents that a transaction wrote to one collection, by id; `None` is a deletion.
 pub(super) type Documents = BTreeMap<String, Option<OwnDocument>>;
-
-/// An uncommitted version of a document.
-#[derive(Debug, Clone)]
-pub(super) struct OwnDocument {
-    pub body: Bytes,
-    /// Set if the collection keeps insertion order.
-    pub position: Option<InsertPosition>,
-}
 
 /// The approximate memory of an entry of [`Documents`], without its body.
 const DOCUMENT_BYTES: usize = 160;

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::csv::{text_cell, values};
 use super::format::Format;
-use super::row_writer::{RowKind, RowStyle};
+use super::row_style::{RowKind, RowStyle};
 use super::table::table;
 use crate::failure::Failure;
 use crate::text;

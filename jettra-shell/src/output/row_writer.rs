@@ -3,29 +3,11 @@
 use std::io::Write;
 
 use super::format::Format;
+use super::row_style::RowStyle;
 use super::spool::Spool;
 use super::{csv, rows};
 use crate::failure::Failure;
 use crate::text;
-
-/// The origin of a result's rows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum RowKind {
-    /// Stored documents, or other values that a statement lists.
-    Documents,
-    /// The output of a pipeline.
-    Pipeline,
-    /// The columns of a `SELECT`.
-    Select,
-}
-
-/// The properties of a result that decide how it is shown.
-#[derive(Debug, Clone, Copy)]
-pub struct RowStyle {
-    pub kind: RowKind,
-    /// Whether Extended JSON stands for the values of a `bson` database.
-    pub is_typed: bool,
-}
 
 /// A result that is being written. JSON is written as it arrives. Tables and CSV are spooled, because their header
 /// depends on every row.
@@ -97,6 +79,7 @@ impl RowStyle {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::output::RowKind;
 
     fn render(rows: &[&str], format: Format) -> String {
         RowStyle { kind: RowKind::Documents, is_typed: false }.render(rows.iter().copied(), format).unwrap()

@@ -4,7 +4,7 @@ use std::io::Write;
 
 use super::fields::{self, Columns};
 use super::frame::{Frame, Slot, output_width};
-use super::row_writer::{RowKind, RowStyle};
+use super::row_style::{RowKind, RowStyle};
 use super::spool::Spool;
 use super::table::upright;
 use crate::failure::Failure;

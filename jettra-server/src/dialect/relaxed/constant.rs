@@ -1,6 +1,7 @@
 //! Constant expressions such as `Date.now() - 3600 * 1000`, computed in doubles as in JavaScript.
 
-use super::{Dates, Position, constructors, write};
+use super::constructors::{self, Constant};
+use super::{Dates, Position, write};
 use crate::dialect::text::Reader;
 use crate::document::ValueModel;
 use crate::document::expression::sql::numbers::json_number;
@@ -11,15 +12,6 @@ use crate::error::Result;
 const EXACT_INTEGERS: f64 = 9_007_199_254_740_992.0;
 /// The binary operators, from the lowest precedence to the highest.
 const OPERATORS: [&str; 2] = ["+-", "*/"];
-
-/// The result of an expression.
-pub(super) enum Constant {
-    Json(Vec<u8>),
-    /// The JSON of an ObjectId or a UUID, which is a string in a `json` database.
-    Id(Vec<u8>),
-    /// Milliseconds since 1970. Its JSON depends on its position.
-    Date(i64),
-}
 
 impl Constant {
     fn of_double(value: f64) -> Constant {

@@ -2,7 +2,6 @@
 //!
 //! Most of them only arrange their arguments as Extended JSON, which [`Typed::parse`] then validates.
 
-use super::constant::Constant;
 use super::{Dates, Position, write};
 use crate::dialect::text::Reader;
 use crate::document::date::Moment;
@@ -21,6 +20,15 @@ const MAX_ARGUMENTS: usize = 4;
 const MS_PER_400_YEARS: i64 = 146_097 * 86_400_000;
 const MD5_SUBTYPE: u8 = 5;
 const VECTOR_SUBTYPE: u8 = 9;
+
+/// The value of a constructor or of a constant expression.
+pub(super) enum Constant {
+    Json(Vec<u8>),
+    /// The JSON of an ObjectId or a UUID, which is a string in a `json` database.
+    Id(Vec<u8>),
+    /// Milliseconds since 1970. Its JSON depends on its position.
+    Date(i64),
+}
 
 /// The names of each constructor, the first of which stands for all, and a description of its arguments.
 const CONSTRUCTORS: &[(&[&str], &str)] = &[

@@ -4,7 +4,7 @@
 mod constant;
 mod constructors;
 
-use constant::Constant;
+use constructors::Constant;
 pub(super) use constructors::no_javascript;
 
 use super::parameters::Dollars;

@@ -8,7 +8,6 @@ use sqlparser::ast::{
 };
 
 use super::binder::{Binder, Clause};
-use super::window_call::WINDOW_FUNCTIONS;
 use crate::dialect::scalar::{FUNCTIONS, Function, Scalar, Type};
 use crate::dialect::select::{Aggregate, Summary};
 use crate::document::date_literal;
@@ -22,6 +21,36 @@ pub(in crate::dialect) static AGGREGATES: &[Entry<Summary>] = &[
     entry("AVG", "The mean of the numbers", Summary::Average),
     entry("MIN", "The least value", Summary::Least),
     entry("MAX", "The greatest value", Summary::Greatest),
+];
+
+/// A function that needs `OVER`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::dialect) enum Builtin {
+    RowNumber,
+    Rank,
+    DenseRank,
+    PercentRank,
+    CumeDist,
+    Ntile,
+    Lag,
+    Lead,
+    First,
+    Last,
+    Nth,
+}
+
+pub(in crate::dialect) static WINDOW_FUNCTIONS: &[Entry<Builtin>] = &[
+    entry("ROW_NUMBER", "`()`: the position in the partition, from 1", Builtin::RowNumber),
+    entry("RANK", "`()`: the position of the first peer", Builtin::Rank),
+    entry("DENSE_RANK", "`()`: the rank without gaps", Builtin::DenseRank),
+    entry("PERCENT_RANK", "`()`: (rank - 1) / (rows - 1), or 0 for a single row", Builtin::PercentRank),
+    entry("CUME_DIST", "`()`: the fraction of the rows up to the last peer", Builtin::CumeDist),
+    entry("NTILE", "`(n)`: the number of the row's bucket, of `n` with nearly equal sizes", Builtin::Ntile),
+    entry("LAG", "`(value, n?, default?)`: the value one or `n` rows earlier, or else `default`", Builtin::Lag),
+    entry("LEAD", "`(value, n?, default?)`: the value one or `n` rows later, or else `default`", Builtin::Lead),
+    entry("FIRST_VALUE", "`(value)`: the value for the first row of the frame", Builtin::First),
+    entry("LAST_VALUE", "`(value)`: the value for the last row of the frame", Builtin::Last),
+    entry("NTH_VALUE", "`(value, n)`: the value for row `n` of the frame, from 1", Builtin::Nth),
 ];
 
 /// The constructors of mongosh that are constants in a `bson` database, so that a printed value can be pasted into SQL.

@@ -25,10 +25,8 @@ use crate::error::Result;
 use binder::Binder;
 
 #[cfg(test)]
-pub(super) use call::AGGREGATES;
+pub(super) use call::{AGGREGATES, WINDOW_FUNCTIONS};
 pub(super) use syntax::Way;
-#[cfg(test)]
-pub(super) use window_call::WINDOW_FUNCTIONS;
 
 /// Reads one statement; `parameters` are compact JSON.
 ///

@@ -3,43 +3,14 @@
 use sqlparser::ast::{DuplicateTreatment, Expr, FunctionArgumentList, WindowType};
 
 use super::binder::{Binder, Clause};
-use super::call::{AGGREGATES, suggestion};
+use super::call::{AGGREGATES, Builtin, WINDOW_FUNCTIONS, suggestion};
 use crate::dialect::scalar::Scalar;
 use crate::dialect::select::{Analytic, Window, WindowCall, WindowKeys};
-use crate::document::table::{self, Entry, entry};
+use crate::document::table::{self, Entry};
 use crate::error::Result;
 
 /// Different combinations of `PARTITION BY` and `ORDER BY` in one `SELECT`. Each needs a sort.
 const MAX_WINDOWS: usize = 32;
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::dialect) enum Builtin {
-    RowNumber,
-    Rank,
-    DenseRank,
-    PercentRank,
-    CumeDist,
-    Ntile,
-    Lag,
-    Lead,
-    First,
-    Last,
-    Nth,
-}
-
-pub(in crate::dialect) static WINDOW_FUNCTIONS: &[Entry<Builtin>] = &[
-    entry("ROW_NUMBER", "`()`: the position in the partition, from 1", Builtin::RowNumber),
-    entry("RANK", "`()`: the position of the first peer", Builtin::Rank),
-    entry("DENSE_RANK", "`()`: the rank without gaps", Builtin::DenseRank),
-    entry("PERCENT_RANK", "`()`: (rank - 1) / (rows - 1), or 0 for a single row", Builtin::PercentRank),
-    entry("CUME_DIST", "`()`: the fraction of the rows up to the last peer", Builtin::CumeDist),
-    entry("NTILE", "`(n)`: the number of the row's bucket, of `n` with nearly equal sizes", Builtin::Ntile),
-    entry("LAG", "`(value, n?, default?)`: the value one or `n` rows earlier, or else `default`", Builtin::Lag),
-    entry("LEAD", "`(value, n?, default?)`: the value one or `n` rows later, or else `default`", Builtin::Lead),
-    entry("FIRST_VALUE", "`(value)`: the value for the first row of the frame", Builtin::First),
-    entry("LAST_VALUE", "`(value)`: the value for the last row of the frame", Builtin::Last),
-    entry("NTH_VALUE", "`(value, n)`: the value for row `n` of the frame, from 1", Builtin::Nth),
-];
 
 impl Binder<'_> {
     /// Binds `name(arguments) FILTER (WHERE filter) OVER …`. The name is in uppercase.

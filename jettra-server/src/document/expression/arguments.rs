@@ -5,7 +5,7 @@ use std::cell::Cell;
 
 use bytes::Bytes;
 
-use super::invariant::{Invariant, Slot};
+use super::slot::Slot;
 use super::{Call, Coercion, Evaluated, Node, is_true};
 use crate::document::compose::{self, ArrayWriter};
 use crate::document::json::push_string;
@@ -150,8 +150,8 @@ impl<'a, 'w> Scope<'a, 'w> {
         self.binding(later)?.value
     }
 
-    pub fn slot(&self, invariant: &Invariant) -> Option<&'a Slot> {
-        self.binding(invariant.variable)?.slots.get(invariant.slot)
+    pub fn slot(&self, variable: usize, slot: usize) -> Option<&'a Slot> {
+        self.binding(variable)?.slots.get(slot)
     }
 
     fn binding(&self, later: usize) -> Option<&'a Variable<'a>> {

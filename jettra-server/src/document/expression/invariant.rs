@@ -1,12 +1,10 @@
 //! Values that a loop computes once. Each is computed at its first use, so an unused one causes no error.
 
 use std::borrow::Cow;
-use std::cell::{Cell, OnceCell};
-use std::ops::Range;
 
 use super::arguments::{Arguments, Scope};
+use super::slot::{Slot, Stored};
 use super::{Evaluated, Node, Prepared};
-use crate::document::Value;
 use crate::error::{Error, Result};
 
 /// An array is sorted once it has been searched this many times.
@@ -21,35 +19,10 @@ pub(super) struct Invariant {
     pub slot: usize,
 }
 
-/// The value of an invariant during one run of its loop.
-#[derive(Debug, Default)]
-pub(super) struct Slot {
-    value: OnceCell<Option<Stored>>,
-    /// For an array, the offset of each element, and then its length.
-    offsets: OnceCell<Vec<u32>>,
-    /// The indexes of the elements, in the order of their values.
-    sorted: OnceCell<Vec<u32>>,
-    searches: Cell<usize>,
-}
-
-#[derive(Debug)]
-enum Stored {
-    InDocument(Range<usize>),
-    Owned(Vec<u8>),
-}
-
-impl Slot {
-    fn bytes<'a>(&'a self, document: Value<'a>) -> Option<&'a [u8]> {
-        Some(match self.value.get()?.as_ref()? {
-            Stored::InDocument(range) => &document.bytes()[range.clone()],
-            Stored::Owned(bytes) => bytes,
-        })
-    }
-}
-
 impl Invariant {
     pub fn evaluate<'a>(&'a self, scope: Scope<'a, '_>) -> Result<Evaluated<'a>> {
-        let slot = scope.slot(self).ok_or_else(|| Error::internal("an invariant is outside its loop"))?;
+        let slot =
+            scope.slot(self.variable, self.slot).ok_or_else(|| Error::internal("an invariant is outside its loop"))?;
         if slot.value.get().is_some() {
             // The caller reads the value again.
             scope.note(slot.bytes(scope.document).map_or(0, <[u8]>::len))?;
@@ -85,7 +58,7 @@ impl<'a> Arguments<'a, '_> {
     /// Argument `n`, if an earlier iteration has found it to be an array, and has paid for reading it.
     pub fn indexed(&self, n: usize) -> Option<IndexedArray<'a>> {
         let Node::Invariant(invariant) = self.node(n)? else { return None };
-        let slot = self.scope.slot(invariant)?;
+        let slot = self.scope.slot(invariant.variable, invariant.slot)?;
         let json = slot.bytes(self.scope.document).filter(|json| json.starts_with(b"["))?;
 
         let offsets = slot.offsets.get_or_init(|| {

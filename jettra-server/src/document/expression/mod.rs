@@ -7,7 +7,7 @@
 //! - `path`: `"$a.b"`; `field_set`: the fields that an expression reads
 //! - `predicate`: the parts that the planner understands; `patterns`: constant and computed regular expressions
 //! - `arguments`: what an operator sees of its place, and how it answers
-//! - `hoist`, `invariant`: the parts of a loop that are evaluated once
+//! - `hoist`, `invariant`, `slot`: the parts of a loop that are evaluated once
 //! - `sql`: the operators of SQL, which have no name in JSON
 //! - `replicated`: the operators that `apply` knows at each feature level; `numeric_text`: numbers in strings
 //! - `operators`: the list of operator families. Each other module is one family, with its table
@@ -38,6 +38,7 @@ mod patterns;
 mod predicate;
 mod replicated;
 mod sets;
+mod slot;
 pub(crate) mod sql;
 mod strings;
 mod summaries;

@@ -2,7 +2,7 @@
 
 use regex_syntax::hir::{Class, ClassUnicode, ClassUnicodeRange, HirKind};
 
-use super::syntax::{Flags, Parsed, Parser};
+use super::parser::{Flags, Parsed, Parser};
 
 pub(super) const VERTICAL_SPACE: &str = r"[\n-\r\x85\u2028\u2029]";
 const HORIZONTAL_SPACE: &str = r"[\t\p{Zs}\u180e]";

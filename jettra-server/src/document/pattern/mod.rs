@@ -3,7 +3,8 @@
 //! Rules and schemas compile patterns inside `apply`, so the limits and the error texts here are replicated logic.
 //!
 //! In a `json` database a pattern has the meaning of the `regex` crate, and in a `bson` database that of PCRE2:
-//! - `syntax`, `classes`: from PCRE's syntax to a tree; `translate`: from the tree to the syntax of a matcher
+//! - `parser`, `syntax`, `classes`: from PCRE's syntax to a tree
+//! - `translate`: from the tree to the syntax of a matcher
 //! - `linear`: the matcher for most patterns; `backtracking`: the one for the rest
 //! - `compile`: the choice of a matcher; `alphabet`: smaller matchers for large classes
 
@@ -12,6 +13,7 @@ mod backtracking;
 mod classes;
 mod compile;
 mod linear;
+mod parser;
 mod syntax;
 #[cfg(test)]
 mod tests;

@@ -5,6 +5,7 @@
 use regex_syntax::hir::ClassUnicode;
 
 use super::classes::{self, Escape};
+use super::parser::{Parsed, Parser};
 use crate::document::unicode;
 
 const MAX_DEPTH: usize = 50;
@@ -12,8 +13,6 @@ const MAX_REPEATS: u32 = 65_535;
 /// The ranges of all sets together. One Unicode property has several hundred.
 const MAX_RANGES: usize = 200_000;
 
-/// The error is the reason that a pattern is rejected.
-pub(super) type Parsed<T> = Result<T, String>;
 /// Alternatives, each a sequence.
 pub(super) type Branches = Vec<Vec<Node>>;
 
@@ -74,46 +73,6 @@ pub(super) struct Tree {
     pub is_unicode: bool,
 }
 
-#[derive(Clone, Copy, Default)]
-pub(super) struct Flags {
-    pub ignores_case: bool,
-    pub is_unicode: bool,
-    is_multiline: bool,
-    is_dot_all: bool,
-    is_extended: bool,
-    is_ungreedy: bool,
-    captures_only_names: bool,
-}
-
-impl Flags {
-    fn set(&mut self, letter: char, is_on: bool) -> Parsed<()> {
-        *match letter {
-            'i' => &mut self.ignores_case,
-            'm' => &mut self.is_multiline,
-            's' => &mut self.is_dot_all,
-            'x' => &mut self.is_extended,
-            'U' => &mut self.is_ungreedy,
-            'n' => &mut self.captures_only_names,
-            other => return Err(format!("the flag {other} is not supported")),
-        } = is_on;
-        Ok(())
-    }
-}
-
-#[derive(Default)]
-pub(super) struct Parser<'a> {
-    pub rest: &'a str,
-    pub flags: Flags,
-    /// Between `\Q` and `\E`.
-    pub is_quoting: bool,
-    /// Whether `\u` and `\U` are escapes.
-    pub has_extensions: bool,
-    /// See [`Rejection::is_unsupported`].
-    pub is_unsupported: bool,
-    groups: Vec<Option<String>>,
-    ranges: usize,
-}
-
 /// Why a pattern has no tree.
 pub(super) struct Rejection {
     pub reason: String,
@@ -138,47 +97,7 @@ fn tree(parser: &mut Parser<'_>, options: &str) -> Parsed<Tree> {
     Ok(Tree { branches, groups: std::mem::take(&mut parser.groups), is_unicode: parser.flags.is_unicode })
 }
 
-impl<'a> Parser<'a> {
-    pub fn take(&mut self, prefix: &str) -> bool {
-        self.rest.strip_prefix(prefix).map(|rest| self.rest = rest).is_some()
-    }
-
-    fn take_any<const N: usize>(&mut self, prefixes: [&'static str; N]) -> Option<&'static str> {
-        prefixes.into_iter().find(|prefix| self.take(prefix))
-    }
-
-    pub fn character(&mut self) -> Option<char> {
-        let first = self.rest.chars().next()?;
-        self.rest = &self.rest[first.len_utf8()..];
-        Some(first)
-    }
-
-    /// Takes at most `limit` ASCII characters.
-    pub fn take_while(&mut self, limit: usize, accepts: impl Fn(&u8) -> bool) -> &'a str {
-        let (taken, rest) = self.rest.split_at(self.rest.bytes().take(limit).take_while(accepts).count());
-        self.rest = rest;
-        taken
-    }
-
-    /// Takes the text before `end`, and `end` itself.
-    pub fn until(&mut self, end: char) -> Parsed<&'a str> {
-        let (taken, rest) = self.rest.split_once(end).ok_or_else(|| format!("missing closing {end}"))?;
-        self.rest = rest;
-        Ok(taken)
-    }
-
-    pub fn skip_quote_marks(&mut self) {
-        loop {
-            if self.take(r"\E") {
-                self.is_quoting = false;
-            } else if !self.is_quoting && self.take(r"\Q") {
-                self.is_quoting = true;
-            } else {
-                return;
-            }
-        }
-    }
-
+impl Parser<'_> {
     /// Skips quote marks and comments, and in extended mode whitespace.
     fn skip_ignored(&mut self) -> Parsed<()> {
         let is_space =

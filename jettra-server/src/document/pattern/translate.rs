@@ -4,7 +4,8 @@ use regex_syntax::hir::ClassUnicode;
 
 use super::classes::{UNICODE_WORD, only_character};
 use super::linear::{FINAL_NEWLINE, Needs, RETURN};
-use super::syntax::{Anchor, Branches, Group, Node, Parsed, Tree};
+use super::parser::Parsed;
+use super::syntax::{Anchor, Branches, Group, Node, Tree};
 
 pub(super) struct Translation<'a> {
     tree: &'a Tree,

@@ -6,10 +6,10 @@ use serde_json::{Value, json};
 
 use super::arguments::admit;
 use super::indexes;
-use super::statistics::run_later_stages;
+use super::report_rows::{document, run_later_stages};
+use crate::document::ValueModel;
 use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::index::PRIMARY;
-use crate::document::{ValueModel, json};
 use crate::error::{Error, Result};
 use crate::mongo::decode::Target;
 use crate::mongo::failure::{Cause, fail};
@@ -25,14 +25,6 @@ use crate::service::{Context, Namespace, Service};
 
 const SLOW_LOG: &str =
     "read the slow-query log with `show slow queries` in jettra-shell or on the web UI's Activity page";
-
-/// Extended JSON in the normal form that filters and pipelines expect.
-pub fn document(row: &Value) -> Result<Bytes> {
-    let text = row.to_string();
-    let normal =
-        json::compact(text.as_bytes(), ValueModel::Bson).map_err(|error| Error::internal(error.to_string()))?;
-    Ok(Bytes::copy_from_slice(&normal))
-}
 
 fn describe(operation: &RunningOperation) -> Result<Bytes> {
     let query = &operation.query;

@@ -18,6 +18,7 @@ mod login;
 mod plan_stages;
 mod read;
 mod replica_set;
+mod report_rows;
 mod report_stages;
 mod roles;
 mod search_indexes;

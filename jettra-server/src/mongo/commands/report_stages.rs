@@ -4,6 +4,7 @@ use bson::{RawBsonRef, RawDocumentBuf};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 
+use super::report_rows::run_later_stages;
 use super::{activity, statistics};
 use crate::document::ValueModel;
 use crate::error::Result;
@@ -20,7 +21,7 @@ use crate::service::{Context, Namespace};
 pub async fn run(request: &Request<'_>, kind: ReportKind, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
     let namespace @ (db, col) = &request.namespace()?;
     let rows = rows(request.server, &request.context, namespace, kind, options).await?;
-    statistics::run_later_stages(request, &format!("{db}.{col}"), &rows, stages)
+    run_later_stages(request, &format!("{db}.{col}"), &rows, stages)
 }
 
 async fn rows(

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use serde_json::{Value, json};
 
-use super::statistics::run_later_stages;
+use super::report_rows::run_later_stages;
 use crate::document::names::shown;
 use crate::document::special_index::vector::FIELDS;
 use crate::document::{IndexDefinition, ValueModel};

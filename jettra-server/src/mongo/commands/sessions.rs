@@ -6,7 +6,7 @@ use bson::RawBsonRef;
 use bytes::Bytes;
 use sha2::{Digest as _, Sha256};
 
-use super::statistics::run_later_stages;
+use super::report_rows::run_later_stages;
 use crate::document::compose::ObjectWriter;
 use crate::document::extended::Typed;
 use crate::document::json::push_string;

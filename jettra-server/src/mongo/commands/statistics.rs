@@ -4,20 +4,15 @@ use bytes::Bytes;
 use serde_json::{Map, Value, json};
 
 use super::diagnostics::host;
-use crate::document::ValueModel;
+use super::report_rows::document;
 use crate::error::Result;
-use crate::mongo::batch::Batch;
 use crate::mongo::counters::Latency;
 use crate::mongo::failure::Cause;
 use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request, long, qualified};
 use crate::mongo::server::Server;
-use crate::query::Budget;
-use crate::query::exec::run_on_documents;
-use crate::query::logical::Pipeline;
 use crate::service::activity::reports;
 use crate::service::catalog::{self, CollectionSize};
-use crate::service::parsing::{ParseCost, off_runtime};
 use crate::service::{Context, Namespace, Service};
 use crate::sys::clock::now_ms;
 
@@ -134,7 +129,7 @@ pub async fn collection_row(
     if options.get("latencyStats").is_some() {
         row["latencyStats"] = latencies(server, namespace, options.nested("latencyStats")?.is_set("histograms")?);
     }
-    super::activity::document(&row)
+    document(&row)
 }
 
 fn latencies(server: &Server, (db, col): &Namespace, has_histograms: bool) -> Value {
@@ -151,11 +146,4 @@ fn latencies(server: &Server, (db, col): &Namespace, has_histograms: bool) -> Va
         fields
     });
     json!({ "reads": reads, "writes": writes, "commands": commands, "transactions": transactions })
-}
-
-/// Passes the rows that a pipeline's first stage has produced through its other stages.
-pub fn run_later_stages(request: &Request<'_>, namespace: &str, rows: &[Bytes], stages: &[u8]) -> Result<Reply> {
-    let pipeline = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, ValueModel::Bson))?;
-    let rows = off_runtime(|| run_on_documents(&pipeline, rows, Budget::until(request.context.call.deadline)))?;
-    Batch::whole(request.server, namespace, &rows, ValueModel::Bson)
 }

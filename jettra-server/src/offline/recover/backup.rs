@@ -1,27 +1,25 @@
 //! `jettra-server backup` and `jettra-server restore`: what can be done with a backup without a node.
 
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 use std::time::Duration;
 
 use clap::{Args, Subcommand};
 use comfy_table::Table;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
+use super::load::{KeyArgs, RetryArgs, load, open_source, warn};
 use super::switch::NAMES;
 use super::verify::{self, VerifyArgs};
 use super::{NewCluster, begin_in};
 use crate::backup::file::{Backup, Manifest, moment};
-use crate::backup::recovery::Progress;
 use crate::backup::source::Source;
 use crate::backup::start::{Recovery, Target};
 use crate::backup::timeline::Timeline;
 use crate::cluster::identity::Identity;
 use crate::raft::Position;
 use crate::service::restore::parse_point_in_time;
-use crate::state::{Importer, Replay, State, When};
-use crate::storage::{Options, Store};
-use crate::sys::age_key::{self, Identities};
+use crate::state::When;
+use crate::sys::age_key;
 use crate::sys::plural::count_of;
 
 /// Where a state is restored, in the data directory that it is for.
@@ -31,9 +29,6 @@ pub const SALVAGE_REPORT: &str = "salvage";
 /// What an empty directory may have: the rest of a restore that was cut off, what a node has left that did not start on it,
 /// and what a file system makes itself.
 const PASSED_OVER: [&str; 3] = [WORKSHOP, "lock", "lost+found"];
-
-/// Memory for writing a state, in bytes.
-const CACHE_BYTES: usize = 64 << 20;
 
 /// What to do with a backup.
 #[derive(Debug, Clone, Subcommand)]
@@ -66,30 +61,6 @@ pub enum BackupTask {
         #[command(flatten)]
         keys: KeyArgs,
     },
-}
-
-/// The keys of encrypted backups.
-#[derive(Debug, Clone, Default, Args)]
-pub struct KeyArgs {
-    /// A file with private keys that decrypt the backups; repeat it for the keys from before a rotation
-    #[arg(long, value_name = "FILE")]
-    identity: Vec<PathBuf>,
-}
-
-pub(super) fn open_source(location: &Path, retry_for: Duration, keys: &KeyArgs) -> Result<Source, String> {
-    Source::open(location, retry_for, Identities::read(&keys.identity)?, warn)
-}
-
-fn warn(message: &str) {
-    crate::sys::stdio::complain(format_args!("jettra-server: {message}"));
-}
-
-/// How a command waits for a bucket.
-#[derive(Debug, Clone, Args)]
-pub struct RetryArgs {
-    /// Retry a request for this long while the bucket is unavailable
-    #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = humantime::parse_duration)]
-    pub retry_for: Duration,
 }
 
 /// What to restore, and where.
@@ -272,26 +243,6 @@ pub fn create_workshop(dir: &Path) -> Result<PathBuf, String> {
     crate::sys::permissions::directory(dir)?;
     crate::sys::permissions::directory(&workshop)?;
     Ok(workshop)
-}
-
-/// Builds a state in the data directory `dir` from a full backup and the archive after it.
-pub(super) fn load(
-    dir: &Path,
-    backup: &mut Backup,
-    recovery: Option<&Recovery<'_>>,
-) -> Result<(State, Option<Progress>), String> {
-    let options = Options { cache_bytes: CACHE_BYTES, ..Options::default() };
-    let store = Arc::new(Store::open(&dir.join("state/1"), &options).map_err(|e| e.to_string())?);
-    let mut importer = Importer::new(store.clone()).map_err(|e| e.to_string())?;
-    backup.read_verified(|key, value| importer.put(key, value).map_err(|e| e.to_string()))?;
-    importer.finish().map_err(|e| e.to_string())?;
-    let state = State::open(store).map_err(|e| e.to_string())?;
-
-    let Some(recovery) = recovery else { return Ok((state, None)) };
-    let mut replay = Replay::new(&state);
-    let progress = recovery.roll_forward(|redo| replay.apply(redo).map_err(|e| e.to_string()))?;
-    replay.finish().map_err(|e| e.to_string())?;
-    Ok((state, Some(progress)))
 }
 
 fn restored(args: &RestoreArgs) -> Result<(), String> {

@@ -4,12 +4,14 @@
 //! - `plan`: what each directory holds, and which one is the best
 //! - `apply`: makes one directory that of a new cluster with one member
 //! - [`backup`]: `jettra-server backup` and `jettra-server restore`: a backup is looked into, and becomes a new cluster
+//! - `load`: opens a backup and builds a state from it
 //! - `timelines`: shows and removes the clusters in a folder
 //! - `verify`: `jettra-server backup verify`
 //! - `switch`: how the new content takes the old one's place, in steps that a crash may interrupt
 
 mod apply;
 pub mod backup;
+mod load;
 mod plan;
 mod switch;
 mod timelines;

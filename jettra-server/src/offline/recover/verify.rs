@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use super::backup::{KeyArgs, RetryArgs, load, open_source};
+use super::load::{KeyArgs, RetryArgs, load, open_source};
 use crate::backup::file::{Backup, Manifest};
 use crate::backup::recovery::Progress;
 use crate::backup::source::Source;

@@ -10,6 +10,7 @@ use crate::document::{ValueModel, order_key};
 use crate::error::Result;
 use crate::query::logical::{OrderKey, SortKey};
 use crate::query::memory::{Reservation, Sorter};
+use crate::sys::random::{fresh_seed, next_random};
 
 pub(super) fn run(
     mut by: SortKey,
@@ -118,18 +119,4 @@ fn key_up_to_null(order: &[OrderKey], row: &Row, model: ValueModel) -> Option<Ve
     // The terms are fields, which cannot fail.
     let has_null = order.split_last()?.1.iter().any(|term| term.push(&mut key, row.columns(), model).unwrap_or(false));
     has_null.then_some(key)
-}
-
-/// SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014).
-pub(super) fn next_random(state: &mut u64) -> u64 {
-    *state = state.wrapping_add(0x9E37_79B9_7F4A_7C15);
-    let mut value = *state;
-    value = (value ^ (value >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9);
-    value = (value ^ (value >> 27)).wrapping_mul(0x94D0_49BB_1331_11EB);
-    value ^ (value >> 31)
-}
-
-/// A starting state for [`next_random`].
-pub(super) fn fresh_seed() -> u64 {
-    u64::from_le_bytes(crate::sys::random::bytes())
 }

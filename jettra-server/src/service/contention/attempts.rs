@@ -1,15 +1,13 @@
 //! The lease of a transaction: taken before its snapshot, and ended by its commit or its rollback.
 
-use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
-use parking_lot::Mutex;
 
-use super::retries::{ConflictNotice, Loss, Notices};
+use super::registry::{Attempt, Hints};
+use super::retries::{ConflictNotice, Loss};
 use super::shapes;
-use super::turns::{FirstWrite, Turns};
 use crate::cluster::{Call, Lease, MAX_LEASE_TERM};
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Result;
@@ -24,51 +22,6 @@ use crate::sys::task;
 
 /// The time limit for sending a [`ConflictNotice`].
 const NOTICE_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// What a protocol knows about a transaction that is about to begin. Hints affect only who waits, never a result.
-#[derive(Debug, Default)]
-pub struct Hints {
-    /// The name of the transaction that this one may retry.
-    pub previous: Option<String>,
-    /// The name by which a retry will refer to this transaction. The default is its id.
-    pub name: Option<String>,
-    pub first_write: Option<FirstWrite>,
-}
-
-/// The attempts of this node's open transactions, and the conflicts that affect future ones.
-#[derive(Default)]
-pub struct Attempts {
-    /// By transaction id.
-    open: Mutex<HashMap<String, Attempt>>,
-    notices: Mutex<Notices>,
-    turns: Mutex<Turns>,
-}
-
-pub struct Attempt {
-    hints: Hints,
-    /// The conflicts of the earlier attempts.
-    history: ConflictNotice,
-    lease: Option<Lease>,
-    started: Instant,
-}
-
-impl Attempts {
-    pub fn register(&self, id: &str, attempt: Attempt) {
-        self.open.lock().insert(id.to_owned(), attempt);
-    }
-
-    /// Forgets a transaction. Dropping the result releases its lease.
-    pub fn end(&self, id: &str) -> Option<Attempt> {
-        self.open.lock().remove(id)
-    }
-
-    pub fn expire(&self, is_open: impl Fn(&str) -> bool) {
-        let now = Instant::now();
-        self.open.lock().retain(|id, _| is_open(id));
-        self.notices.lock().expire(now);
-        self.turns.lock().expire(now);
-    }
-}
 
 /// Waits for a lease if the transaction is a retry or is likely to conflict.
 pub async fn begin(service: &Service, context: &Context, hints: Hints) -> Attempt {

@@ -18,9 +18,9 @@ use crate::service::indexes::{CreationStatus, IndexCreation};
 use crate::service::query::rows::{QueryResult, ReadPosition};
 use crate::service::shared::Service;
 use crate::service::stream::Output;
-use crate::service::update_many;
 use crate::service::update_spec::UpdateSpec;
 use crate::service::{access, documents, indexes, options};
+use crate::service::{update_many, update_writes};
 use crate::state::{Action, Condition, IndexBy, Op, Write};
 
 pub(super) async fn execute(
@@ -175,7 +175,7 @@ async fn save(
     mut returning: Option<Returning>,
 ) -> Result<(WriteSummary, Option<Returned>)> {
     access::check_change(&context.principal, access::INSERT, &db, &col)?;
-    update_many::check_count(texts.len())?;
+    update_writes::check_count(texts.len())?;
     if let Some(returning) = &mut returning {
         returning.collate(&service.cluster.state()?.collation(&db, col.as_str()));
     }

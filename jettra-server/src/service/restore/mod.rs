@@ -6,7 +6,7 @@
 //! - `archive`: reads the archive of a continuous backup
 //! - `catalog`: the collections and definitions to restore
 //! - `target`: where either is written; `expected`: what must be there at the end; `cleanup`: what failed restores leave
-//! - `ordered`: insertion order; `progress`: the restores that are running
+//! - `ordered`: insertion order
 
 mod archive;
 mod catalog;
@@ -15,7 +15,6 @@ mod expected;
 mod legacy;
 mod options;
 mod ordered;
-mod progress;
 mod target;
 mod window;
 
@@ -31,7 +30,6 @@ use self::catalog::{MAX_NAMES, SourceCatalog};
 pub use self::cleanup::clean_up_periodically;
 pub(super) use self::cleanup::new_staging_name;
 pub use self::options::{RestoreOptions, Restored, parse_point_in_time};
-pub(super) use self::progress::Restores;
 use self::target::Target;
 pub(super) use self::window::from_window;
 use crate::backup::file::Backup;

@@ -13,7 +13,6 @@ use super::cleanup;
 use super::expected::Expected;
 use super::options::{RestoreOptions, Restored};
 use super::ordered::OrderedDocuments;
-use super::progress::Running;
 use crate::cluster::{AssumedModels, Call, Consistency};
 use crate::document::options::CollectionOptions;
 use crate::document::rule::{Needed, Rules};
@@ -23,6 +22,7 @@ use crate::error::{Error, Result};
 use crate::feature;
 use crate::service::bulk_load::{Loader, Mode, Report};
 use crate::service::job::{JobWriter, step_call};
+use crate::service::restore_progress::Running;
 use crate::service::rules::create_needed_indexes;
 use crate::service::shared::Service;
 use crate::state::{

@@ -11,8 +11,8 @@ use std::collections::HashMap;
 use bytes::Bytes;
 
 use super::context::Namespace;
-use super::update_many::Gathered;
 use super::update_spec::UpdateSpec;
+use super::update_writes::Gathered;
 use crate::dialect::Condition;
 use crate::document::path_set::PathSet;
 use crate::document::size::DocumentLimit;

@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use super::{json, options, restore_limits, schema_events, users};
+use super::{json, restore_limits, schema_events, size_limits, users};
 use crate::document::ValueModel;
 use crate::document::names::STANDARD_COLLECTIONS;
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{CollectionFault, Error};
 use crate::feature;
-use crate::state::model::{AnswerOrHalt, CatalogDoc, DEFAULT_ENGINE, Database, Permission, SharedMap, id_text, system};
+use crate::state::model::{
+    AnswerOrHalt, CatalogDoc, DEFAULT_ENGINE, Database, Permission, SharedMap, StoredOptions, id_text, system,
+};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
@@ -29,7 +31,7 @@ pub(super) fn collection_for_writing(
     let catalog = &stage.core.catalog;
     if catalog.defaults_to_insertion_order(db.as_str(), name.as_str(), &stage.core.settings) {
         let model = catalog.model(db.as_str()).unwrap_or_default();
-        options::store(stage, (db, name), collection, CollectionOptions::in_insertion_order(model))?;
+        store_options(stage, (db, name), collection, CollectionOptions::in_insertion_order(model))?;
     }
     schema_events::created(stage, db, name);
     Ok(collection)
@@ -112,6 +114,42 @@ fn new_collection(
     save_doc(stage, id.0, &collection_doc(database, name))?;
     Arc::make_mut(&mut stage.core.catalog).insert_collection(db.as_str(), name.clone(), id);
     Ok(id)
+}
+
+pub(super) fn options_json<'a>(stage: &'a Stage<'_>, collection: CollectionId) -> &'a str {
+    stage.core.catalog.options(collection).map_or("{}", |stored| stored.options.json())
+}
+
+pub(super) fn validator_level(stage: &Stage<'_>, collection: CollectionId) -> Option<u64> {
+    stage.core.catalog.options(collection)?.options.validator_level()
+}
+
+/// Returns whether the options differ from the stored ones.
+pub(super) fn store_options(
+    stage: &mut Stage<'_>,
+    names: (&DatabaseName, &CollectionName),
+    collection: CollectionId,
+    options: CollectionOptions,
+) -> Result<bool> {
+    if options_json(stage, collection) == options.json()
+        && validator_level(stage, collection) == options.validator_level()
+    {
+        return Ok(false);
+    }
+    let (id, old_bytes) = match stage.core.catalog.options(collection) {
+        Some(stored) => (stored.id, stored.options.memory_bytes()),
+        None => (CollectionId(next_id(stage)?), 0),
+    };
+    size_limits::check_options(&stage.core.catalog, names, options.memory_bytes().saturating_sub(old_bytes))?;
+    let doc = CatalogDoc::Options {
+        collection: id_text(collection.0),
+        model: options.model,
+        options: options.json().to_owned(),
+        validator_level: options.validator_level(),
+    };
+    save_doc(stage, id.0, &doc)?;
+    Arc::make_mut(&mut stage.core.catalog).set_options(collection, StoredOptions { id, options: Arc::new(options) });
+    Ok(true)
 }
 
 pub(super) fn next_id(stage: &mut Stage<'_>) -> Result<u64> {

@@ -1,14 +1,12 @@
 //! `collection`: creates a collection with options, alters it, or replaces it with another.
 
-use std::sync::Arc;
-
-use super::namespaces::{check_database, create_without_options, next_id, save_doc};
-use super::{catalog, index_changes, rules, schema_events, size_limits, window_lock};
+use super::namespaces::{check_database, create_without_options, options_json, store_options, validator_level};
+use super::{catalog, index_changes, rules, schema_events, window_lock};
 use crate::document::options::CollectionOptions;
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, json};
 use crate::error::{CollectionFault, Error};
 use crate::state::command::{CollectionAction, IndexChange};
-use crate::state::model::{Answer, AnswerOrHalt, CatalogDoc, StoredOptions, id_text, made_at};
+use crate::state::model::{Answer, AnswerOrHalt, made_at};
 use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
@@ -43,14 +41,6 @@ pub(super) fn run(stage: &mut Stage<'_>, names: Names<'_>, action: &CollectionAc
 
 fn find(stage: &Stage<'_>, (db, name): Names<'_>) -> Option<CollectionId> {
     stage.core.catalog.collection(db.as_str(), name.as_str())
-}
-
-fn options_json<'a>(stage: &'a Stage<'_>, collection: CollectionId) -> &'a str {
-    stage.core.catalog.options(collection).map_or("{}", |stored| stored.options.json())
-}
-
-fn validator_level(stage: &Stage<'_>, collection: CollectionId) -> Option<u64> {
-    stage.core.catalog.options(collection)?.options.validator_level()
 }
 
 fn not_json(error: impl std::fmt::Display) -> Error {
@@ -88,7 +78,7 @@ fn create(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, validator_le
     if options.view.is_none() && !options.collation.is_simple() {
         super::indexes::create(stage, db, name, &IndexDefinition::of_collated_ids(&options.collation, model)?)?;
     }
-    store(stage, (db, name), collection, options)?;
+    store_options(stage, (db, name), collection, options)?;
     schema_events::created(stage, db, name);
     Ok(true)
 }
@@ -109,7 +99,7 @@ fn alter(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, index: Option
     let mut detail = vec![("options", changes.to_vec()), ("oldOptions", options_json(stage, collection).into())];
     detail.extend(named_index(stage).map(|json| ("oldIndex", json)));
 
-    let has_new_options = store(stage, (db, name), collection, options)?;
+    let has_new_options = store_options(stage, (db, name), collection, options)?;
     let has_new_index =
         index.map_or(Ok(false), |change| index_changes::alter(stage, (db, name), collection, change))?;
 
@@ -118,34 +108,6 @@ fn alter(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, index: Option
         schema_events::record(stage, db, name, "modify", &detail);
     }
     Ok(has_new_options || has_new_index)
-}
-
-/// Returns whether the options differ from the stored ones.
-pub(super) fn store(
-    stage: &mut Stage<'_>,
-    names: Names<'_>,
-    collection: CollectionId,
-    options: CollectionOptions,
-) -> Result<bool> {
-    if options_json(stage, collection) == options.json()
-        && validator_level(stage, collection) == options.validator_level()
-    {
-        return Ok(false);
-    }
-    let (id, old_bytes) = match stage.core.catalog.options(collection) {
-        Some(stored) => (stored.id, stored.options.memory_bytes()),
-        None => (CollectionId(next_id(stage)?), 0),
-    };
-    size_limits::check_options(&stage.core.catalog, names, options.memory_bytes().saturating_sub(old_bytes))?;
-    let doc = CatalogDoc::Options {
-        collection: id_text(collection.0),
-        model: options.model,
-        options: options.json().to_owned(),
-        validator_level: options.validator_level(),
-    };
-    save_doc(stage, id.0, &doc)?;
-    Arc::make_mut(&mut stage.core.catalog).set_options(collection, StoredOptions { id, options: Arc::new(options) });
-    Ok(true)
 }
 
 fn replace(

@@ -6,7 +6,7 @@
 //! the bytes that are not counted.
 
 use super::delta::{push_number, take_number};
-use super::window::RestorePoint;
+use super::point::RestorePoint;
 use crate::storage::keys::CollectionId;
 
 /// The bulk writes that are tracked. The smallest gives way to a new one.

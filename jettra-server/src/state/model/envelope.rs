@@ -11,7 +11,7 @@ use bytes::{Buf as _, Bytes};
 
 use super::halt::Halt;
 use super::insertion::InsertPosition;
-use super::window::RestorePoint;
+use super::point::RestorePoint;
 
 const FORMAT: u8 = 1;
 const TOMBSTONE: u8 = 1;

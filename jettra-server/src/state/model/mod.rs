@@ -3,7 +3,7 @@
 //! Nothing here accesses the store or executes a command.
 //!
 //! - `entry`, `outcome`, `halt`: a log entry, its result, and fatal errors
-//! - `meta`: the applied position
+//! - `meta`: the applied position; `point`: an earlier revision or time
 //! - `envelope`, `change`, `garbage`: a stored document, a change record and a garbage note
 //! - `version`, `delta`: a previous version; `window`, `policy`, `retention`: which ones exist; `ledger`: their size
 //! - `bulk_writes`: the log entries that count as one command in the window
@@ -42,6 +42,7 @@ mod meta;
 pub mod options;
 mod outcome;
 mod permission;
+mod point;
 mod policy;
 mod progress;
 mod redo;
@@ -82,6 +83,7 @@ pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};
 pub use options::StoredOptions;
 pub use outcome::{Answer, Outcome, WriteResult};
 pub use permission::Permission;
+pub use point::{RestorePoint, When};
 pub use policy::{DEFAULT_POLICY, Dropped, InheritedLimits, Policies, Policy};
 pub use progress::{ReclaimCursors, ScrubTracker, ScrubTrackers};
 pub use redo::{Effect, EffectKind, Redo, RedoWriter, checksum};
@@ -97,4 +99,4 @@ pub use staging::{RESTORING, Staging, StagingContents, staging_name};
 pub use stats::{Stats, StatsMap};
 pub use user::{BackupUser, Issued, ScramVerifier, TokenDoc, User, UserDoc};
 pub use version::StoredVersion;
-pub use window::{RestorePoint, When, Window};
+pub use window::Window;

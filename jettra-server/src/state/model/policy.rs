@@ -8,9 +8,10 @@ use serde::{Deserialize, Serialize};
 
 use super::catalog::parse_id;
 use super::halt::Halt;
+use super::point::RestorePoint;
 use super::settings::{DEFAULT_VERSION_BYTES, DEFAULT_VERSIONS, Settings};
 use super::system;
-use super::window::{RestorePoint, Window};
+use super::window::Window;
 use crate::storage::keys::CollectionId;
 
 /// The id of the policy of all collections that have none of their own.

@@ -5,11 +5,11 @@
 
 use super::envelope::{Content, Envelope};
 use super::meta::Meta;
+use super::point::{RestorePoint, When};
 use super::policy::{InheritedLimits, Policies, VersionLimit};
 use super::settings::Settings;
 use super::system;
 use super::version::StoredVersion;
-use super::window::{RestorePoint, When};
 use crate::storage::keys::CollectionId;
 
 const FOREVER: RestorePoint = RestorePoint { rev: u64::MAX, time_ms: u64::MAX };

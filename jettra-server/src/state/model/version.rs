@@ -16,7 +16,7 @@ use super::delta::{self, push_number, take_number};
 use super::envelope::{Content, Envelope, Kept};
 use super::halt::Halt;
 use super::insertion::InsertPosition;
-use super::window::RestorePoint;
+use super::point::RestorePoint;
 
 const FORMAT: u8 = 2;
 const FORMAT_WITH_ORDINAL: u8 = 3;

@@ -3,10 +3,9 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
-
 use super::bulk_writes::{BulkWrites, ReplacedVersion};
 use super::delta::{push_number, take_number};
+use super::point::RestorePoint;
 use super::settings::Settings;
 
 /// The window advances in this many steps per length.
@@ -14,34 +13,6 @@ const SEGMENTS: u64 = 16;
 const MAX_SEGMENTS: usize = 64;
 /// Watchers have this long to read the changes before a purge, so that only those that lag lose their position.
 const PURGE_GRACE_MS: u64 = 5_000;
-
-/// A revision and the cluster time at it.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-pub struct RestorePoint {
-    pub rev: u64,
-    /// Milliseconds since 1970.
-    pub time_ms: u64,
-}
-
-/// A moment of the past.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum When {
-    /// After this revision.
-    Rev(u64),
-    /// At this cluster time, in milliseconds since 1970.
-    Time(u64),
-}
-
-impl RestorePoint {
-    /// Whether a write at this point is invisible at `when`.
-    pub fn is_after(self, when: When) -> bool {
-        match when {
-            When::Rev(rev) => self.rev > rev,
-            When::Time(ms) => self.time_ms > ms,
-        }
-    }
-}
 
 /// Consecutive revisions that leave the window together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

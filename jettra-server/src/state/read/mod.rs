@@ -7,6 +7,7 @@
 //! - `near`: read-ahead for lookups; `positions`: documents by rank; `capped`: documents in insertion order
 //! - `system`: catalog, members, users and settings; `logins`: tokens; `journal`: the cluster event log
 //! - `changes`: the change log; `audit`: the audit log; `vectors`: the vector cache at a revision
+//! - `seconds`: the cluster time of a revision
 //! - `as_of`: any moment in the recovery window; `history`: the extent of that window, and sizes
 //! - `backup`: the records of a backup; `past`, `past_catalog`: a backup as of an earlier moment
 //! - `snapshot`, `import`: export and import the whole state; `version_stream`: the deltas among their records
@@ -27,6 +28,7 @@ mod near;
 mod past;
 mod past_catalog;
 mod positions;
+mod seconds;
 mod snapshot;
 mod system;
 mod vectors;

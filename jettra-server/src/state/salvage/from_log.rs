@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 
 use super::logged_writes::{Address, LoggedWrites};
-use super::sources::Sources;
+use super::sources::{Recovered, Sources};
 use crate::state::command::Command;
 use crate::state::model::{
     Change, Content, Envelope, Halt, InsertPosition, Kept, Lives, Stats, StoredOptions, made_at, system,
@@ -27,9 +27,6 @@ pub struct SalvagedLog {
     /// The indexes of the entries that can be applied to the salvaged state.
     pub replayable: std::ops::Range<u64>,
 }
-
-/// Versions by the key of their document; `None` is a deletion.
-pub(super) type Recovered = BTreeMap<Vec<u8>, Option<Envelope>>;
 
 /// The results for one collection.
 #[derive(Default)]

@@ -6,7 +6,6 @@ use std::ops::Range;
 
 use bytes::Bytes;
 
-use super::from_log::Recovered;
 use crate::state::model::{CatalogDoc, Changed, Envelope, Halt, META_APPLIED, Meta, Stats, parse_id, system};
 use crate::storage::Remains;
 use crate::storage::keys::{self, CollectionId};
@@ -47,6 +46,9 @@ impl Source {
         self.meta.base + self.index()
     }
 }
+
+/// Versions by the key of their document; `None` is a deletion.
+pub(super) type Recovered = BTreeMap<Vec<u8>, Option<Envelope>>;
 
 fn envelope(value: Option<Bytes>) -> Option<Envelope> {
     Envelope::decode_owned(value?).ok()

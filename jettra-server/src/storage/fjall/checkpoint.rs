@@ -11,8 +11,9 @@ use lsm_tree::{InternalValue, ValueType};
 
 use super::failure::retrying;
 use super::policy::LEVELS;
+use super::run::Run;
 use super::table::Table;
-use super::tables::{self, Levels, Run, Tables};
+use super::tables::{self, Levels, Tables};
 use super::tree::{Reservation, Tree};
 use super::writer::RunWriter;
 use crate::storage::batch::Write;

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use lsm_tree::{InternalValue, Result, ValueType};
 
 use super::block::{Block, Entry};
+use super::run::{Item, Run, overlapping};
 use super::table::{Caching, Table};
-use super::tables::{Item, Run, overlapping};
 use crate::storage::Order;
 
 /// The usual number of entries from one restart point to the next, and room for a usual key.

@@ -12,8 +12,9 @@ use proptest::prelude::*;
 use super::FjallEngine;
 use super::cursor::MergedCursor;
 use super::manifest::TableEntry;
+use super::run::Run;
 use super::table::{Caching, Table, TableFile, TableFolder};
-use super::tables::{self, Run};
+use super::tables;
 use crate::storage::{Batch, Engine as _, Order, Scan, Store, is_empty_range};
 
 #[derive(Debug)]

@@ -9,7 +9,8 @@ use std::time::Instant;
 use super::failure::guarded;
 use super::pace::free_bytes;
 use super::rewrite::{self, Replacements, locate};
-use super::tables::{Run, Tables};
+use super::run::Run;
+use super::tables::Tables;
 use super::tree::Tree;
 use crate::storage::{Result, Urgency};
 

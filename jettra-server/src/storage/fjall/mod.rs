@@ -5,7 +5,7 @@
 //! tables only by opening all of them again. Older releases open the result with the library alone.
 //!
 //! - `block`, `cursor`: decode blocks and merge runs; `split`: cuts a range into parts for a parallel scan
-//! - `table`, `tables`: one table, and reads over a list of them; `extents`: the runs that a read can skip
+//! - `table`, `run`, `tables`: one table, a run, and reads over all runs; `extents`: the runs that a read can skip
 //! - `verify`: checks the files
 //! - `tree`, [`manifest`]: the current list of tables, in memory and on disk
 //! - `writer`: writes tables; `checkpoint`: writes a batch
@@ -37,6 +37,7 @@ mod merge;
 mod pace;
 mod policy;
 mod rewrite;
+mod run;
 pub(super) mod salvage;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]

@@ -3,8 +3,9 @@
 use std::ops::{Bound, RangeBounds};
 
 use super::block::Block;
+use super::run::overlapping;
 use super::table::{BLOCK_BYTES, Caching, Table};
-use super::tables::{Tables, overlapping};
+use super::tables::Tables;
 use crate::storage::Order;
 
 /// The keys that one call takes from each run.

@@ -9,13 +9,9 @@ use lsm_tree::{InternalValue, SeqNo};
 use super::cursor::MergedCursor;
 use super::extents::{Extent, Extents};
 use super::policy::{LEVELS, Shape, TableSizes};
+use super::run::{Run, overlapping};
 use super::table::{Caching, Table};
 use crate::storage::{Backlog, Order};
-
-pub(super) type Item = lsm_tree::Result<InternalValue>;
-
-/// Tables with disjoint key ranges, in key order.
-pub(super) type Run = Vec<Table>;
 
 /// The runs of each level. If two runs contain the same key, the earlier run has the newer version. No run is empty,
 /// and only level 0 has more than one.
@@ -146,21 +142,6 @@ pub(super) fn seek<'a>(
 fn extent(run: &Run, from: &[u8], to: &[u8]) -> lsm_tree::Result<Extent> {
     let end = |order| seek([run], Bound::Included(from), Bound::Excluded(to), order);
     Ok(end(Order::Ascending)?.zip(end(Order::Descending)?))
-}
-
-/// The tables of `run` that may have keys between the bounds.
-pub(super) fn overlapping<'a>(run: &'a [Table], from: Bound<&[u8]>, to: Bound<&[u8]>) -> &'a [Table] {
-    let start = match from {
-        Bound::Included(key) => run.partition_point(|table| table.last_key() < key),
-        Bound::Excluded(key) => run.partition_point(|table| table.last_key() <= key),
-        Bound::Unbounded => 0,
-    };
-    let end = match to {
-        Bound::Included(key) => run.partition_point(|table| table.first_key() <= key),
-        Bound::Excluded(key) => run.partition_point(|table| table.first_key() < key),
-        Bound::Unbounded => run.len(),
-    };
-    run.get(start..end).unwrap_or_default()
 }
 
 /// The tables of `run` whose key ranges overlap that of `table`.

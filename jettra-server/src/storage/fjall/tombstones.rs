@@ -12,8 +12,9 @@ use parking_lot::Mutex;
 use super::failure::guarded;
 use super::pace::free_bytes;
 use super::rewrite::{self, Replacements, locate};
+use super::run::{Run, overlapping};
 use super::table::Table;
-use super::tables::{self, Run, Tables};
+use super::tables::{self, Tables};
 use super::tree::Tree;
 use crate::storage::{Batch, MANY_TOMBSTONES, Result, keys};
 
@@ -97,7 +98,7 @@ pub(super) fn is_dense(tables: &Tables, (first, last): &KeyRange) -> lsm_tree::R
 fn step_end(tables: &Tables, (first, last): &KeyRange) -> Vec<u8> {
     let ends = tables.runs().filter_map(|run| {
         let mut bytes = 0;
-        tables::overlapping(run, Bound::Included(first), Bound::Included(last)).iter().find(|table| {
+        overlapping(run, Bound::Included(first), Bound::Included(last)).iter().find(|table| {
             bytes += table.metadata.file_size;
             bytes >= RUN_BYTES
         })

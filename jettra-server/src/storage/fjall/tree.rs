@@ -12,8 +12,9 @@ use super::failure::{guarded, retrying};
 use super::manifest::{self, Entries, Manifest, TableEntry};
 use super::pace::Pace;
 use super::policy::{Shape, TableSizes};
+use super::run::Run;
 use super::table::{Table, TableFile, TableFolder};
-use super::tables::{self, Levels, Run, Tables};
+use super::tables::{self, Levels, Tables};
 use crate::storage::{Backlog, Result, StorageError};
 
 /// The cache starts at this size and grows with the data. Blocks of history and of replaced tables would fill any size.

@@ -9,8 +9,8 @@ use lsm_tree::{CompressionType, InternalValue};
 
 use super::manifest::TableEntry;
 use super::pace::SpaceGuard;
+use super::run::Run;
 use super::table::{BLOCK_BYTES, Table, TableFile};
-use super::tables::Run;
 use super::tree::Tree;
 
 /// The bytes of items between two checks of a file's length.

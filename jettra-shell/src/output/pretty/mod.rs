@@ -10,7 +10,7 @@ mod value;
 use super::fields::Columns;
 use super::format::Layout;
 pub use super::frame::output_width;
-use super::row_writer::{RowKind, RowStyle};
+use super::row_style::{RowKind, RowStyle};
 use crate::text::{self, counted};
 pub use colour::coloured;
 use grid::{Column, Grid};

@@ -8,22 +8,6 @@ use super::schemas::Filter;
 use crate::http::request_bodies::NewGrant;
 use crate::reference::configuration::{SETTINGS, all_settings};
 
-/// What an operation of a batch does.
-#[derive(JsonSchema)]
-#[serde(rename_all = "lowercase")]
-pub enum BatchOperationKind {
-    /// Stores `doc` under `id`, its own `_id` or a generated one.
-    Save,
-    /// Stores `doc` under `id`.
-    Replace,
-    /// Applies `doc` as a merge patch.
-    Patch,
-    /// Deletes the document.
-    Delete,
-    /// Writes nothing, and only tests `if_rev` or `if_absent`.
-    Check,
-}
-
 /// A new index. Give either `keys` or `field`.
 #[derive(JsonSchema)]
 #[serde(rename_all = "camelCase")]

@@ -162,3 +162,20 @@ fn forbid_null_in_optional_fields(schema: &mut Map<String, Value>) {
         }
     }
 }
+
+/// What an operation of a batch does.
+#[derive(JsonSchema)]
+#[serde(rename_all = "lowercase")]
+#[expect(dead_code, reason = "only its schema is used")]
+pub enum BatchOperationKind {
+    /// Stores `doc` under `id`, its own `_id` or a generated one.
+    Save,
+    /// Stores `doc` under `id`.
+    Replace,
+    /// Applies `doc` as a merge patch.
+    Patch,
+    /// Deletes the document.
+    Delete,
+    /// Writes nothing, and only tests `if_rev` or `if_absent`.
+    Check,
+}

@@ -36,7 +36,6 @@ use self::reader::{FETCH_COST, Hit, Reader, items};
 pub use self::search::quantized::count_vectors;
 pub use self::search::vector::prefilter;
 use self::unordered::Collector;
-use super::sort::{fresh_seed, next_random};
 use crate::document::Sort;
 use crate::document::extended::id;
 use crate::document::index::PRIMARY;
@@ -49,6 +48,7 @@ use crate::query::optimize::access::Access;
 use crate::query::optimize::candidates::Planner;
 use crate::query::source::{Found, Items, Source};
 use crate::storage::Order;
+use crate::sys::random::{fresh_seed, next_random};
 
 /// A larger sample is taken from a scan.
 const MAX_SAMPLE: u64 = 10_000;

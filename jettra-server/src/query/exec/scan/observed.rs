@@ -5,10 +5,9 @@ use crate::document::path_set::PathSet;
 use crate::error::Result;
 use crate::query::logical::{Demand, Scan};
 use crate::query::memory::Budget;
-use crate::query::observer::{Candidates, Observer};
 use crate::query::optimize::access::{Access, single_id};
 use crate::query::optimize::candidates::Planner;
-use crate::query::source::{Found, Items, Source};
+use crate::query::source::{Candidates, Found, Items, Observer, Source};
 
 /// The observer of a scan, if the source has one and the filter and the sort alone determine the result.
 pub fn observer(source: &dyn Source, scan: &Scan) -> Option<Box<dyn Observer>> {

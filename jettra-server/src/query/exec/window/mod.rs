@@ -4,11 +4,12 @@
 //! forward, so each row enters and leaves an aggregate once, whatever the size of the frame.
 //!
 //! - `input`: the sorted rows; `coordinate`: their sort keys as numbers; `partition`: the rows within reach
-//! - `function`: the interface of the functions, and the implementation for each
+//! - `function`: the interface of the functions; `build`: the implementation for each
 //! - `ranks`, `series`: the functions without a frame
 //! - `frame`: moves a frame, and updates an aggregate
 //! - `sums`, `moments`, `calculus`, `selection`, `collection`, `percentiles`: the aggregates
 
+mod build;
 mod calculus;
 mod collection;
 mod coordinate;
@@ -47,7 +48,7 @@ pub(super) fn run(
     memory: Reservation,
 ) -> Result<Rows> {
     let sorted = input::sorted(spec.clone(), input, model, executor.has_stable_sorts, memory.sibling())?;
-    let functions = spec.outputs.iter().map(|output| function::start(output, &spec, model, &memory));
+    let functions = spec.outputs.iter().map(|output| build::start(output, &spec, model, &memory));
 
     let mut operator = WindowOperator {
         functions: functions.collect::<Result<_>>()?,

@@ -15,7 +15,7 @@ pub(super) struct Running {
 
 /// The restores on this node, oldest first. A staging name does not tell whose it is.
 #[derive(Default)]
-pub(in crate::service) struct Restores(Mutex<Vec<Weak<Running>>>);
+pub(super) struct Restores(Mutex<Vec<Weak<Running>>>);
 
 impl Restores {
     /// Records a restore until the result is dropped.
