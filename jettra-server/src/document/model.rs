@@ -8,11 +8,10 @@ use serde::{Deserialize, Serialize};
 use crate::error::{Cause, Error, Result, ValueFault};
 
 /// The types, order and arithmetic of a database's values. It is fixed when the database is created.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ValueModel {
     /// JSON values, string ids and exact decimal arithmetic.
-    #[default]
     Json,
     /// MongoDB's types, order, ids and arithmetic.
     Bson,
@@ -24,9 +23,14 @@ impl ValueModel {
         self == ValueModel::Bson
     }
 
-    /// Whether this is the default model, which stored formats omit.
+    /// Whether this is `json`, which stored formats omit.
     pub fn is_json(&self) -> bool {
         *self == ValueModel::Json
+    }
+
+    /// The model of a stored record or of a peer's message that names none.
+    pub(crate) fn when_omitted() -> ValueModel {
+        ValueModel::Json
     }
 
     /// `json` or `bson`.

@@ -82,7 +82,7 @@ enum Level {
 }
 
 /// Parsed options.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub struct CollectionOptions {
     pub model: ValueModel,
     pub cap: Option<Cap>,
@@ -136,13 +136,28 @@ fn object_of<T: AsRef<[u8]>>(mut value_of: impl FnMut(&str) -> Result<Option<T>>
 }
 
 impl CollectionOptions {
+    fn empty(model: ValueModel) -> CollectionOptions {
+        CollectionOptions {
+            model,
+            cap: None,
+            insertion_order: None,
+            collation: Collation::default(),
+            view: None,
+            has_pre_images: false,
+            validator: None,
+            level: Level::default(),
+            only_warns: false,
+            json: "{}".to_owned(),
+        }
+    }
+
     /// Parses an object of options. Null stands for the default. A validator gets the semantics of `feature_level`.
     ///
     /// # Errors
     /// `bad_request` or `too_large`.
     pub fn parse(json: Value<'_>, feature_level: u64) -> Result<CollectionOptions> {
         check_names(json, &NAMES)?;
-        let mut options = CollectionOptions { model: json.model(), ..CollectionOptions::default() };
+        let mut options = CollectionOptions::empty(json.model());
         // The validator needs it.
         options.collation = json
             .member("collation")
@@ -306,7 +321,7 @@ impl CollectionOptions {
 
     /// The options of a collection that only keeps insertion order.
     pub fn in_insertion_order(model: ValueModel) -> CollectionOptions {
-        CollectionOptions { model, json: "{}".to_owned(), ..CollectionOptions::default() }.or_insertion_order()
+        CollectionOptions::empty(model).or_insertion_order()
     }
 
     /// Turns insertion order on, unless the options decide the order themselves.

@@ -17,7 +17,7 @@ use smol_str::SmolStr;
 use crate::auth::{Origin, Principal};
 use crate::cluster::{AssumedModels, Call};
 use crate::document::names::shown;
-use crate::document::{CollectionName, DatabaseName};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::service::{Context, Namespace, ReadLevel, ReadOptions};
@@ -374,7 +374,7 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
         transaction_tag: None,
         lease: None,
         bypasses_validation: false,
-        models: AssumedModels::default(),
+        models: AssumedModels::with_default(ValueModel::Json),
     })
 }
 

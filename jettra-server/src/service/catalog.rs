@@ -50,8 +50,8 @@ pub async fn create_database(
     model: Option<ValueModel>,
 ) -> Result<u64> {
     context.principal.check(CREATE_DATABASE, name.as_str())?;
-    name.check_creatable_in(model.unwrap_or_default())?;
-    let op = Op::CreateDatabase { name: name.clone(), engine, model: model.unwrap_or_default() };
+    name.check_creatable_in(model.unwrap_or(ValueModel::Json))?;
+    let op = Op::CreateDatabase { name: name.clone(), engine, model: model.unwrap_or(ValueModel::Json) };
     let index = change(service, context, op).await?;
     match service.cluster.state()?.value_model(&name) {
         Some(existing) if model.is_some_and(|wanted| wanted != existing) => Err(Error::conflict(format!(

@@ -41,7 +41,7 @@ pub async fn export(
     FileOptions { format, csv, compressor }: FileOptions,
 ) -> Result<Export> {
     let fields = spec.fields.clone();
-    let model = service.model(context, &db).await.unwrap_or_default();
+    let model = service.model(context, &db).await.unwrap_or(ValueModel::Json);
     let (scan, mut projection) = FindSpec { limit: Some(0), ..spec }.parse(&col, model)?;
     let mut table = table_writer(format, csv, fields.as_deref().filter(|_| projection.is_plain()), model)?;
     // Named columns are looked up in the stored document, because a projection drops positions in arrays.

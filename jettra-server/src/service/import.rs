@@ -9,6 +9,7 @@ use super::bulk_load::{Loader, MAX_DRY_RUN_IDS, Report, Reservation};
 use super::context::{Context, Namespace};
 use super::shared::{Service, blocking};
 use crate::cluster::Consistency;
+use crate::document::ValueModel;
 use crate::error::{Error, Result};
 use crate::formats::compressed;
 use crate::formats::documents::{Detected, Documents, Limits};
@@ -55,7 +56,7 @@ pub async fn import(
         // These look up existing documents in this node's state.
         service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
     }
-    let model = service.model(context, &db).await.unwrap_or_default();
+    let model = service.model(context, &db).await.unwrap_or(ValueModel::Json);
     let loader = Loader::new(service.clone(), context.call.clone(), (db, col), spec.mode, spec.skips_errors, model);
     let loader = if spec.is_dry_run { loader.dry() } else { loader };
     let (max_document_bytes, reservation) = (service.config.max_body_bytes, Reservation::new(service));

@@ -171,7 +171,7 @@ async fn parse_and_execute(
     parse: impl FnOnce(ValueModel) -> Result<Operation<'static>>,
     delivery: Delivery<'_>,
 ) -> Result<Outcome> {
-    let model = service.model(context, &db).await.unwrap_or_default();
+    let model = service.model(context, &db).await.unwrap_or(ValueModel::Json);
     let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
     let operation = cost.run(|| parse(model))?;
     execute(service, context, (db, model), operation, delivery).await

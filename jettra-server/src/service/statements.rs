@@ -76,7 +76,7 @@ pub async fn run(
         return run_on_owner(service, context, &owner, source).boxed().await;
     }
 
-    let model = service.model(context, &source.db).await.unwrap_or_default();
+    let model = service.model(context, &source.db).await.unwrap_or(ValueModel::Json);
     let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
     let mut parsed = source.parse(service, model, None)?;
     if let Action::NeedsIndexes(collection) = &parsed.value {
@@ -130,7 +130,7 @@ pub fn name_time_limit(error: Error, limit: Option<Duration>) -> Error {
 
 async fn run_on_owner(service: &Service, context: &Context, owner: &Owner, source: Source) -> Result<Execution> {
     // The owner's response has no field for conversions or commands. The owner reports any error.
-    let model = service.cluster.state()?.value_model(&source.db).unwrap_or_default();
+    let model = service.cluster.state()?.value_model(&source.db).unwrap_or(ValueModel::Json);
     let permit = service.parse_budget.admit(source.cost, context.call.left()).await?;
     let loses_types = match source.parse(service, model, None) {
         Ok(Converted { value: Action::Command(command), .. }) => return Ok(Execution::Delegated(command)),
@@ -176,7 +176,7 @@ pub async fn parse_value(
     context.principal.check(super::access::INSPECT, db.as_str())?;
     // The caller may store the result, so the model must be current.
     service.wait_until_readable(context).await?;
-    let model = service.local_model(context, db).unwrap_or_default();
+    let model = service.local_model(context, db).unwrap_or(ValueModel::Json);
     let cost = ParseCost { bytes: text.len(), patterns: 0 };
     let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
     cost.run(|| dialect::parse_value(text, is_query, service.cluster.time_ms(), model))

@@ -20,7 +20,7 @@ use crate::sys::task;
 const MAX_SCAN: Duration = Duration::from_secs(10);
 
 /// The `ttl` member of the response to an index creation.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ExpiryReport {
     /// Documents that were examined and pass the filter of the index.
@@ -35,11 +35,15 @@ pub struct ExpiryReport {
     #[serde(skip)]
     misread: u64,
     /// Decides which values are dates.
-    #[serde(skip)]
+    #[serde(skip, default = "ValueModel::when_omitted")]
     model: ValueModel,
 }
 
 impl ExpiryReport {
+    fn new(model: ValueModel) -> ExpiryReport {
+        ExpiryReport { examined: 0, expire_now: 0, without_date: 0, complete: false, misread: 0, model }
+    }
+
     /// Scans a collection for at most half of `time_left`.
     pub(super) async fn scan(
         service: &Service,
@@ -54,7 +58,7 @@ impl ExpiryReport {
             let _permit = permit;
             let (pin, level) = (state.pin(), state.feature_level());
             let source = Pinned::new(state.collection_at(&db, col.as_str(), &pin), definition.model);
-            let mut report = ExpiryReport { model: definition.model, ..ExpiryReport::default() };
+            let mut report = ExpiryReport::new(definition.model);
             for found in source.documents(Bound::Unbounded, Bound::Unbounded, Order::Ascending) {
                 if Instant::now() > until {
                     return Ok(report);

@@ -158,7 +158,7 @@ impl Session {
 
     /// A database that was created after the transaction began counts too, since the commit will write to it.
     pub(super) fn model(&self, db: &DatabaseName) -> ValueModel {
-        self.state.value_model_at(db, &self.pin).or_else(|| self.state.value_model(db)).unwrap_or_default()
+        self.state.value_model_at(db, &self.pin).or_else(|| self.state.value_model(db)).unwrap_or(ValueModel::Json)
     }
 
     /// Rejects a write that the options of its collection do not allow. `new` is `None` for a delete.

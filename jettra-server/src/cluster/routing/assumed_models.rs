@@ -9,10 +9,10 @@ use crate::error::Result;
 use crate::state::{Models, State};
 
 /// The [`Models`] of a request, shared by the calls of all its steps. Its commands carry them to `apply`.
-#[derive(Debug, Clone, Default)]
+#[derive(Debug, Clone)]
 pub struct AssumedModels(Arc<Mutex<Assumptions>>);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 struct Assumptions {
     models: Models,
     is_final: bool,

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 
 use super::assumed_models::AssumedModels;
 use super::leases::LeaseId;
+use crate::document::ValueModel;
 use crate::state::{Audit, By};
 
 /// The principal of what nodes do by themselves. No user has this name.
@@ -56,7 +57,7 @@ impl Call {
             transaction_tag: None,
             lease: None,
             bypasses_validation: false,
-            models: AssumedModels::default(),
+            models: AssumedModels::with_default(ValueModel::Json),
         }
     }
 

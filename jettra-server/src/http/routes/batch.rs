@@ -6,7 +6,7 @@ use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
 use serde_json::json;
 
-use crate::document::{CollectionName, DatabaseName, Document, DocumentId, MergePatch};
+use crate::document::{CollectionName, DatabaseName, Document, DocumentId, MergePatch, ValueModel};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
@@ -72,7 +72,7 @@ impl BatchOperation {
     fn write(self, app: &App, context: &Context) -> Result<Write> {
         let (db, col) = (DatabaseName::parse(&self.db)?, CollectionName::parse(&self.col)?);
         access::check_write(&context.principal, &db, &col)?;
-        let model = app.service.local_model(context, &db).unwrap_or_default();
+        let model = app.service.local_model(context, &db).unwrap_or(ValueModel::Json);
         let max_bytes = app.service.config.max_body_bytes;
         let condition = match (self.if_rev, self.if_absent) {
             (Some(_), Some(true)) => return Err(Error::bad_request("give if_rev or if_absent, not both")),

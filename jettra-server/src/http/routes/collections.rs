@@ -7,6 +7,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 
 use super::queries::find_spec;
+use crate::document::ValueModel;
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
@@ -62,7 +63,7 @@ async fn tail(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (namespace, mut spec) = (request.query.namespace()?, find_spec(&request.query)?);
     let after = spec.after.take().map(|text| TailPosition::parse(&text)).transpose()?;
     let wait = Duration::from_millis(request.query.parsed("wait_ms", "a number of milliseconds")?.unwrap_or(0));
-    let model = service.model(context, &namespace.0).await.unwrap_or_default();
+    let model = service.model(context, &namespace.0).await.unwrap_or(ValueModel::Json);
     let _permit = service.parse_budget.admit(spec.cost(), context.call.left()).await?;
     let (scan, _) = spec.cost().run(|| spec.parse(&namespace.1, model))?;
     // The last read needs a part of the request's time.

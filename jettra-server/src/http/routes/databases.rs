@@ -46,7 +46,7 @@ async fn list(app: &Arc<App>, request: &Request) -> Result<Response> {
     let state = app.service.cluster.state()?;
     let listed = databases.into_iter().map(|info| {
         let model = DatabaseName::parse(&info.name).ok().and_then(|db| state.value_model(&db));
-        ListedDatabase { info, model: model.unwrap_or_default() }
+        ListedDatabase { info, model: model.unwrap_or(ValueModel::Json) }
     });
     Ok(Response::json(&listed.collect::<Vec<_>>())?.index(index))
 }

@@ -36,13 +36,16 @@ pub(super) const ROUTES: &[Route] = &[
 /// The value model of the database `db`. An invalid name is reported when the request is executed.
 async fn model(app: &App, request: &Request) -> ValueModel {
     let Ok(db) = request.query.database() else { return ValueModel::Json };
-    app.service.model(&request.context, &db).await.unwrap_or_default()
+    app.service.model(&request.context, &db).await.unwrap_or(ValueModel::Json)
 }
 
 /// The same for a write.
 async fn model_for_write(app: &App, request: &Request) -> ValueModel {
     let Ok(db) = request.query.database() else { return ValueModel::Json };
-    app.service.model_for_write(&request.context, &db, request.query.get("id").into_iter()).await.unwrap_or_default()
+    app.service
+        .model_for_write(&request.context, &db, request.query.get("id").into_iter())
+        .await
+        .unwrap_or(ValueModel::Json)
 }
 
 /// The parameter `id`.
@@ -175,8 +178,11 @@ async fn restore(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = DatabaseName::parse(&required(body.db, "db")?)?;
     let col = CollectionName::parse(&required(body.col, "col")?)?;
     access::check_write(&request.context.principal, &db, &col)?;
-    let model =
-        app.service.model_for_write(&request.context, &db, body.id.as_deref().into_iter()).await.unwrap_or_default();
+    let model = app
+        .service
+        .model_for_write(&request.context, &db, body.id.as_deref().into_iter())
+        .await
+        .unwrap_or(ValueModel::Json);
     let action = Action::RestoreVersion {
         id: DocumentId::of_text(&required(body.id, "id")?, model)?,
         version: required(body.version, "version")?.parse()?,

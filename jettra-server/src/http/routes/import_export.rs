@@ -56,7 +56,7 @@ async fn import(app: &Arc<App>, request: &Request) -> Result<Response> {
     request.reject_idempotency_key()?;
     let (db, col) = request.query.namespace()?;
     access::check_write(&request.context.principal, &db, &col)?;
-    let model = app.service.model_for_upload(&request.context, &db).await.unwrap_or_default();
+    let model = app.service.model_for_upload(&request.context, &db).await.unwrap_or(ValueModel::Json);
     let spec = import_spec(request, model)?;
     let status = if spec.is_dry_run { "checked" } else { "imported" };
     let result = import::import(&app.service, &request.context, (db, col), spec, Upload::of(request)?).await?;

@@ -44,7 +44,7 @@ async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (raw, target): (Box<RawValue>, Target) = (request.json()?, request.json()?);
     let db = DatabaseName::parse(&required(target.database, "database")?)?;
     let col = CollectionName::parse(&required(target.collection, "collection")?)?;
-    let model = app.service.model(&request.context, &db).await.unwrap_or_default();
+    let model = app.service.model(&request.context, &db).await.unwrap_or(ValueModel::Json);
     let (definition, is_dry_run) = (definition(&raw, model)?, request.query.flag("dry_run")?);
     let IndexCreation { status, index, ttl } =
         indexes::create(&app.service, &request.context, (db, col), definition, is_dry_run).await?;

@@ -31,7 +31,6 @@ use crate::state::InsertPosition;
 use crate::storage::Order;
 
 /// A collection at one revision.
-#[derive(Default)]
 struct Memory {
     documents: BTreeMap<String, Bytes>,
     indexes: Vec<Index>,
@@ -47,7 +46,8 @@ impl Memory {
     }
 
     fn in_model(model: ValueModel, documents: &[String], indexes: &[&str]) -> Memory {
-        let mut memory = Memory { model, ..Memory::default() };
+        let mut memory =
+            Memory { documents: BTreeMap::new(), indexes: Vec::new(), entries: BTreeMap::new(), model, order: None };
         let definitions: Vec<_> = indexes
             .iter()
             .map(|index| IndexDefinition::asked(model.value(index.as_bytes())).unwrap().unwrap())

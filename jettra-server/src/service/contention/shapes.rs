@@ -42,7 +42,7 @@ pub(super) fn of_commit(commit: &Op, loss: &Loss) -> QueryShape {
     if let Op::Commit { reads, .. } = commit
         && let Some(read) = reads.iter().find(|read| read.db.as_str() == loss.db && read.col.as_str() == loss.col)
     {
-        let model = read.seen.model.unwrap_or_default();
+        let model = read.seen.model.unwrap_or(ValueModel::Json);
         let queries = read.seen.queries.iter().take(MAX_FILTERS);
         filters.extend(queries.map(|query| redacted(query.filter.json.as_bytes(), model)));
     }

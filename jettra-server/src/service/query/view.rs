@@ -294,7 +294,8 @@ fn open(
         (Some(session), None) => session.pin.clone(),
         (None, None) => held.unwrap_or_else(|| state.pin()),
     };
-    let model = state.value_model_at(&db, &pin).or(expected).or_else(|| state.value_model(&db)).unwrap_or_default();
+    let model =
+        state.value_model_at(&db, &pin).or(expected).or_else(|| state.value_model(&db)).unwrap_or(ValueModel::Json);
     let database = Database::at(state.clone(), db.clone(), pin.clone(), model);
     let database = system_views::add_to(database, db.clone(), pin.clone());
     if !overlay.is_empty() {

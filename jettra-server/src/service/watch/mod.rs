@@ -34,7 +34,7 @@ use super::change_selection::{self, Selection};
 use super::context::{Context, ReadLevel};
 use super::shared::Service;
 use super::stream::ChunkStream;
-use crate::document::{CollectionName, DatabaseName};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::state::State;
@@ -79,7 +79,7 @@ impl Watches {
         }
         let filter = match (&spec.filter, &spec.db) {
             (Some(text), Some(db)) => {
-                Some(WatchFilter::parse(text, service.model(context, db).await.unwrap_or_default())?)
+                Some(WatchFilter::parse(text, service.model(context, db).await.unwrap_or(ValueModel::Json))?)
             }
             (Some(text), None) => Some(WatchFilter::parse_in_either_model(text)?),
             (None, _) => None,

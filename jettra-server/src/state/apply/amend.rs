@@ -6,7 +6,7 @@ use super::charge_read;
 use super::commit::visit_changes_since;
 use super::documents::writes;
 use crate::document::filter::MeteredFilter;
-use crate::document::{CollectionName, DatabaseName, Filter};
+use crate::document::{CollectionName, DatabaseName, Filter, ValueModel};
 use crate::error::{Cause, Error};
 use crate::state::command::{Search, Write};
 use crate::state::model::{Answer, AnswerOrHalt, Change, Envelope};
@@ -39,7 +39,7 @@ pub(super) fn amend(
 /// An unparsable filter matches everything, which is safe and deterministic.
 fn parse_filter(stage: &Stage<'_>, search: &Search, db: &DatabaseName) -> MeteredFilter {
     let level = stage.core.feature_level;
-    let model = stage.core.catalog.model(db.as_str()).unwrap_or_default();
+    let model = stage.core.catalog.model(db.as_str()).unwrap_or(ValueModel::Json);
 
     let parsed = match &search.environment {
         Some(environment) => MeteredFilter::parse(&search.filter, environment, level, model, &stage.budget),

@@ -88,7 +88,7 @@ pub(super) fn rename_database(
     replaces: bool,
 ) -> Result<Answer> {
     check_database(stage, from)?;
-    check_database_name(stage, to, stage.core.catalog.model(from.as_str()).unwrap_or_default())?;
+    check_database_name(stage, to, stage.core.catalog.model(from.as_str()).unwrap_or(ValueModel::Json))?;
     let is_restored = replaces && from != to && stage.core.catalog.database(from.as_str()).is_some();
     if is_restored {
         // Users keep their access to the replaced database.

@@ -49,7 +49,7 @@ pub(super) fn create(
     }
     let collection = collection_for_writing(stage, db, col)?;
     check_options(stage, col, collection, definition)?;
-    let model = stage.core.catalog.model(db.as_str()).unwrap_or_default();
+    let model = stage.core.catalog.model(db.as_str()).unwrap_or(ValueModel::Json);
     if definition.model != model {
         return Err(model.mismatch(db.as_str()).into());
     }

@@ -30,7 +30,7 @@ pub(super) fn collection_for_writing(
     let collection = create_without_options(stage, db, name)?;
     let catalog = &stage.core.catalog;
     if catalog.defaults_to_insertion_order(db.as_str(), name.as_str(), &stage.core.settings) {
-        let model = catalog.model(db.as_str()).unwrap_or_default();
+        let model = catalog.model(db.as_str()).unwrap_or(ValueModel::Json);
         store_options(stage, (db, name), collection, CollectionOptions::in_insertion_order(model))?;
     }
     schema_events::created(stage, db, name);

@@ -3,7 +3,7 @@
 use super::namespaces::{check_database, create_without_options, options_json, store_options, validator_level};
 use super::{catalog, index_changes, rules, schema_events, window_lock};
 use crate::document::options::CollectionOptions;
-use crate::document::{CollectionName, DatabaseName, IndexDefinition, json};
+use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel, json};
 use crate::error::{CollectionFault, Error};
 use crate::state::command::{CollectionAction, IndexChange};
 use crate::state::model::{Answer, AnswerOrHalt, made_at};
@@ -51,7 +51,7 @@ fn create(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, validator_le
     let existing = find(stage, (db, name));
     let existed = existing.is_some();
     let collection = existing.map_or_else(|| create_without_options(stage, db, name), Ok)?;
-    let model = stage.core.catalog.model(db.as_str()).unwrap_or_default();
+    let model = stage.core.catalog.model(db.as_str()).unwrap_or(ValueModel::Json);
     let json = json::compact(text.as_bytes(), model).map_err(not_json)?;
     let mut options = CollectionOptions::parse_stored(model.value(&json), validator_level)?;
 
@@ -86,7 +86,7 @@ fn create(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, validator_le
 fn alter(stage: &mut Stage<'_>, (db, name): Names<'_>, text: &str, index: Option<&IndexChange>) -> Result<bool> {
     let collection =
         find(stage, (db, name)).ok_or_else(|| Error::not_found(format!("database {db} has no collection {name}")))?;
-    let model = stage.core.catalog.model(db.as_str()).unwrap_or_default();
+    let model = stage.core.catalog.model(db.as_str()).unwrap_or(ValueModel::Json);
     let current = stage.core.catalog.options(collection).map(|stored| &*stored.options);
     let changes = json::compact(text.as_bytes(), model).map_err(not_json)?;
     let options = CollectionOptions::changed(current, model.value(&changes), stage.core.feature_level)?;

@@ -85,7 +85,7 @@ fn check_writes(stage: &Stage<'_>, writes: &[Write]) -> Result<()> {
     let (mut pending, mut touched, mut described) = (Pending::new(), 0, 0);
     for write in writes {
         let key @ (db, ..) = (write.db.as_str(), write.col.as_str(), write.action.id().as_str());
-        let model = stage.core.catalog.model(db).unwrap_or_default();
+        let model = stage.core.catalog.model(db).unwrap_or(ValueModel::Json);
         let old = pending.remove(&key).unwrap_or_else(|| stored(stage, write));
         touched += old.as_ref().map_or(0, |old| old.len() as u64);
         if touched > MAX_TOUCHED_BYTES {

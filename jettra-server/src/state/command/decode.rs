@@ -101,7 +101,7 @@ fn by(record: &Record<'_>) -> Result<By> {
 
 fn models(record: &Record<'_>) -> Result<Models> {
     let model = |json| ValueModel::parse(&unquote(json).unwrap_or_default());
-    let default = record.find("default").map_or(Ok(ValueModel::Json), model)?;
+    let default = record.find("default").map_or(Ok(ValueModel::when_omitted()), model)?;
 
     let mut models = Models { default, ..Models::default() };
     for field in Fields::of_object(record.get("of")?)? {
@@ -416,7 +416,7 @@ impl<'a> Record<'a> {
     }
 
     fn model(&self) -> Result<ValueModel> {
-        self.find("model").map_or(Ok(ValueModel::Json), |_| self.value("model"))
+        self.find("model").map_or(Ok(ValueModel::when_omitted()), |_| self.value("model"))
     }
 
     fn database(&self, name: &str) -> Result<DatabaseName> {

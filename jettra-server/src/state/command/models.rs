@@ -10,13 +10,20 @@ use crate::document::ValueModel;
 use crate::error::Result;
 
 /// The value models in which a node encoded the ids and values of a request. That node's catalog may be outdated.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Models {
     /// The model in which a missing database is read and created. It depends on the client's protocol.
-    #[serde(default, skip_serializing_if = "ValueModel::is_json")]
+    #[serde(default = "ValueModel::when_omitted", skip_serializing_if = "ValueModel::is_json")]
     pub default: ValueModel,
     /// The assumed model of each database, by name.
     pub of: ModelMap,
+}
+
+/// The models of a command that carries none.
+impl Default for Models {
+    fn default() -> Self {
+        Models { default: ValueModel::when_omitted(), of: ModelMap::default() }
+    }
 }
 
 /// Value models, sorted by the name of their database. Most requests have one, which needs no allocation.

@@ -98,7 +98,7 @@ pub enum CatalogDoc {
     Database {
         name: String,
         engine: String,
-        #[serde(default, skip_serializing_if = "ValueModel::is_json")]
+        #[serde(default = "ValueModel::when_omitted", skip_serializing_if = "ValueModel::is_json")]
         model: ValueModel,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         insertion_order: Option<bool>,

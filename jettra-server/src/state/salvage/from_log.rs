@@ -12,6 +12,7 @@ use bytes::Bytes;
 
 use super::logged_writes::{Address, LoggedWrites};
 use super::sources::{Recovered, Sources};
+use crate::document::ValueModel;
 use crate::state::command::Command;
 use crate::state::model::{
     Change, Content, Envelope, Halt, InsertPosition, Kept, Lives, Stats, StoredOptions, made_at, system,
@@ -165,7 +166,11 @@ impl Replay<'_> {
             let body = match evidence {
                 Evidence::Deleted => Some(None),
                 Evidence::Unknown if !writes.passes_condition(&address, old.as_ref()) => None,
-                _ => writes.result(&address, old.as_ref(), self.core.catalog.model(&address.db).unwrap_or_default()),
+                _ => writes.result(
+                    &address,
+                    old.as_ref(),
+                    self.core.catalog.model(&address.db).unwrap_or(ValueModel::Json),
+                ),
             };
             let Some(body) = body else { continue };
 

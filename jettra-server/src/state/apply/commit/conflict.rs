@@ -1,5 +1,6 @@
 //! The errors of a failed validation. They are stored for retries, so their text is replicated.
 
+use crate::document::ValueModel;
 use crate::document::names::{shown, shown_in};
 use crate::error::Error;
 use crate::feature;
@@ -28,7 +29,7 @@ impl<'a> ChangedDocument<'a> {
     pub fn conflict(&self, stage: &Stage<'_>) -> Error {
         let ChangedDocument { db, col, id, rev } = *self;
         let what = if rev == 0 { "deleted" } else { "written" };
-        let model = stage.core.catalog.model(db).unwrap_or_default();
+        let model = stage.core.catalog.model(db).unwrap_or(ValueModel::Json);
         let message = conflict_message(
             stage,
             &format!("document {} in {db}/{col} was {what} after the transaction read it", shown_in(id, model)),

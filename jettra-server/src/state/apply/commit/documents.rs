@@ -2,9 +2,9 @@
 
 use super::conflict::{ChangedDocument, conflict_message};
 use super::{collection, has_changed};
-use crate::document::Value;
 use crate::document::path_set::PathSet;
 use crate::document::steps::Shape;
+use crate::document::{Value, ValueModel};
 use crate::error::Error;
 use crate::feature;
 use crate::state::apply::charge_read;
@@ -80,7 +80,7 @@ fn check_values<'a>(
         return Ok(());
     }
 
-    let model = stage.core.catalog.model(read.db.as_str()).unwrap_or_default();
+    let model = stage.core.catalog.model(read.db.as_str()).unwrap_or(ValueModel::Json);
     let is_ordered = collection(stage, read).and_then(|id| stage.core.catalog.insertion_order(id)).is_some();
     for values in &read.seen.values {
         for (id, digest) in &values.documents {

@@ -60,7 +60,7 @@ fn evaluate<'a>(
             merged.insert(position, ChangedDocument::of(write, rev));
         }
 
-        let model = stage.core.catalog.model(write.db.as_str()).unwrap_or_default();
+        let model = stage.core.catalog.model(write.db.as_str()).unwrap_or(ValueModel::Json);
         let json = updated(stage, write, updates, old, model)?;
         bytes += json.len() as u64;
         if bytes > MAX_TOUCHED_BYTES {

@@ -6,6 +6,7 @@ use super::changes::visit_changes_since;
 use super::conflict::range_conflict;
 use super::queries::Queries;
 use super::{collection, has_changed};
+use crate::document::ValueModel;
 use crate::document::steps::Shape;
 use crate::feature;
 use crate::state::apply::charge_read;
@@ -89,7 +90,7 @@ impl<'a> Scans<'a> {
     fn of(stage: &Stage<'_>, since: u64, read: &'a Reads) -> Result<Self, AnswerOrHalt> {
         let conflict = || range_conflict(stage, read, stage.rev);
         let catalog = &stage.core.catalog;
-        let model = catalog.model(read.db.as_str()).unwrap_or_default();
+        let model = catalog.model(read.db.as_str()).unwrap_or(ValueModel::Json);
 
         // In a collection that is newer than the snapshot, the queries may have another collation, order or model.
         let has_new_options =
