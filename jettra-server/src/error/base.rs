@@ -4,12 +4,34 @@ use jettra_client::wire::{ErrorBody, ErrorCode, ErrorDetail};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
+use super::rejection::KeyRejection;
+
 /// What a caller is told. The same value on every replica, so it may be kept in the state and
 /// travel between nodes.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, thiserror::Error)]
-#[error("{}: {}", .0.code, .0.message)]
+#[error("{}: {}", .0.detail.code, .0.detail.message)]
 #[serde(transparent)]
-pub struct Error(Box<ErrorDetail>);
+pub struct Error(Box<Inner>);
+
+#[derive(Debug, Clone, PartialEq, Deserialize)]
+#[serde(from = "ErrorDetail")]
+struct Inner {
+    detail: ErrorDetail,
+    /// Not serialized; see [`KeyRejection::decode`].
+    key_rejection: Option<KeyRejection>,
+}
+
+impl Serialize for Inner {
+    fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        self.detail.serialize(serializer)
+    }
+}
+
+impl From<ErrorDetail> for Inner {
+    fn from(detail: ErrorDetail) -> Self {
+        Inner { key_rejection: KeyRejection::decode(detail.code, &detail.message), detail }
+    }
+}
 
 /// A result whose error is for the caller.
 pub type Result<T, E = Error> = std::result::Result<T, E>;
@@ -17,47 +39,61 @@ pub type Result<T, E = Error> = std::result::Result<T, E>;
 impl Error {
     /// An error with `code`; `message` says what is wrong, which value, and what to do next.
     pub fn new(code: ErrorCode, message: impl Into<String>) -> Self {
-        Error(Box::new(ErrorDetail { code, message: message.into(), details: Map::new() }))
+        let detail = ErrorDetail { code, message: message.into(), details: Map::new() };
+        Error(Box::new(Inner { detail, key_rejection: None }))
     }
 
     /// The same error with a further field beside the message.
     #[must_use]
     pub fn with(mut self, name: &str, value: impl Into<Value>) -> Self {
-        self.0.details.insert(name.to_owned(), value.into());
+        self.0.detail.details.insert(name.to_owned(), value.into());
         self
     }
 
     /// The same details, such as the number of documents written, with the code and message of `other`.
     #[must_use]
     pub fn recast(mut self, other: &Error) -> Self {
-        (self.0.code, self.0.message) = (other.code(), other.message().to_owned());
+        self.0.detail.code = other.code();
+        self.0.detail.message = other.message().to_owned();
+        self.0.key_rejection = other.0.key_rejection;
         self
+    }
+
+    #[must_use]
+    pub(crate) fn with_key_rejection(mut self, rejection: KeyRejection) -> Self {
+        self.0.key_rejection = Some(rejection);
+        self
+    }
+
+    /// Why the key of the request was rejected, if it was.
+    pub(crate) fn key_rejection(&self) -> Option<KeyRejection> {
+        self.0.key_rejection
     }
 
     /// The error's code.
     pub fn code(&self) -> ErrorCode {
-        self.0.code
+        self.0.detail.code
     }
 
     /// The error's message.
     pub fn message(&self) -> &str {
-        &self.0.message
+        &self.0.detail.message
     }
 
     /// A further field, such as `leaderUrl`, for rendering and tests. Control flow uses typed causes.
     pub fn detail(&self, name: &str) -> Option<&Value> {
-        self.0.details.get(name)
+        self.0.detail.details.get(name)
     }
 
     /// The body that carries the error over HTTP.
     pub fn into_body(self) -> ErrorBody {
-        ErrorBody { error: *self.0 }
+        ErrorBody { error: self.0.detail }
     }
 }
 
 impl From<ErrorBody> for Error {
     fn from(body: ErrorBody) -> Self {
-        Error(Box::new(body.error))
+        Error(Box::new(body.error.into()))
     }
 }
 

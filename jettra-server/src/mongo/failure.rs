@@ -9,8 +9,7 @@ pub use crate::dialect::command::unsupported;
 use crate::document::extended::Typed;
 use crate::document::index_fault::IndexFault;
 use crate::document::{ValueModel, json, update};
-use crate::error::{self, CollectionFault, Error, ValueFault};
-use crate::state::KeyRejection;
+use crate::error::{self, CollectionFault, Error, KeyRejection, ValueFault};
 
 /// The name of a code that has only a number.
 const LOCATION: &str = "Location";
@@ -134,7 +133,7 @@ impl Cause {
                 .map(|code| Cause::with_code(code).unwrap_or(Cause { id: "", code, name: LOCATION }))
         };
         named.copied().or_else(located).unwrap_or(match error.code() {
-            _ if KeyRejection::of(error) == Some(KeyRejection::Superseded) => Cause::TRANSACTION_TOO_OLD,
+            _ if error.key_rejection() == Some(KeyRejection::Superseded) => Cause::TRANSACTION_TOO_OLD,
             _ if error.has_cause(error::Cause::Killed) => Cause::INTERRUPTED,
             ErrorCode::BadRequest if update::is_element_conflict(error) => Cause::CONFLICTING_OPERATORS,
             ErrorCode::BadRequest => Cause::BAD_VALUE,

@@ -189,7 +189,7 @@ impl Bulk {
     /// Applies the operations. One that could not be parsed fails in its turn.
     ///
     /// # Errors
-    /// `forbidden`, a [`KeyRejection`](crate::state::KeyRejection), or a failure of the cluster. The detail `result` counts the writes before it.
+    /// `forbidden`, a [`KeyRejection`](crate::error::KeyRejection), or a failure of the cluster. The detail `result` counts the writes before it.
     pub async fn run(
         &self,
         service: &Service,

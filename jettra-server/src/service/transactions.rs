@@ -13,9 +13,9 @@ use super::relay::{Operation, Owner};
 use super::shared::{Service, blocking};
 use crate::cluster::{Call, Consistency};
 use crate::document::names::shown;
-use crate::error::{Cause, Error, Result};
+use crate::error::{Cause, Error, KeyRejection, Result};
 use crate::planted::{self, Bug};
-use crate::state::{Answer, By, Command, KeyRejection, Models, Op, RequestKey};
+use crate::state::{Answer, By, Command, Models, Op, RequestKey};
 use crate::transaction::{self, Commit, Entered, Options, Transaction, key};
 
 /// The interval between two checks for expired transactions.
@@ -160,7 +160,7 @@ pub async fn commit_by_key(
 fn is_fenced(result: &Result<Answer>) -> bool {
     match result {
         Ok(answer) => matches!(answer, Answer::Written(_)),
-        Err(error) => KeyRejection::of(error) == Some(KeyRejection::Reused),
+        Err(error) => error.key_rejection() == Some(KeyRejection::Reused),
     }
 }
 

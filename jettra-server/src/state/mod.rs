@@ -69,8 +69,7 @@ mod view;
 pub use apply::{MAX_TOUCHED_BYTES, UNMETERED_STEPS, is_operation_error, upsert_conflict};
 pub use command::{
     Access, Action, By, CollectionAction, Command, Condition, Edit, Extension, HistoryOp, Image, IndexBy, IndexChange,
-    KeyRejection, Models, Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Write,
-    stamp,
+    Models, Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Write, stamp,
 };
 pub use command::{DeferredUpdate, Head, ObservedQuery, ObservedValues, ScanPosition, StatementContext};
 pub use feed::{Scope, Subscription, Unread};

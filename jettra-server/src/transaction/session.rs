@@ -18,10 +18,8 @@ use crate::document::sort::NaturalOrder;
 use crate::document::steps::StepBudget;
 use crate::document::update::{Update, UpdateTime};
 use crate::document::{DatabaseName, ValueModel};
-use crate::error::{CollectionFault, Error, Result};
-use crate::state::{
-    Action, DeferredUpdate, Halt, InsertPosition, KeyRejection, Pin, RequestKey, State, Write, WriteResult,
-};
+use crate::error::{CollectionFault, Error, KeyRejection, Result};
+use crate::state::{Action, DeferredUpdate, Halt, InsertPosition, Pin, RequestKey, State, Write, WriteResult};
 
 /// What a request reads and writes in a transaction, on one thread.
 pub struct Session {

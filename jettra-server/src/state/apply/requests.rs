@@ -11,9 +11,9 @@ use serde_json::value::RawValue;
 
 use super::run_for;
 use crate::document::names::shown;
-use crate::error::Error;
+use crate::error::{Error, KeyRejection};
 use crate::feature;
-use crate::state::command::{Head, KeyRejection, Op, RequestKey};
+use crate::state::command::{Head, Op, RequestKey};
 use crate::state::model::{Envelope, Halt, Outcome, Settings, User, system};
 use crate::state::stage::{Queue, Stage};
 use crate::storage::keys::CollectionId;

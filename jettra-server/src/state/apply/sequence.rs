@@ -6,8 +6,8 @@ use jettra_client::wire::ErrorCode;
 use super::{conclude, documents, run_once};
 use crate::document::ValueModel;
 use crate::document::steps;
-use crate::error::{Cause, Error};
-use crate::state::command::{Command, Head, KeyRejection, Write};
+use crate::error::{Cause, Error, KeyRejection};
+use crate::state::command::{Command, Head, Write};
 use crate::state::model::{Answer, AnswerOrHalt, Halt, Outcome};
 use crate::state::stage::Stage;
 
@@ -20,11 +20,14 @@ const MAX_ERROR_BYTES: usize = 256 << 10;
 
 /// Whether an error belongs to one operation of a bulk write and left nothing written. Any other error ends the whole
 /// request. `apply` depends on this, so a change needs a new feature level.
+///
+/// It judges the serialized form, as released replicas do: a message that starts with a collection name or a path can
+/// look like a key rejection, and all replicas must then end the entry at the same command.
 pub fn is_operation_error(error: &Error) -> bool {
     matches!(
         error.code(),
         ErrorCode::BadRequest | ErrorCode::Conflict | ErrorCode::TooLarge | ErrorCode::ValidationFailed
-    ) && KeyRejection::of(error).is_none()
+    ) && KeyRejection::decode(error.code(), error.message()).is_none()
         && !ValueModel::is_mismatch(error)
 }
 

@@ -49,7 +49,6 @@ pub use modify::{Access, Edit, Extension, Image, Modify};
 pub use observed::{ObservedQuery, ObservedValues, ScanPosition};
 pub use op::{IndexBy, NewUser, NodeChange, Op, Search};
 pub use reads::{Range, Ranges, Reads, Seen};
-pub use rejection::KeyRejection;
 pub use write::{Action, Condition, Version, Write};
 
 /// The format of commands that this version writes, and the only one it reads.

@@ -1,53 +1,50 @@
-//! Errors about the key of a request, as opposed to its operation.
+//! The errors that reject the key of a request. [`KeyRejection::decode`] depends on their messages.
 
-use jettra_client::wire::ErrorCode;
-
-use crate::error::Error;
-
-const ACKNOWLEDGED: &str = " of the session was acknowledged (up to ";
-const KEY_REUSED: &str = "this Idempotency-Key ";
-const SESSION_FULL: &str = "the session has ";
-
-/// Why a request was rejected without looking at its operation. No other step of the request may run afterwards.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum KeyRejection {
-    /// The session has acknowledged the request's number, so this is a late copy.
-    Superseded,
-    /// The key belongs to a different request.
-    Reused,
-    /// The session has too many unacknowledged results.
-    SessionFull,
-}
+use crate::error::{Error, KeyRejection};
 
 impl KeyRejection {
-    /// Classifies an error by its message, because a leader of an earlier release sends nothing else.
-    pub fn of(error: &Error) -> Option<KeyRejection> {
-        let message = error.message();
-        let after_number = message.strip_prefix("request ").map(|rest| rest.trim_start_matches(char::is_numeric));
-        match error.code() {
-            ErrorCode::BadRequest if after_number.is_some_and(|rest| rest.starts_with(ACKNOWLEDGED)) => {
-                Some(Self::Superseded)
-            }
-            ErrorCode::BadRequest if message.starts_with(SESSION_FULL) => Some(Self::SessionFull),
-            ErrorCode::Conflict if message.starts_with(KEY_REUSED) => Some(Self::Reused),
-            _ => None,
-        }
-    }
-
     /// The error for [`Self::Superseded`].
     pub fn superseded(sequence: u64, acked: u64) -> Error {
-        Error::bad_request(format!("request {sequence}{ACKNOWLEDGED}{acked}); number requests upwards from there"))
+        let message = format!(
+            "request {sequence} of the session was acknowledged (up to {acked}); number requests upwards from there"
+        );
+        Error::bad_request(message).with_key_rejection(Self::Superseded)
     }
 
     /// The error for [`Self::Reused`].
     pub fn reused() -> Error {
-        Error::conflict(format!("{KEY_REUSED}came with another request before; use a fresh key for each request"))
+        let message = "this Idempotency-Key came with another request before; use a fresh key for each request";
+        Error::conflict(message).with_key_rejection(Self::Reused)
     }
 
     /// The error for [`Self::SessionFull`].
     pub fn session_full(limit: usize) -> Error {
-        Error::bad_request(format!(
-            "{SESSION_FULL}{limit} answers that were not acknowledged; raise the acknowledged number"
-        ))
+        let message =
+            format!("the session has {limit} answers that were not acknowledged; raise the acknowledged number");
+        Error::bad_request(message).with_key_rejection(Self::SessionFull)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn a_rejection_travels_as_only_a_code_and_a_message() {
+        for (error, expected) in [
+            (KeyRejection::superseded(3, 12), Some(KeyRejection::Superseded)),
+            (KeyRejection::reused(), Some(KeyRejection::Reused)),
+            (KeyRejection::session_full(8), Some(KeyRejection::SessionFull)),
+            (Error::bad_request("request 3 is not JSON"), None),
+        ] {
+            assert_eq!(error.key_rejection(), expected);
+
+            let sent = json!({ "code": error.code(), "message": error.message() });
+            assert_eq!(serde_json::to_value(&error).unwrap(), sent);
+            assert_eq!(serde_json::from_value::<Error>(sent).unwrap().key_rejection(), expected);
+            assert_eq!(Error::from(error.into_body()).key_rejection(), expected);
+        }
     }
 }
