@@ -11,7 +11,8 @@ use super::apply;
 use super::command::Op;
 use super::feed::{self, ChangeFeed};
 use super::model::{
-    Applied, DigestCheck, Halt, Ledger, LogEntry, META_FORMAT, Outcome, ReclaimCursors, STATE_FORMAT, ScrubTrackers,
+    Applied, DigestCheck, Halt, Ledger, LogEntry, META_APPLIED, META_FORMAT, Outcome, ReclaimCursors, STATE_FORMAT,
+    ScrubTrackers,
 };
 use super::pins::{Pin, PinScope, Pins, RunKind};
 use super::positions::DirectoryCache;
@@ -21,6 +22,7 @@ use super::vectors::VectorCache;
 use super::view::View;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::Error;
+use crate::planted::{self, Bug};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store};
 use crate::sys::blocking::off_runtime;
@@ -202,6 +204,9 @@ impl State {
                         break;
                     }
                 }
+
+                debug_assert!(!stage.has_pending_writes(), "each entry is committed or discarded as a whole");
+                debug_assert!(stage.meta.may_follow(&self.view().meta) || planted::has(Bug::ApplyTwice));
                 Ok(())
             })?;
         }
@@ -260,6 +265,8 @@ impl State {
         let mut scrub = std::mem::take(&mut stage.scrub);
         let have_users_changed = !Arc::ptr_eq(&view.core.users, &stage.core.users);
         let (batch, view) = stage.finish();
+        debug_assert!(batch.get(&keys::meta(META_APPLIED)).is_some(), "the position is stored with its writes");
+
         let rev = view.rev();
         let changes = feed::distinct_records(&batch);
         scrub.note_writes(&batch);

@@ -12,6 +12,7 @@ use bytes::Bytes;
 use parking_lot::{Condvar, Mutex, RwLock};
 
 use super::view::View;
+use crate::planted::{self, Bug};
 use crate::sys::blocking::off_runtime;
 
 /// The runs that are shared after a reader has overlapped one.
@@ -31,6 +32,13 @@ struct Registry {
     shared_runs_left: u32,
     /// The readers that wait for the end of an exclusive run.
     waiting: usize,
+}
+
+impl Registry {
+    /// Holds for the newest revision, because revisions only grow.
+    fn has_none_after(&self, rev: u64) -> bool {
+        self.pinned.last_key_value().is_none_or(|(last, _)| *last <= rev) || planted::has(Bug::ApplyTwice)
+    }
 }
 
 /// Whether readers can pin during a run.
@@ -71,6 +79,8 @@ impl Pins {
 
         // Read under the lock, so that no pin is older than a view that `oldest` has returned.
         let view = Arc::clone(&newest.read());
+        debug_assert!(registry.has_none_after(view.rev()));
+
         let unused = || Pinned { count: 0, with_changes: 0, view: Arc::clone(&view) };
         let pinned = registry.pinned.entry(view.rev()).or_insert_with(unused);
         pinned.count += 1;
@@ -82,6 +92,7 @@ impl Pins {
     pub fn begin_run(&self, rev: u64, wanted: RunKind) -> (RunGuard<'_>, Vec<u64>) {
         let mut registry = self.registry.lock();
         debug_assert!(registry.run.is_none(), "there is one writer");
+        debug_assert!(registry.has_none_after(rev));
 
         let mut revisions: Vec<u64> = registry.pinned.range(..rev).map(|(rev, _)| *rev).collect();
         let has_readers = registry.shared_runs_left > 0 || registry.waiting > 0 || registry.pinned.contains_key(&rev);
@@ -190,6 +201,7 @@ impl Drop for Registration {
         if let Some(pinned) = pins.get_mut(&rev) {
             pinned.count -= 1;
             pinned.with_changes -= usize::from(self.scope == PinScope::All);
+            debug_assert!(pinned.with_changes <= pinned.count);
             if pinned.count == 0 {
                 pins.remove(&rev);
             }

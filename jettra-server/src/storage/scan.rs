@@ -131,6 +131,15 @@ impl<S: Deref<Target = Store>> Scan<S> {
         }
         rest
     }
+
+    /// Whether `next` starts where this range ends, as after [`Self::split_after`].
+    pub(super) fn is_followed_by(&self, next: &Self) -> bool {
+        let boundary = match self.order {
+            Order::Ascending => (&self.to, &next.from),
+            Order::Descending => (&self.from, &next.to),
+        };
+        matches!(boundary, (Bound::Included(end), Bound::Excluded(start)) if end == start)
+    }
 }
 
 impl<S: Deref<Target = Store>> Iterator for Scan<S> {

@@ -314,6 +314,7 @@ impl Store {
         let deleted = self.deleted_in_buffer.swap(0, Ordering::Relaxed);
         let frozen = {
             let mut buffer = self.buffer.write();
+            debug_assert!(buffer.frozen.is_none(), "no checkpoint follows one that has failed");
             let fresh = Arc::new(std::mem::take(&mut buffer.fresh));
             buffer.frozen = Some(Arc::clone(&fresh));
             fresh
@@ -335,6 +336,7 @@ impl Store {
         self.deleted_in_engine.fetch_add(deleted, Ordering::Relaxed);
         self.churn.fetch_add(deleted + frozen.size() as u64, Ordering::Relaxed);
         let mut buffer = self.buffer.write();
+        debug_assert!(buffer.frozen.as_ref().is_some_and(|batch| Arc::ptr_eq(batch, &frozen)));
         buffer.frozen = None;
         buffer.points += u64::from(!frozen.is_empty());
         Ok(())
@@ -523,6 +525,10 @@ impl Store {
                 break;
             }
             if let Some(value) = value {
+                debug_assert!(
+                    chunk.last().is_none_or(|(last, _)| precedes(last, &key)),
+                    "each key comes once, in order"
+                );
                 left.pairs -= 1;
                 left.bytes = left.bytes.saturating_sub(key.len() + value.len());
                 chunk.push((key, value));

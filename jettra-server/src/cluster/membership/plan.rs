@@ -112,6 +112,8 @@ impl Verdict {
 pub fn judge(view: &MembershipView, action: Action, url: &str) -> Verdict {
     let then = after(view, action);
     let (before, after) = (view.quorum(), then.quorum());
+    debug_assert!(before.voters.abs_diff(after.voters) <= 1, "an action changes at most one vote");
+
     let name = |id: u64| view.member(id).map_or_else(|| format!("raft id {id}"), |m| m.id.clone());
     let (what, target) = match action {
         Action::Add => ("adding the node".to_owned(), None),

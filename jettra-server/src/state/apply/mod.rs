@@ -138,6 +138,10 @@ fn run_for(stage: &mut Stage<'_>, head: &Head, op: &Op) -> Result<(Outcome, bool
         Some(entry) => audit::run(stage, op, entry)?,
         None => run(stage, op)?,
     };
+    debug_assert!(
+        outcome.result.is_ok() || head.audit.is_some() || !stage.has_pending_writes(),
+        "a failed command writes nothing but its audit entry"
+    );
 
     // After these conflicts the node reads again and proposes a new command under the same key.
     let is_decided = match (op, &outcome.result) {

@@ -233,6 +233,8 @@ impl SessionDoc {
     }
 
     fn save(&self, stage: &mut Stage<'_>) -> Result<(), Halt> {
+        debug_assert!(self.outcomes.iter().all(|known| known.sequence > self.acked));
+
         let ttl_ms = stage.core.settings.session_ms;
         let queue = Queue {
             records: system::SESSIONS,

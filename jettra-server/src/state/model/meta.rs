@@ -45,6 +45,16 @@ impl Meta {
         self.window.as_ref().map_or(0, |window| window.redacted)
     }
 
+    /// Whether log entries can lead from `earlier` to this: the position, the time and the retention bounds only grow.
+    pub fn may_follow(&self, earlier: &Meta) -> bool {
+        let window_follows = |earlier| self.window.as_ref().is_some_and(|window| window.may_follow(earlier));
+        self.base == earlier.base
+            && self.index >= earlier.index
+            && self.time_ms >= earlier.time_ms
+            && self.changes_floor >= earlier.changes_floor
+            && earlier.window.as_ref().is_none_or(window_follows)
+    }
+
     /// `format u8 = 2 | has index u8 | index u64 | base u64 | time u64 | floor u64 | position length u32 | position |
     /// has membership u8 | membership length u32 | membership | bytes of changes`. Format 3 appends the recovery window.
     /// Format 4 has the chain before that window.

@@ -115,6 +115,8 @@ impl StoredVersion {
     /// The version with its full body. Only a delta needs its `successor`.
     pub fn expand(self, successor: Option<&Envelope>) -> Result<Envelope, Halt> {
         let Some(base) = self.base else { return Ok(self.envelope) };
+        debug_assert!(base > self.envelope.rev, "a delta depends only on a newer version");
+
         let body = successor
             .filter(|successor| successor.rev == base)
             .and_then(|successor| delta::decode(self.envelope.body()?, successor.body()?, self.length? as usize))

@@ -70,6 +70,15 @@ impl Window {
         Some(RestorePoint { rev: first.max(self.purged.rev), time_ms: self.deleted_ms })
     }
 
+    /// Whether it readmits nothing that `earlier` had given up.
+    pub(super) fn may_follow(&self, earlier: &Window) -> bool {
+        self.floor.rev >= earlier.floor.rev
+            && self.purged.rev >= earlier.purged.rev
+            && self.redacted >= earlier.redacted
+            && self.deleted_ms >= earlier.deleted_ms
+            && self.changes_limit >= earlier.changes_limit
+    }
+
     /// The logical size of the versions and changes in the window.
     pub fn bytes(&self) -> u64 {
         self.segments.iter().map(|segment| segment.bytes).sum()

@@ -233,8 +233,15 @@ impl<'a> Stage<'a> {
         self.numbers_before.is_some()
     }
 
+    /// Whether the current command has staged anything.
+    pub fn has_pending_writes(&self) -> bool {
+        !self.entry.is_empty() || !self.entry_stats.is_empty() || self.saves.is_some()
+    }
+
     /// Records the state to which [`Stage::discard`] returns.
     fn set_savepoint(&mut self) {
+        debug_assert!(!self.has_pending_writes(), "a later error would discard the writes of another command");
+
         self.redo.set_savepoint();
         self.core_before = self.core.clone();
         self.window_bytes_before = self.window_bytes;

@@ -10,6 +10,7 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 
+use crate::planted::{self, Bug};
 use crate::state::machine::{State, WriteVolume};
 use crate::state::model::{Content, Envelope, Halt, Lives, Note, ReclaimCursors, system};
 use crate::state::view::View;
@@ -83,6 +84,10 @@ impl State {
             move_tombstone(self, &mut sweep.batch, *collection, id, tombstone);
         }
         if deleted > 0 {
+            debug_assert!(
+                view.rev() <= self.oldest_view().rev() || planted::has(Bug::ApplyTwice),
+                "nothing that a pin can see is deleted"
+            );
             self.store().apply(sweep.batch)?;
             self.store().note_deleted(sweep.deleted_bytes);
         } else if view.rev() == rev && !self.is_pinned() && !cursors.is_dropping_files {

@@ -52,6 +52,11 @@ pub(super) fn write(tree: &Tree, batch: &Batch, must_compress: bool) -> Result<(
     })?;
 
     tree.edit(|levels, reserved| {
+        debug_assert!(
+            levels.iter().flatten().flatten().all(|table| table.get_highest_seqno() < seqno),
+            "a newer version has the higher sequence number"
+        );
+
         let mut unplaced = Run::new();
         for table in appended {
             match deepest_free_level(levels, reserved, &table) {

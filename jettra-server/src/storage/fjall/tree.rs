@@ -113,6 +113,8 @@ impl Tree {
         edits.failure.clone().map_or(Ok(()), Err)?;
 
         let before = self.tables();
+        debug_assert!(files(&before.levels).all(|file| file.is_listed()), "no table in use can be deleted");
+
         let mut levels = before.levels.clone();
         change(&mut levels, edits.reserved.as_ref());
         levels.iter_mut().for_each(|level| level.retain(|run| !run.is_empty()));
@@ -145,6 +147,7 @@ impl Tree {
         let replaced = std::mem::take(&mut self.edits.lock().replaced);
         let began = Instant::now();
         for file in replaced {
+            debug_assert!(!file.is_listed(), "a replaced table never returns to the manifest");
             while Arc::strong_count(&file) > 1 && began.elapsed() < READER_TIMEOUT {
                 std::thread::sleep(READER_POLL);
             }

@@ -67,6 +67,8 @@ impl<'a> RunWriter<'a> {
     }
 
     pub fn add(&mut self, item: InternalValue) -> lsm_tree::Result<()> {
+        debug_assert!(self.seqno == 0 || item.key.seqno == 0, "a checkpoint has one sequence number");
+
         let bytes = item.key.user_key.len() + item.value.len();
         if let Some(space) = &mut self.space {
             space.add(bytes)?;

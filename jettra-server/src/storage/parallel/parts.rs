@@ -101,7 +101,8 @@ impl Parts {
         queue.is_awaited = true;
         while !queue.parts.is_empty() {
             let first = queue.parts.pop_front_if(|part| matches!(part.progress, Progress::Done { .. }));
-            if let Some(Part { progress: Progress::Done { chunk, bytes }, .. }) = first {
+            if let Some(Part { range, progress: Progress::Done { chunk, bytes }, .. }) = first {
+                debug_assert!(queue.parts.front().is_none_or(|next| range.is_followed_by(&next.range)));
                 queue.started -= 1;
                 queue.done_bytes -= bytes;
                 queue.is_awaited = false;

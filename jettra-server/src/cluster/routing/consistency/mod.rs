@@ -105,7 +105,13 @@ impl ReadBarrier {
         }
         // The state is ahead of what is said of it, for as long as it tidies up; what it shows is new all the same.
         let state = consensus.state();
-        Ok(consensus.applied_index().max(state.index_of(state.applied().rev)))
+        let index = consensus.applied_index().max(state.index_of(state.applied().rev));
+        debug_assert!(
+            min_index.is_none_or(|min| index >= min)
+                || planted::has(Bug::MinIndexEarly)
+                || planted::has(Bug::ApplyTwice)
+        );
+        Ok(index)
     }
 
     /// Makes sure that this node's state has been as new as the leader's once since it joined: before,

@@ -56,6 +56,7 @@ impl ReadRounds {
     {
         let mut answer = {
             let mut rounds = self.rounds.lock();
+            debug_assert!(rounds.running || rounds.next.is_none(), "no read waits without a task that serves it");
             let earlier = rounds.earlier();
             let own = || {
                 let answer = rounds.next.get_or_insert_with(|| watch::Sender::new(None)).subscribe();
@@ -86,12 +87,14 @@ impl ReadRounds {
         loop {
             let waiting = {
                 let mut rounds = self.rounds.lock();
+                debug_assert!(rounds.running, "one task runs the rounds");
                 let Some(waiting) = rounds.next.take() else {
                     rounds.running = false;
                     break;
                 };
                 waiting
             };
+            debug_assert!(waiting.borrow().is_none(), "a read never gets the result of an earlier round");
             #[cfg(feature = "planted-bugs")]
             {
                 self.rounds.lock().under_way = Some(waiting.clone());

@@ -114,6 +114,8 @@ impl Table {
         let mut blockers: BTreeSet<Ticket> = others.map(|(other, _)| *other).collect();
 
         if let Some(own) = own {
+            debug_assert!(self.is_exclusive(own));
+
             // The next holder must see this write, also if the two share only a turn.
             claims.merge(&self.leases[&own].claims);
 
@@ -176,6 +178,27 @@ impl Table {
         (self.leases[&lease].conflicts, Reverse(lease))
     }
 
+    /// Whether no other active lease overlaps this one.
+    fn is_exclusive(&self, ticket: Ticket) -> bool {
+        let claims = &self.leases[&ticket].claims;
+        self.active().all(|(other, lease)| *other == ticket || !lease.claims.overlaps(claims))
+    }
+
+    /// Whether writes wait only for earlier active leases, and leases only for writes that are still in the table.
+    fn can_all_waits_end(&self) -> bool {
+        let is_active = |ticket: &Ticket| self.leases.get(ticket).is_some_and(|lease| lease.phase != Phase::Queued);
+        let can_drain = |lease: &LeaseEntry| match &lease.phase {
+            Phase::Draining(writes) => writes.iter().all(|write| self.writes.contains_key(write)),
+            Phase::Queued | Phase::Granted => true,
+        };
+
+        self.leases.values().all(can_drain)
+            && self
+                .writes
+                .iter()
+                .all(|(ticket, write)| write.blockers.iter().all(|lease| lease < ticket && is_active(lease)))
+    }
+
     fn end_lease(&mut self, ticket: Ticket, ended: &LeaseEntry) {
         if ended.phase != Phase::Granted {
             self.ready.push(ticket);
@@ -205,9 +228,11 @@ impl Table {
 
         let earlier = self.writes.iter().filter(|(_, write)| write.claims.overlaps(&lease.claims));
         lease.phase = Phase::Draining(earlier.map(|(write, _)| *write).collect());
+        debug_assert!(self.is_exclusive(ticket));
     }
 
     fn grant(&mut self) {
+        debug_assert!(self.can_all_waits_end());
         if self.untracked_writes > 0 {
             return;
         }
