@@ -149,6 +149,17 @@ impl Machines {
         Duration::from_millis(config["ElectionMaxMs"].as_u64().expect("ElectionMaxMs is a number"))
     }
 
+    /// The first panic in the log of each node, over all its restarts. A node can survive one, or be killed before
+    /// another check notices it.
+    pub fn panics(&self) -> Vec<String> {
+        let first_panic = |machine: &Arc<Machine>| {
+            let log = machine.log_since(0);
+            let line = log.lines().find(|line| line.contains(" panicked at "))?;
+            Some(format!("{} panicked: {line}", machine.name))
+        };
+        self.all.iter().filter_map(first_panic).collect()
+    }
+
     /// Tells clients where the nodes are now.
     pub fn tell(&self) {
         let targets = self.all.iter().map(|machine| Target {

@@ -451,6 +451,7 @@ impl Run {
                 Err(failure) => self.verdict.failures.push(failure),
             }
         }
+        self.verdict.failures.extend(self.world.machines.panics());
         self.verdict.failovers = std::mem::take(&mut self.world.failovers.lock().unwrap());
         self.verdict.timeline = self.timeline.all();
         self.verdict
