@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::UNIX_EPOCH;
 
 use crate::common::{Acknowledged, Cluster, Http, LIMIT, Node, SECOND, Writers, eventually, send};
 use crate::table::{table, with};
@@ -259,10 +260,15 @@ async fn is_building(node: &Node, name: &str) -> bool {
 }
 
 /// Asks a node for an index on what the writers write; the answer comes when it is ready.
+///
+/// The node can show the index before the leader has replied to it. If the leader dies then, only an idempotency key
+/// lets the node repeat the command instead of reporting an unknown outcome.
 fn make(node: &Node, definition: Value) -> JoinHandle<Result<crate::common::Answer, String>> {
     let mut body = json!({ "database": "proof", "collection": "writes" });
     body.as_object_mut().unwrap().extend(definition.as_object().unwrap().clone());
-    tokio::spawn(send(node.request("POST", "/api/index").body(body.to_string())))
+
+    let key = format!("index-{}", UNIX_EPOCH.elapsed().unwrap().as_nanos());
+    tokio::spawn(send(node.request("POST", "/api/index").header("Idempotency-Key", key).body(body.to_string())))
 }
 
 const WRITES: &str = r#"
