@@ -9,6 +9,7 @@ use bytes::Bytes;
 
 use super::compose::ObjectWriter;
 use super::index_fault::IndexFault;
+pub use super::meta_kind::{Meta, MetaSet};
 use super::model::ValueModel;
 use super::place::quoted;
 use super::value::Value;
@@ -17,32 +18,6 @@ use crate::error::{Error, Result};
 /// The name of the member.
 pub const FIELD: &str = "\u{1}meta";
 const OPENING: &[u8] = b"{\"\x01meta\":";
-
-/// An operand of `$meta`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Meta {
-    TextScore,
-    Distance,
-    Point,
-    VectorScore,
-    IndexKey,
-    /// The rank that `$sample` drew.
-    Random,
-}
-
-/// The metadata that a query reads. Index keys and random ranks are attached only on demand.
-#[derive(Debug, Clone, Copy, Default)]
-pub struct MetaSet(u8);
-
-impl MetaSet {
-    pub fn add(&mut self, meta: Meta) {
-        self.0 |= 1 << meta as u8;
-    }
-
-    pub fn has(self, meta: Meta) -> bool {
-        self.0 & (1 << meta as u8) != 0
-    }
-}
 
 impl Meta {
     pub(super) const ALL: [Meta; 6] =

@@ -61,6 +61,7 @@ pub mod index_pattern;
 pub mod json;
 mod json_schema;
 pub(crate) mod key_parts;
+mod meta_kind;
 pub mod metadata;
 mod metered_pattern;
 pub mod model;

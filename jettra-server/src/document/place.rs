@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 
-use super::metadata::{Meta, MetaSet};
+use super::meta_kind::{Meta, MetaSet};
 use super::model::ValueModel;
 use super::parse_limits::{OPERATOR_PARTS, ParseLimits};
 use super::semantics::Semantics;

@@ -17,7 +17,7 @@
 //! - `job`: the steps of a write that takes many commands; `update_parts`, `update_slices`: such an update
 //! - [`watch`], [`changes`]: the change feed, pushed and polled; `change_selection`: the part that a stream gets
 //! - [`users`], [`admin`], [`audit`], [`backup_schedule`], [`health`]: administration
-//! - [`activity`]: running operations, slow queries and index usage
+//! - [`activity`]: running operations, slow queries and index usage; [`statistics_source`]: statistics for pipelines
 //! - [`sessions`]: identifies and selects the sessions of drivers
 //! - [`history`]: the size, retention and erasure of history
 //! - [`relay`]: operations of a transaction that another node owns
@@ -70,6 +70,7 @@ pub mod sessions;
 mod shared;
 mod snapshots;
 pub mod statements;
+pub mod statistics_source;
 pub mod stream;
 pub mod system_views;
 pub mod tail;

@@ -16,7 +16,7 @@ use super::lookup::{LookupOperands, Template};
 use super::order::SortKey;
 use super::plan::{Input, Lookup, Operator, Pipeline, Plan, Stage};
 use super::positions;
-use super::report::{self, ReportKind};
+use super::report::{Report, ReportKind};
 use super::target::Target;
 use super::unwind::Unwind;
 use super::vector_search;
@@ -119,12 +119,12 @@ static STAGES: &[Entry<Definition>] = &[
     entry(
         "$collStats",
         "`{latencyStats?, storageStats?, count?, queryExecStats?}`: statistics on the collection. Only as the first stage",
-        (|json, at| report::parse(ReportKind::Collection, json, at), never),
+        (|json, at| report(ReportKind::Collection, json, at), never),
     ),
     entry(
         "$indexStats",
         "`{}`: the usage of each index. Only as the first stage",
-        (|json, at| report::parse(ReportKind::Indexes, json, at), never),
+        (|json, at| report(ReportKind::Indexes, json, at), never),
     ),
     entry(
         "$bucketAuto",
@@ -543,4 +543,11 @@ fn sample(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     let size =
         size.ok_or_else(|| at.error("$sample takes {\"size\":…}, and \"seed\" for the same documents each time"))?;
     Ok(vec![Operator::Sort { key: SortKey::Random { seed }, limit: Some(size) }])
+}
+
+fn report(kind: ReportKind, json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
+    if !json.is_object() {
+        return Err(at.error(format!("the stage takes an object of options, not {}", quoted(json))));
+    }
+    Ok(vec![Operator::Report(Arc::new(Report { kind, options: json.into() }))])
 }

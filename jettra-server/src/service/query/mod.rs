@@ -6,7 +6,7 @@
 
 pub(super) mod rows;
 pub(super) mod spec;
-pub mod statistics;
+mod statistics;
 pub(super) mod view;
 
 pub use self::rows::QueryResult;

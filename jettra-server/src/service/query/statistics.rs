@@ -3,26 +3,12 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use bytes::Bytes;
-use futures_util::future::BoxFuture;
-
 use crate::document::{CollectionName, DatabaseName};
-use crate::error::{Error, Result};
+use crate::error::Error;
 use crate::query::logical::Report;
 use crate::query::views::Reporter;
-use crate::service::context::{Context, Namespace};
+use crate::service::context::Context;
 use crate::service::shared::Service;
-
-/// The protocol that defines the rows of these stages, and measures their latencies.
-pub trait StatisticsSource: Send + Sync {
-    /// The rows in the value model of the database. It must not need a query thread.
-    fn rows<'a>(
-        &'a self,
-        context: &'a Context,
-        namespace: &'a Namespace,
-        report: &'a Report,
-    ) -> BoxFuture<'a, Result<Vec<Bytes>>>;
-}
 
 /// `None` in a transaction, whose snapshot has no statistics.
 pub(super) fn reporter(service: &Service, context: &Context, db: &DatabaseName) -> Option<Arc<Reporter>> {
