@@ -14,3 +14,4 @@ mod roles;
 mod storage;
 mod traffic;
 mod type_loss;
+mod vectors;

@@ -31,6 +31,9 @@ async fn manual_screenshots() {
         let order = json!({ "customer": number, "paid": true });
         let writes = (0..2).map(|_| cluster.nodes[0].post("/api/doc?db=shop&col=orders", &order));
         futures_util::future::join_all(writes).await;
+        for node in &cluster.nodes[..=number as usize % 3] {
+            node.get("/api/query?db=shop&col=orders&limit=5").await.ok();
+        }
         tokio::time::sleep(Duration::from_millis((70.0 + 50.0 * wave) as u64)).await;
         number += 1.0;
     }
