@@ -18,6 +18,7 @@ use crate::dialect::command::Parser;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::logical::CommandTime;
+use crate::query::views::MAX_VIEW_DEPTH;
 use crate::service::execute::{Delivery, Outcome, execute};
 use crate::service::{Context, Namespace, Service, catalog, tail};
 
@@ -88,7 +89,7 @@ impl<'a> Request<'a> {
 
     /// A parser with the variables of `command`. `$$CLUSTER_TIME` is at least the time of every acknowledged write.
     pub async fn parser(&self, model: ValueModel, command: &Fields<'_>) -> Result<Parser> {
-        if model.is_json() || !self.mentions_cluster_time() {
+        if model.is_json() || !(self.mentions_cluster_time() || self.view_mentions_cluster_time()) {
             return Parser::new(model, command);
         }
 
@@ -108,9 +109,18 @@ impl<'a> Request<'a> {
         }
 
         let statements = self.message.sequences.iter().flat_map(|(_, documents)| documents);
-        statements.chain([&self.message.body]).any(|document| {
-            document.as_bytes().split(|byte| *byte == b'$').any(|rest| rest.starts_with(b"CLUSTER_TIME"))
-        })
+        statements.chain([&self.message.body]).any(|document| has_cluster_time(document.as_bytes()))
+    }
+
+    /// Whether the command's collection is a view that uses the variable, or is defined on such a view.
+    fn view_mentions_cluster_time(&self) -> bool {
+        let (Ok((db, col)), Ok(state)) = (self.namespace(), self.service.cluster.state()) else { return false };
+        let chain = std::iter::successors(state.collection_options(&db, col.as_str()), |options| {
+            state.collection_options(&db, options.view.as_ref()?.source.as_str())
+        });
+        chain
+            .take(MAX_VIEW_DEPTH)
+            .any(|options| options.view.as_ref().is_some_and(|view| has_cluster_time(&view.pipeline)))
     }
 
     /// The value model of a database that the command may add to. A missing one is created as a `bson` database.
@@ -139,6 +149,10 @@ impl<'a> Request<'a> {
         };
         if documents.is_empty() { Err(Error::bad_request(format!("{name} must not be empty"))) } else { Ok(documents) }
     }
+}
+
+fn has_cluster_time(bytes: &[u8]) -> bool {
+    bytes.split(|byte| *byte == b'$').any(|rest| rest.starts_with(b"CLUSTER_TIME"))
 }
 
 /// The collection that is the value of a command's first field.

@@ -75,10 +75,11 @@ impl Session {
 pub struct Transactions(Mutex<HashMap<(String, SessionId), Started>>);
 
 #[derive(Clone)]
-struct Started {
-    number: u64,
+pub struct Started {
+    pub session: Option<[u8; 16]>,
+    pub number: u64,
     id: String,
-    at: Instant,
+    pub at: Instant,
     by: Option<By>,
 }
 
@@ -144,9 +145,22 @@ impl Transactions {
         }
         all.insert(
             (context.principal.name.clone(), session.id),
-            Started { number: session.number, id: id.clone(), at: Instant::now(), by: context.call.by.clone() },
+            Started {
+                session: session.uuid,
+                number: session.number,
+                id: id.clone(),
+                at: Instant::now(),
+                by: context.call.by.clone(),
+            },
         );
         Ok(id)
+    }
+
+    /// The open transactions that run no statement, each with its user.
+    pub fn idle(&self, service: &Service) -> Vec<(String, Started)> {
+        let all = self.0.lock();
+        let idle = all.iter().filter(|(_, started)| transactions::is_idle(service, &started.id));
+        idle.map(|((user, _), started)| (user.clone(), started.clone())).collect()
     }
 
     /// Forgets a session, and rolls back its open transaction.

@@ -353,3 +353,8 @@ async fn may_be_forgotten(service: &Service, id: &str) -> Result<bool> {
     let since_ms = begun_ms.unwrap_or(now_ms.saturating_sub(transaction::REMEMBERED.as_millis() as u64));
     service.read_state(move |state| state.may_have_evicted_requests(since_ms, begun_ms.is_some())).await
 }
+
+/// Whether a transaction is open on this node and runs no statement.
+pub fn is_idle(service: &Service, id: &str) -> bool {
+    service.transactions.is_idle(id)
+}

@@ -285,6 +285,11 @@ impl Transactions {
         self.0.lock().open.contains_key(id)
     }
 
+    /// Whether a transaction is open and runs no statement. This does not count as a use.
+    pub fn is_idle(&self, id: &str) -> bool {
+        self.0.lock().open.get(id).is_some_and(|open| open.turn.try_lock().is_ok())
+    }
+
     /// How many there are.
     pub fn count(&self) -> usize {
         self.0.lock().open.len()

@@ -19,7 +19,8 @@ class Introspection(DatabaseCase):
                          [{"count": 2}, *self.items.find()])
 
         own = [{"$indexStats": {}}, {"$match": {"$expr": {"$eq": ["$name", "$$name"]}}}]
-        rows = self.items.aggregate([{"$lookup": {"from": "items", "let": {"name": "$index"}, "pipeline": own, "as": "s"}}])
+        lookup = {"from": "items", "let": {"name": "$index"}, "pipeline": own, "as": "s"}
+        rows = self.items.aggregate([{"$lookup": lookup}])
         self.assertEqual([[index["key"] for index in row["s"]] for row in rows], [[{"index": 1}], [{"_id": 1}]])
 
     def test_hiding_an_index_resets_its_usage_on_all_nodes(self) -> None:
@@ -43,6 +44,8 @@ class Introspection(DatabaseCase):
 
     def test_a_command_can_require_a_uuid(self) -> None:
         uuid = next(self.db.list_collections())["info"]["uuid"]
+        self.assertEqual(self.db.command("dbHash")["uuids"], {"items": uuid})
+        self.assertEqual(self.db.command("validate", "items", full="yes")["uuid"], uuid)
         self.assertEqual(self.db.command("insert", "items", documents=[{}], collectionUUID=uuid)["n"], 1)
 
         self.items.drop()
@@ -62,10 +65,33 @@ class Introspection(DatabaseCase):
         self.assertEqual([time["count"] for time in times], [400])
 
     def test_a_variable_sees_the_earlier_ones(self) -> None:
-        found = self.items.find({"$expr": {"$eq": ["$_id", "$$b"]}}, {"_id": 1}, let={"a": 1, "b": {"$add": ["$$a", 1]}})
+        variables = {"a": 1, "b": {"$add": ["$$a", 1]}}
+        found = self.items.find({"$expr": {"$eq": ["$_id", "$$b"]}}, {"_id": 1}, let=variables)
         self.assertEqual(list(found), [{"_id": 2}])
 
     def test_the_cluster_time_of_a_view_follows_writes(self) -> None:
         view = self.db.create_collection("timed", viewOn="items", pipeline=[{"$set": {"at": "$$CLUSTER_TIME"}}])
         written = self.db.command("insert", "items", documents=[{}])["operationTime"]
         self.assertGreaterEqual(next(view.find())["at"], written)
+
+    def test_idle_cursors_and_transactions_are_listed_until_they_end(self) -> None:
+        db = self.on_node(0)
+        stage = {"$currentOp": {"idleCursors": True, "idleSessions": True}}
+        with db.client.start_session() as session, db.items.find(batch_size=1) as cursor:
+            next(cursor)
+            own = [{"lsid.id": session.session_id["id"]}, {"cursor.cursorId": cursor.cursor_id}]
+            pipeline = [stage, {"$match": {"$or": own}}, {"$sort": {"type": 1}}]
+            with session.start_transaction():
+                db.items.insert_one({}, session=session)
+                kinds = [row["type"] for row in db.client.admin.aggregate(pipeline)]
+                self.assertEqual(kinds, ["idleCursor", "idleSession"])
+
+            cursor.close()
+            self.assertEqual(list(db.client.admin.aggregate(pipeline)), [])
+
+    def test_diagnostics_count_the_documents(self) -> None:
+        explained = self.db.command("explain", {"delete": "items", "deletes": [{"q": {}, "limit": 0}]})
+        self.assertEqual(explained["executionStats"]["executionStages"]["nWouldDelete"], 2)
+        self.assertEqual(self.db.command("dataSize", self.items.full_name, keyPattern={"_id": 1})["numObjects"], 2)
+        self.assertEqual(self.db.command("collStats", "items")["indexBuilds"], [])
+        self.assertIn("startupWarnings", self.client.admin.command("getLog", "*")["names"])

@@ -5,8 +5,8 @@ use jettra_client::wire::RunningOperation;
 use serde_json::{Value, json};
 
 use super::arguments::admit;
-use super::indexes;
 use super::report_rows::{document, run_later_stages};
+use super::{idle, indexes};
 use crate::document::ValueModel;
 use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::index::PRIMARY;
@@ -134,7 +134,8 @@ pub async fn current_op(request: &Request<'_>) -> Result<Reply> {
 /// A pipeline that begins with `$currentOp`.
 pub async fn current_op_stage(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
     options.check_known("$currentOp", |name| match name {
-        "idleCursors" | "idleSessions" | "backtrace" => options.flag(name) == Ok(Some(false)),
+        "idleCursors" | "idleSessions" => true,
+        "backtrace" => options.flag(name) == Ok(Some(false)),
         name => matches!(name, "allUsers" | "idleConnections" | "localOps" | "truncateOps"),
     })?;
 
@@ -143,6 +144,12 @@ pub async fn current_op_stage(request: &Request<'_>, options: &Fields<'_>, stage
     if options.is_set("idleConnections")? {
         rows.extend(idle_connections(request, is_own)?);
     }
+    let cursors = options.is_set("idleCursors")?.then(|| idle::cursors(request, is_own));
+    let sessions = options.is_set("idleSessions")?.then(|| idle::sessions(request, is_own));
+    for row in cursors.iter().chain(&sessions).flatten() {
+        rows.push(document(row)?);
+    }
+
     run_later_stages(request, &format!("{}.$cmd.aggregate", request.database()?), &rows, stages)
 }
 

@@ -4,7 +4,7 @@ use bson::RawBsonRef;
 use jettra_client::wire::ErrorCode;
 use serde_json::json;
 
-use super::collection_uuid::{self, catalog_uuid};
+use super::collection_uuid;
 use crate::dialect::command::{Argument, Arguments as _, Parser};
 use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::extended::Typed;
@@ -208,16 +208,14 @@ pub async fn list_collections(request: &Request<'_>) -> Result<Reply> {
         collections.push(options::Described { name: CollectionName::parse(system_views::NAME)?, options: None });
     }
 
-    let consensus = request.service.cluster.consensus()?;
-
     let entry = |collection: &options::Described| {
         let collation = collection.options.as_ref().map(|options| options.collation.clone()).unwrap_or_default();
         let mut rest = match collection.is_view() {
             true => json!({ "info": { "readOnly": true } }),
             false => json!({ "info": { "readOnly": false }, "idIndex": super::indexes::primary(&collation) }),
         };
-        if let Some(id) = consensus.state().primary_index(db.as_str(), collection.name.as_str()) {
-            rest["info"]["uuid"] = json!({ "$uuid": catalog_uuid(consensus.cluster(), id).to_string() });
+        if let Some(uuid) = collection_uuid::to_json(request, db.as_str(), collection.name.as_str()) {
+            rest["info"]["uuid"] = uuid;
         }
 
         let rest = rest.to_string();

@@ -159,7 +159,7 @@ fn reply(name: &str, id: Option<i64>, batch: Batch, token: Token) -> Result<Repl
 }
 
 impl ChangeStream {
-    fn name(&self) -> String {
+    pub(super) fn name(&self) -> String {
         let db = self.db.as_ref().map_or("admin", DatabaseName::as_str);
         format!("{db}.{}", self.col.as_ref().map_or("$cmd.aggregate", CollectionName::as_str))
     }

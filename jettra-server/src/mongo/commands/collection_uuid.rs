@@ -15,6 +15,13 @@ pub fn catalog_uuid(cluster: &str, id: u64) -> Uuid {
     uuid::Builder::from_random_bytes(std::array::from_fn(|n| hash.as_bytes()[n])).into_uuid()
 }
 
+/// The UUID of a stored collection, as Extended JSON.
+pub fn to_json(request: &Request<'_>, db: &str, col: &str) -> Option<serde_json::Value> {
+    let consensus = request.service.cluster.running()?;
+    let id = consensus.state().primary_index(db, col)?;
+    Some(serde_json::json!({ "$uuid": catalog_uuid(consensus.cluster(), id).to_string() }))
+}
+
 /// Checks the argument `collectionUUID` before a command runs.
 pub async fn check_argument(request: &Request<'_>, command: &str, expected: RawBsonRef<'_>) -> Result<()> {
     let namespace = match command {

@@ -186,6 +186,9 @@ fn write_statistics(out: &mut Writer, stages: Stages<'_>, report: Value<'_>, ver
     out.document("executionStages");
     stages.write(out, report)?;
     out.count("nReturned", count(report, "returned"));
+    if let Some(stage) = stages.write_stage {
+        out.count(if stage == "DELETE" { "nWouldDelete" } else { "nMatched" }, count(report, "returned"));
+    }
     out.scalar("executionTimeMillisEstimate", Typed::Int(ms));
     out.end();
     // The list repeats every plan, which must not make the reply too large.

@@ -99,6 +99,7 @@ pub async fn get_parameter(request: &Request<'_>) -> Result<Reply> {
 
 pub async fn get_log(request: &Request<'_>) -> Result<Reply> {
     match request.fields.first().and_then(|(_, name)| name.as_str()) {
+        Some("*") => Reply::of(&json!({ "names": ["startupWarnings"] })),
         Some("startupWarnings") => Reply::of(&json!({ "totalLinesWritten": 0, "log": [] })),
         _ => Err(unsupported("a log other than startupWarnings")),
     }

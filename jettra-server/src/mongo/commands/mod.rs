@@ -12,6 +12,7 @@ mod expanded_event;
 mod explain;
 mod handshake;
 mod hint;
+mod idle;
 mod indexes;
 mod listing;
 mod login;
@@ -154,7 +155,7 @@ commands! {
     "dbHash", Other, dumps::db_hash, ["collections"], "Equals MongoDB's for the same data. Each collection is read at its own revision";
     "dbStats", Other, statistics::database, ["scale", "freeStorage"], "Sizes are those of the stored JSON";
     "collStats", Other, statistics::collection, ["scale", "verbose"], "";
-    "dataSize", Other, statistics::data_size, ["estimate"], "For a whole collection";
+    "dataSize", Other, statistics::data_size, ["estimate", "keyPattern"], "For a whole collection";
     "validate", Other, validate::validate,
         ["full", "background", "scandata", "metadata", "checkBSONConformance", "repair"],
         "Scrubs this node's copy of the documents and indexes. It does not run the validator, and rejects `repair`";

@@ -73,6 +73,10 @@ async fn describe(service: &Service, context: &Context, namespace: &Namespace, o
         "totalSize": (collection.bytes + collection.history_bytes + index_bytes(&collection)) / scale,
         "scaleFactor": scale,
     });
+    let indexes = service.cluster.state()?.indexes(&namespace.0, &namespace.1);
+    let building = indexes.iter().filter(|(index, _)| index.is_kept() && !index.is_ready());
+    stats["indexBuilds"] = building.map(|(index, _)| index.definition.name.as_str()).collect();
+
     if let Some(cap) = cap {
         stats["max"] = cap.documents.unwrap_or(0).into();
         stats["maxSize"] = (cap.bytes / scale).into();
@@ -96,9 +100,11 @@ pub async fn collection(request: &Request<'_>) -> Result<Reply> {
 }
 
 pub async fn data_size(request: &Request<'_>) -> Result<Reply> {
+    let started = std::time::Instant::now();
     let name = request.fields.first().and_then(|(_, name)| name.as_str());
     let stats = describe_or_empty(request, qualified(name, "dataSize")?).await?;
-    Reply::of(&json!({ "size": stats["size"], "numObjects": stats["count"], "estimate": false }))
+    let millis = long(started.elapsed().as_millis() as u64);
+    Reply::of(&json!({ "size": stats["size"], "numObjects": stats["count"], "estimate": false, "millis": millis }))
 }
 
 /// The row of `$collStats`.

@@ -70,7 +70,7 @@ pub async fn more(request: &Request<'_>, (id, cursor): (i64, &Mutex<TailableCurs
 }
 
 impl TailableCursor {
-    fn name(&self) -> String {
+    pub(super) fn name(&self) -> String {
         format!("{}.{}", self.namespace.0, self.namespace.1)
     }
 

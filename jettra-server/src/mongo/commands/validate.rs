@@ -11,19 +11,18 @@ pub async fn validate(request: &Request<'_>) -> Result<Reply> {
     if request.fields.is_set("repair")? {
         return Err(unsupported("validate with repair"));
     }
-    // Every check is complete and lets writes continue, so only the types of these options matter.
-    for name in ["full", "background", "scandata", "metadata", "checkBSONConformance"] {
-        request.fields.flag(name)?;
-    }
 
     let (db, col) = request.namespace()?;
     let name = format!("{db}.{col}");
+    let uuid = super::collection_uuid::to_json(request, db.as_str(), col.as_str());
+    // Every check is complete and lets writes continue, so the other options have no effect.
     let report = integrity::check(request.service, &request.context, (db, col)).await?;
 
     let indexes = std::iter::once(("_id_".to_owned(), report.documents)).chain(report.indexes);
     let keys: Map<_, _> = indexes.map(|(name, entries)| (name, json!(entries))).collect();
     let mut fields = json!({
         "ns": name,
+        "uuid": uuid,
         "nrecords": report.documents,
         "nIndexes": keys.len(),
         "keysPerIndex": keys,

@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 
 use self::cursor::{Cursor, Rest};
-pub use self::registry::Registry;
+pub use self::registry::{IdleCursor, Registry};
 use super::activity::subject::Subject;
 use super::activity::tracker::Tracked;
 use super::context::{Context, Namespace};
@@ -211,6 +211,11 @@ pub fn close(service: &Service, context: &Context, id: i64) -> bool {
 /// Closes the cursors of sessions.
 pub fn close_sessions(service: &Service, sessions: &SessionSet) {
     service.cursors.remove_sessions(sessions);
+}
+
+/// The idle cursors of all users on this node.
+pub fn idle(service: &Service) -> Vec<IdleCursor> {
+    service.cursors.idle(|cursor| format!("{}.{}", cursor.namespace.0, cursor.namespace.1))
 }
 
 /// The number of cursors that are open on this node.

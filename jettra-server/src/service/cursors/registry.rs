@@ -26,6 +26,15 @@ struct Slot<T> {
     cursor: Arc<tokio::sync::Mutex<T>>,
 }
 
+/// A cursor that no request is using.
+pub struct IdleCursor {
+    pub id: i64,
+    pub user: String,
+    pub namespace: String,
+    pub opened: Instant,
+    pub used: Instant,
+}
+
 impl<T> Default for Registry<T> {
     fn default() -> Self {
         Registry(Mutex::default())
@@ -80,6 +89,17 @@ impl<T> Registry<T> {
     /// Closes the cursors of sessions.
     pub fn remove_sessions(&self, sessions: &SessionSet) {
         self.0.lock().retain(|_, slot| !sessions.contains(&slot.user, slot.session));
+    }
+
+    /// The idle cursors of all users. `namespace` gives `database.collection`.
+    pub fn idle(&self, namespace: impl Fn(&T) -> String) -> Vec<IdleCursor> {
+        let mut idle = Vec::new();
+        for (id, slot) in self.0.lock().iter_mut() {
+            let Some(cursor) = Arc::get_mut(&mut slot.cursor) else { continue };
+            let namespace = namespace(cursor.get_mut());
+            idle.push(IdleCursor { id: *id, user: slot.user.clone(), namespace, opened: slot.opened, used: slot.used });
+        }
+        idle
     }
 
     /// The number of open cursors.

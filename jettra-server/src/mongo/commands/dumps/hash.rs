@@ -9,6 +9,7 @@ use serde_json::json;
 
 use super::nested::{batch, run};
 use crate::error::Result;
+use crate::mongo::commands::collection_uuid;
 use crate::mongo::decode::invalid;
 use crate::mongo::failure::{Cause, fail};
 use crate::mongo::frame::MAX_DOCUMENTS;
@@ -41,11 +42,14 @@ pub async fn db_hash(request: &Request<'_>) -> Result<Reply> {
     }
 
     let hashes: BTreeMap<&str, String> = hashers.into_iter().map(|(name, hasher)| (name, hex(hasher))).collect();
+    let uuid = |name: &&str| Some(((*name).to_owned(), collection_uuid::to_json(request, db.as_str(), name)?));
+    let uuids: BTreeMap<_, _> = hashes.keys().filter_map(uuid).collect();
     let total = hashes.values().fold(Md5::new(), |total, hash| total.chain_update(hash));
     Reply::of(&json!({
         "host": request.service.cluster.name(),
         "collections": hashes,
         "capped": capped,
+        "uuids": uuids,
         "md5": hex(total),
         "timeMillis": started.elapsed().as_millis() as u64,
     }))
