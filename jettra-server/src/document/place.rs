@@ -18,6 +18,8 @@ use crate::feature;
 pub(crate) struct Together {
     /// Bytes of regular expressions.
     pub regexes: AtomicUsize,
+    /// Bytes of geospatial regions.
+    pub regions: AtomicUsize,
     /// Expressions with loops: they share what may be gone through for a document.
     pub loops: AtomicUsize,
     /// See [`ParseLimits::total_parts`].
@@ -34,6 +36,11 @@ impl Together {
     /// For expressions that every replica must evaluate alike.
     pub fn fixed(now_ms: u64, seed: u64) -> Together {
         Together { now_ms: now_ms.into(), seed: Some((seed, AtomicU64::new(0))), ..Together::default() }
+    }
+
+    /// The memory of the operands that are far larger than their text.
+    pub fn compiled_bytes(&self) -> usize {
+        self.regexes.load(Ordering::Relaxed) + self.regions.load(Ordering::Relaxed)
     }
 
     /// The next 64 bits for `$rand`.

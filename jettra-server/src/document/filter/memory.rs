@@ -1,5 +1,7 @@
 //! An estimate of the memory of a parsed filter.
 
+use std::cell::Cell;
+
 use super::{Condition, DateCondition, ElementTest, Filter, Operand, Test};
 use crate::limits::PARSED_BYTES_PER_BYTE;
 
@@ -13,6 +15,18 @@ impl Filter {
 impl Test {
     pub fn memory(&self) -> usize {
         of_test(self)
+    }
+
+    /// The part of [`Test::memory`] that the regions of `$geoWithin` and `$geoIntersects` take.
+    pub fn region_memory(&self) -> usize {
+        let bytes = Cell::new(0);
+        self.has(&|condition| {
+            if let Condition::Within(region) = condition {
+                bytes.set(bytes.get() + region.memory());
+            }
+            false
+        });
+        bytes.get()
     }
 }
 

@@ -1,5 +1,7 @@
 //! From JSON to a filter. Whatever is wrong is named with the place where it stands.
 
+use std::sync::atomic::Ordering;
+
 use super::bits::BitTest;
 use super::evaluate::truncated;
 use super::search::SearchForm;
@@ -141,7 +143,10 @@ fn within(operator: &'static str, op: Use<'_>) -> Result<Condition> {
     // A vertex counts as at most six values, however many digits it has.
     let separators = op.operand.iter().filter(|byte| **byte == b',').count();
     op.here.count_parts(op.operand.len().min(3 * separators))?;
-    Ok(Condition::Within(Region::parse(operator, op.operand).map_err(|error| op.here.error(error.message()))?.into()))
+
+    let region = Region::parse(operator, op.operand).map_err(|error| op.here.error(error.message()))?;
+    op.at.together.regions.fetch_add(region.memory(), Ordering::Relaxed);
+    Ok(Condition::Within(region.into()))
 }
 
 fn sample_rate(parser: &mut Parser, json: Value<'_>, at: &Place) -> Result<Test> {

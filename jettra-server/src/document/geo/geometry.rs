@@ -8,6 +8,9 @@ use super::outline::Outline;
 use super::polygon::{Polygon, Side};
 use super::sphere::Vector;
 
+/// The memory of an edge, with its share of the strips.
+pub(super) const EDGE_BYTES: usize = 128;
+
 #[derive(Debug)]
 pub struct Geometry {
     /// A point is a line from itself to itself.
@@ -22,7 +25,6 @@ impl Geometry {
 
     /// An estimate, in bytes.
     pub(super) fn memory(&self) -> usize {
-        const EDGE_BYTES: usize = 128;
         const POLYGON_BYTES: usize = 256;
 
         let of_polygon = |polygon: &Polygon| POLYGON_BYTES + EDGE_BYTES * polygon.outline.links.len();

@@ -79,6 +79,12 @@ fn stored_shape(json: Value<'_>) -> Option<geometry::Geometry> {
     geometry::Geometry::stored(json).ok()
 }
 
+/// An estimate of the memory that the shapes in a document take when they are parsed.
+pub fn parsed_bytes(document: &[u8]) -> usize {
+    // Every position, ring and polygon is an array or an object.
+    geometry::EDGE_BYTES * document.iter().filter(|byte| matches!(byte, b'[' | b'{')).count()
+}
+
 /// A longitude and a latitude.
 fn earth_point(json: Value<'_>) -> Result<Point> {
     let point = pair(json).filter(|point| grid::Grid::EARTH.contains(*point));

@@ -15,7 +15,7 @@ use crate::document::metadata::{self, Meta};
 use crate::document::{Collate, ValueModel};
 use crate::error::Result;
 use crate::query::logical::{Demand, Input, Operator, Pipeline, Plan, Scan, Stage};
-use crate::query::memory::{Budget, RowMemory};
+use crate::query::memory::{Budget, RowMemory, ShapeMemory};
 use crate::query::optimize::{optimize, window_order};
 use crate::query::source::{Held, Items, Source};
 
@@ -150,7 +150,15 @@ fn start_nested(plan: Plan, executor: &Executor) -> Result<Rows> {
 fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel, executor: &Executor) -> Result<Rows> {
     let memory = executor.budget.reservation(stage.label.clone());
     Ok(match stage.operator {
-        Operator::Match(filter) => row::filter(input, move |row| filter.matches(row.document())),
+        Operator::Match(filter) => {
+            let shapes = ShapeMemory::of(&filter, &executor.budget)?;
+            row::filter(input, move |row| {
+                if let Some(shapes) = &shapes {
+                    shapes.cover(row.document())?;
+                }
+                filter.matches(row.document())
+            })
+        }
         Operator::Where(condition) => row::filter(input, move |row| condition.holds_for_row(row.columns())),
         Operator::Shape(_) | Operator::Replace(_) | Operator::Project(..) => {
             transform(stage, input, executor.budget.clone())

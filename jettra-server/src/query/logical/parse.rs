@@ -1,7 +1,6 @@
 //! From JSON to stages. Whatever is wrong is named with the place where it stands.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 
 use jettra_client::nearest;
 
@@ -300,7 +299,7 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
     if at.model.is_bson() {
         positions::keep(&mut stages);
     }
-    let memory = PARSED_BYTES_PER_BYTE * json.len() + at.together.regexes.load(Ordering::Relaxed);
+    let memory = PARSED_BYTES_PER_BYTE * json.len() + at.together.compiled_bytes();
     Ok(Pipeline { stages, target, model: at.model, memory, metadata: *at.together.metadata.lock() })
 }
 

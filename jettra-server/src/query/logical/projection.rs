@@ -1,7 +1,5 @@
 //! The projection of a find.
 
-use std::sync::atomic::Ordering;
-
 use bytes::{Bytes, BytesMut};
 
 use super::demand::Demand;
@@ -108,7 +106,7 @@ impl FindProjection {
         }
         let form = Form::Computed(Shape::project(json, &at)?);
         let metadata = *at.together.metadata.lock();
-        Ok(FindProjection { form, metadata, memory: memory + at.together.regexes.load(Ordering::Relaxed) })
+        Ok(FindProjection { form, metadata, memory: memory + at.together.compiled_bytes() })
     }
 
     pub fn is_whole(&self) -> bool {

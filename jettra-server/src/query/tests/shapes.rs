@@ -6,6 +6,7 @@ use super::search::{MODELS, aggregate, collection, run, scan};
 use super::*;
 use crate::document::geo::near::Near;
 use crate::document::path::Path;
+use crate::query::memory::Pool;
 
 const SPHERE: &str = r#"{"keys":[["a","2dsphere"]]}"#;
 const INDEXES: [&str; 3] = [
@@ -54,6 +55,36 @@ fn geospatial_options_take_the_forms_that_mongodb_accepts() {
     ] {
         assert_eq!(aggregate(&memory, &stages).unwrap()[0]["a"], expected, "{stages}");
     }
+}
+
+#[test]
+fn parsed_shapes_and_regions_count_towards_the_memory_pool() {
+    const VERTICES: usize = 4_000;
+
+    let line = json!({"type": "LineString", "coordinates": Vec::from_iter((0..VERTICES).map(|n| [n % 2, 0]))});
+    let point = json!({"type": "Point", "coordinates": [0, 0]});
+    let meets = |shape: &Value| json!({"$match": {"a": {"$geoIntersects": {"$geometry": shape}}}});
+    let plan = |stages: &Value| {
+        Plan::aggregate("c", Pipeline::parse(stages.to_string().as_bytes(), ValueModel::Json).unwrap())
+    };
+
+    for (stored, indexes, stages) in [
+        (&line, &[][..], json!([meets(&point)])),
+        (&line, &[], json!([{"$limit": 9}, meets(&point)])),
+        (&line, &[SPHERE], json!([{"$geoNear": {"near": point, "distanceField": "d"}}])),
+        (&point, &[], json!([meets(&line)])),
+        (&point, &[], json!([{"$limit": 9}, meets(&line)])),
+    ] {
+        let memory = collection(ValueModel::Json, [stored.clone(), stored.clone()], indexes);
+        let pool = Pool::new(64 << 20, None);
+        let mut rows = exec::run(plan(&stages), &memory.database().executor(Budget::new(&pool, || Ok(())))).unwrap();
+
+        rows.next().unwrap().unwrap();
+        assert!(pool.used_bytes().0 >= 100 * VERTICES, "{:.80}", stages.to_string());
+        drop(rows);
+        assert_eq!(pool.used_bytes(), (0, 0));
+    }
+    assert!(plan(&json!([meets(&line)])).memory() >= 100 * VERTICES, "a cursor keeps the region");
 }
 
 /// Positions on grids of several sizes, so that shapes share vertices, also on the antimeridian and at the poles.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use super::reader::{Hit, Pending, Reader, SCAN_COST, items};
 use crate::document::filter::Needles;
+use crate::document::geo;
 use crate::error::Result;
 use crate::query::memory::LARGE_ROW_BYTES;
 use crate::query::optimize::access::{IdRange, single_id};
@@ -27,9 +28,11 @@ impl Reader {
         let filter = self.scan.filter.clone();
         let needles = Needles::of(&filter);
         let alternatives = self.alternatives().cloned();
+        let has_region = filter.test.has_region();
         let screen = move |body: &[u8]| match &needles {
             // The query must reserve memory for a large document.
             _ if body.len() >= LARGE_ROW_BYTES => None,
+            _ if has_region && geo::parsed_bytes(body) >= LARGE_ROW_BYTES => None,
             Some(needles) if needles.rule_out(body) => Some(false),
             _ if let Some(alternatives) = &alternatives => alternatives.matches(&filter, body).ok(),
             _ => filter.matches(body).ok(),

@@ -11,7 +11,7 @@ use crate::document::sort::SortPart;
 use crate::error::{Error, Result};
 use crate::query::cursor::Boundary;
 use crate::query::logical::Scan;
-use crate::query::memory::{Budget, Consumer, Reservation, RowMemory, Sorter, pack, unpack};
+use crate::query::memory::{Budget, Consumer, Reservation, RowMemory, ShapeMemory, Sorter, pack, unpack};
 use crate::query::optimize::access::{Access, direction, id_order, tiebreaker_order};
 use crate::query::source::{Items, Source};
 use crate::state::InsertPosition;
@@ -118,6 +118,7 @@ pub struct Reader {
     pub work: Arc<Work>,
     /// Covers the document that was read last, in all paths of the scan.
     pub row: Arc<RowMemory>,
+    shapes: Option<Arc<ShapeMemory>>,
     alternatives: Arc<OnceLock<Option<Arc<Alternatives>>>>,
 }
 
@@ -131,6 +132,7 @@ impl Reader {
             budget: budget.clone(),
             work: Arc::default(),
             row: Arc::new(RowMemory::new(budget).expecting(source.mean_bytes())),
+            shapes: ShapeMemory::of(&scan.filter, budget)?.map(Arc::new),
             alternatives: Arc::default(),
         }))
     }
@@ -145,6 +147,7 @@ impl Reader {
             budget,
             work: Arc::default(),
             row: self.row.clone(),
+            shapes: self.shapes.clone(),
             alternatives: self.alternatives.clone(),
         })
     }
@@ -159,6 +162,7 @@ impl Reader {
             budget,
             work,
             row: self.row.clone(),
+            shapes: self.shapes.clone(),
             alternatives: self.alternatives.clone(),
         })
     }
@@ -287,8 +291,15 @@ impl Reader {
         self.alternatives.get_or_init(build).as_ref()
     }
 
+    /// Reserves the memory for comparing or measuring the shapes of a document, if the scan does that.
+    pub fn cover_shapes(&self, body: &[u8]) -> Result<()> {
+        self.shapes.as_ref().map_or(Ok(()), |shapes| shapes.cover(body))
+    }
+
     /// Evaluates `filter`, which is that of the scan or the part of it that remains for this document.
     fn matches(&self, filter: &Filter, body: &[u8]) -> Result<bool> {
+        self.cover_shapes(body)?;
+
         if alternatives::has_many(&filter.test)
             && let Some(alternatives) = self.alternatives()
         {

@@ -103,6 +103,7 @@ impl Checks {
         };
         if matcher.is_some() || !self.residual.is_all() {
             let Some(body) = self.reader.fetch(&mut hit)? else { return Ok(None) };
+            self.reader.cover_shapes(body)?;
             let document = self.residual.model().value(body);
             if !self.residual.matches(body)? || !matcher.map_or(Ok(true), |matcher| matcher.accepts(document))? {
                 return Ok(None);
@@ -114,6 +115,7 @@ impl Checks {
     fn with_metadata(&self, (mut hit, rank): Ranked) -> Result<Hit> {
         self.reader.fetch(&mut hit)?;
         if let Some(body) = hit.body.take_if(|body| metadata::of(body).is_none()) {
+            self.reader.cover_shapes(&body)?;
             let values = self.ranker.metadata(self.residual.model().value(&body), rank);
             hit.body = Some(metadata::attach(body, &values));
         }

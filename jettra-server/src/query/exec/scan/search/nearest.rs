@@ -205,6 +205,7 @@ impl Nearest {
         }
 
         let Some(body) = self.reader.fetch(&mut hit)? else { return Ok(()) };
+        self.reader.cover_shapes(body)?;
         let Some((distance, _)) = self.near.nearest(self.reader.source.model().value(body)) else { return Ok(()) };
 
         // Without a copy, it would keep its whole block in memory.
