@@ -33,7 +33,7 @@ pub(super) fn run(
             (None, None) => value(&last, model).to_vec(),
         };
 
-        let mut group = Partial::new(&spec, &[]);
+        let mut group = Partial::new(&spec, &[])?;
         let mut memory = memory.sibling();
         group.states.iter_mut().for_each(|state| state.allow_spilling(&memory));
 

@@ -33,12 +33,14 @@ pub(super) struct Partial {
 }
 
 impl Partial {
-    pub fn new(spec: &Group, values: &[u8]) -> Partial {
-        Partial {
-            bytes: 0,
-            values: values.into(),
-            states: spec.accumulators.iter().map(|accumulator| accumulator.start()).collect(),
+    pub fn new(spec: &Group, values: &[u8]) -> Result<Partial> {
+        let id = unpack(values).next().unwrap_or(b"null");
+        let mut states = Vec::with_capacity(spec.accumulators.len());
+        for accumulator in &spec.accumulators {
+            states.push(accumulator.start_group(id)?);
         }
+
+        Ok(Partial { bytes: 0, values: values.into(), states: states.into() })
     }
 
     pub fn finish(self, spec: &Group, at: &str) -> Result<Row> {
@@ -102,12 +104,12 @@ pub(super) fn run(spec: Arc<Group>, mut input: Rows, mut memory: Reservation) ->
     while let Some(row) = input.next().transpose()? {
         let known = if key.evaluate(&spec, &row)? { positions.get(&*key.bytes).copied() } else { previous };
         let mut growth = 0;
-        let position = known.unwrap_or_else(|| {
+        let position = known.unwrap_or(groups.len());
+        if known.is_none() {
             growth = key.bytes.len() + key.values.len() + GROUP_BYTES + spec.accumulators.len() * size_of::<State>();
             positions.insert(key.bytes.as_slice().into(), groups.len());
-            groups.push(Partial::new(&spec, &key.values));
-            groups.len() - 1
-        });
+            groups.push(Partial::new(&spec, &key.values)?);
+        }
         previous = Some(position);
         // The memory beyond the table's limit is required until the row is complete.
         let mut overflow = None::<Reservation>;
@@ -130,7 +132,7 @@ pub(super) fn run(spec: Arc<Group>, mut input: Rows, mut memory: Reservation) ->
         }
     }
     if groups.is_empty() && spec.keys.is_empty() {
-        groups.push(Partial::new(&spec, &[]));
+        groups.push(Partial::new(&spec, &[])?);
     }
     Ok(Box::new(groups.into_iter().map(move |group| {
         memory.budget().step()?;
@@ -218,7 +220,8 @@ fn complete(spec: &Group, inputs: Sorter, mut started: Vec<Partial>, memory: &Re
     let (mut records, mut by_position) = (inputs.finish()?.peekable(), Sorter::new(memory.sibling(), None));
     while let Some(first) = records.next().transpose()? {
         let mut header = unpack(first.payload());
-        let (position, mut group) = (integer(header.next()), Partial::new(spec, header.next().unwrap_or_default()));
+        let position = integer(header.next());
+        let mut group = Partial::new(spec, header.next().unwrap_or_default())?;
         if let Some(started) = started.get_mut(position) {
             group.states = std::mem::take(&mut started.states);
         }

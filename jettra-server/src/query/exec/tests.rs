@@ -118,6 +118,24 @@ fn check(table: &[(&str, &str)]) {
 }
 
 #[test]
+fn n_is_an_expression_over_the_id_of_the_group() {
+    let first = |n: &str| format!(r#"{{"f":{{"$firstN":{{"input":"$_id","n":{n}}}}}"#);
+    let group = |n: &str| {
+        format!(r#"[{{"$group":{},"_id":{{"big":{{"$gt":["$_id","o2"]}}}}}}}},{{"$unset":"_id"}}]"#, first(n))
+    };
+
+    check(&[
+        (&group(r#"{"$add":[1,1]}"#), r#"[{"f":["o1","o2"]},{"f":["o3","o4"]}]"#),
+        (&group(r#"{"$cond":["$big",3,1]}"#), r#"[{"f":["o1"]},{"f":["o3","o4","o5"]}]"#),
+    ]);
+
+    let window = format!(r#"[{{"$setWindowFields":{{"output":{}}}}}}}]"#, first(r#""$total""#));
+    for pipeline in [group(r#""$total""#), window] {
+        assert!(run(&shop(), &pipeline).unwrap_err().message().contains("n must be"), "{pipeline}");
+    }
+}
+
+#[test]
 fn automatic_buckets_keep_equal_values_together() {
     check(&[
         (

@@ -137,7 +137,7 @@ pub struct Accumulator {
     start: fn(ValueModel) -> State,
     expression: Expression,
     /// `n`, if the accumulator takes it.
-    count: Option<usize>,
+    count: Option<Count>,
     /// `p`; the median if the accumulator does not take it.
     pub fractions: Fractions,
     /// `sortBy`; empty if the accumulator does not take it.
@@ -146,6 +146,30 @@ pub struct Accumulator {
     pub is_distinct: bool,
     counts_truth: bool,
     pub is_empty_sum_null: bool,
+}
+
+/// The `n` of an accumulator.
+#[derive(Debug, Clone)]
+enum Count {
+    Constant(usize),
+    /// An expression that reads the `_id` of a group as its document.
+    PerGroup(Box<Expression>),
+}
+
+impl Count {
+    fn parse(json: Value<'_>, at: &Place) -> Result<Count> {
+        let expression = Expression::parse(json, at)?;
+        let mut fields = FieldSet::EMPTY;
+        expression.add_inputs(&mut fields);
+        if fields != FieldSet::EMPTY {
+            return Ok(Count::PerGroup(Box::new(expression)));
+        }
+
+        match positive(&expression, b"{}") {
+            Err(_) if at.has_placeholders => Ok(Count::Constant(1)),
+            count => count.map(Count::Constant).map_err(|error| at.error(error.message())),
+        }
+    }
 }
 
 /// The aggregates of SQL.
@@ -210,6 +234,9 @@ impl Collate for Accumulator {
     fn collate(&mut self, collation: &Collation) {
         self.expression.collate(collation);
         self.sort.collate(collation);
+        if let Some(Count::PerGroup(count)) = &mut self.count {
+            count.collate(collation);
+        }
     }
 }
 
@@ -239,7 +266,7 @@ impl Accumulator {
                 if operand.members().count() != names.len() || names.iter().any(|name| member(name).is_none()) {
                     return Err(here.error(format!("{name} takes an object with {}", names.join(", "))));
                 }
-                count = member("n").map(|n| positive(n, &here.below("n"))).transpose()?;
+                count = member("n").map(|n| Count::parse(n, &here.below("n"))).transpose()?;
                 if let Some(order) = member("sortBy") {
                     sort = Sort::of_json(order).map_err(|error| here.below("sortBy").error(error.message()))?;
                 }
@@ -300,9 +327,14 @@ impl Accumulator {
         self.expression.collation()
     }
 
-    /// `n`, if the accumulator takes it.
+    /// `n`, if the accumulator takes it and it is a constant.
     pub fn count(&self) -> Option<usize> {
-        self.count
+        if let Some(Count::Constant(count)) = self.count { Some(count) } else { None }
+    }
+
+    /// Whether `n` depends on the group.
+    pub(super) fn has_variable_count(&self) -> bool {
+        matches!(self.count, Some(Count::PerGroup(_)))
     }
 
     /// Whether only the first row of a group matters.
@@ -310,7 +342,22 @@ impl Accumulator {
         matches!(self.start(), State::One(Choice::First, _))
     }
 
-    /// The state of a new group.
+    /// The state of a new group with this `_id`.
+    pub fn start_group(&self, id: &[u8]) -> Result<State> {
+        let mut state = self.start();
+        if let (State::Ranked(ranking), Some(count)) = (&mut state, &self.count) {
+            ranking.limit = match count {
+                Count::Constant(count) => *count,
+                Count::PerGroup(count) => {
+                    let document = if count.model().value(id).is_object() { id } else { b"{}" };
+                    positive(count, document).map_err(|error| placed(error, &self.at))?
+                }
+            };
+        }
+        Ok(state)
+    }
+
+    /// An empty state, to which `n` has not been applied.
     pub fn start(&self) -> State {
         let state = (self.start)(self.expression.model());
         if self.is_distinct { State::Distinct(BTreeMap::new(), Box::new(state)) } else { state }
@@ -351,7 +398,11 @@ impl Accumulator {
                 self.expression.model().value(values).elements().try_for_each(|value| input(&[], &value))?;
             }
             State::Merged(object, _) => input(&[], &object.to_json())?,
-            State::Ranked(ranking) => ranking.entries().try_for_each(|(key, value)| input(key, value))?,
+            State::Ranked(ranking) => {
+                ranking.entries().try_for_each(|(key, value)| input(key, value))?;
+                ranking.clear();
+                return Ok(());
+            }
             State::Percentiles(Distribution::External { .. }) => return Ok(()),
             State::Percentiles(Distribution::Resident(sample)) => {
                 sample.values().try_for_each(|value| input(&[], value))?
@@ -410,7 +461,6 @@ impl Accumulator {
                 return Ok(ranking.add(
                     value.unwrap_or(self.expression.model().value(b"null")),
                     key,
-                    self.count.unwrap_or(1),
                     self.expression.collation(),
                 ));
             }
@@ -482,9 +532,14 @@ impl Choice {
     }
 }
 
-fn positive(json: Value<'_>, at: &Place) -> Result<usize> {
+fn positive(count: &Expression, document: &[u8]) -> Result<usize> {
+    let value = count.evaluate(document)?;
+    let json = count.model().value(value.as_deref().unwrap_or(b"null"));
+
     let count = json.integer().and_then(|count| usize::try_from(count).ok()).filter(|count| *count > 0);
-    count.ok_or_else(|| at.error(format!("n must be a positive integer constant, not {}", quoted(json))))
+    count.ok_or_else(|| {
+        Error::bad_request(format!("n must be a positive integer, constant for each group, not {}", quoted(json)))
+    })
 }
 
 fn parse_fractions(json: Value<'_>, at: &Place) -> Result<Fractions> {

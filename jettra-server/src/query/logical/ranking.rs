@@ -26,6 +26,8 @@ pub enum Keep {
 pub struct Ranking {
     pub rank: Rank,
     pub keep: Keep,
+    /// The most values that are retained.
+    pub limit: usize,
     /// By sort key and arrival number.
     entries: BTreeMap<(Vec<u8>, u64), Box<[u8]>>,
     arrivals: u64,
@@ -40,11 +42,16 @@ impl Ranking {
     const NODE_BYTES: usize = 544;
 
     pub fn new(rank: Rank, keep: Keep) -> Ranking {
-        Ranking { rank, keep, entries: BTreeMap::new(), arrivals: 0, spare: 0 }
+        Ranking { rank, keep, limit: 1, entries: BTreeMap::new(), arrivals: 0, spare: 0 }
     }
 
-    /// Offers a value, of which at most `limit` are retained. Returns the additional bytes of memory.
-    pub fn add(&mut self, value: Value<'_>, document_key: &[u8], limit: usize, collation: &Collation) -> usize {
+    /// Removes all values.
+    pub fn clear(&mut self) {
+        *self = Ranking { limit: self.limit, ..Ranking::new(self.rank, self.keep) };
+    }
+
+    /// Offers a value. Returns the additional bytes of memory.
+    pub fn add(&mut self, value: Value<'_>, document_key: &[u8], collation: &Collation) -> usize {
         let mut key = Vec::new();
         match self.rank {
             Rank::Arrival => {}
@@ -58,7 +65,7 @@ impl Ranking {
         self.arrivals += 1;
         self.entries.insert((key, self.arrivals), value.into());
         let evicted = match self.keep {
-            _ if self.entries.len() <= limit => None,
+            _ if self.entries.len() <= self.limit => None,
             Keep::First => self.entries.pop_last(),
             Keep::Last => self.entries.pop_first(),
         };

@@ -71,7 +71,12 @@ pub(super) fn parse(name: &str, operand: Value<'_>, at: &Place) -> Result<Window
     let mut object = ObjectWriter::new(&mut call);
     object.key(name).extend_from_slice(&operand);
     object.end();
-    Accumulator::parse(at.model.value(&call), at).map(WindowFunction::Aggregate)
+
+    let accumulator = Accumulator::parse(at.model.value(&call), at)?;
+    if accumulator.has_variable_count() {
+        return Err(here.below("n").error("n must be a constant in a window"));
+    }
+    Ok(WindowFunction::Aggregate(accumulator))
 }
 
 fn check_empty(json: Value<'_>, at: &Place) -> Result<()> {
