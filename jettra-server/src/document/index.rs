@@ -210,7 +210,7 @@ impl IndexDefinition {
             None | Some(Layout::Hashed(_)) => pattern.0.iter().map(|key| key.to_part(model)).collect::<Result<_>>()?,
             Some(_) => Vec::new(),
         };
-        let filter = given("filter").map(|filter| Filter::parse_replicated(&filter, crate::feature::LEVEL, model));
+        let filter = given("filter").map(|filter| Filter::parse_partial(&filter, model));
         let mut filter = filter.transpose()?.filter(|filter| !filter.is_all());
         if filter.as_ref().is_some_and(Filter::has_expression) {
             return Err(Error::bad_request("the filter of an index cannot contain $expr"));
@@ -228,7 +228,7 @@ impl IndexDefinition {
             // Which letters there are changes with each version, and all replicas must have the same entries.
             return Err(Error::bad_request("the filter of an index cannot contain $regex"));
         }
-        if filter.as_ref().is_some_and(Filter::has_local_condition) {
+        if filter.as_ref().is_some_and(Filter::has_bit_test) {
             return Err(Error::bad_request("the filter of an index cannot test bits"));
         }
         if expire_after.is_some() && keys.len() > 1 {

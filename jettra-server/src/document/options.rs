@@ -386,16 +386,17 @@ impl CollectionOptions {
     }
 
     /// Validates a new document, or the next version of `old`. Returns whether the write deserves a warning.
+    /// `now_ms` is the time of the write.
     ///
     /// # Errors
     /// `validation_failed`, or `too_large` if the budget is exceeded.
-    pub fn validate(&self, old: Option<&[u8]>, new: &[u8], budget: &StepBudget) -> Result<bool> {
+    pub fn validate(&self, old: Option<&[u8]>, new: &[u8], now_ms: u64, budget: &StepBudget) -> Result<bool> {
         let Some(validator) = self.validator.as_ref().filter(|_| self.level != Level::Off) else { return Ok(false) };
-        let accepts = |document| validator.accepts(self.model.value(document), budget);
+        let accepts = |document| validator.accepts(self.model.value(document), now_ms, budget);
         if accepts(new)? || !old.filter(|_| self.level == Level::Moderate).map_or(Ok(true), accepts)? {
             return Ok(false);
         }
-        if self.only_warns { Ok(true) } else { Err(validator.rejection(self.model.value(new), budget)) }
+        if self.only_warns { Ok(true) } else { Err(validator.rejection(self.model.value(new), now_ms, budget)) }
     }
 }
 

@@ -69,6 +69,10 @@ pub(crate) struct Place {
     pub semantics: Semantics,
     /// Whether this is the filter of an index or of a command, whose grammar has no `$expr` and no `$jsonSchema`.
     pub is_replicated: bool,
+    /// Whether `$geoWithin` and `$geoIntersects` exist in the form that `apply` can evaluate.
+    pub has_metered_regions: bool,
+    /// Whether `$$NOW` gets its value at each evaluation, instead of when it is parsed.
+    pub defers_now: bool,
     /// The value model of the database.
     pub model: ValueModel,
     pub limits: &'static ParseLimits,
@@ -105,6 +109,8 @@ impl Place {
             has_text_ids: false,
             semantics: Semantics::Latest,
             is_replicated: false,
+            has_metered_regions: false,
+            defers_now: false,
             limits: ParseLimits::replicated(model),
             model,
         }

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use jettra_client::wire::ErrorCode;
 
 use super::collation::{Collate, Collation};
+use super::date::Moment;
 use super::expression::Expression;
 use super::filter::{Condition, ElementTest, Filter, Test};
 use super::json;
@@ -31,6 +32,15 @@ pub struct Validator {
     pub(super) level: u64,
     /// The estimated memory of the compiled patterns.
     pub(super) pattern_bytes: u64,
+    reads_time: bool,
+}
+
+/// A document that is being validated.
+struct Subject<'a> {
+    document: Value<'a>,
+    shape: Shape,
+    /// The value of `$$NOW`, if the validator uses it.
+    now: Option<Vec<u8>>,
 }
 
 /// A part of the filter, with the means to charge for it.
@@ -50,22 +60,32 @@ impl Validator {
         if let Some(name) = json::names(&json).find(|name| FORBIDDEN.contains(&&**name)) {
             return Err(forbidden(&name));
         }
-        let at = Place::at_level(json.model(), level);
+
+        let mut at = Place::at_level(json.model(), level);
+        at.has_metered_regions = at.semantics.has(feature::STORED_REGIONS);
         let mut filter = Filter::parse_beside(&json, &at)?;
-        filter.collate(collation);
-        if at.together.now_ms.get().is_some() {
-            return Err(forbidden(if at.semantics.has(feature::UNUSUAL_OPERANDS) {
-                "$$NOW or $$CLUSTER_TIME"
-            } else {
-                "$$NOW"
-            }));
+
+        // Only a validator that reads the time pays for a variable.
+        if at.together.now_ms.get().is_some() && at.semantics.has(feature::VALIDATOR_TIME) {
+            at = Place { defers_now: true, together: Arc::default(), ..at };
+            filter = Filter::parse_beside(&json, &at)?;
         }
+        if at.together.now_ms.get().is_some() {
+            return Err(forbidden(if at.defers_now { "$$CLUSTER_TIME" } else { "$$NOW" }));
+        }
+
+        filter.collate(collation);
         let pattern_bytes = at.together.regexes.load(std::sync::atomic::Ordering::Relaxed) as u64;
-        Ok(Validator { root: Clause::of(&filter.test, &at)?, level, pattern_bytes })
+        Ok(Validator { root: Clause::of(&filter.test, &at)?, level, pattern_bytes, reads_time: at.defers_now })
     }
 
-    pub(super) fn accepts(&self, document: Value<'_>, budget: &StepBudget) -> Result<bool> {
-        match self.root.holds(document, Shape::of(&document), budget) {
+    fn subject<'a>(&self, document: Value<'a>, now_ms: u64) -> Subject<'a> {
+        let now = if self.reads_time { Moment::of_ms(now_ms as i64) } else { None };
+        Subject { document, shape: Shape::of(&document), now: now.map(|now| now.to_json(document.model())) }
+    }
+
+    pub(super) fn accepts(&self, document: Value<'_>, now_ms: u64, budget: &StepBudget) -> Result<bool> {
+        match self.root.holds(&self.subject(document, now_ms), budget) {
             // An expression that cannot be evaluated does not accept the document.
             Err(error) if error.code() == ErrorCode::BadRequest => Ok(false),
             result => result,
@@ -73,8 +93,8 @@ impl Validator {
     }
 
     /// The error for a document that is not accepted. Its detail `errInfo` is a report as JSON text.
-    pub(super) fn rejection(&self, document: Value<'_>, budget: &StepBudget) -> Error {
-        let details = self.root.describe(document, Shape::of(&document), budget).unwrap_or_else(|error| {
+    pub(super) fn rejection(&self, document: Value<'_>, now_ms: u64, budget: &StepBudget) -> Error {
+        let details = self.root.describe(&self.subject(document, now_ms), budget).unwrap_or_else(|error| {
             Report::default().text("reason", error.message()).summarized(error.message().to_owned())
         });
         let id = document.member("_id").map_or(&b"null"[..], Value::bytes);
@@ -101,31 +121,33 @@ impl Clause {
         })
     }
 
-    fn holds(&self, document: Value<'_>, shape: Shape, budget: &StepBudget) -> Result<bool> {
-        let holds = |clause: &Clause| clause.holds(document, shape, budget);
+    fn holds(&self, subject: &Subject<'_>, budget: &StepBudget) -> Result<bool> {
+        let document = subject.document;
+        let holds = |clause: &Clause| clause.holds(subject, budget);
         match self {
             Clause::All(clauses) => clauses.iter().try_fold(true, |all, clause| Ok(all && holds(clause)?)),
             Clause::Any(clauses) => clauses.iter().try_fold(false, |any, clause| Ok(any || holds(clause)?)),
             Clause::Not(clause) => Ok(!holds(clause)?),
             Clause::Field { path, filter, patterns } => {
-                filter.charge(budget, &document, shape)?;
+                filter.charge(budget, &document, subject.shape)?;
                 for pattern in patterns {
                     path.values(document).into_iter().try_for_each(|value| charge_strings(pattern, value, budget))?;
                 }
                 filter.matches(&document)
             }
-            Clause::Expression(expression) => expression.is_true_within(&document, budget),
+            Clause::Expression(expression) => expression.is_true_at(&document, subject.now.as_deref(), budget),
             Clause::Schema(schema) => schema.matches_within(document, budget),
         }
     }
 
     /// The report for a clause that does not hold.
-    fn describe(&self, document: Value<'_>, shape: Shape, budget: &StepBudget) -> Result<Report> {
+    fn describe(&self, subject: &Subject<'_>, budget: &StepBudget) -> Result<Report> {
+        let document = subject.document;
         let failed = |name, clauses: &[Clause]| {
             let mut reports = Vec::new();
             for (n, clause) in clauses.iter().enumerate() {
-                if !clause.holds(document, shape, budget)? {
-                    let details = clause.describe(document, shape, budget)?;
+                if !clause.holds(subject, budget)? {
+                    let details = clause.describe(subject, budget)?;
                     reports.push(Report::default().number("index", n).nested("details", details));
                 }
             }

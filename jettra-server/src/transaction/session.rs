@@ -174,7 +174,9 @@ impl Session {
             return Ok(());
         }
         let validate = |old: Option<&[u8]>| {
-            options.validate(old, new, &StepBudget::at_level(self.state.feature_level())).map(drop)
+            options
+                .validate(old, new, crate::sys::clock::now_ms(), &StepBudget::at_level(self.state.feature_level()))
+                .map(drop)
         };
         // The previous version joins the read set only if it can excuse the new one.
         validate(None).or_else(|_| validate(self.document(place, id)?.as_ref().map(|(_, old)| &old[..])))

@@ -7,7 +7,6 @@ use crate::document::index_fault::IndexFault;
 use crate::document::index_pattern::KeyPattern;
 use crate::document::{Filter, ValueModel};
 use crate::error::Result;
-use crate::feature;
 
 /// The options that [`parse_index`] reads in addition to [`EXTENDED_OPTIONS`].
 pub const INDEX_OPTIONS: &[&str] =
@@ -42,7 +41,7 @@ pub fn parse_index(fields: &dyn Arguments, keys: KeyPattern, model: ValueModel) 
 fn partial_filter(fields: &dyn Arguments, model: ValueModel) -> Result<Option<Filter>> {
     const NAME: &str = "partialFilterExpression";
     let Some(json) = fields.to_json(NAME, Usage::Query(model))? else { return Ok(None) };
-    Filter::parse_replicated(&json, feature::LEVEL, model).map(Some).map_err(|error| fields.locate(NAME, error))
+    Filter::parse_partial(&json, model).map(Some).map_err(|error| fields.locate(NAME, error))
 }
 
 /// Programs divide milliseconds by 1,000, and MongoDB drops the fraction.

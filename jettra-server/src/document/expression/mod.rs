@@ -54,7 +54,7 @@ use std::sync::atomic::Ordering;
 
 use bytes::Bytes;
 
-use arguments::{Arguments, Operator, Scope, Yields};
+use arguments::{Arguments, Operator, Scope, Variable, Yields};
 pub use calendar::Unit;
 #[cfg(test)]
 pub(crate) use operators::{names, reference};
@@ -175,7 +175,7 @@ impl Expression {
     /// # Errors
     /// `bad_request`, with the place as `at`.
     pub(crate) fn parse(json: Value<'_>, at: &Place) -> Result<Expression> {
-        Expression::parse_with(json, &[], at)
+        Expression::parse_with(json, if at.defers_now { &["NOW"] } else { &[] }, at)
     }
 
     /// Parses the expression of `$redact`, for [`Expression::evaluate_nested`].
@@ -256,7 +256,7 @@ impl Expression {
 
     /// Its value for an object inside the document `root`.
     pub(crate) fn evaluate_nested(&self, object: &[u8], root: &[u8]) -> Result<Option<Vec<u8>>> {
-        let (work, root) = (self.initial_work(), arguments::Variable::outermost(root));
+        let (work, root) = (self.initial_work(), Variable::outermost(root));
         let scope = Scope::new(self.model.value(object), &self.collation, &work).with_variable(&root);
         Ok(self.node.evaluate(scope)?.map(Cow::into_owned))
     }
@@ -281,12 +281,28 @@ impl Expression {
 
     /// Like [`Expression::is_true`] inside `apply`.
     pub(super) fn is_true_within(&self, document: &[u8], budget: &StepBudget) -> Result<bool> {
-        Ok(self.evaluate_within(document, budget)?.is_some_and(|value| is_true(self.model.value(&value))))
+        self.is_true_at(document, None, budget)
+    }
+
+    /// Like [`Expression::is_true_within`], with the value of `$$NOW` for [`Place::defers_now`].
+    pub(super) fn is_true_at(&self, document: &[u8], now: Option<&[u8]>, budget: &StepBudget) -> Result<bool> {
+        let now = now.map(Variable::outermost);
+        let value = self.evaluate_metered(document, now.as_ref(), budget)?;
+        Ok(value.is_some_and(|value| is_true(self.model.value(&value))))
     }
 
     /// Like [`Expression::evaluate`] inside `apply`: it stops when its work exceeds the budget. The expression must
     /// have been parsed under [`Place::at_level`].
     pub(super) fn evaluate_within<'a>(&'a self, document: &'a [u8], budget: &StepBudget) -> Result<Evaluated<'a>> {
+        self.evaluate_metered(document, None, budget)
+    }
+
+    fn evaluate_metered<'a>(
+        &'a self,
+        document: &'a [u8],
+        now: Option<&'a Variable<'a>>,
+        budget: &StepBudget,
+    ) -> Result<Evaluated<'a>> {
         debug_assert!(!matches!(&self.node, Node::Call(call) if call.semantics == Semantics::Latest));
 
         // Steps for each byte that the operators go through. Matching is linear in the size of the patterns.
@@ -295,7 +311,8 @@ impl Expression {
         let affordable = usize::try_from(budget.available() / byte_steps).unwrap_or(usize::MAX);
         let start = arguments::MOST_WORK.saturating_sub(affordable);
         let work = Cell::new(start);
-        let value = self.node.evaluate(Scope::new(self.model.value(document), &self.collation, &work));
+        let scope = Scope::new(self.model.value(document), &self.collation, &work);
+        let value = self.node.evaluate(now.map_or(scope, |now| scope.with_variable(now)));
         budget.charge(((work.get() - start + self.json.len()) as u64).saturating_mul(byte_steps))?;
         value
     }

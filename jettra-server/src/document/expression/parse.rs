@@ -29,6 +29,8 @@ const DEEPEST: usize = 32;
 const MAX_VARIABLES: usize = 32;
 
 const LITERAL: &str = "$literal";
+/// The variable from which a path such as `"$a"` starts.
+const CURRENT: &str = "CURRENT";
 
 /// Parses an expression.
 pub(super) fn node(json: Value<'_>, variables: &[&str], at: &Place) -> Result<Node> {
@@ -36,7 +38,7 @@ pub(super) fn node(json: Value<'_>, variables: &[&str], at: &Place) -> Result<No
     if json.len() > limit && !at.is_bound {
         return Err(at.error(format!("the expression has {} bytes; the limit is {limit}", json.len())));
     }
-    let variables = variables.iter().map(|name| ((*name).to_owned(), false)).collect();
+    let variables = variables.iter().map(|name| ((*name).to_owned(), *name == "NOW")).collect();
     Parser { nodes: 0, depth: at.depth, variables }.node(json, at)
 }
 
@@ -95,15 +97,19 @@ impl Parser {
         let text = json.text();
         let placed = |error: Error| at.error(error.message());
         let Some(path) = text.strip_prefix('$') else { return Ok(Node::Literal(json.into())) };
-        let Some(variable) = path.strip_prefix('$') else {
-            return FieldPath::parse(Start::Document, path, at.model, at.semantics).map(Node::Path).map_err(placed);
+        let (name, path) = match path.strip_prefix('$') {
+            Some(variable) => variable.split_once('.').map_or((variable, None), |(name, path)| (name, Some(path))),
+            None => (CURRENT, Some(path)),
         };
-        let (name, path) = variable.split_once('.').map_or((variable, None), |(name, path)| (name, Some(path)));
+
         let mut is_date = false;
         let is_redaction = self.variables.first().is_some_and(|(outermost, _)| outermost == "ROOT");
         let start = match name {
-            "CURRENT" => Start::Document,
-            "ROOT" if !is_redaction => Start::Document,
+            _ if let Some((start, has_date)) = self.variable(name) => {
+                is_date = has_date;
+                start
+            }
+            CURRENT | "ROOT" => Start::Document,
             "KEEP" | "PRUNE" | "DESCEND" if is_redaction && path.is_none() => {
                 return Ok(Node::Literal(format!("\"{}\"", name.to_ascii_lowercase()).into_bytes().into()));
             }
@@ -120,22 +126,22 @@ impl Parser {
                 FieldPath::parse(Start::Document, path, at.model, at.semantics).map_err(placed)?;
                 return Ok(Node::Missing);
             }
-            name => match self.variables.iter().rev().enumerate().find(|(_, (known, _))| known == name) {
-                Some((later, (_, has_date))) => {
-                    is_date = *has_date;
-                    Start::Variable(later)
-                }
-                None => {
-                    let error = at.error(self.unknown_variable(name, at.model));
-                    return Err(caused_by(error, ValueFault::UnknownVariable, at.model));
-                }
-            },
+            name => {
+                let error = at.error(self.unknown_variable(name, at.model));
+                return Err(caused_by(error, ValueFault::UnknownVariable, at.model));
+            }
         };
         let path = path
             .map_or_else(|| Ok(FieldPath::whole(start)), |path| FieldPath::parse(start, path, at.model, at.semantics));
         let mut path = path.map_err(placed)?;
         path.is_date = is_date;
         Ok(Node::Path(path))
+    }
+
+    /// The innermost variable of this name, and whether it is known to contain a date.
+    fn variable(&self, name: &str) -> Option<(Start, bool)> {
+        let (later, (_, has_date)) = self.variables.iter().rev().enumerate().find(|(_, (known, _))| known == name)?;
+        Some((Start::Variable(later), *has_date))
     }
 
     fn unknown_variable(&self, name: &str, model: ValueModel) -> String {
@@ -174,7 +180,14 @@ impl Parser {
             let known: Vec<&str> = operators::names(at.semantics).chain([LITERAL]).collect();
             return Err(caused_by(unknown(&name, at, &here, &known), ValueFault::UnknownExpression, at.model));
         };
-        let arguments = self.arguments(operator, operand, &here)?;
+        let mut arguments = self.arguments(operator, operand, &here)?;
+        if operator.name == "$getField"
+            && let [field] | [field, None] = &mut *arguments
+            && let Some((current, _)) = self.variable(CURRENT)
+        {
+            arguments = Box::new([field.take(), Some(Node::Path(FieldPath::whole(current)))]);
+        }
+
         let prepared = match operator.takes {
             Takes::Pattern => patterns::prepare(&arguments, &here)?,
             Takes::Order => Prepared::Order(order(operand, &here)?),
@@ -262,7 +275,7 @@ impl Parser {
         let mut renamed = operand.member("as");
         if let ([variable], Some(name)) = (&mut variables[..], renamed) {
             *variable = name.text().into_owned();
-            if !is_variable(variable, at.semantics) {
+            if !can_bind(variable, at.semantics) {
                 return Err(invalid_variable(&quoted(name), &at.below("as")));
             }
         } else {
@@ -307,7 +320,7 @@ impl Parser {
         let (mut arguments, mut names) = (Vec::new(), Vec::new());
         for (name, value) in variables.members() {
             let here = at.below("vars").below(&name);
-            if !is_variable(&name, at.semantics) {
+            if !can_bind(&name, at.semantics) {
                 return Err(invalid_variable(&shown_in(&name, at.model), &here));
             }
             if self.variables.len() + names.len() >= MAX_VARIABLES {
@@ -389,6 +402,11 @@ fn cluster_time(at: &Place) -> Node {
 pub(crate) fn is_variable(name: &str, semantics: Semantics) -> bool {
     let is_first = |c: char| c.is_ascii_lowercase() || (!c.is_ascii() && semantics.has(feature::UNUSUAL_OPERANDS));
     name.starts_with(is_first) && name.chars().all(|c| is_first(c) || c.is_ascii_alphanumeric() || c == '_')
+}
+
+/// Whether an operator may define a variable of this name.
+fn can_bind(name: &str, semantics: Semantics) -> bool {
+    is_variable(name, semantics) || (name == CURRENT && semantics.has(feature::UNUSUAL_OPERANDS))
 }
 
 fn invalid_variable(name: &str, at: &Place) -> Error {

@@ -33,6 +33,8 @@ fn paths_and_literals() {
         (r#""$total""#, "12.50"),
         (r#""$$ROOT.o""#, r#"{"x":1,"y":2}"#),
         (r#""$$CURRENT.o.x""#, "1"),
+        (r#"{"$let":{"vars":{"CURRENT":"$o"},"in":["$x","$n","$$ROOT.n",{"$getField":"y"}]}}"#, "[1,null,7,2]"),
+        (r#"{"$map":{"input":"$lines","as":"CURRENT","in":"$n"}}"#, "[2,1,5,null]"),
         (r#""$absent.x""#, "-"),
         (r#""$n.x""#, "-"),
         (r#""$$REMOVE""#, "-"),

@@ -50,6 +50,7 @@ impl Cost {
                 Cost::of_operands(&set.plain).plus(Cost::of_operands(&set.dated)).plus(canonical_form)
             }
             Condition::Bits(test) => Cost { walks: 1, scans: 4, per_value: 8 * COMPARE_STEPS + test.memory() as u64 },
+            Condition::Within(region) => Cost { walks: 1, scans: 16, per_value: region.steps_per_value() },
             Condition::Exists(_) => Cost { walks: 1, ..Cost::default() },
             Condition::All(conditions) => conditions.iter().map(Cost::of).fold(Cost::default(), Cost::plus),
             Condition::Not(condition) => Cost::of(condition),

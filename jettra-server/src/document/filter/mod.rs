@@ -207,6 +207,11 @@ impl Filter {
         self.test.has(&|condition| matches!(condition, Condition::Regex(_)))
     }
 
+    /// Whether it has `$bitsAllSet` or a related operator.
+    pub(crate) fn has_bit_test(&self) -> bool {
+        self.test.has(&|condition| matches!(condition, Condition::Bits(_)))
+    }
+
     /// Whether it has a condition that [`Filter::parse_replicated`] must not get.
     pub fn has_local_condition(&self) -> bool {
         self.test.has(&Condition::is_local) || self.has_search()

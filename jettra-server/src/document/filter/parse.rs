@@ -121,7 +121,8 @@ static QUERY_LOGICAL: &[LogicalOperator] = &[
     entry("$sampleRate", "Matches a document with this probability, from 0 to 1", sample_rate),
 ];
 
-static QUERY_FIELD: &[FieldOperator] = &[
+/// Validators and partial indexes also have these.
+static REGIONS: &[FieldOperator] = &[
     entry("$geoWithin", "A point or shape lies in a [region](../guide/search.md#regions)", |_, op| {
         within("$geoWithin", op)
     }),
@@ -129,6 +130,9 @@ static QUERY_FIELD: &[FieldOperator] = &[
     entry("$geoIntersects", "`{$geometry}`: a point or shape intersects a GeoJSON geometry", |_, op| {
         within("$geoIntersects", op)
     }),
+];
+
+static QUERY_FIELD: &[FieldOperator] = &[
     entry("$near", "The [nearest points](../guide/search.md#nearest-points) first", |_, op| {
         Err(nested_search(op.here))
     }),
@@ -139,12 +143,19 @@ fn query_operator<T>(operators: &'static [Entry<T>], name: &str, at: &Place) -> 
     table::find(operators, name).filter(|_| at.limits.has_searches)
 }
 
+fn field_operator(name: &str, at: &Place) -> Option<&'static FieldOperator> {
+    table::find(FIELD, name)
+        .or_else(|| table::find(REGIONS, name).filter(|_| at.limits.has_searches || at.has_metered_regions))
+        .or_else(|| query_operator(QUERY_FIELD, name, at))
+}
+
 fn within(operator: &'static str, op: Use<'_>) -> Result<Condition> {
     // A vertex counts as at most six values, however many digits it has.
     let separators = op.operand.iter().filter(|byte| **byte == b',').count();
     op.here.count_parts(op.operand.len().min(3 * separators))?;
 
-    let region = Region::parse(operator, op.operand).map_err(|error| op.here.error(error.message()))?;
+    let parse = if op.at.has_metered_regions { Region::parse_metered } else { Region::parse };
+    let region = parse(operator, op.operand).map_err(|error| op.here.error(error.message()))?;
     op.at.together.regions.fetch_add(region.memory(), Ordering::Relaxed);
     Ok(Condition::Within(region.into()))
 }
@@ -166,6 +177,7 @@ pub(crate) fn reference() -> Vec<[String; 2]> {
     let schema = entry(SCHEMA, "The document satisfies a [schema](../guide/collections.md#schemas)", ()).row();
     FIELD
         .iter()
+        .chain(REGIONS)
         .chain(QUERY_FIELD)
         .map(Entry::row)
         .chain(LOGICAL.iter().chain(QUERY_LOGICAL).map(Entry::row))
@@ -196,7 +208,13 @@ impl Filter {
         Filter::parse_beside(text, &Place { is_replicated: true, ..Place::at_level(model, level) })
     }
 
-    /// The same for one that stands beside others, such as a stage's; its own places begin anew.
+    /// Parses the filter of a partial index. The command that creates the index requires the level of its syntax.
+    pub(crate) fn parse_partial(text: &[u8], model: ValueModel) -> Result<Filter> {
+        let at = Place { is_replicated: true, has_metered_regions: true, ..Place::at_level(model, feature::LEVEL) };
+        Filter::parse_beside(text, &at)
+    }
+
+    /// Parses a filter that stands beside others, such as a stage's; its own places begin anew.
     pub(crate) fn parse_beside(text: &[u8], others: &Place) -> Result<Filter> {
         let longest = others.limits.filter_bytes;
         if text.len() > longest && !others.is_bound {
@@ -309,7 +327,7 @@ impl Parser {
             if name == "$options" && json.member("$regex").is_some() {
                 continue;
             }
-            let Some(operator) = table::find(FIELD, &name).or_else(|| query_operator(QUERY_FIELD, &name, at)) else {
+            let Some(operator) = field_operator(&name, at) else {
                 return Err(match table::find(LOGICAL, &name) {
                     Some(_) => here.error(format!("{name} takes the place of a path and cannot be below {}", at.text)),
                     None => unknown(&name, at, &here, &table::names(FIELD)),

@@ -6,7 +6,8 @@
 //! - [`region`], [`near`]: the query operators
 //!
 //! `apply` parses, validates and bounds stored shapes, so those results, error texts and counts of tests are replicated
-//! logic. They use only `libm`, `robust` and the operations that IEEE 754 defines exactly.
+//! logic, and so are the regions of validators and partial indexes.
+//! They use only `libm`, `robust` and the operations that IEEE 754 defines exactly.
 
 mod bounds;
 mod edge;

@@ -9,6 +9,7 @@ use super::outline::Outline;
 use super::sphere::{self, Vector};
 use super::{Point, earth_point, flat_distance, length, pair, plane, stored_point, stored_shape};
 use crate::document::place::quoted;
+use crate::document::steps::Shape;
 use crate::document::value::Value;
 use crate::error::{Error, Result};
 
@@ -16,6 +17,10 @@ use crate::error::{Error, Result};
 pub const MAX_FLAT_VERTICES: usize = 10_000;
 /// The tests for comparing a region with the shapes in one value, which take a few seconds and cannot be canceled.
 const MAX_TESTS: u64 = 1 << 28;
+/// The tests for each stored value in `apply`, and the further ones for each value in the operand of the region.
+const METERED_TESTS: u64 = 256;
+const METERED_TESTS_PER_VALUE: u64 = 2;
+const TEST_STEPS: u64 = 4;
 const INTERSECTS: &str = "$geoIntersects";
 
 /// A set of points, which includes its boundary.
@@ -27,6 +32,8 @@ pub struct Region {
     /// Rectangles that together contain the region.
     pub bounds: Vec<Rect>,
     form: Form,
+    /// The limit on tests for each stored value, if `apply` evaluates the region.
+    tests_per_value: Option<u64>,
 }
 
 #[derive(Debug)]
@@ -66,7 +73,18 @@ impl Region {
             (Some((name, operand)), None) if is_within => legacy(&name, &list(operand)?).ok_or_else(invalid)?,
             _ => return Err(invalid()),
         };
-        Ok(Region { operator, json: json.into(), bounds, form })
+        Ok(Region { operator, json: json.into(), bounds, form, tests_per_value: None })
+    }
+
+    /// Parses a region for `apply`. Its comparisons stop at the work that [`Region::steps_per_value`] pays for.
+    pub fn parse_metered(operator: &'static str, json: Value<'_>) -> Result<Region> {
+        let tests = METERED_TESTS + METERED_TESTS_PER_VALUE * Shape::of(&json).values;
+        Ok(Region { tests_per_value: Some(tests), ..Region::parse(operator, json)? })
+    }
+
+    /// The steps of [`Region::holds`] for each value, at any depth, in its argument.
+    pub fn steps_per_value(&self) -> u64 {
+        TEST_STEPS * self.tests_per_value.unwrap_or(MAX_TESTS)
     }
 
     pub fn contains(&self, point: Point) -> bool {
@@ -101,7 +119,8 @@ impl Region {
     /// # Errors
     /// `too_large` if the comparison takes too much work.
     pub fn holds(&self, value: Value<'_>, elements: bool) -> Result<bool> {
-        let effort = Effort::new(MAX_TESTS);
+        let tests = self.tests_per_value.map_or(MAX_TESTS, |tests| tests * Shape::of(&value).values);
+        let effort = Effort::new(tests.min(MAX_TESTS));
         let matches = self.matches(value, elements, &effort);
         if effort.is_exhausted() {
             return Err(Error::too_large(format!(

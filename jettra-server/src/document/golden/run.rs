@@ -74,7 +74,7 @@ fn options(source: Value<'_>, level: u64) -> Result<Program> {
     let options = CollectionOptions::parse(source, level)?;
 
     Ok(Box::new(move |document, budget| {
-        options.validate(None, document, budget)?;
+        options.validate(None, document, 1_700_000_000_123, budget)?;
         Ok(format!("accepted, with {} bytes of options", options.memory_bytes()))
     }))
 }

@@ -262,7 +262,12 @@ impl Loader {
         state.check_rules(db, col, &json)?;
         if let Some(options) = state.collection_options(db, col.as_str()) {
             options.check_stored(col.as_str())?;
-            options.validate(old.as_deref(), &json, &StepBudget::at_level(state.feature_level()))?;
+            options.validate(
+                old.as_deref(),
+                &json,
+                crate::sys::clock::now_ms(),
+                &StepBudget::at_level(state.feature_level()),
+            )?;
         }
         if trial.sample.len() < SAMPLED && json.len() <= SAMPLED_BYTES {
             trial.sample.extend(serde_json::from_slice::<Box<RawValue>>(&json));

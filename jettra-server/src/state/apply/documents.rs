@@ -162,7 +162,10 @@ fn apply_options(
     totals: &mut Totals,
 ) -> Result<(), AnswerOrHalt> {
     let Some(stored) = stage.core.catalog.options(collection) else { return Ok(()) };
-    if !stage.bypasses_validation && stored.options.validate(old, new, &stage.budget)? && !totals.has_warned {
+    if !stage.bypasses_validation
+        && stored.options.validate(old, new, stage.now_ms(), &stage.budget)?
+        && !totals.has_warned
+    {
         totals.has_warned = true;
         let id = shown_in(write.action.id().as_str(), stored.options.model);
         tracing::warn!(db = write.db.as_str(), col = write.col.as_str(), id, "a document failed validation");

@@ -139,6 +139,11 @@ impl Op {
             Op::CreateIndex { definition, .. } if definition.key_version == KeyVersion::PerElement => {
                 return feature::ELEMENT_KEYS;
             }
+            Op::CreateIndex { definition, .. }
+                if definition.filter.as_ref().is_some_and(|filter| filter.test.has_region()) =>
+            {
+                return feature::STORED_REGIONS;
+            }
             Op::CreateIndex { definition, .. } if definition.vector().is_some() => return feature::VECTOR_INDEXES,
             Op::Collection { action: CollectionAction::Alter { index: Some(change), .. }, .. }
                 if change.vector_fields.is_some() =>

@@ -95,13 +95,48 @@ fn the_level_and_the_action_decide_which_writes_fail() {
 }
 
 #[test]
-fn a_validator_depends_only_on_the_document() {
+fn a_validator_depends_only_on_the_document_and_the_command() {
     let mut replica = with_options("{}");
-    for operand in [r#""$$NOW""#, r#"{"$rand":{}}"#, r#"{"$r\u0061nd":{}}"#] {
+    for operand in [r#""$$CLUSTER_TIME""#, r#"{"$rand":{}}"#, r#"{"$r\u0061nd":{}}"#] {
         let error =
             replica.run(alter(&format!(r#"{{"validator":{{"$expr":{{"$lt":["$t",{operand}]}}}}}}"#))).unwrap_err();
         assert!(error.message().starts_with("a validator cannot contain"), "{error}");
     }
+}
+
+#[test]
+fn now_in_a_validator_is_the_time_of_each_write() {
+    let mut replica = with_options("{}");
+    replica.run(alter(r#"{"validator":{"$expr":{"$lte":["$t","$$NOW"]}}}"#)).unwrap();
+
+    let mut replica = Replica::on(replica.state.store().clone());
+    let insert = || Op::Write(write("db", "c", save("a", r#"{"t":"2024-01-01T00:00:00Z"}"#)));
+    replica.now_ms = 1_704_067_199_999;
+    assert_eq!(replica.run(insert()).unwrap_err().code(), ErrorCode::ValidationFailed);
+    replica.now_ms += 1;
+    replica.run(insert()).unwrap();
+}
+
+#[test]
+fn validators_and_partial_indexes_test_regions() {
+    let within = |angle: f64| format!(r#"{{"at":{{"$geoWithin":{{"$centerSphere":[[0,0],{angle}]}}}}}}"#);
+    let mut replica = with_options("{}");
+    replica.run(alter(&format!(r#"{{"validator":{}}}"#, within(1.0)))).unwrap();
+
+    let index = format!(r#"{{"field":"k","unique":true,"filter":{}}}"#, within(0.1));
+    let definition = Box::new(IndexDefinition::parse(index.as_bytes()).unwrap());
+    let create = Op::CreateIndex { db: database("db"), col: collection("c"), definition };
+    assert_eq!(create.feature_level(), feature::STORED_REGIONS);
+    replica.run(create).unwrap();
+
+    let mut replica = Replica::on(replica.state.store().clone());
+    let mut insert =
+        |id, at: &str| replica.run(Op::Write(write("db", "c", save(id, &format!(r#"{{"k":1,"at":{at}}}"#)))));
+    insert("indexed", "[1,1]").unwrap();
+    insert("unindexed", "[20,1]").unwrap();
+    assert!(insert("twin", r#"{"type":"LineString","coordinates":[[0,0],[2,2]]}"#).unwrap_err().is_duplicate_key());
+    assert_eq!(insert("far", "[90,1]").unwrap_err().code(), ErrorCode::ValidationFailed);
+    replica.state.verify().unwrap();
 }
 
 #[test]
