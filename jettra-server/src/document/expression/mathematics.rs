@@ -5,6 +5,7 @@ use std::f64::consts::PI;
 use dec::{Context, Decimal128};
 
 use super::arguments::{Arguments, Operator, list, named, null, number};
+use super::decimal_trigonometry::{self as precise, MAX_EXPONENT};
 use super::{Evaluated, Prepared};
 use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
@@ -13,29 +14,31 @@ use crate::document::value::Kind;
 use crate::error::{Result, ValueFault};
 
 pub(super) static OPERATORS: &[Operator] = &[
-    list("$sqrt", 1, 1, "The square root", |args| unary(args, NOT_NEGATIVE, libm::sqrt, Some(|cx, x| cx.sqrt(x)))),
+    list("$sqrt", 1, 1, "The square root", |args| unary(args, NOT_NEGATIVE, libm::sqrt, |cx, x| cx.sqrt(x))),
     list("$pow", 2, 2, "`[base, exponent]`", power),
-    list("$exp", 1, 1, "e to this power", |args| unary(args, ANY, libm::exp, Some(|cx, x| cx.exp(x)))),
-    list("$ln", 1, 1, "The natural logarithm", |args| {
-        unary(args, positive("$ln:domain"), libm::log, Some(|cx, x| cx.ln(x)))
-    }),
+    list("$exp", 1, 1, "e to this power", |args| unary(args, ANY, libm::exp, |cx, x| cx.exp(x))),
+    list("$ln", 1, 1, "The natural logarithm", |args| unary(args, positive("$ln:domain"), libm::log, |cx, x| cx.ln(x))),
     list("$log10", 1, 1, "The logarithm to base 10", |args| {
-        unary(args, positive("$log10:domain"), libm::log10, Some(|cx, x| cx.log10(x)))
+        unary(args, positive("$log10:domain"), libm::log10, |cx, x| cx.log10(x))
     }),
     list("$log", 2, 2, "`[number, base]`: the logarithm", logarithm),
-    list("$sin", 1, 1, "The sine of an angle in radians", |args| unary(args, FINITE, libm::sin, None)),
-    list("$cos", 1, 1, "The cosine", |args| unary(args, FINITE, libm::cos, None)),
-    list("$tan", 1, 1, "The tangent", |args| unary(args, FINITE, libm::tan, None)),
-    list("$asin", 1, 1, "The inverse sine, in radians", |args| unary(args, UNIT, libm::asin, None)),
-    list("$acos", 1, 1, "The inverse cosine", |args| unary(args, UNIT, libm::acos, None)),
-    list("$atan", 1, 1, "The inverse tangent", |args| unary(args, ANY, libm::atan, None)),
+    list("$sin", 1, 1, "The sine of an angle in radians", |args| trigonometric(args, FINITE, libm::sin, precise::sin)),
+    list("$cos", 1, 1, "The cosine", |args| trigonometric(args, FINITE, libm::cos, precise::cos)),
+    list("$tan", 1, 1, "The tangent", |args| trigonometric(args, FINITE, libm::tan, precise::tan)),
+    list("$asin", 1, 1, "The inverse sine, in radians", |args| trigonometric(args, UNIT, libm::asin, precise::asin)),
+    list("$acos", 1, 1, "The inverse cosine", |args| trigonometric(args, UNIT, libm::acos, precise::acos)),
+    list("$atan", 1, 1, "The inverse tangent", |args| trigonometric(args, ANY, libm::atan, precise::atan)),
     list("$atan2", 2, 2, "`[y, x]`: the angle of a point", angle),
-    list("$sinh", 1, 1, "The hyperbolic sine", |args| unary(args, ANY, libm::sinh, None)),
-    list("$cosh", 1, 1, "The hyperbolic cosine", |args| unary(args, ANY, libm::cosh, None)),
-    list("$tanh", 1, 1, "The hyperbolic tangent", |args| unary(args, ANY, libm::tanh, None)),
-    list("$asinh", 1, 1, "The inverse hyperbolic sine", |args| unary(args, ANY, libm::asinh, None)),
-    list("$acosh", 1, 1, "The inverse hyperbolic cosine", |args| unary(args, FROM_ONE, libm::acosh, None)),
-    list("$atanh", 1, 1, "The inverse hyperbolic tangent", |args| unary(args, UNIT, libm::atanh, None)),
+    list("$sinh", 1, 1, "The hyperbolic sine", |args| trigonometric(args, ANY, libm::sinh, precise::sinh)),
+    list("$cosh", 1, 1, "The hyperbolic cosine", |args| trigonometric(args, ANY, libm::cosh, precise::cosh)),
+    list("$tanh", 1, 1, "The hyperbolic tangent", |args| trigonometric(args, ANY, libm::tanh, precise::tanh)),
+    list("$asinh", 1, 1, "The inverse hyperbolic sine", |args| trigonometric(args, ANY, libm::asinh, precise::asinh)),
+    list("$acosh", 1, 1, "The inverse hyperbolic cosine", |args| {
+        trigonometric(args, FROM_ONE, libm::acosh, precise::acosh)
+    }),
+    list("$atanh", 1, 1, "The inverse hyperbolic tangent", |args| {
+        trigonometric(args, UNIT, libm::atanh, precise::atanh)
+    }),
     list("$degreesToRadians", 1, 1, "Converts an angle to radians", |args| {
         scaled(args, PI / 180.0, "0.01745329251994329576923690768488613")
     }),
@@ -47,6 +50,9 @@ pub(super) static OPERATORS: &[Operator] = &[
         float(args, (source.random() >> 11) as f64 / (1_u64 << 53) as f64, &[])
     }),
 ];
+
+/// A function of a decimal takes about as long as reading this many bytes.
+const DECIMAL_COST: usize = 16 << 10;
 
 /// A decimal with 45 digits, for intermediate results.
 type Wide = dec::Decimal<15>;
@@ -105,11 +111,7 @@ fn decimal(
     value: Numeric,
     function: impl FnOnce(&mut Context<Wide>, &mut Wide),
 ) -> Result<Numeric> {
-    /// The most that decNumber's functions allow.
-    const MAX_EXPONENT: isize = 999_999;
-    /// One call takes about as long as reading this many bytes.
-    const COST: usize = 16 << 10;
-    args.scope.note(COST)?;
+    args.scope.note(DECIMAL_COST)?;
     let (mut context, mut value) = (Context::<Wide>::default(), Wide::from(value.to_decimal()));
     let limited = context.set_max_exponent(MAX_EXPONENT).and_then(|()| context.set_min_exponent(-MAX_EXPONENT));
     limited.map_err(|error| args.error(error))?;
@@ -121,16 +123,43 @@ fn unary<'a>(
     args: Arguments<'a, '_>,
     domain: Domain,
     of_double: fn(f64) -> f64,
-    of_decimal: Option<DecimalFunction>,
+    of_decimal: DecimalFunction,
 ) -> Result<Evaluated<'a>> {
     let Some(value) = args.number(0)? else { return null() };
     let nearest = domain.check(args, value)?;
-    match of_decimal.filter(|_| has_decimal(&[value])) {
-        // In MongoDB the logarithm of any NaN is a double.
-        Some(_) if nearest.is_nan() && matches!(args.call.operator.name, "$ln" | "$log10") => float(args, nearest, &[]),
-        Some(function) => number(decimal(args, value, function)?),
-        None => float(args, of_double(nearest), &[value]),
+
+    // In MongoDB the logarithm of any NaN is a double.
+    if !has_decimal(&[value]) || (nearest.is_nan() && matches!(args.call.operator.name, "$ln" | "$log10")) {
+        return float(args, of_double(nearest), &[]);
     }
+    number(decimal(args, value, of_decimal)?)
+}
+
+fn trigonometric<'a>(
+    args: Arguments<'a, '_>,
+    domain: Domain,
+    of_double: fn(f64) -> f64,
+    of_decimal: precise::Function,
+) -> Result<Evaluated<'a>> {
+    let Some(value) = args.number(0)? else { return null() };
+    let nearest = domain.check(args, value)?;
+    refined(args, of_double(nearest), &[value], || of_decimal(precise::widened(value.to_decimal())?))
+}
+
+/// Like [`float`], but a decimal128 gets its digits from `compute` if that has a result.
+fn refined<'a>(
+    args: Arguments<'a, '_>,
+    nearest: f64,
+    operands: &[Numeric],
+    compute: impl FnOnce() -> Option<precise::Wide>,
+) -> Result<Evaluated<'a>> {
+    if has_decimal(operands) && args.follows_mongodb() {
+        args.scope.note(2 * DECIMAL_COST)?;
+        if let Some(result) = compute().filter(|result| !result.is_zero()) {
+            return number(Numeric::Decimal(result.to_decimal128()));
+        }
+    }
+    float(args, nearest, operands)
 }
 
 fn scaled<'a>(args: Arguments<'a, '_>, factor: f64, decimal_factor: &str) -> Result<Evaluated<'a>> {
@@ -159,7 +188,9 @@ fn angle<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
         return Err(caused_by(args.wrong("numbers", Some(&y)), ValueFault::Argument("$atan2"), args.model()));
     }
     let Some([y, x]) = pair(args, "$atan2:second")? else { return null() };
-    float(args, libm::atan2(y.to_f64(), x.to_f64()), &[y, x])
+    refined(args, libm::atan2(y.to_f64(), x.to_f64()), &[y, x], || {
+        precise::atan2(precise::widened(y.to_decimal())?, precise::widened(x.to_decimal())?)
+    })
 }
 
 fn logarithm<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {

@@ -10,6 +10,7 @@
 //! - `hoist`, `invariant`, `slot`: the parts of a loop that are evaluated once
 //! - `sql`: the operators of SQL, which have no name in JSON
 //! - `replicated`: the operators that `apply` knows at each feature level; `numeric_text`: numbers in strings
+//! - `decimal_trigonometry`: the series behind `mathematics`
 //! - `operators`: the list of operator families. Each other module is one family, with its table
 
 mod arguments;
@@ -21,6 +22,7 @@ mod calendar;
 mod conditions;
 mod date_text;
 mod dates;
+mod decimal_trigonometry;
 mod field_set;
 mod hash;
 mod hoist;

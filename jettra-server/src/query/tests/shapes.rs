@@ -6,6 +6,7 @@ use super::search::{MODELS, aggregate, collection, run, scan};
 use super::*;
 use crate::document::geo::near::Near;
 use crate::document::path::Path;
+use crate::query::logical::{Pipeline, Plan};
 use crate::query::memory::Pool;
 
 const SPHERE: &str = r#"{"keys":[["a","2dsphere"]]}"#;
