@@ -10,6 +10,7 @@ use super::extended;
 use super::json::{Fields, push_string, unquote};
 use super::model::ValueModel;
 use super::names::{shown, shown_in};
+use super::semantics::Semantics;
 use super::{DocumentId, json, zero_names};
 use crate::error::{Error, Result};
 
@@ -51,7 +52,16 @@ impl Document {
 
     /// Like [`Document::parse`], for a caller that checks the size and the field names itself.
     pub fn parse_unlimited(body: &Bytes, model: ValueModel) -> Result<Document> {
-        let json = checked_object(body, "the document", model)?;
+        Document::parse_with(body, model, Semantics::Latest)
+    }
+
+    /// Like [`Document::parse_unlimited`] inside `apply`.
+    pub(crate) fn parse_at_level(body: &Bytes, model: ValueModel, level: u64) -> Result<Document> {
+        Document::parse_with(body, model, Semantics::Level(level))
+    }
+
+    fn parse_with(body: &Bytes, model: ValueModel, semantics: Semantics) -> Result<Document> {
+        let json = checked_object(body, "the document", model, semantics)?;
         let mut document = Document { json, id_value: None, plain_id_value: None, model };
         for field in Fields::of_object(&document.json).map_err(not_json)? {
             let field = field.map_err(not_json)?;
@@ -200,9 +210,9 @@ pub(super) fn with_id_first(id: &[u8], object: &[u8]) -> Vec<u8> {
 }
 
 /// Checks that `body` is one JSON object; compact, and the same memory where it was compact before.
-pub(super) fn checked_object(body: &Bytes, what: &str, model: ValueModel) -> Result<Bytes> {
-    let compact =
-        json::compact(body, model).map_err(|error| Error::bad_request(format!("{what} is not JSON: {error}")))?;
+pub(super) fn checked_object(body: &Bytes, what: &str, model: ValueModel, semantics: Semantics) -> Result<Bytes> {
+    let compact = json::compact_data(body, model, semantics)
+        .map_err(|error| Error::bad_request(format!("{what} is not JSON: {error}")))?;
     if !model.value(&compact).is_object() {
         return Err(Error::bad_request(format!("{what} is not a JSON object; enclose its fields in braces")));
     }

@@ -10,6 +10,7 @@ use super::body::checked_object;
 use super::json::{Fields, JsonError, unquote};
 use super::model::ValueModel;
 use super::names::shown_in;
+use super::semantics::Semantics;
 use super::value::Value;
 use crate::error::{Error, Result};
 
@@ -20,7 +21,7 @@ pub struct MergePatch(Bytes);
 impl MergePatch {
     /// Checks a patch for the document `id`; `bad_request` where it is no JSON object or changes `_id`.
     pub fn parse(body: &Bytes, id: &DocumentId, model: ValueModel) -> Result<MergePatch> {
-        let patch = checked_object(body, "the patch", model)?;
+        let patch = checked_object(body, "the patch", model, Semantics::Latest)?;
         let broken = |error: JsonError| Error::bad_request(format!("the patch is not JSON: {error}"));
         for field in Fields::of_object(&patch).map_err(broken)? {
             let field = field.map_err(broken)?;

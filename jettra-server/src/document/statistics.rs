@@ -1,5 +1,6 @@
 //! Running sums and standard deviations, shared by expressions and accumulators.
 
+use super::extended::nan;
 use super::model::ValueModel;
 use super::number;
 use super::numeric::Numeric;
@@ -17,6 +18,8 @@ pub(crate) struct Sum {
     /// The types among the terms, which decide the type of the total.
     has_long: bool,
     has_double: bool,
+    /// Whether the first decimal NaN had a sign, which the result keeps.
+    has_negative_nan: bool,
     model: ValueModel,
 }
 
@@ -38,6 +41,7 @@ impl Sum {
             error: 0.0,
             has_long: false,
             has_double: false,
+            has_negative_nan: false,
             model,
         }
     }
@@ -52,8 +56,13 @@ impl Sum {
         match number::short(value).filter(|_| self.model.is_json()).and_then(|value| self.whole.checked_add(value)) {
             Some(whole) => self.whole = whole,
             None => {
-                let (old, value) = (self.others, Numeric::of(self.model.value(value))?);
-                if let Numeric::Decimal(_) = value {
+                let old = self.others;
+                let json = value;
+                let value = Numeric::of(self.model.value(json))?;
+                if let Numeric::Decimal(term) = value {
+                    if term.is_nan() && !self.decimals.is_some_and(|sum| sum.to_decimal().is_nan()) {
+                        self.has_negative_nan = json.contains(&b'-');
+                    }
                     self.decimals = Some(self.decimals.unwrap_or(Numeric::Int(0)).add(value)?);
                     return Ok(());
                 }
@@ -100,6 +109,11 @@ impl Sum {
             (Numeric::Double(sum), None) => Ok(Numeric::Double(sum + self.error)),
             (others, decimals) => others.add(decimals.unwrap_or(Numeric::of_i64(self.whole, self.model))),
         }
+    }
+
+    /// The stored form of its total or its mean.
+    pub fn result_json(&self, result: Numeric) -> Vec<u8> {
+        if self.has_negative_nan { nan::NEGATIVE.to_vec() } else { result.to_json() }
     }
 
     /// The mean; `None` without values.

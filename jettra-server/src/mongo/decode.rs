@@ -7,7 +7,7 @@ use bson::{RawBsonRef, RawDocument, RawDocumentBuf};
 use super::failure::{Cause, fail};
 use crate::document::ValueModel;
 use crate::document::date::Moment;
-use crate::document::extended::{BsonType, Typed, check_name};
+use crate::document::extended::{BsonType, Typed, check_name, nan};
 use crate::document::json::{MAX_DEPTH, push_string};
 use crate::error::{Error, Result};
 
@@ -87,6 +87,12 @@ fn write(value: RawBsonRef<'_>, target: Target, depth: usize, out: &mut Vec<u8>)
                 write(element.map_err(invalid)?, target, depth + 1, out)?;
             }
             out.push(b']');
+        }
+        RawBsonRef::Decimal128(value)
+            if target == Target::Bson
+                && let Some(form) = nan::special_form(value) =>
+        {
+            out.extend_from_slice(form)
         }
         value if target == Target::Bson => typed(value, depth)?.write(out),
         value => write_plain(typed(value, depth)?, target, out)?,

@@ -72,7 +72,8 @@ pub fn round_trip(bytes: &[u8]) {
         // Compaction rejects duplicate field names.
         let Some(text) = to_json(document).ok().filter(|text| json::compact_plain(text).is_ok()) else { continue };
         assert_eq!(
-            json::compact(&text, ValueModel::Bson).expect("valid Extended JSON"),
+            json::compact_data(&text, ValueModel::Bson, crate::document::semantics::Semantics::Latest)
+                .expect("valid Extended JSON"),
             text,
             "the text is in its stored form"
         );

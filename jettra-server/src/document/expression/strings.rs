@@ -10,6 +10,7 @@ use super::arguments::{
 use super::bson_casts::{coerced_text, special_text};
 use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
+use crate::document::extended::nan;
 use crate::document::json::push_string;
 use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
@@ -59,6 +60,7 @@ fn coerced<'a>(args: Arguments<'a, '_>, n: usize) -> Result<Cow<'a, str>> {
         Some(json) if args.model().value(&json).kind() == Kind::String => {
             args.model().value(&json).text().into_owned().into()
         }
+        Some(json) if nan::is_special(&json) && args.follows_mongodb() => "NaN".into(),
         Some(json) => {
             let value = args.model().value(&json);
             let text = coerced_text(value).or_else(|| special_text(value).filter(|_| args.follows_mongodb()));

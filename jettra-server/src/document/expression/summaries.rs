@@ -14,9 +14,13 @@ use crate::error::Result;
 pub(super) static OPERATORS: &[Operator] = &[
     list("$sum", 0, MANY, "The sum of the numbers among the arguments, or in a single array", |args| {
         let sum = sum(args)?;
-        number(if args.follows_mongodb() { sum.total() } else { sum.widened_total() }?)
+        if args.follows_mongodb() { owned(sum.result_json(sum.total()?)) } else { number(sum.widened_total()?) }
     }),
-    list("$avg", 0, MANY, "The mean of the numbers", |args| sum(args)?.average()?.map_or_else(null, number)),
+    list("$avg", 0, MANY, "The mean of the numbers", |args| {
+        let sum = sum(args)?;
+        let Some(mean) = sum.average()? else { return null() };
+        if args.follows_mongodb() { owned(sum.result_json(mean)) } else { number(mean) }
+    }),
     list("$min", 0, MANY, "The least value, ignoring nulls", |args| extreme(args, Ordering::Less))
         .yielding(Yields::Argument),
     list("$max", 0, MANY, "The greatest value, ignoring nulls", |args| extreme(args, Ordering::Greater))

@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use super::arguments::{Arguments, Operator, Yields, integer, list, named, null, owned, text, truth};
 use super::{Evaluated, date_text, dates, is_true, numeric_text};
 use crate::document::decimal::{Decimal, Rounding};
+use crate::document::extended::nan;
 use crate::document::model::caused_by;
 use crate::document::number::{self as numbers, Number};
 use crate::document::numeric::Numeric;
@@ -89,6 +90,14 @@ fn converted<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>, target: &str) ->
 
 /// `None` if the conversion is impossible.
 fn bson_cast(args: Arguments<'_, '_>, value: Value<'_>, target: &str) -> Result<Option<Vec<u8>>> {
+    if nan::is_special(&value) && args.has(feature::SIGNED_NAN) {
+        match target {
+            "decimal" => return Ok(Some(value.to_vec())),
+            "string" => return Ok(Some(br#""NaN""#.to_vec())),
+            _ => {}
+        }
+    }
+
     let strict = super::bson_casts::cast(value, target);
     if value.kind() != Kind::String || !args.has(feature::TEXT_CONVERSIONS) {
         return Ok(strict);
@@ -98,6 +107,7 @@ fn bson_cast(args: Arguments<'_, '_>, value: Value<'_>, target: &str) -> Result<
     Ok(match (target, strict) {
         ("date", None) => date_text::without_format(args, &text)?.map(|(date, _)| date.to_json(args.model())),
         ("decimal", None) => numeric_text::decimal(&text).map(|number| Numeric::Decimal(number).to_json()),
+        ("decimal", _) if text.eq_ignore_ascii_case("-nan") => Some(nan::NEGATIVE.to_vec()),
         // The library reads a lone sign or point as zero.
         ("decimal", _) if !text.contains(|c: char| c.is_ascii_alphanumeric()) => None,
         ("double", None) => numeric_text::hexadecimal(&text).map(|number| Numeric::Double(number).to_json()),

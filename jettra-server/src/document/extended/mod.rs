@@ -4,7 +4,7 @@
 //! other type that JSON lacks is an object with a reserved key, such as `{"$oid":"…"}`. Each value has one stored form.
 //!
 //! - `typed`: the wrapped values, parsed and written; `common`, `double`, `binary`: shortcuts for the frequent ones
-//! - `normalize`: from any Extended JSON to the stored form
+//! - `normalize`: from any Extended JSON to the stored form; `nan`: the forms that Extended JSON lacks
 //! - `types`: the names and numbers of the BSON types
 //! - [`id`]: the storage key of an `_id`
 
@@ -12,6 +12,7 @@ mod binary;
 mod common;
 mod double;
 pub mod id;
+pub(crate) mod nan;
 mod normalize;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]

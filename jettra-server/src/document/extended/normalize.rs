@@ -4,17 +4,18 @@ use std::borrow::Cow;
 
 use super::binary::StoredBinary;
 use super::common::Common;
+use super::nan;
 use super::typed::{Typed, dollar_key, kind_of_key};
 use crate::document::ValueModel;
 use crate::document::json::{JsonError, skip_string, skip_value, unquote};
 use crate::document::place::quoted;
 use crate::error::Error;
 
-/// The stored form of checked, compact JSON.
+/// The stored form of checked, compact JSON. Unless `keeps_nans`, every decimal NaN becomes the plain one.
 ///
 /// # Errors
 /// A malformed wrapper, a reserved key outside a wrapper, or a number beyond the range of its type.
-pub(crate) fn normalize(json: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
+pub(crate) fn normalize(json: &[u8], keeps_nans: bool) -> Result<Cow<'_, [u8]>, JsonError> {
     let (mut out, mut copied, mut at, mut stored) = (Vec::new(), 0, 0, Vec::new());
     while let Some(byte) = json.get(at) {
         let rest = &json[at..];
@@ -44,9 +45,9 @@ pub(crate) fn normalize(json: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
             continue;
         }
         let value = &json[at..skip_value(json, at).unwrap_or(json.len())];
-        if Common::of_number(value).is_none() {
+        if Common::of_number(value).is_none() && !(keeps_nans && nan::is_special(value)) {
             stored.clear();
-            write_stored(value, at, &mut stored)?;
+            write_stored(value, at, keeps_nans, &mut stored)?;
             if stored != value {
                 out.extend_from_slice(&json[copied..at]);
                 out.extend_from_slice(&stored);
@@ -63,10 +64,10 @@ pub(crate) fn normalize(json: &[u8]) -> Result<Cow<'_, [u8]>, JsonError> {
 }
 
 /// Recursion through the scope of code is limited by the depth of checked JSON.
-fn write_stored(value: &[u8], at: usize, out: &mut Vec<u8>) -> Result<(), JsonError> {
+fn write_stored(value: &[u8], at: usize, keeps_nans: bool, out: &mut Vec<u8>) -> Result<(), JsonError> {
     match Typed::parse(value) {
         Some(Typed::Code { code, scope: Some(scope) }) if dollar_key(&scope).and_then(kind_of_key).is_none() => {
-            Typed::Code { code, scope: Some(normalize(&scope)?) }.write(out);
+            Typed::Code { code, scope: Some(normalize(&scope, keeps_nans)?) }.write(out);
         }
         Some(Typed::Code { scope: Some(_), .. }) | None => {
             let problem = match value[0] {

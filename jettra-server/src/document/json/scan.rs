@@ -9,7 +9,9 @@ use super::text::unescape;
 use crate::document::ValueModel;
 use crate::document::extended::normalize;
 use crate::document::names::shown_in;
+use crate::document::semantics::Semantics;
 use crate::document::unicode;
+use crate::feature;
 
 /// How deep objects and arrays may nest.
 pub(crate) const MAX_DEPTH: usize = 100;
@@ -25,9 +27,18 @@ const HASHED_FROM: usize = 16;
 ///
 /// In a `bson` database, numbers and wrapped values are also rewritten in their stored form.
 pub(crate) fn compact(input: &[u8], model: ValueModel) -> Result<Cow<'_, [u8]>, JsonError> {
+    normalized(input, model, false)
+}
+
+/// Like [`compact`] for values that are stored or returned, in which a decimal NaN keeps its sign and signaling bit.
+pub(crate) fn compact_data(input: &[u8], model: ValueModel, semantics: Semantics) -> Result<Cow<'_, [u8]>, JsonError> {
+    normalized(input, model, semantics.has(feature::SIGNED_NAN))
+}
+
+fn normalized(input: &[u8], model: ValueModel, keeps_nans: bool) -> Result<Cow<'_, [u8]>, JsonError> {
     let json = scan(input, model)?;
     if model.is_bson()
-        && let Cow::Owned(stored) = normalize(&json)?
+        && let Cow::Owned(stored) = normalize(&json, keeps_nans)?
     {
         // A wrapper may have gained a level.
         return scan(&stored, model).map(|json| Cow::Owned(json.into_owned()));

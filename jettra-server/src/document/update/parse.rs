@@ -109,7 +109,7 @@ impl Update {
         let bytes = text.len() + array_filters.len();
         let (array_filters, mut used) =
             (ArrayFilters::parse(model.value(array_filters), &top.below("arrayFilters"))?, BTreeSet::new());
-        let json = json::compact(text, model)
+        let json = json::compact_data(text, model, top.semantics)
             .map_err(|error| Error::bad_request(format!("the update is not JSON: {error}")))?;
         let json = model.value(&json);
         if json.kind() != Kind::Object {

@@ -31,7 +31,7 @@ impl UpdatePipeline {
         if text.len() > at.limits.expression_bytes {
             return Err(at.error(format!("the pipeline exceeds {} bytes", at.limits.expression_bytes)));
         }
-        let json = json::compact(text, at.model).map_err(|error| at.error(error.to_string()))?;
+        let json = json::compact_data(text, at.model, at.semantics).map_err(|error| at.error(error.to_string()))?;
         let json = at.model.value(&json);
         if json.kind() != Kind::Array || json.elements().nth(MAX_STAGES).is_some() {
             return Err(at.error(format!("a pipeline is an array of at most {MAX_STAGES} stages")));

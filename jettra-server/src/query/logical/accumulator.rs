@@ -481,8 +481,10 @@ impl Accumulator {
                 self.written(*inner, out)?;
             }
             State::Sum(sum) if self.is_empty_sum_null && sum.is_empty() => out.extend(or_null(None)),
-            State::Sum(sum) => out.extend(sum.total()?.to_json()),
-            State::Average(sum) => out.extend(or_null(sum.average()?)),
+            State::Sum(sum) => out.extend(sum.result_json(sum.total()?)),
+            State::Average(sum) => {
+                out.extend(sum.average()?.map_or_else(|| or_null(None), |mean| sum.result_json(mean)))
+            }
             State::Deviation(deviation, is_sample) => {
                 out.extend(or_null(deviation.result(is_sample, self.expression.model())?))
             }

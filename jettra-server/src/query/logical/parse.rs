@@ -185,7 +185,7 @@ impl Pipeline {
         if text.len() > MAX_BYTES {
             return Err(Error::bad_request(format!("the pipeline has {} bytes; the limit is {MAX_BYTES}", text.len())));
         }
-        let json = json::compact(text, model)
+        let json = json::compact_data(text, model, Semantics::Latest)
             .map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
         stages_from(model.value(&json), first, &Place::query(model))
     }

@@ -140,7 +140,9 @@ impl<'a> Program<'a> {
         }
 
         let document = if update.is_pipeline() {
-            Document::parse_unlimited(&json, model).and_then(|new| new.with_id(id.clone())).map_err(|_| declined())?
+            Document::parse_at_level(&json, model, self.level)
+                .and_then(|new| new.with_id(id.clone()))
+                .map_err(|_| declined())?
         } else {
             IdentifiedDocument { id: id.clone(), json }
         };
@@ -152,7 +154,7 @@ impl<'a> Program<'a> {
         let (Some(update), Some(fresh)) = (&self.update, &self.command.upsert_id) else { return Ok(None) };
 
         let json = self.checked(update.upserted_within(self.filter.filter(), time, self.budget), b"")?;
-        let document = Document::parse_unlimited(&json, self.command.model)?;
+        let document = Document::parse_at_level(&json, self.command.model, self.level)?;
         document.check_id_at(self.level)?;
 
         let document = document.with_own_id(|_| Ok(fresh.clone()));
