@@ -82,9 +82,6 @@ DIFFERENCES = {
         [{"_id": 1, "a": DatetimeMS(1 << 48)}],
         errors.catches_a_late_year,
     ),
-    "trigonometric functions have the precision of a double": Difference(
-        evaluate({"$sin": Decimal128("1")}), [{"_id": 1}]
-    ),
     "an error may have another code": Difference(evaluate({"$split": ["a", 1]}), [{"_id": 1}], errors.has_another_code),
     "another of two errors may be reported": Difference(
         evaluate({"$concat": [{"$toLower": "$a"}, {"$size": {"$literal": 1}}]}),
@@ -207,12 +204,6 @@ DIFFERENCES = {
         evaluate({"$dateDiff": {"startDate": "$a", "endDate": "$b", "unit": "day"}}),
         [{"_id": 1, "a": 1}],
         errors.fails_beside_a_null_operand,
-        needs_reduction=True,
-    ),
-    "$and and $or evaluate the operands before a constant": Difference(
-        {"find": "c", "filter": {"$expr": {"$or": [{"$size": "$a"}, {"$literal": 1}]}}},
-        [{"_id": 1}],
-        errors.fails_before_a_constant,
         needs_reduction=True,
     ),
     "an inexact sum may differ after 15 digits": Difference(

@@ -2,8 +2,8 @@
 
 use std::cmp::Ordering;
 
-use super::Evaluated;
 use super::arguments::{Arguments, MANY, Operator, Takes, Yields, integer, list, operator, truth};
+use super::{Evaluated, Node, is_true};
 use crate::document::value::Kind;
 use crate::error::Result;
 
@@ -42,11 +42,20 @@ fn compared(args: Arguments<'_, '_>) -> Result<Ordering> {
     })
 }
 
-/// Whether one of the arguments counts as `wanted`.
+/// Whether one of the arguments counts as `wanted`. If a literal does, the errors of the others do not matter.
 fn is_any(args: Arguments<'_, '_>, wanted: bool) -> Result<bool> {
+    /// Building an error takes about as long as reading this many bytes.
+    const ERROR_COST: usize = 64;
+
+    let decides = |node: &Node| matches!(node, Node::Literal(json) if is_true(args.model().value(json)) == wanted);
+
     for n in 0..args.count() {
-        if args.is_true(n)? == wanted {
-            return Ok(true);
+        match args.is_true(n) {
+            Ok(value) if value != wanted => {}
+            Err(_) if args.follows_mongodb() && args.call.arguments.iter().flatten().any(decides) => {
+                return args.scope.note(ERROR_COST + args.count()).map(|()| true);
+            }
+            decided => return decided.map(|_| true),
         }
     }
     Ok(false)

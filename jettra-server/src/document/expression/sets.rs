@@ -73,7 +73,12 @@ fn intersection<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
 }
 
 fn difference<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
-    let (Some(input), Some(excluded)) = (args.array(0)?, args.array(1)?) else { return null() };
+    let (input, excluded) = match args.array(0)? {
+        None if args.follows_mongodb() => return args.value(1).and_then(|_| null()),
+        input => (input, args.array(1)?),
+    };
+    let (Some(input), Some(excluded)) = (input, excluded) else { return null() };
+
     let (mut seen, mut kept) = (Set::of(args, &excluded)?, Vec::new());
     for element in args.model().value(&input).elements() {
         if seen.insert(args, &element)? {

@@ -105,13 +105,6 @@ def fails_in_a_skipped_operand(case: Case) -> bool:
     return reports_an_error_of(case, (inner for call in stopped for inner in call.inside()))
 
 
-def fails_before_a_constant(case: Case) -> bool:
-    """MongoDB drops the operands of `$and` and `$or` if a constant decides the result."""
-    decided = [call for call in calls(case, "$and", "$or") if operands(call.arguments()[1:], "$literal")]
-    earlier = (inner for call in decided for inner in calls_in(call.arguments()[0], call.stages))
-    return not case.theirs.codes and reports_an_error_of(case, earlier)
-
-
 def fails_beside_a_null_operand(case: Case) -> bool:
     """MongoDB reports the same error once the null operands have a value."""
     if not case.ours.codes or re.search(r", not (null|a missing value)", case.ours.message):
