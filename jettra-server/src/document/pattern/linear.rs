@@ -7,6 +7,7 @@
 use std::borrow::Cow;
 
 use regex::bytes::{Regex, RegexBuilder};
+use regex_syntax::hir::{HirKind, Literal};
 
 use super::{Groups, TooMuchWork};
 
@@ -14,6 +15,8 @@ pub(super) const FINAL_NEWLINE: u8 = 0xFF;
 pub(super) const RETURN: u8 = 0xFE;
 /// The bytes that searches may read again after matches inside a character.
 const MAX_REREAD_BYTES: usize = 1 << 30;
+/// The crate searches for longer plain text with an automaton, in time proportional to the product of both lengths.
+const MAX_SHORT_LITERAL_BYTES: usize = 100;
 
 /// The special treatment that the anchors of a pattern require.
 #[derive(Debug, Clone, Copy, Default)]
@@ -28,13 +31,23 @@ pub(super) struct Needs {
 pub(super) struct Linear {
     regex: Regex,
     needs: Needs,
+    /// The only text that the pattern matches, if that is long.
+    literal: Option<Box<str>>,
+}
+
+fn long_literal(source: &str) -> Option<Box<str>> {
+    if source.len() <= MAX_SHORT_LITERAL_BYTES {
+        return None;
+    }
+    let HirKind::Literal(Literal(bytes)) = regex_syntax::parse(source).ok()?.into_kind() else { return None };
+    std::str::from_utf8(&bytes).ok().map(Box::from)
 }
 
 impl Linear {
     pub fn new(source: &str, needs: Needs, max_bytes: usize) -> Result<Linear, regex::Error> {
         let mut builder = RegexBuilder::new(source);
         builder.line_terminator(FINAL_NEWLINE).size_limit(max_bytes).dfa_size_limit(super::cache_bytes(max_bytes));
-        Ok(Linear { regex: builder.build()?, needs })
+        Ok(Linear { regex: builder.build()?, needs, literal: long_literal(source) })
     }
 
     pub fn source(&self) -> &str {
@@ -53,13 +66,18 @@ impl Linear {
     }
 
     pub fn is_match(&self, text: &str) -> Result<bool, TooMuchWork> {
-        if self.needs.boundary_check && !text.is_ascii() {
+        if self.literal.is_some() || (self.needs.boundary_check && !text.is_ascii()) {
             return Ok(self.groups(text, 0)?.is_some());
         }
         Ok(self.regex.is_match(&self.subject(text)))
     }
 
     pub fn groups(&self, text: &str, mut from: usize) -> Result<Option<Groups>, TooMuchWork> {
+        if let Some(literal) = self.literal.as_deref() {
+            from = text.ceil_char_boundary(from);
+            return Ok(text[from..].find(literal).map(|at| vec![Some(from + at..from + at + literal.len())]));
+        }
+
         let subject = self.subject(text);
         for _ in 0..=MAX_REREAD_BYTES / text.len().max(1) {
             let Some(captures) = self.regex.captures_at(&subject, from) else { return Ok(None) };

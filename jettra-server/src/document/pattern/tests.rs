@@ -151,3 +151,15 @@ fn a_reduced_pattern_is_small_and_captures_the_same_ranges() {
         }
     }
 }
+
+#[test]
+fn long_plain_text_is_found_at_each_position() {
+    let literal = "é".repeat(8_000);
+    let matcher = linear::Linear::new(&literal, linear::Needs::default(), 16 << 20).unwrap();
+    let text = format!("x{literal}é");
+
+    for (from, start) in [(0, Some(1)), (2, Some(3)), (4, None)] {
+        let expected = start.map(|start| vec![Some(start..start + literal.len())]);
+        assert_eq!(matcher.groups(&text, from).ok(), Some(expected));
+    }
+}
