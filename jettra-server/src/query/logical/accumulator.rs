@@ -21,6 +21,7 @@ use crate::document::table::{self, Entry, entry};
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, ValueModel};
 use crate::error::{Error, Result, ValueFault};
+use crate::feature;
 use crate::query::memory::Reservation;
 
 /// The form of an accumulator's operand, and the state of a new group.
@@ -158,6 +159,10 @@ enum Count {
 
 impl Count {
     fn parse(json: Value<'_>, at: &Place) -> Result<Count> {
+        if json.kind() != Kind::Number && !at.semantics.has(feature::VIEW_SYNTAX) {
+            return Err(at.error(format!("n must be a number, not {}", quoted(json))));
+        }
+
         let expression = Expression::parse(json, at)?;
         let mut fields = FieldSet::EMPTY;
         expression.add_inputs(&mut fields);
