@@ -99,6 +99,11 @@ impl Place {
         !self.semantics.has(feature::DATES)
     }
 
+    /// Whether MongoDB's meaning of unusual operands replaces that of `json` databases and of earlier levels.
+    pub fn follows_mongodb(&self) -> bool {
+        self.model.is_bson() && self.semantics.has(feature::UNUSUAL_OPERANDS)
+    }
+
     pub fn of(text: &str, model: ValueModel) -> Place {
         Place {
             text: text.to_owned(),

@@ -563,9 +563,7 @@ fn exists(op: Use<'_>) -> Result<Condition> {
     match op.operand.kind() {
         kind @ (Kind::True | Kind::False) => Ok(Condition::Exists(kind == Kind::True)),
         Kind::Number if !op.at.is_legacy() => Ok(Condition::Exists(!Number::of(op.operand.bytes()).is_zero())),
-        kind if op.at.model.is_bson() && op.at.semantics.has(feature::UNUSUAL_OPERANDS) => {
-            Ok(Condition::Exists(!matches!(kind, Kind::Null | Kind::Undefined)))
-        }
+        kind if op.at.follows_mongodb() => Ok(Condition::Exists(!matches!(kind, Kind::Null | Kind::Undefined))),
         _ => Err(op.invalid("$exists", "true or false")),
     }
 }

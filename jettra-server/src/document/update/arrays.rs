@@ -94,6 +94,7 @@ fn each(json: Value<'_>, at: &Place) -> Result<Option<Vec<Box<[u8]>>>> {
             .error(format!("$each has more than {MAX_OPERANDS} values: add them in several updates"))),
         Some(values) if values.kind() == Kind::Array => Ok(Some(values.elements().map(Into::into).collect())),
         Some(other) => Err(at.below("$each").error(format!("$each takes a list of values, not {}", quoted(other)))),
+        None if at.follows_mongodb() => Ok(None),
         None => match json.members().find(|(name, _)| name.starts_with('$') && !is_dbref_field(name)) {
             Some((name, _)) => Err(at.below(&name).error(format!("{name} requires $each: write {{\"$each\":[…]}}"))),
             None => Ok(None),

@@ -220,6 +220,7 @@ fn bits(operand: Value<'_>, at: &Place) -> Result<Action> {
 fn current_date(operand: Value<'_>, at: &Place) -> Result<Action> {
     match operand.bytes() {
         b"true" | br#"{"$type":"date"}"# => Ok(Action::Now { in_ms: false }),
+        b"false" if at.follows_mongodb() => Ok(Action::Now { in_ms: false }),
         br#"{"$type":"timestamp"}"# => Ok(Action::Now { in_ms: true }),
         _ => {
             let forms = "true (a date as text) or {\"$type\":\"timestamp\"} (milliseconds since 1970)";

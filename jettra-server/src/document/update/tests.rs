@@ -163,3 +163,11 @@ proptest! {
         prop_assert_eq!(updated(r#"{"$unset":{"zz":1}}"#, &after).unwrap(), document);
     }
 }
+
+#[test]
+fn a_bson_database_takes_the_unusual_operands_of_mongodb() {
+    let json = br#"{"$push":{"a":{"$slice":1}},"$addToSet":{"b":{"$x":1}},"$currentDate":{"c":false}}"#;
+    let updated = Update::parse(json, ValueModel::Bson).unwrap().apply(b"{}", 0).unwrap();
+
+    assert_eq!(updated, br#"{"a":[{"$slice":1}],"b":[{"$x":1}],"c":{"$date":"1970-01-01T00:00:00.000Z"}}"#);
+}
