@@ -12,7 +12,7 @@ from bson import DatetimeMS
 from ..pair import BAD_VALUE, Case, Outcome
 from ..trees import members, operands, parts, rewritten, without
 from ..values import Document
-from .evaluation import Call, calls, calls_in
+from .evaluation import Call, calls
 
 NOT_A_STRING = 16007
 # The years 0 to 9999.
