@@ -42,6 +42,8 @@ async fn expressions_accept_unusual_operands() {
         (doc! { "$trim": { "input": "\u{a0}x\u{3000} " } }, bson!("x\u{3000}")),
         (doc! { "$toDouble": "-0x2.4p2" }, bson!(-9.0)),
         (doc! { "$toDate": "2021-03-04\0" }, date.clone()),
+        (doc! { "$or": [{ "$divide": [1, { "$floor": 0.5 }] }, 1] }, bson!(true)),
+        (doc! { "$setDifference": [null, 1] }, Bson::Null),
         (doc! { "$split": [1, null] }, Bson::Null),
         (doc! { "$substr": ["abc", 1, decimal("NaN")] }, bson!("bc")),
         (doc! { "$indexOfCP": ["ab", "", 2] }, bson!(-1)),
@@ -51,6 +53,10 @@ async fn expressions_accept_unusual_operands() {
         (doc! { "$sum": [i64::MAX, 7, -8] }, bson!(i64::MAX - 1)),
         (doc! { "$pow": [decimal("3"), 2] }, bson!(decimal("9.000000000000000000000000000000000"))),
         (doc! { "$let": { "vars": { "größe": { "$const": "$a" } }, "in": "$$größe" } }, bson!("$a")),
+        (doc! { "$sum": [1, decimal("-NaN"), decimal("NaN")] }, bson!(decimal("-NaN"))),
+        (doc! { "$avg": [decimal("NaN"), decimal("-NaN")] }, bson!(decimal("NaN"))),
+        (doc! { "$toDecimal": "-nan" }, bson!(decimal("-NaN"))),
+        (doc! { "$toString": decimal("-NaN") }, bson!("NaN")),
         (doc! { "$type": "$$NOW.year" }, bson!("missing")),
         (doc! { "$toHashedIndexKey": { "a": true } }, bson!(6_229_840_060_107_605_014_i64)),
         (doc! { "$toHashedIndexKey": 2.7 }, bson!(848_411_777_775_835_583_i64)),
@@ -137,5 +143,47 @@ async fn replicas_agree_on_writes_that_sample_or_read_the_time() {
     assert!((15..85).contains(&remaining.len()), "{}", remaining.len());
     for node in &cluster.nodes[1..] {
         assert_eq!(contents(&mut connect(node).await, "shop", "items").await, remaining);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_decimal_nan_keeps_its_bits_except_in_updates_of_earlier_levels() {
+    let root = tempfile::tempdir().unwrap();
+    let (node, mut connection) = node_at_level_8(root.path()).await;
+    let nans = ["NaN", "-NaN", "sNaN", "-sNaN"].map(decimal).to_vec();
+    connection.run("link", insert(doc! { "_id": 1, "inserted": &nans })).await.ok();
+    connection.run("link", update(1, doc! { "$set": { "early": decimal("-NaN") } })).await.ok();
+
+    node.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
+    connection.run("link", update(1, doc! { "$set": { "late": &nans } })).await.ok();
+    connection.run("link", update(1, vec![doc! { "$set": { "distinct": { "$size": { "$setUnion": "$late" } } } }])).await.ok();
+
+    let expected = doc! { "_id": 1, "inserted": &nans, "early": decimal("NaN"), "late": &nans, "distinct": 1 };
+    assert_eq!(contents(&mut connection, "link", "items").await, [expected]);
+}
+
+/// The expected values were computed with mpmath.
+#[tokio::test(flavor = "multi_thread")]
+async fn trigonometric_functions_of_decimals_have_34_digits() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+
+    for (expression, expected) in [
+        (doc! { "$sin": decimal("1") }, "0.8414709848078965066525023216302990"),
+        (doc! { "$sin": decimal("1E+22") }, "-0.8522008497671888017727058937530294"),
+        (doc! { "$cos": decimal("-40.5") }, "-0.9425194910508830314677924424863534"),
+        (doc! { "$tan": decimal("1.570796326794896619231321691639751") }, "2261938930836633226244288822199802."),
+        (doc! { "$asin": decimal("-1") }, "-1.570796326794896619231321691639751"),
+        (doc! { "$acos": decimal("-0.3") }, "1.875488980810294127203324652867281"),
+        (doc! { "$atan": decimal("7E+30") }, "1.570796326794896619231321691639609"),
+        (doc! { "$sinh": decimal("-1E-9") }, "-0.000000001000000000000000000166666666666667"),
+        (doc! { "$cosh": decimal("900") }, "3.664407111153710852594332365896905e+390"),
+        (doc! { "$tanh": decimal("0.5") }, "0.4621171572600097585023184836436725"),
+        (doc! { "$asinh": decimal("-2") }, "-1.443635475178810342493276740273105"),
+        (doc! { "$acosh": decimal("1.0000001") }, "0.0004472135917731780606347319003615823"),
+        (doc! { "$atanh": decimal("0.99") }, "2.646652412362246197705060645934269"),
+        (doc! { "$atan2": [-1, decimal("-2")] }, "-2.677945044588987122248387151818288"),
+    ] {
+        assert_eq!(evaluate(&mut connection, expression.clone()).await, bson!(decimal(expected)), "{expression}");
     }
 }
