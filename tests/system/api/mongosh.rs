@@ -179,3 +179,28 @@ async fn helpers_check_access_and_keep_passwords_private() {
     }
     assert!(!node.log().contains("unguessable"));
 }
+
+#[tokio::test]
+async fn text_reads_index_keys_statistics_and_view_definitions() {
+    let rows = r#"
+        db.c.find().hint({n: 1}).min({n: 2}) → [{"_id":"a","n":3}]
+        db.c.find().hint({n: 1}).max({n: 9}).returnKey() → [{"n":1},{"n":3}]
+        db.c.find({}, {_id: 1}, {hint: '_id', min: {_id: 'b'}, max: {_id: 'c'}}) → [{"_id":"b"}]
+        db.c.find().min({n: 2}) → error: need a hint
+        db.runCommand({create: 'v', viewOn: 'c', pipeline: [{$collStats: {}}, {$set: {at: '$$NOW'}}]}) → /ok 1
+        db.v.find({$expr: {$eq: ['$at', '$$NOW']}}, {count: 1}) → [{"count":3}]
+        db.getCollection('system.views').find({}, {viewOn: 1}) → [{"_id":"THIS.v","viewOn":"c"}]
+    "#;
+    check_in_both_models(rows).await;
+}
+
+#[tokio::test]
+async fn explain_says_why_a_vector_index_does_not_serve() {
+    let rows = r#"
+        db.runCommand({insert: 'e', documents: [{v: [1, 2]}]}) → /n 1
+        db.e.createSearchIndex('i', 'vectorSearch', {fields: [{type: 'vector', path: 'v', numDimensions: 2, similarity: 'cosine'}]}) → /0/name "i"
+        EXPLAIN SELECT * FROM e ORDER BY L2_DISTANCE(v, '[1,1]') LIMIT 1 → /candidates/1/why "other_similarity"
+        EXPLAIN SELECT * FROM e ORDER BY COSINE_DISTANCE(v, '[1,1]') → /candidates/1/why "not_nearest_rows"
+    "#;
+    check_in_both_models(rows).await;
+}

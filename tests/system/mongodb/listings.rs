@@ -1,11 +1,12 @@
 //! Lists of collections, indexes and sessions.
 
-use bson::doc;
+use bson::{Document, doc};
+use serde_json::json;
 
 use super::wire::{code, session_id};
 use super::{add_user, connect, connect_as, node_with_password};
-use crate::common::Node;
 use crate::common::activity::fill;
+use crate::common::{Cluster, Node, free_ports};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn indexes_are_listed_in_batches_checked_and_counted() {
@@ -72,4 +73,43 @@ async fn collection_scans_are_counted() {
         [doc! { "$collStats": { "queryExecStats": {} } }, doc! { "$replaceWith": "$queryExecStats.collectionScans" }];
     let rows = connection.run("shop", doc! { "aggregate": "items", "pipeline": stages }).await.batch().1;
     assert_eq!(rows[0].get_i64("total").unwrap(), 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn system_names_are_listed_if_a_filter_names_them_or_the_node_is_configured_to() {
+    let name = |entry: &Document| entry.get_str("name").unwrap().to_owned();
+    for is_on in [false, true] {
+        let node = Node::standalone(json!({ "MongoPort": free_ports(1), "MongoListSystemNames": is_on })).await;
+        let mut connection = connect(&node).await;
+        connection.run("blog", doc! { "create": "recent", "viewOn": "posts" }).await.ok();
+
+        let collections = connection.run("blog", doc! { "listCollections": 1 }).await.batch().1;
+        let names: Vec<_> = collections.iter().map(name).collect();
+        assert_eq!(names.join(" "), if is_on { "recent system.views" } else { "recent" });
+
+        for (filter, by_default, configured) in [
+            (doc! {}, "blog", "admin blog config local"),
+            (doc! { "name": { "$ne": "admin" } }, "blog", "blog config local"),
+            (doc! { "name": { "$in": ["admin", "blog"] } }, "admin blog", "admin blog"),
+        ] {
+            let reply = connection.run("admin", doc! { "listDatabases": 1, "filter": filter }).await.ok();
+            let databases = reply.get_array("databases").unwrap();
+            let names: Vec<_> = databases.iter().map(|entry| name(entry.as_document().unwrap())).collect();
+            assert_eq!(names.join(" "), if is_on { configured } else { by_default });
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_session_on_several_nodes_is_listed_once() {
+    let cluster = Cluster::with_mongo_ports(3).await;
+    let session = session_id();
+    for node in &cluster.nodes[1..] {
+        connect(node).await.run("shop", doc! { "find": "items", "lsid": &session }).await.ok();
+    }
+
+    let list =
+        doc! { "aggregate": "system.sessions", "pipeline": [{ "$listSessions": {} }, { "$project": { "_id.id": 1 } }] };
+    let rows = connect(&cluster.nodes[0]).await.run("config", list).await.batch().1;
+    assert_eq!(rows, [doc! { "_id": session }]);
 }

@@ -69,6 +69,7 @@ mod users;
 mod validation;
 mod vector_cache;
 mod vector_search;
+mod view_levels;
 
 use bson::{Bson, Document, doc};
 use serde_json::json;
