@@ -11,6 +11,8 @@ const SHOWN = 100_000;
 const VALUE_SHOWN = 1000;
 const CELL_SHOWN = 80;
 const INLINE_SHOWN = 200;
+// Enough for a vector of 8,192 dimensions. A longer value is truncated instead of folded.
+const MAX_UNFOLDED = 250_000;
 const BRANCHES = 100;
 
 // Buttons of which one is pressed.
@@ -43,7 +45,7 @@ export function saveBlob(name, blob) {
 
 // A long vector is folded, so that it does not push the later fields out of the view.
 function folded(value) {
-  if (!value || value.source.length <= INLINE_SHOWN) return value;
+  if (!value || value.source.length <= INLINE_SHOWN || value.source.length > MAX_UNFOLDED) return value;
 
   const { literal, source } = value;
   const isArray = literal[0] === "[";
@@ -54,7 +56,7 @@ function folded(value) {
 
 function unfoldButton(element, { full, size }) {
   const unfold = button(`Show ${size}`, () => {
-    element.textContent = seen(full, SHOWN);
+    element.textContent = seen(full);
     element.tabIndex = -1;
     element.focus();
     unfold.remove();
