@@ -147,6 +147,8 @@ fn root_cause(error: &dyn std::error::Error) -> &dyn std::error::Error {
 impl JettraClient {
     /// A client of the node at `host` and `port`, over HTTP.
     ///
+    /// Prefer [`JettraClient::builder`].
+    ///
     /// Nothing is sent yet. If `host` cannot stand in a URL, the calls say so.
     pub fn new(host: &str, port: u16, user: &str, password: &str) -> JettraClient {
         let bare_v6 = host.contains(':') && !host.starts_with('[');

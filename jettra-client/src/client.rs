@@ -35,9 +35,10 @@ const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(2);
 /// # let port = node.port();
 /// use jettra_client::JettraClient;
 ///
-/// let client = JettraClient::new("localhost", port, "admin", "password");
-/// for node in client.get_federated_nodes().await? {
-///     println!("{} {} {}", node.id, node.status, node.role);
+/// let url = format!("http://localhost:{port}");
+/// let client = JettraClient::builder().url(url).credentials("admin", "password").build()?;
+/// for name in client.database("shop").collection_names().await? {
+///     println!("{name}");
 /// }
 /// # Ok(())
 /// # }

@@ -32,19 +32,26 @@
 //!
 //! # Where to look
 //!
+//! Work with data through these handles, and administer the cluster through the client. Older methods with the same
+//! purpose, such as [`JettraClient::save_document`], remain supported, and each names the method to prefer.
+//!
 //! | Task | Start at |
 //! |---|---|
-//! | Connect, authenticate, set timeouts | [`JettraClientBuilder`], [`Tls`] |
-//! | Read, write and query documents | [`Collection`], [`Find`] |
-//! | Stream the rows of SQL or mongosh text | [`JettraClient::stream_command`], [`RowStream`] |
-//! | Write several documents atomically | [`JettraClient::write_batch`], [`JettraClient::transaction`] |
-//! | Change and return one document; mixed writes | [`Collection::find_one_and_update`], [`Collection::bulk_write`] |
-//! | Use MongoDB's types | `Database::bson_collection` (feature `bson`), [`Database::create_with_model`] |
+//! | Connect, authenticate, set timeouts | [`JettraClient::builder`] |
+//! | Write, read and query documents | [`Collection::save`], [`Collection::get`], [`Collection::find`] |
+//! | Change and return one document | [`Collection::find_one_and_update`] |
+//! | Run SQL or mongosh text | [`Database::command`]; for a large result, [`JettraClient::stream_command`] |
+//! | Apply known writes atomically | [`JettraClient::write_batch`] |
+//! | Read and then write atomically | [`JettraClient::transaction`] |
+//! | Send independent writes together | [`Collection::bulk_write`] |
+//! | Use MongoDB's types | `Database::bson_collection` (feature `bson`) |
 //! | Follow changes | [`Collection::watch`] |
-//! | Create indexes | [`IndexSpec`] |
-//! | Import and export files | [`ImportOptions`], [`ExportOptions`] |
-//! | Manage users | [`NewUser`], [`UserUpdate`] |
-//! | Manage backups and the cluster | [`JettraClient`] |
+//! | Create an index | [`Collection::ensure_index`] |
+//! | Find the nearest vectors | [`Collection::vector_search`] |
+//! | Import and export files | [`Collection::import`], [`Collection::export`] |
+//! | Manage users | [`JettraClient::add_user`], [`JettraClient::update_user`] |
+//! | Back up and restore | [`JettraClient::backup`], [`JettraClient::restore_with_report`] |
+//! | Inspect the cluster | [`JettraClient::get_cluster`], [`JettraClient::get_health_report`] |
 //! | Handle failures | [`Error`], [`ErrorCode`] |
 //!
 //! # Guarantees

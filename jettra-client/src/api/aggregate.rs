@@ -12,6 +12,8 @@ use crate::retry::Safety;
 impl JettraClient {
     /// What a pipeline makes of a collection: an array of stages, such as `json!([{"$match":{"city":"Paris"}}])`.
     ///
+    /// Prefer [`Collection::aggregate`](crate::Collection::aggregate).
+    ///
     /// # Errors
     /// Code `bad_request` if a stage is wrong or not served, `too_large` if one needs more memory than there is; the
     /// message names the stage. [`Error::Decode`](crate::Error::Decode) if a result has another shape than `R`.
@@ -39,6 +41,9 @@ impl JettraClient {
     }
 
     /// As [`aggregate`](JettraClient::aggregate), with options.
+    ///
+    /// Prefer [`Collection::aggregate`](crate::Collection::aggregate) with
+    /// [`Collection::reading`](crate::Collection::reading).
     ///
     /// # Errors
     /// As [`aggregate`](JettraClient::aggregate).

@@ -16,6 +16,8 @@ impl JettraClient {
     /// Saves documents, all or none of them: at most 10 000 and 16 MiB. Of two with the same `_id`
     /// the later one counts.
     ///
+    /// Prefer [`Collection::save_many`](crate::Collection::save_many).
+    ///
     /// # Errors
     /// [`Error::InvalidInput`] if there are too many or one cannot be written as JSON, code
     /// `too_large` if they are too long.
@@ -48,6 +50,8 @@ impl JettraClient {
     }
 
     /// Saves documents given as JSON text: an array, or one document a line (NDJSON).
+    ///
+    /// Prefer [`Collection::save_many`](crate::Collection::save_many), unless the documents are already one text.
     ///
     /// # Errors
     /// Code `bad_request` if it is neither, `too_large` if it is too much.

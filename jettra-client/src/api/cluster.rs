@@ -84,6 +84,8 @@ impl JettraClient {
 
     /// Everything that `GET /api/federated` tells, in the shape that old clients read.
     ///
+    /// Prefer [`JettraClient::get_cluster`].
+    ///
     /// # Errors
     /// See [`Error`].
     pub async fn get_federated_status(&self) -> Result<FederatedView> {

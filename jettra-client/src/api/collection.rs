@@ -47,8 +47,7 @@ use crate::wire::{BulkSaved, CommandAnswer, IndexDetails, IndexReport, IndexView
 /// let users = client.database("shop").collection::<User>("users");
 /// users.save_many(&[user("ada", "London"), user("grace", "New York"), user("mary", "London")]).await?;
 ///
-/// let mut londoners = users.find(json!({"city":"London"})).sort("_id:desc").stream();
-/// while let Some(user) = londoners.next().await? {
+/// for user in users.find(json!({"city":"London"})).sort("_id:desc").all().await? {
 ///     println!("{}", user._id);
 /// }
 /// let moved = users.update_many(json!({"city":"London"}), json!({"$set":{"city":"Paris"}})).await?;
@@ -69,6 +68,8 @@ pub struct Collection<T> {
 
 impl JettraClient {
     /// Shorthand for `client.database(database).collection(collection)`.
+    ///
+    /// Prefer [`Database::collection`](crate::Database::collection).
     pub fn collection<T>(&self, database: impl Into<String>, collection: impl Into<String>) -> Collection<T> {
         Collection {
             client: self.clone(),
@@ -203,8 +204,9 @@ impl<T> Collection<T> {
         self.client.delete_document(&self.database, &self.name, id).await
     }
 
-    /// Creates an index on `paths`, such as `city,born:desc`. [`ensure_index`](Collection::ensure_index) takes typed
-    /// keys.
+    /// Creates an index on `paths`, such as `city,born:desc`.
+    ///
+    /// Prefer [`Collection::ensure_index`].
     ///
     /// # Errors
     /// See [`JettraClient::create_index`].
@@ -213,6 +215,8 @@ impl<T> Collection<T> {
     }
 
     /// Lists the indexes, except the built-in one on `_id`.
+    ///
+    /// Prefer [`Collection::index_details`].
     ///
     /// # Errors
     /// See [`Error`].

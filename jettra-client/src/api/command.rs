@@ -85,6 +85,8 @@ impl JettraClient {
     /// Runs a command in a database: SQL (`SELECT …`), JQL (`FIND IN …`) or what is typed in mongosh
     /// (`db.users.find({…})`); one, of at most 64 KiB.
     ///
+    /// Prefer [`Database::command`](crate::Database::command).
+    ///
     /// # Errors
     /// Code `bad_request` if it cannot be read or is not served: the details have `line` and `column`. What the same
     /// as a call of its own may say.
@@ -111,6 +113,8 @@ impl JettraClient {
 
     /// As [`command`](JettraClient::command), with the values of `?` or `$1`, `$2`, … in it, and options. Of these,
     /// a command that writes heeds only the timeout.
+    ///
+    /// Prefer [`Database::command`](crate::Database::command) with [`Database::reading`](crate::Database::reading).
     ///
     /// # Errors
     /// As [`command`](JettraClient::command).

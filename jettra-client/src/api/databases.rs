@@ -11,6 +11,8 @@ use crate::wire::{DatabaseDetails, DatabaseInfo};
 impl JettraClient {
     /// The databases that the user may use, by name.
     ///
+    /// Prefer [`JettraClient::list_database_details`].
+    ///
     /// # Errors
     /// See [`Error`](crate::Error).
     ///
@@ -38,6 +40,8 @@ impl JettraClient {
 
     /// Creates a database. It may exist already.
     ///
+    /// Prefer [`Database::create`](crate::Database::create).
+    ///
     /// # Errors
     /// Code `invalid_name` if the name is none.
     pub async fn create_database(&self, name: &str) -> Result<()> {
@@ -48,6 +52,8 @@ impl JettraClient {
     /// As [`create_database`](JettraClient::create_database), naming the engine that is to be reported:
     /// `JettraBasicStore` or `JettraEngineStore`.
     ///
+    /// Prefer [`Database::create`](crate::Database::create).
+    ///
     /// # Errors
     /// As [`create_database`](JettraClient::create_database).
     pub async fn create_database_with(&self, name: &str, engine: &str) -> Result<()> {
@@ -56,6 +62,8 @@ impl JettraClient {
     }
 
     /// Deletes a database and everything in it. It may be absent.
+    ///
+    /// Prefer [`Database::drop`](crate::Database::drop).
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
@@ -73,6 +81,8 @@ impl JettraClient {
     }
 
     /// The collections of a database, by name; none if there is no such database.
+    ///
+    /// Prefer [`Database::collection_names`](crate::Database::collection_names).
     ///
     /// # Errors
     /// See [`Error`](crate::Error).
@@ -102,6 +112,8 @@ impl JettraClient {
     }
 
     /// Deletes a collection and its documents. It may be absent.
+    ///
+    /// Prefer [`Collection::drop`](crate::Collection::drop).
     ///
     /// # Errors
     /// See [`Error`](crate::Error).

@@ -10,6 +10,8 @@ impl JettraClient {
     /// Describes a collection or a view: its indexes, validator and size, and the fields of up to `sample` documents
     /// (1,000 by default, at most 10,000). It reads committed data, also inside a transaction.
     ///
+    /// Prefer [`Collection::describe`], unless you set the size of the sample.
+    ///
     /// # Errors
     /// Code `not_found` if the collection does not exist; `unsupported` from a node that is too old.
     pub async fn describe_collection(

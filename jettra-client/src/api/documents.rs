@@ -18,6 +18,8 @@ impl JettraClient {
     /// Saves a document: the one with its `_id` is replaced, or a new one made. Database and
     /// collection come into being by it.
     ///
+    /// Prefer [`Collection::save`](crate::Collection::save).
+    ///
     /// # Errors
     /// Code `bad_request` if the body is no JSON object.
     ///
@@ -46,6 +48,8 @@ impl JettraClient {
 
     /// The document with this id, or nothing.
     ///
+    /// Prefer [`Collection::get`](crate::Collection::get).
+    ///
     /// # Errors
     /// See [`Error`](crate::Error).
     ///
@@ -68,6 +72,8 @@ impl JettraClient {
 
     /// As [`get_document`](JettraClient::get_document), with options.
     ///
+    /// Prefer [`Collection::get`](crate::Collection::get) with [`Collection::reading`](crate::Collection::reading).
+    ///
     /// # Errors
     /// See [`Error`](crate::Error).
     pub async fn get_document_with(
@@ -82,6 +88,8 @@ impl JettraClient {
     }
 
     /// Replaces the document with this id, or makes it. Returns the revision of the write.
+    ///
+    /// Prefer [`Collection::replace`](crate::Collection::replace).
     ///
     /// # Errors
     /// Code `bad_request` if the body is no JSON object.
@@ -109,6 +117,8 @@ impl JettraClient {
 
     /// As [`update`](JettraClient::update), with options.
     ///
+    /// Prefer [`Collection::replace`](crate::Collection::replace).
+    ///
     /// # Errors
     /// Code `conflict` if the condition does not hold.
     pub async fn update_with(
@@ -124,6 +134,8 @@ impl JettraClient {
     }
 
     /// Changes parts of a document: a JSON merge patch (RFC 7396). Returns the revision of the write.
+    ///
+    /// Prefer [`Collection::patch`](crate::Collection::patch).
     ///
     /// # Errors
     /// Code `not_found` if there is no such document.
@@ -169,6 +181,8 @@ impl JettraClient {
 
     /// Deletes a document. It may be absent. Its states stay as versions.
     ///
+    /// Prefer [`Collection::delete`](crate::Collection::delete).
+    ///
     /// # Errors
     /// See [`Error`](crate::Error).
     ///
@@ -204,6 +218,8 @@ impl JettraClient {
 
     /// Documents of a collection, in `_id` order; none if there is no such collection.
     ///
+    /// Prefer [`Collection::find`](crate::Collection::find).
+    ///
     /// # Errors
     /// See [`Error`](crate::Error).
     ///
@@ -233,6 +249,8 @@ impl JettraClient {
 
     /// How many documents a collection holds.
     ///
+    /// Prefer [`Collection::count`](crate::Collection::count).
+    ///
     /// # Errors
     /// See [`Error`](crate::Error).
     ///
@@ -251,6 +269,8 @@ impl JettraClient {
     }
 
     /// As [`count`](JettraClient::count), of the documents that match a filter (JSON), with options.
+    ///
+    /// Prefer [`Collection::count`](crate::Collection::count) with [`Collection::reading`](crate::Collection::reading).
     ///
     /// # Errors
     /// See [`Error`](crate::Error).

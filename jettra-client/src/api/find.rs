@@ -246,6 +246,8 @@ struct Page {
 impl JettraClient {
     /// How a query is answered, and what that takes: it is run, but its documents stay where they are.
     ///
+    /// Prefer [`JettraClient::explain_query`].
+    ///
     /// # Errors
     /// Code `bad_request` if filter, order or hint cannot be served.
     ///

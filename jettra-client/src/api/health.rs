@@ -59,6 +59,8 @@ impl JettraClient {
 
     /// What is wrong with the cluster, in plain sentences with the next step; any node tells it.
     ///
+    /// Prefer [`JettraClient::get_health_report`].
+    ///
     /// # Errors
     /// See [`Error`](crate::Error).
     ///

@@ -21,6 +21,8 @@ const PATIENCE: Duration = Duration::from_secs(40);
 impl JettraClient {
     /// Makes an index on these paths, such as `email` or `city,born:desc`. The same one again changes nothing.
     ///
+    /// Prefer [`Collection::ensure_index`](crate::Collection::ensure_index).
+    ///
     /// The answer `created` comes when queries can use it, `building` after 30 s if they cannot yet: then that goes on
     /// in the background, and [`get_indexes`](JettraClient::get_indexes) tells how far it is. The call may take 40 s in
     /// all.
@@ -55,6 +57,8 @@ impl JettraClient {
     }
 
     /// As [`create_index`](JettraClient::create_index), and reports the effect of a new TTL index on the existing documents.
+    ///
+    /// Prefer [`Collection::ensure_index`](crate::Collection::ensure_index).
     ///
     /// # Errors
     /// As `create_index`.
@@ -94,6 +98,8 @@ impl JettraClient {
 
     /// The indexes of a collection, beside that by `_id`, which every one has.
     ///
+    /// Prefer [`Collection::index_details`](crate::Collection::index_details).
+    ///
     /// # Errors
     /// See [`Error`].
     pub async fn get_indexes(&self, database: &str, collection: &str) -> Result<Vec<IndexView>> {
@@ -102,6 +108,8 @@ impl JettraClient {
 
     /// As [`get_indexes`](JettraClient::get_indexes), with the types of the keys and their options.
     ///
+    /// Prefer [`Collection::index_details`](crate::Collection::index_details).
+    ///
     /// # Errors
     /// See [`Error`].
     pub async fn get_index_details(&self, database: &str, collection: &str) -> Result<Vec<IndexDetails>> {
@@ -109,6 +117,8 @@ impl JettraClient {
     }
 
     /// Deletes an index, given by its name. It may be absent.
+    ///
+    /// Prefer [`Collection::drop_index`](crate::Collection::drop_index).
     ///
     /// # Errors
     /// See [`Error`].

@@ -23,6 +23,8 @@ impl JettraClient {
     /// Writes documents of any databases and collections, all or none:
     /// `{"operations":[{"op":"save","db":"shop","col":"orders","doc":{…}}, …]}` with `save`, `replace`, `patch`, `delete` and `check`.
     ///
+    /// Prefer [`JettraClient::write_batch`].
+    ///
     /// # Errors
     /// Code `conflict` or `validation_failed` where one of them cannot be; the details name the `operation`.
     pub async fn batch(&self, operations: impl ToString) -> Result<BatchWritten> {

@@ -118,6 +118,8 @@ impl JettraClient {
     /// `on_error`, `types`; and `encoding`, `gzip` or `zstd`, where the file is packed. `tell` is given the bytes that were
     /// sent, for showing progress.
     ///
+    /// Prefer [`Collection::import`](crate::Collection::import).
+    ///
     /// # Errors
     /// Code `validation_failed` at the first document that cannot be written, with its `line` and the `count` of those
     /// before it, which stay.
@@ -138,6 +140,8 @@ impl JettraClient {
     /// As [`import_file`](JettraClient::import_file), and also reports how the file was read, how many documents were
     /// inserted and replaced, and any warnings. `encoding` may be given twice: as `gzip` or `zstd` for the compression, and as
     /// a character encoding such as `windows-1252`.
+    ///
+    /// Prefer [`Collection::import`](crate::Collection::import).
     ///
     /// # Errors
     /// As [`import_file`](JettraClient::import_file); code `bad_request` if the file is ambiguous.
@@ -162,6 +166,8 @@ impl JettraClient {
 
     /// A collection as a file. `parameters` are those of `GET /api/export`: `format`, `filter`, `sort`, `fields`, `typed`, `raw`; and
     /// `encoding`, `gzip` or `zstd`, to have it packed.
+    ///
+    /// Prefer [`Collection::export`](crate::Collection::export).
     ///
     /// # Errors
     /// Code `bad_request` for a parameter that is wrong.
@@ -218,6 +224,8 @@ impl JettraClient {
 
     /// When backups of all are made by themselves.
     ///
+    /// Prefer [`JettraClient::backup_report`].
+    ///
     /// # Errors
     /// As any read.
     pub async fn backup_schedule(&self) -> Result<BackupSchedule> {
@@ -226,6 +234,8 @@ impl JettraClient {
 
     /// Has backups of all made `every` so long, such as `6h`, and the newest `keep` kept; `None` ends it. They are copied `to` a
     /// bucket, such as `s3://bucket/folder`, if it is given.
+    ///
+    /// Prefer [`JettraClient::replace_backup_schedule`].
     ///
     /// # Errors
     /// Code `bad_request` for what is no time, or less than 10 s, and for a bucket that does not let the node in.
@@ -241,6 +251,8 @@ impl JettraClient {
 
     /// The backup schedule, with the copies in its bucket and the end of its archive.
     ///
+    /// Prefer [`JettraClient::backup_report`].
+    ///
     /// # Errors
     /// As any read.
     pub async fn backup_status(&self) -> Result<BackupStatus> {
@@ -248,6 +260,8 @@ impl JettraClient {
     }
 
     /// Replaces the backup schedule, including the options for continuous backup.
+    ///
+    /// Prefer [`JettraClient::replace_backup_schedule`].
     ///
     /// # Errors
     /// As [`set_backup_schedule`](JettraClient::set_backup_schedule).
@@ -298,6 +312,8 @@ impl JettraClient {
 
     /// Restores what `wanted` says of a backup, in one step at the end: a database, in the place of the one that is there, or a
     /// collection beside the others.
+    ///
+    /// Prefer [`JettraClient::restore_with_report`].
     ///
     /// # Errors
     /// Code `not_found` where there is no such backup, `bad_request` where it is damaged, `conflict` where there is a collection of
@@ -350,6 +366,8 @@ impl JettraClient {
 
     /// The same from a file on this machine.
     ///
+    /// Prefer [`JettraClient::restore_file_with_report`].
+    ///
     /// # Errors
     /// As [`restore`](JettraClient::restore).
     pub async fn restore_file(
@@ -384,6 +402,8 @@ impl JettraClient {
     }
 
     /// Reads a backup to its end and checks all of it, on the node that has it.
+    ///
+    /// Prefer [`JettraClient::verify_backup_with`].
     ///
     /// # Errors
     /// Code `not_found` where no node has it, `conflict` where it is damaged.

@@ -13,6 +13,8 @@ use crate::wire::Saved;
 impl JettraClient {
     /// Saves a value as a document. Its field `_id` (or `id`) names the document.
     ///
+    /// Prefer [`Collection::save`](crate::Collection::save).
+    ///
     /// # Errors
     /// [`Error::InvalidInput`](crate::Error::InvalidInput) if the value cannot be written as JSON.
     ///
@@ -41,6 +43,8 @@ impl JettraClient {
 
     /// The document with this id as a value, or nothing.
     ///
+    /// Prefer [`Collection::get`](crate::Collection::get).
+    ///
     /// # Errors
     /// [`Error::InvalidInput`](crate::Error::InvalidInput) if the document has another shape.
     pub async fn get<T: DeserializeOwned>(&self, database: &str, collection: &str, id: &str) -> Result<Option<T>> {
@@ -51,6 +55,8 @@ impl JettraClient {
     }
 
     /// Documents of a collection as values, in `_id` order.
+    ///
+    /// Prefer [`Collection::find`](crate::Collection::find).
     ///
     /// # Errors
     /// [`Error::Decode`](crate::Error::Decode) if a document has another shape.

@@ -13,6 +13,8 @@ impl JettraClient {
     /// Restores a collection or database, dropped or not, as of a point in the recovery window and under a new name.
     /// [`restoring`](JettraClient::restoring) reports the progress, and dropping the future cancels the restore.
     ///
+    /// Prefer [`JettraClient::undo_with_report`].
+    ///
     /// # Errors
     /// Code `bad_request` if that point is not retained, `not_found` if the source did not exist then, and `conflict` if
     /// the new name is taken.

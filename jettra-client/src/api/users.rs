@@ -16,6 +16,8 @@ const USERS: &str = "/api/users";
 impl JettraClient {
     /// Returns the client's user name, role and databases.
     ///
+    /// Prefer [`JettraClient::own_account`].
+    ///
     /// # Errors
     /// See [`Error`](crate::Error).
     pub async fn whoami(&self) -> Result<WhoAmI> {
@@ -23,6 +25,8 @@ impl JettraClient {
     }
 
     /// The users of the cluster.
+    ///
+    /// Prefer [`JettraClient::accounts`].
     ///
     /// # Errors
     /// Code `forbidden` unless the user may manage users.
@@ -48,6 +52,8 @@ impl JettraClient {
 
     /// Makes a user, who may use these databases; `*` is all.
     ///
+    /// Prefer [`JettraClient::add_user`].
+    ///
     /// # Errors
     /// Code `conflict` where there is such a user.
     pub async fn create_user(&self, name: &str, password: &str, role: &str, databases: &[&str]) -> Result<()> {
@@ -56,6 +62,8 @@ impl JettraClient {
     }
 
     /// Changes a user: `json!({"role":"owner"})`, `allowed_dbs`, `password`.
+    ///
+    /// Prefer [`JettraClient::update_user`].
     ///
     /// # Errors
     /// Code `not_found` where there is none, `conflict` for the last administrator.

@@ -81,6 +81,8 @@ struct Connection {
 impl JettraClient {
     /// Watches a collection from now on: every change that is committed after this returns is told, in order.
     ///
+    /// Prefer [`Collection::watch`](crate::Collection::watch).
+    ///
     /// # Errors
     /// See [`Error`]; code `busy` if too many watch.
     ///
