@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use super::fjall::FjallEngine;
-use super::sled::{SledConfig, SledEngine};
-use super::{Engine, EngineKind, Result, Store, format};
+use super::fjall::{self, FjallEngine};
+use super::sled::{self, SledConfig, SledEngine};
+use super::{Engine, EngineKind, Remains, Result, StorageError, Store, format};
 
 /// How stores are opened.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,5 +50,21 @@ impl Store {
         let mut store = Store::new(engine, options.buffer_bytes);
         store.vector_cache_bytes = options.vector_cache_bytes;
         Ok(store)
+    }
+}
+
+impl Remains {
+    /// Copies the store at `path` to the new directory `scratch`. Blocks.
+    ///
+    /// # Errors
+    /// I/O errors; the engine's list of its files is unreadable.
+    pub fn read(path: &Path, scratch: &Path) -> Result<Remains> {
+        let mut remains = Remains::new(Store::open(scratch, &Options::default())?);
+        match format::detect_engine(path) {
+            Some(EngineKind::Fjall) => fjall::salvage::read(path, &mut remains)?,
+            Some(EngineKind::Sled) => sled::salvage::read(path, &mut remains)?,
+            None => return Err(StorageError::damage(path, "there is no store")),
+        }
+        Ok(remains)
     }
 }

@@ -4,11 +4,10 @@
 //! which may hide a later version or a delete.
 
 use std::ops::{Bound, RangeBounds};
-use std::path::Path;
 
 use bytes::{Buf as _, Bytes};
 
-use super::{Batch, EngineKind, Options, Result, StorageError, Store, detect_engine, fjall, is_empty_range, sled};
+use super::{Batch, Result, Store, is_empty_range};
 
 /// A range of keys.
 pub type KeyRange = (Bound<Vec<u8>>, Bound<Vec<u8>>);
@@ -29,20 +28,6 @@ pub struct Remains {
 }
 
 impl Remains {
-    /// Copies the store at `path` to the new directory `scratch`. Blocks.
-    ///
-    /// # Errors
-    /// I/O errors; the engine's list of its files is unreadable.
-    pub fn read(path: &Path, scratch: &Path) -> Result<Remains> {
-        let mut remains = Remains::new(Store::open(scratch, &Options::default())?);
-        match detect_engine(path) {
-            Some(EngineKind::Fjall) => fjall::salvage::read(path, &mut remains)?,
-            Some(EngineKind::Sled) => sled::salvage::read(path, &mut remains)?,
-            None => return Err(StorageError::damage(path, "there is no store")),
-        }
-        Ok(remains)
-    }
-
     /// Collects records in the empty store `copy`.
     pub fn new(copy: Store) -> Remains {
         Remains { copy, layer: 1, gaps: Vec::new() }
@@ -110,7 +95,10 @@ pub(super) fn contains(range: &KeyRange, key: &[u8]) -> bool {
 
 #[cfg(test)]
 pub(super) mod tests {
+    use std::path::Path;
+
     use super::*;
+    use crate::storage::{EngineKind, Options};
 
     const COUNT: u32 = 3_000;
 
