@@ -7,8 +7,10 @@
 //!
 //! A unique index gives up the second property for missing fields, so that it rejects the same documents as MongoDB: it
 //! always stores null for them, and if it is sparse, it has no key for an element that lacks all fields. A path such
-//! as `items.0.sku` gets no null for the other elements. In a `json` database, a document that version 1 accepts has the
-//! keys of version 1 instead, because programs rely on which documents conflict.
+//! as `items.0.sku` gets no null for the other elements.
+//!
+//! Programs rely on which documents conflict. A document that version 1 accepts therefore keeps the keys of version 1 in
+//! a unique index: always in a `json` database, and in a `bson` database if it would otherwise gain a key.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -73,15 +75,10 @@ impl IndexDefinition {
         let all = Vec::from_iter(0..self.keys.len());
         let columns: Vec<_> = all.iter().map(|column| Column::of(self, *column, document)).collect();
         let fits_version_1 = columns.iter().filter(|column| column.sorted > 1).count() <= 1;
+        let released_keys =
+            || index_key::of(&self.keys, document, self.missing(), self.collation(), max_keys, KeyVersion::PerPath);
         if fits_version_1 && self.unique && !self.model.is_bson() {
-            return index_key::of(
-                &self.keys,
-                document,
-                self.missing(),
-                self.collation(),
-                max_keys,
-                KeyVersion::PerPath,
-            );
+            return released_keys();
         }
 
         let spare_parallel_rows = if fits_version_1 { MAX_JSON_KEYS } else { 0 };
@@ -96,7 +93,16 @@ impl IndexDefinition {
         debug_assert!(!rows.is_empty());
 
         index_key::check_bytes(rows.iter().flat_map(|row| walk.values(row)).map(<[u8]>::len).sum(), document)?;
-        Ok(index_key::finished(rows.iter().map(|row| Vec::from_iter(walk.values(row)).concat()).collect()))
+        let keys = index_key::finished(rows.iter().map(|row| Vec::from_iter(walk.values(row)).concat()).collect());
+
+        if fits_version_1
+            && self.unique
+            && let Ok(released) = released_keys()
+            && keys.iter().any(|key| released.binary_search(key).is_err())
+        {
+            return Ok(released);
+        }
+        Ok(keys)
     }
 }
 
