@@ -196,7 +196,7 @@ async fn stop(mut nodes: Vec<RunningNode>, signals: &mut Signals) {
     }
 }
 
-const UNOPTIMIZED_NOTICE: &str = "build   unoptimized; for full speed: cargo install --locked --path jettra-server, \
+const UNOPTIMIZED_NOTICE: &str = "build   partly unoptimized; for full speed: cargo install --locked --path jettra-server, \
                                   and the same for jettra-shell\n";
 
 /// What a person needs to go on.

@@ -127,7 +127,7 @@ fn authorized(request: reqwest::RequestBuilder) -> reqwest::RequestBuilder {
     }
 }
 
-/// The JSON of an answer of status 200. Server errors may pass; others will not.
+/// The JSON of a successful response, or whether its error can pass.
 async fn answer(request: reqwest::RequestBuilder) -> Result<Value, Wait> {
     let again = |error: reqwest::Error| Wait::Again(error.to_string());
     let response = request.send().await.map_err(again)?;
@@ -139,7 +139,8 @@ async fn answer(request: reqwest::RequestBuilder) -> Result<Value, Wait> {
         200 => Ok(body),
         401 => Err(Wait::Never(format!("{message}; set JETTRA_ADMIN_PASSWORD to the administrator's password"))),
         409 => Err(Wait::Refused(message.to_owned())),
-        408 | 421 | 429 | 500.. => Err(Wait::Again(format!("{status}: {message}"))),
+        // Registration reports a node that is too busy to respond as a bad request.
+        400 | 408 | 421 | 429 | 500.. => Err(Wait::Again(format!("{status}: {message}"))),
         _ => Err(Wait::Never(format!("{status}: {message}"))),
     }
 }
