@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "backup",
     aliases: &[],
     usage: "backup [db]",
-    help: "back up one database (default: all) on the connected node",
+    help: "back up one database (default: all)",
     arguments: &[Argument::Database],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
