@@ -156,7 +156,10 @@ async fn a_decimal_nan_keeps_its_bits_except_in_updates_of_earlier_levels() {
 
     node.post("/api/cluster/upgrade", json!({ "featureLevel": 10 })).await.ok();
     connection.run("link", update(1, doc! { "$set": { "late": &nans } })).await.ok();
-    connection.run("link", update(1, vec![doc! { "$set": { "distinct": { "$size": { "$setUnion": "$late" } } } }])).await.ok();
+    connection
+        .run("link", update(1, vec![doc! { "$set": { "distinct": { "$size": { "$setUnion": "$late" } } } }]))
+        .await
+        .ok();
 
     let expected = doc! { "_id": 1, "inserted": &nans, "early": decimal("NaN"), "late": &nans, "distinct": 1 };
     assert_eq!(contents(&mut connection, "link", "items").await, [expected]);
