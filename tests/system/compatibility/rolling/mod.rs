@@ -7,13 +7,15 @@ mod network;
 use std::path::PathBuf;
 
 use futures_util::future::join_all;
-use jettra_server::feature::{BSON, LEVEL};
+use jettra_server::feature::{BSON, CONTINUOUS_BACKUP, LEVEL};
 use serde_json::{Value, json};
 
 use self::load::Load;
 use self::network::{Network, Partition};
 use super::released::{Release, V0_1, V0_2, V0_3};
 use crate::common::{Cluster, LIMIT, SECOND, eventually, free_ports, send};
+use crate::storage::archive_recovery::Site;
+use crate::storage::continuous::{URL, archived};
 
 /// Three nodes of a release that are not started yet.
 async fn released_nodes(release: &'static Release) -> Cluster {
@@ -78,7 +80,17 @@ async fn views(cluster: &Cluster, field: &str) -> Vec<Value> {
 
 async fn upgrade_under_load_with_a_rollback(release: &'static Release) {
     let mut cluster = released_nodes(release).await;
+    let site = Site::new().await;
+    cluster.nodes.iter_mut().for_each(|node| site.bucket.admit(node));
     start(&mut cluster).await;
+
+    let has_archive = release.level >= CONTINUOUS_BACKUP;
+    if has_archive {
+        let schedule = json!({ "every": "1h", "to": URL, "continuous": true });
+        cluster.nodes[0].put("/api/backup/schedule", schedule).await.ok();
+        archived(&cluster.nodes[0], 1).await;
+    }
+
     let mut load = Load::start(&cluster).await;
     let mut verify_under = async |cluster: &Cluster, leader: usize| {
         make_leader(cluster, leader).await;
@@ -113,6 +125,13 @@ async fn upgrade_under_load_with_a_rollback(release: &'static Release) {
     verify_under(&cluster, 2).await;
     assert_eq!(views(&cluster, "featureLevel").await, [LEVEL; 3]);
     load.stop_and_verify(&cluster).await;
+
+    if has_archive {
+        let leader = &cluster.nodes[2];
+        let last = leader.post("/api/doc?db=last&col=c", json!({})).await.ok();
+        archived(leader, last["rev"].as_u64().unwrap()).await;
+        site.run(&["backup", "verify", URL, "--replay"]).await.unwrap();
+    }
 
     // After the raise, the old binary refuses the directory.
     let node = &mut cluster.nodes[0];
