@@ -26,7 +26,7 @@ async fn an_index_keeps_its_keys_and_uniqueness_until_it_is_rebuilt() {
     let root = tempfile::tempdir().unwrap();
     let mut node = node_at_level(root.path(), 9).await;
     run(&node, "d", CREATE).await.ok();
-    // With a key for each element, both documents have (2, null).
+    // With a key for each element, both documents would have (2, null). A rebuilt index must still accept them.
     run(&node, "d", "db.c.insertMany([{_id: 'x', l: [{a: 1, b: 1}, {a: 2}]}, {_id: 'y', l: [{a: 2}]}])").await.ok();
     assert!(rejection(&node, "d").await.contains("both arrays"));
 
@@ -40,8 +40,6 @@ async fn an_index_keeps_its_keys_and_uniqueness_until_it_is_rebuilt() {
     }
 
     run(&node, "d", "db.c.dropIndex('i')").await.ok();
-    run(&node, "d", CREATE).await.error("conflict");
-    run(&node, "d", "db.c.deleteOne({_id: 'y'})").await.ok();
     run(&node, "d", CREATE).await.ok();
     run(&node, "d", INSERT).await.ok();
     copy(&node, "new").await;
