@@ -38,4 +38,3 @@ pub use self::app::App;
 pub use self::conn::server::serve;
 pub use self::probes::serve_probes;
 use self::route::{Access, Database};
-use self::routes::all as routes;

@@ -14,20 +14,20 @@ pub(super) mod generate;
 use serde_json::{Value, json};
 
 use super::route::Route;
-use super::{Access, Database, routes};
+use super::{Access, Database};
 
 const DESCRIPTION: &str = include_str!("description.json");
 
 /// The document that `GET /api/openapi.json` returns.
-pub fn document() -> Value {
+pub(super) fn document(routes: impl Iterator<Item = &'static Route>) -> Value {
     // A test checks that the file equals the generator's output, so it is valid JSON.
-    complete(serde_json::from_str(DESCRIPTION).unwrap_or_default())
+    complete(serde_json::from_str(DESCRIPTION).unwrap_or_default(), routes)
 }
 
 /// Adds the server's version and each route's access rules to the generated description.
-fn complete(mut document: Value) -> Value {
+fn complete(mut document: Value, routes: impl Iterator<Item = &'static Route>) -> Value {
     document["info"]["version"] = env!("CARGO_PKG_VERSION").into();
-    for route in routes() {
+    for route in routes {
         let operation = &mut document["paths"][path_template(route)][route.method.as_str().to_lowercase()];
         match route.access {
             Access::Public => operation["security"] = json!([]),

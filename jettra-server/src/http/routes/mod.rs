@@ -24,12 +24,25 @@ mod ui;
 mod users;
 mod watch;
 
-use super::route::Route;
+use std::sync::{Arc, LazyLock};
+
+use bytes::Bytes;
+
+use super::app::App;
+use super::openapi;
+use super::request::Request;
+use super::response::Response;
+use super::route::{Access, Route, route};
+use crate::error::Result;
+
+/// The route that describes the whole table.
+const DESCRIPTION: &[Route] = &[route!(GET "/api/openapi.json", Access::Public, Plain, [], describe)];
 
 /// Every route except the calls between nodes.
 pub(super) fn all() -> impl Iterator<Item = &'static Route> {
     [
         system::ROUTES,
+        DESCRIPTION,
         batch::ROUTES,
         transactions::ROUTES,
         import_export::ROUTES,
@@ -55,4 +68,10 @@ pub(super) fn all() -> impl Iterator<Item = &'static Route> {
     ]
     .into_iter()
     .flatten()
+}
+
+async fn describe(_: &Arc<App>, _: &Request) -> Result<Response> {
+    // Shared, so that a slow client holds no copy.
+    static DOCUMENT: LazyLock<Bytes> = LazyLock::new(|| openapi::document(all()).to_string().into());
+    Ok(Response::raw_json(DOCUMENT.clone()))
 }

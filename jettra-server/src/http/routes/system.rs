@@ -1,13 +1,9 @@
-//! Probes, metrics, the configuration and the OpenAPI document.
+//! Probes, metrics and the configuration.
 
 use std::sync::Arc;
-use std::sync::LazyLock;
-
-use bytes::Bytes;
 
 use crate::error::{Error, Result};
 use crate::http::app::App;
-use crate::http::openapi;
 use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
@@ -23,7 +19,6 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/metrics", Access::Machine, Plain, [], prometheus),
     route!(GET "/api/metrics", Access::Machine, Plain, [], machine),
     route!(GET "/api/config", Access::Role(MONITOR), Plain, [], config),
-    route!(GET "/api/openapi.json", Access::Public, Plain, [], document),
 ];
 
 const TEXT: &str = "text/plain; charset=utf-8";
@@ -66,10 +61,4 @@ async fn machine(app: &Arc<App>, _: &Request) -> Result<Response> {
 
 async fn config(app: &Arc<App>, request: &Request) -> Result<Response> {
     Response::json(&admin::configuration(&app.service, &request.context)?)
-}
-
-async fn document(_: &Arc<App>, _: &Request) -> Result<Response> {
-    // Written once: whoever takes it slowly holds no copy.
-    static DOCUMENT: LazyLock<Bytes> = LazyLock::new(|| openapi::document().to_string().into());
-    Ok(Response::raw_json(DOCUMENT.clone()))
 }

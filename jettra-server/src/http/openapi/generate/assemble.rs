@@ -15,7 +15,7 @@ use crate::http::{Access, routes};
 
 /// The OpenAPI document without the version and the access rules.
 pub fn description() -> Value {
-    let mut undescribed: Vec<&Route> = routes().collect();
+    let mut undescribed: Vec<&Route> = routes::all().collect();
     let (mut schemas, mut paths, mut tags, mut ids) = (Schemas::new(), json!({}), Vec::new(), BTreeSet::new());
     for (tag, about, operations) in operations::by_area() {
         tags.push(json!({"name": tag, "description": about}));
@@ -32,7 +32,7 @@ pub fn description() -> Value {
     let undescribed: Vec<String> = undescribed.into_iter().map(name_of).collect();
     assert!(undescribed.is_empty(), "describe these routes in openapi/generate/operations/: {undescribed:?}");
     for shared in parameters::shared() {
-        let is_used = routes().flat_map(Route::parameters).any(|name| name.trim_end_matches('?') == shared.name);
+        let is_used = routes::all().flat_map(Route::parameters).any(|name| name.trim_end_matches('?') == shared.name);
         assert!(is_used, "no route takes the shared parameter {}", shared.name);
     }
     schemas.add::<ChangeData>();

@@ -61,7 +61,10 @@ fn the_embedded_description_is_current() {
 
 #[test]
 fn the_reference_page_is_current() {
-    assert_current("../docs/reference/http-api.md", &markdown::page(&super::complete(assemble::description())));
+    assert_current(
+        "../docs/reference/http-api.md",
+        &markdown::page(&super::complete(assemble::description(), crate::http::routes::all())),
+    );
 }
 
 #[test]
