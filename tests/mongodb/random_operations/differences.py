@@ -69,6 +69,13 @@ DIFFERENCES = {
         writes.indexes_parallel_arrays,
         indexes=[{"key": {"a": 1, "b": 1}}],
     ),
+    "as in 0.3.0, a scalar beside objects has no key in a unique index on their fields": Difference(
+        insert({"_id": 2, "r": [{"x": 1, "y": 1}, 5]}),
+        [{"_id": 1}],
+        writes.has_no_key_for_a_scalar,
+        needs_reduction=True,
+        indexes=[{"key": {"r.x": 1, "r.y": 1}, "unique": True}],
+    ),
     "$rename through an array has no effect": Difference(
         update({"$rename": {"a.b": "c"}}), [{"_id": 1, "a": [0]}], writes.skips_a_blocked_path, needs_reduction=True
     ),

@@ -41,6 +41,19 @@ def indexes_parallel_arrays(case: Case) -> bool:
     )
 
 
+def has_no_key_for_a_scalar(case: Case) -> bool:
+    """A unique index on fields of one array has no effect, and that array mixes objects with other values."""
+    documents = [*case.data.c, *(case.ours.documents or [])]
+
+    def is_affected(index: dict[str, Any]) -> bool:
+        first, *others = [path.partition(".")[0] for path in index["key"]]
+        kinds = [{isinstance(element, dict) for element in as_list(document.get(first))} for document in documents]
+        return first in others and {True, False} in kinds
+
+    relaxed = [{**index, "unique": False} if is_affected(index) else index for index in case.data.indexes]
+    return any(map(is_affected, case.data.indexes)) and case.behaves_like(indexes=relaxed)
+
+
 def recounted(case: Case, outcome: Outcome) -> Outcome:
     """Sets `nModified` to the number of documents whose content has changed."""
     changed = set(map(show, case.initial_documents())) - set(map(show, outcome.documents))
