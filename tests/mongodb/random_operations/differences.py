@@ -69,10 +69,10 @@ DIFFERENCES = {
         writes.indexes_parallel_arrays,
         indexes=[{"key": {"a": 1, "b": 1}}],
     ),
-    "as in 0.3.0, a scalar beside objects has no key in a unique index on their fields": Difference(
-        insert({"_id": 2, "r": [{"x": 1, "y": 1}, 5]}),
+    "as in 0.3.0, an array beside objects has no key in a unique index on their fields": Difference(
+        insert({"_id": 2, "r": [{"x": 1, "y": 1}, []]}),
         [{"_id": 1}],
-        writes.has_no_key_for_a_scalar,
+        writes.has_no_key_for_an_inner_array,
         needs_reduction=True,
         indexes=[{"key": {"r.x": 1, "r.y": 1}, "unique": True}],
     ),

@@ -41,14 +41,14 @@ def indexes_parallel_arrays(case: Case) -> bool:
     )
 
 
-def has_no_key_for_a_scalar(case: Case) -> bool:
-    """A unique index on fields of one array has no effect, and that array mixes objects with other values."""
+def has_no_key_for_an_inner_array(case: Case) -> bool:
+    """A unique index on fields of one array has no effect, and that array mixes objects with arrays."""
     documents = [*case.data.c, *(case.ours.documents or [])]
 
     def is_affected(index: dict[str, Any]) -> bool:
         first, *others = [path.partition(".")[0] for path in index["key"]]
-        kinds = [{isinstance(element, dict) for element in as_list(document.get(first))} for document in documents]
-        return first in others and {True, False} in kinds
+        kinds = [set(map(type, as_list(document.get(first)))) for document in documents]
+        return first in others and any({dict, list} <= found for found in kinds)
 
     relaxed = [{**index, "unique": False} if is_affected(index) else index for index in case.data.indexes]
     return any(map(is_affected, case.data.indexes)) and case.behaves_like(indexes=relaxed)
