@@ -39,6 +39,10 @@ class Case:
     def is_newly_accepted(self, message: str) -> bool:
         return not self.new.code and bool(re.search(message, self.old.message))
 
+    def passes_limit(self, message: str) -> bool:
+        """Whether only the release reports this limit. A document that passes it may still be a duplicate."""
+        return set(self.new.code.split("; ")) <= {"", "11000"} and bool(re.search(message, self.old.message))
+
     def differs_only_in(self, may_differ: Callable[[Any, Any], bool]) -> bool:
         """Whether both succeed, and agree except for such pairs of an old and a new value."""
         old, new = (json.loads(f"[{one.result},{one.stored}]") for one in (self.old, self.new))
@@ -89,9 +93,9 @@ def joins_more_gaps(case: Case) -> bool:
 
 
 def chooses_another_match(case: Case) -> bool:
-    """An unsorted write of one document has a negation, for which the release could not use an index."""
+    """An unsorted write of one document changes another one, because the next release chose another plan."""
     is_single = set(operands(case.statement, "method")) & {"updateOne", "replaceOne", "deleteOne"}
-    if not is_single or not operands(case.statement["arguments"][0], "$nor", "$not", "$ne", "$nin"):
+    if not is_single:
         return False
     old, new = (set(map(show, json.loads(one.stored))) for one in (case.old, case.new))
     return case.kind.endswith("bson") and len(old) == len(new) and len(old - new) <= 2
