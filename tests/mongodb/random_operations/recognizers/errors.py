@@ -24,6 +24,8 @@ OTHER_CODES = [
     (r"\$(add|subtract) would give a date outside", BAD_VALUE, {15}),
     (r"\$add takes at most one date", BAD_VALUE, {16612}),
     (r"\$arrayToObject takes pairs", 40386, {40398}),
+    # MongoDB first rejects a tiny decimal operand, which it reads as zero.
+    (r"\$log takes a positive base", 28759, {28758}),
     (r"\$mergeObjects: expected an object", BAD_VALUE, {40400}),
     (r"\$range takes .* a step other than 0", BAD_VALUE, {34449}),
     (r"\$replace(One|All) takes strings", 51746, {51744}),
