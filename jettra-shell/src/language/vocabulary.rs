@@ -9,9 +9,9 @@ const CONDITIONS: &str = "$all $bitsAllClear $bitsAllSet $bitsAnyClear $bitsAnyS
 const UPDATES: &str = "$addToSet $bit $currentDate $inc $max $min $mul $pop $pull $pullAll $push $rename $set \
     $setOnInsert $unset";
 const MODIFIERS: &str = "$each $position $slice $sort";
-const STAGES: &str = "$addFields $bucket $bucketAuto $count $densify $documents $facet $fill $geoNear $graphLookup \
-    $group $limit $lookup $match $merge $out $project $redact $replaceRoot $replaceWith $sample $set $setWindowFields \
-    $skip $sort $sortByCount $unionWith $unset $unwind $vectorSearch";
+const STAGES: &str = "$addFields $bucket $bucketAuto $collStats $count $densify $documents $facet $fill $geoNear \
+    $graphLookup $group $indexStats $limit $lookup $match $merge $out $project $redact $replaceRoot $replaceWith \
+    $sample $set $setWindowFields $skip $sort $sortByCount $unionWith $unset $unwind $vectorSearch";
 const ACCUMULATORS: &str = "$addToSet $avg $bottom $bottomN $count $first $firstN $last $lastN $max $maxN $median \
     $mergeObjects $min $minN $percentile $push $stdDevPop $stdDevSamp $sum $top $topN";
 const WINDOW_FUNCTIONS: &str = "$addToSet $avg $bottom $bottomN $count $covariancePop $covarianceSamp $denseRank \
@@ -43,7 +43,7 @@ pub const DATABASE_METHODS: &str = "adminCommand aggregate changeUserPassword cr
     killOp listCommands revokeRolesFromUser runCommand serverBuildInfo serverCmdLineOpts serverStatus stats \
     updateUser version";
 pub const CURSOR_METHODS: &str = "allowDiskUse allowPartialResults batchSize collation comment count explain hint \
-    itcount limit maxTimeMS noCursorTimeout pretty projection size skip sort toArray";
+    itcount limit max maxTimeMS min noCursorTimeout pretty projection returnKey showRecordId size skip sort toArray";
 pub const REPLICA_SET_METHODS: &str = "conf hello status stepDown";
 /// The constants and constructors of both value models.
 pub const LITERALS: &str = "Decimal128( Double( ISODate( Int32( Long( NumberDecimal( NumberInt( NumberLong( \
