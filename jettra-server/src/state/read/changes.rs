@@ -100,7 +100,7 @@ impl State {
         self.changes_of(after, upto, wanted, limit, |_, changed| changed.change != Change::Defined)
     }
 
-    /// Like [`State::changes`], including [`Change::Defined`].
+    /// Like [`State::changes`], including the changes of options and indexes.
     pub fn all_changes(
         &self,
         after: Position,
