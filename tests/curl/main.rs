@@ -71,7 +71,8 @@ fn request(client: &Client, options: &Options) -> Result<RequestBuilder> {
         request = request.query(&[parameter.split_once('=').ok_or("--data-urlencode needs name=value")?]);
     }
     if let Some(user) = &options.user {
-        let (name, password) = user.split_once(':').ok_or("-u needs name:password")?;
+        // Without a terminal or any input, curl's prompt reads an empty password.
+        let (name, password) = user.split_once(':').unwrap_or((user, ""));
         request = request.basic_auth(name, Some(password));
     }
 
