@@ -122,7 +122,7 @@ def run_round(
         case = Case(kind, vars(statement) if isinstance(statement, Statement) else statement, *outcomes)
         if case.old == case.new:
             verdict = "same error" if case.old.code else "same result"
-        elif case.passes_limit(LIFTED_LIMIT):
+        elif case.passes_limit(LIFTED_LIMIT) or case.had_false_duplicate():
             verdict = "not compared"
         else:
             verdict = recognized(release.corrections, case) or "UNLISTED"

@@ -41,7 +41,16 @@ class Case:
 
     def passes_limit(self, message: str) -> bool:
         """Whether only the release reports this limit. A document that passes it may still be a duplicate."""
-        return set(self.new.code.split("; ")) <= {"", "11000"} and bool(re.search(message, self.old.message))
+        is_lifted = bool(re.search(message, self.old.message)) and not re.search(message, self.new.message)
+        return is_lifted and set(self.new.code.split("; ")) <= {"", "11000", *self.old.code.split("; ")}
+
+    def had_false_duplicate(self) -> bool:
+        """Whether the release's sparse index on `r.y, r.x` had a key for an empty element, which MongoDB omits."""
+        if not self.kind.endswith("bson") or not self.passes_limit(r"dup key: \W+r\.y"):
+            return False
+
+        arrays = (as_list(document.get("r")) for document in json.loads(self.new.stored))
+        return any({} in array and any(array) for array in arrays)
 
     def differs_only_in(self, may_differ: Callable[[Any, Any], bool]) -> bool:
         """Whether both succeed, and agree except for such pairs of an old and a new value."""
