@@ -58,6 +58,12 @@ DIFFERENCES = {
         numbers.has_lookalike_numbers,
         needs_reduction=True,
     ),
+    "the same holds for a decimal that was converted from that double": Difference(
+        evaluate({"$lte": ["$n", {"$toDecimal": ["$n"]}]}),
+        [{"_id": 1, "n": 5e-324}],
+        numbers.has_lookalike_numbers,
+        needs_reduction=True,
+    ),
     "a sort accepts parallel arrays": Difference(
         {"find": "c", "sort": {"a": 1, "b": 1}},
         [{"_id": 1, "a": [1, 2], "b": [4, 5]}, {"_id": 2, "a": [3, 1], "b": [6, 3]}],

@@ -74,11 +74,15 @@ def fails_whatever_replaces(case: Case, call: Call, replaced: list[Any]) -> bool
 
 
 def partial_commands(case: Case) -> Iterator[Document]:
-    """The command without its sort or its projection, and an update with each of its paths alone."""
+    """The command without its sort, projection or update stages, and an update with each of its paths alone."""
     yield from (without(case.command, name) for name in ("sort", "projection", "fields") if name in case.command)
 
     statement = case.statement()
     key = "u" if "u" in statement else "update"
+    if isinstance(statement.get(key), list):
+        empty = {**statement, key: []}
+        yield {**case.command, "updates": [empty]} if key == "u" else empty
+
     operators = statement[key] if isinstance(statement.get(key), dict) else {}
     for name in [name for name in operators if name.startswith("$")]:
         for path, operand in operators[name].items():
@@ -148,8 +152,10 @@ def skips_an_invalid_constant(case: Case) -> bool:
 
 
 def may_precede(later: Document, earlier: Document) -> bool:
-    """Whether a stage that drops documents selects the same ones before a stage that computes fields."""
+    """Whether a stage that drops documents selects the same ones before the earlier stage."""
     [(name, fields)] = earlier.items()
+    if name == "$match":
+        return "$match" in later
     if later.keys() & {"$limit", "$skip"}:
         return name in ("$set", "$addFields", "$project", "$replaceWith", "$replaceRoot")
     if "$match" not in later or name not in ("$set", "$addFields", "$project"):

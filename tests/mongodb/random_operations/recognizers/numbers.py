@@ -33,6 +33,17 @@ def has_type(expression: Any, name: str) -> Document:
     return {"$eq": [{"$type": [expression]}, name]}
 
 
+def with_converted_decimals(case: Case, command: Document) -> Document:
+    """Replaces each `$toDecimal` by its only value for the original data, where it rounds a double to 15 digits."""
+    results = {show(call.operand): call.values(case, {call.name: call.operand}) for call in calls(case, "$toDecimal")}
+
+    def converted(operand: Any) -> Document:
+        values = results.get(show(operand), [])
+        return {"$literal": values[0]} if len(values) == 1 else {"$toDecimal": operand}
+
+    return rewritten(command, "$toDecimal", converted)
+
+
 def has_lookalike_numbers(case: Case) -> bool:
     """MongoDB agrees once each inexact double is replaced by the decimal with its shortest form."""
 
@@ -52,8 +63,9 @@ def has_lookalike_numbers(case: Case) -> bool:
         return False
 
     command = rewritten(mapped(case.command, shortest), "$toDouble", lambda one: {"$toDecimal": {"$toDouble": one}})
-    expected = case.ask(command, c=mapped(case.data.c, shortest), d=mapped(case.data.d, shortest))
-    return case.ours.changed(lambda value: mapped(value, shortest)) == expected
+    data = {"c": mapped(case.data.c, shortest), "d": mapped(case.data.d, shortest)}
+    ours = case.ours.changed(lambda value: mapped(value, shortest))
+    return any(ours == case.ask(variant, **data) for variant in (command, with_converted_decimals(case, command)))
 
 
 def has_a_remainder_of_another_type(case: Case) -> bool:
