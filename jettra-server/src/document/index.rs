@@ -112,6 +112,10 @@ impl IndexDefinition {
     /// `bad_request` or `invalid_name`, with what is wrong, and `conflict` for the index `_id`. Members that say where the index
     /// goes are left to the caller.
     pub fn parse(json: &[u8]) -> Result<IndexDefinition> {
+        // Only the grammar is checked, so every definition that a release has stored passes.
+        serde_json::from_slice::<serde::de::IgnoredAny>(json)
+            .map_err(|error| Error::bad_request(format!("the index definition is not JSON: {error}")))?;
+
         // The stored form names its model unless that is `json`.
         IndexDefinition::secondary(ValueModel::Json.value(json))
     }
@@ -505,6 +509,11 @@ mod tests {
 
     fn parse(json: &str) -> Result<IndexDefinition> {
         IndexDefinition::parse(json.as_bytes())
+    }
+
+    #[test]
+    fn a_malformed_number_is_an_error() {
+        assert!(parse(r#"{"keys":[["n",1-]]}"#).unwrap_err().message().contains("is not JSON"));
     }
 
     #[test]
