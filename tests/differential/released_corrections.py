@@ -161,6 +161,11 @@ def filters_before_it_fails(case: Case) -> bool:
     return bool(is_filtered) and case.is_newly_accepted(r"^\$\w+ takes ")
 
 
+def matches_before_a_final_newline(case: Case) -> bool:
+    has_anchor = re.search(r"Regex\('[^']*\$'", show(case.statement))
+    return case.kind.endswith("bson") and bool(has_anchor) and not case.new.code
+
+
 def pads_power(case: Case) -> bool:
     def is_equal_decimal(old: Any, new: Any) -> bool:
         texts = [str(one.get("$numberDecimal")) if isinstance(one, dict) else "" for one in (old, new)]
@@ -189,6 +194,7 @@ SINCE_0_2: dict[str, Recognizer] = {
     "an index finds another match first": as_released(chooses_another_match),
     "a removed field keeps its position": as_released(moves_a_removed_field),
     "$elemMatch among exclusions keeps its position": as_released(moves_a_matched_array),
+    "$ matches before a final newline": as_released(matches_before_a_final_newline),
     "$getField of null is null": as_released(gets_a_field_of_null),
     "a match of $indexOfCP may cross the end": as_released(finds_text_across_the_end),
     "decimal milliseconds round to even": as_released(rounds_half_a_millisecond),

@@ -5,7 +5,7 @@ import os
 from dataclasses import dataclass, field, replace
 
 import released
-from bson import DatetimeMS, Decimal128
+from bson import DatetimeMS, Decimal128, Regex
 from mongo_statements import translated
 from random_operations.commands import Data
 from random_operations.differences import evaluate, update
@@ -48,6 +48,7 @@ EXAMPLES = {
     "$elemMatch among exclusions keeps its position": Example(
         {"find": "c", "projection": {"l": {"$elemMatch": {"$gt": 0}}, "n": 0}}, [{"l": [1], "m": 2}]
     ),
+    "$ matches before a final newline": Example({"find": "c", "filter": {"s": Regex("b$")}}, [{"s": "ab\n"}]),
     "$getField of null is null": Example(
         evaluate({"$getField": {"field": "x", "input": "$a"}}), [{"a": None}], "http json"
     ),
