@@ -55,7 +55,7 @@ impl ModifyBuilder<'_> {
         if !planned_collation.is_simple() {
             filter.to_mut().collate(planned_collation);
         }
-        let access = found.or_else(|| self.access(&filter, planned_collation))?;
+        let access = found.or_else(|| self.access(&filter, planned_collation, is_basic))?;
 
         let update = if modification.change.is_some() { Some(spec.edit(&limit)?) } else { None };
         let (filter, extension) = if is_basic && access.is_basic() {
@@ -104,7 +104,7 @@ impl ModifyBuilder<'_> {
             && (has_simple_collation || !self.spec.compares_strings())
     }
 
-    fn access(&self, filter: &Filter, collation: &Collation) -> Option<Access> {
+    fn access(&self, filter: &Filter, collation: &Collation, is_basic: bool) -> Option<Access> {
         let ModifyBuilder { state, db, col, spec, .. } = *self;
         let modification = &spec.modification;
 
@@ -118,17 +118,25 @@ impl ModifyBuilder<'_> {
             }
         }
 
-        let mut scan = Scan { limit: None, ..modification.scan(col, &modification.condition) };
-        if !collation.is_simple() {
-            scan.filter = filter.clone().into();
-            scan.sort.collate(collation);
-        }
-
-        // Without a sort, a `json` database changes the matching document with the least id.
-        let is_ordered = spec.model.is_json() || !modification.sort.parts.is_empty();
         let source = query::Pinned::new(state.collection_at(db, col.as_str(), &state.approximate_pin()), spec.model);
-        let search = query::Search::new(&source, scan, is_ordered, self.may_extend().then(|| state.stats(db, col)));
-        if modification.is_many { search.by_id() } else { search.access(|probe| off_runtime(probe)) }
+        let plan = |is_ordered, size| {
+            let mut scan = Scan { limit: None, ..modification.scan(col, &modification.condition) };
+            if !collation.is_simple() {
+                scan.filter = filter.clone().into();
+                scan.sort.collate(collation);
+            }
+
+            let search = query::Search::new(&source, scan, is_ordered, size);
+            if modification.is_many { search.by_id() } else { search.access(|probe| off_runtime(probe)) }
+        };
+
+        // Programs see which match changes. It is the one that `findOne` returns, except where 0.3.0 takes the first
+        // match in one index.
+        let may_follow_index = spec.model.is_bson() && is_basic && modification.sort.parts.is_empty();
+        if may_follow_index && let Some(access) = plan(false, None) {
+            return Some(access);
+        }
+        plan(true, self.may_extend().then(|| state.stats(db, col)))
     }
 
     /// The filter as JSON, and the extension that completes it.

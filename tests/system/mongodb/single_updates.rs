@@ -171,6 +171,42 @@ async fn contended_claims_over_several_ranges_take_the_first_jobs_with_one_entry
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn contended_claims_without_a_sort_take_the_same_jobs_as_in_0_3() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+
+    let take = bson::bson!({ "$unset": { "due": 1 } });
+    let range = doc! { "$gt": 0, "$lt": 5_000 };
+    let claims = [
+        (doc! { "due": &range }, take.clone(), true),
+        (doc! { "due": &range }, bson::bson!([{ "$unset": "due" }]), false),
+        (doc! { "due": &range, "$expr": { "$ne": ["$due", "$at"] } }, take.clone(), false),
+        (doc! { "$or": [{ "due": &range }, { "_id": -1 }] }, take, false),
+    ];
+    let indexes =
+        vec![doc! { "key": { "due": 1, "at": 1 }, "name": "due" }, doc! { "key": { "$**": 1 }, "name": "all" }];
+
+    for size in [100, 1_200] {
+        for (number, (filter, update, follows_index)) in claims.iter().enumerate() {
+            let col = format!("jobs_{size}_{number}");
+            let jobs: Vec<_> = (0..size).map(|n| doc! { "_id": n, "due": size - n, "tags": [1, 2] }).collect();
+            write(&mut connection, "shop", doc! { "createIndexes": &col, "indexes": &indexes }).await;
+            write(&mut connection, "shop", doc! { "insert": &col, "documents": jobs }).await;
+
+            let command = doc! { "findAndModify": &col, "query": filter, "update": update };
+            let claim = async |_| {
+                let reply = write(&mut connect(&node).await, "shop", command.clone()).await;
+                reply.get_document("value").unwrap().get_i32("_id").unwrap()
+            };
+            let taken = BTreeSet::from_iter(join_all((0..CLIENTS).map(claim)).await);
+
+            let first = if *follows_index { size - CLIENTS } else { 0 };
+            assert_eq!(taken, (first..first + CLIENTS).collect(), "{command}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn concurrent_upserts_of_equal_strings_insert_one_document() {
     let node = Node::with_mongo_port().await;
     let mut connection = connect(&node).await;

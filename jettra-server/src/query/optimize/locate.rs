@@ -26,7 +26,7 @@ const COLLATED_SCAN_DOCUMENTS: u64 = 250;
 pub struct Search<'a> {
     source: &'a dyn Source,
     scan: Scan,
-    /// The size of the collection; `None` below [`crate::feature::EXTENDED_MODIFY`], which has no merges and no scans.
+    /// The size of the collection; without it, neither merges nor scans are planned.
     size: Option<Stats>,
 }
 
@@ -42,6 +42,7 @@ impl<'a> Search<'a> {
     /// Unless `is_ordered`, any matching document will do, and not only the first in the order of the scan. That never
     /// holds with the option `insertionOrder`. The scan must be collated.
     pub fn new(source: &'a dyn Source, mut scan: Scan, is_ordered: bool, size: Option<Stats>) -> Self {
+        debug_assert!(is_ordered || size.is_none(), "a merge needs an order");
         scan.goal = (is_ordered || source.natural_order() == NaturalOrder::ByInsertion).then_some(1);
         // A document with a string as its id may be inserted before the command is applied.
         scan.sort.has_collated_ids = !scan.sort.collation.is_simple() && !scan.sort.is_natural();
@@ -197,10 +198,6 @@ impl<'a> Search<'a> {
             return ordered.pop();
         }
         self.size?;
-        if self.scan.goal.is_none() {
-            debug_assert!(unordered.is_empty());
-            return Some(state::Access::Any(ordered));
-        }
 
         // A command cannot express a sort by metadata, or the stored order of ids under a collation.
         let sort = &self.scan.sort;

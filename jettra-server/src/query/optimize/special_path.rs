@@ -73,6 +73,8 @@ pub fn unordered(
 fn wildcard(request: Request<'_>, index: &Index, layout: &WildcardIndex, path: &Path) -> Option<IndexAccess> {
     let prefix = [layout.partition.of_query(request.conjuncts, true)?, layout.path_key(path)?].concat();
     let multikey = match &index.multikey {
+        // `apply` cannot read a wildcard index, so exact bounds would only displace an index that it can read.
+        _ if request.is_for_later => Multikey::Anywhere,
         Multikey::At(_) if index.multikey.covers(path) => index.multikey.clone(),
         Multikey::At(_) => Multikey::No,
         Multikey::No | Multikey::Anywhere => Multikey::Anywhere,

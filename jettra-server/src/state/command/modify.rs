@@ -81,7 +81,7 @@ impl Edit {
     }
 }
 
-/// The candidates of a [`Modify`]. `Id`, `Index` and `Scan` are *streams*, which `Any` and `Least` combine.
+/// The candidates of a [`Modify`]. `Id`, `Index` and `Scan` are *streams*, which `Least` combines.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
@@ -105,8 +105,6 @@ pub enum Access {
     },
     /// All documents in the order of their ids. The command is declined if the collection is large or capped.
     Scan,
-    /// The first match of the first stream that has one.
-    Any(Vec<Access>),
     /// The match that sorts first, with ties broken by id, or by insertion if the collection keeps that order.
     Least {
         /// The order as JSON.
@@ -139,7 +137,6 @@ impl Access {
     /// The streams that it combines, or else itself.
     pub fn streams(&self) -> impl Iterator<Item = &Access> {
         let parts: [&[Access]; 2] = match self {
-            Access::Any(streams) => [streams, &[]],
             Access::Least { ordered, unordered, .. } => [ordered, unordered],
             single => [std::slice::from_ref(single), &[]],
         };

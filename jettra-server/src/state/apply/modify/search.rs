@@ -44,8 +44,7 @@ impl Search<'_> {
             },
             Access::Found { id, only_since } => self.confirm(stage, id, *only_since).map(Some),
             // The proposer did not know the order of the collection.
-            Access::Any(_) | Access::Scan if self.keeps_insertion_order(stage) => Err(declined().into()),
-            Access::Any(streams) => streams.iter().find_map(|stream| self.first(stage, stream).transpose()).transpose(),
+            Access::Scan if self.keeps_insertion_order(stage) => Err(declined().into()),
             Access::Least { sort, ordered, unordered } => self.least(stage, sort, ordered, unordered),
             stream => self.first(stage, stream),
         }
