@@ -14,10 +14,11 @@ fn window(writes: &[(Instant, Duration)], from: Instant, to: Instant) -> (usize,
     (seen.len(), quantile(0.5), quantile(0.99))
 }
 
-/// A follower misses this many writes and comes back while 16 clients write to the leader; prints what they saw
-/// and what it took of the leader's memory, and gives by how much the p99 of the clients and the leader's memory in
-/// MiB rose.
-async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: Value) -> (f64, f64) {
+/// A follower misses this many writes and returns while 16 clients write. One snapshot must give it the leader's
+/// documents, in bounded memory.
+///
+/// Latencies are only printed. The nodes and the clients share their cores, which the sender's budget does not measure.
+async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: Value) {
     let mut cluster = Cluster::start_with(3, settings).await;
     let leader = cluster.leader().await;
     let away = cluster.followers().await[0];
@@ -68,10 +69,9 @@ async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: V
             "{what:<28} {seconds:>6.1} s {:>8.0} writes/s   p50 {half:>6.1} ms   p99 {p99:>6.1} ms",
             count as f64 / seconds
         );
-        p99
     };
-    let p99_before = row("two nodes, before", calm, began);
-    let p99_during = row("snapshot sent and installed", began, installed);
+    row("two nodes, before", calm, began);
+    row("snapshot sent and installed", began, installed);
     row("log sent after it", installed, caught_up);
     row("three nodes, after", caught_up, ended);
     let by_writes = (began_memory - calm_memory).max(0.0) / settled.as_secs_f64() * (caught_up - began).as_secs_f64();
@@ -88,7 +88,7 @@ async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: V
     );
     assert_eq!(digest(&cluster.nodes[away], index).await, expected);
     assert!(expected[0].0 >= missed / 2 && expected[1].0 >= 16, "{expected:?}");
-    (p99_during / p99_before, peak - began_memory)
+    assert!(peak - began_memory < 64.0, "the leader's memory rose from {began_memory} to {peak} MiB");
 }
 
 /// Count and hash of the documents that a node shows, of both collections.
@@ -108,8 +108,7 @@ async fn digest(node: &Node, at_least: u64) -> [(usize, u64); 2] {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_node_comes_back_by_snapshot_beside_writers() {
     let settings = json!({ "LogRetainEntries": 500, "LogRetainBytes": 1 << 20 });
-    let (_, memory) = comes_back_beside_writers(5_000, 2 * SECOND, settings).await;
-    assert!(memory < 64.0, "the leader's memory rose by {memory} MiB");
+    comes_back_beside_writers(5_000, 2 * SECOND, settings).await;
 }
 
 /// The same at full size, with figures: `.ci/long system-soak`
@@ -117,8 +116,5 @@ async fn a_node_comes_back_by_snapshot_beside_writers() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "it measures, for minutes, and wants the machine to itself"]
 async fn soak_two_hundred_thousand_missed_writes() {
-    let (p99, memory) = comes_back_beside_writers(200_000, 15 * SECOND, json!({ "LogRetainEntries": 90_000 })).await;
-    println!("p99 {p99:.2} times as long, memory {memory:.0} MiB more");
-    assert!(p99 < 1.5, "p99 rose to {p99} times what it was");
-    assert!(memory < 64.0, "the leader's memory rose by {memory} MiB");
+    comes_back_beside_writers(200_000, 15 * SECOND, json!({ "LogRetainEntries": 90_000 })).await;
 }
