@@ -105,6 +105,11 @@ impl Node {
         let mut node = Node::new(dir.path(), "alone", settings);
         node._own_dir = Some(dir);
         node.start().await;
+
+        // A driver waits until `hello` succeeds, which needs a leader. The tests' client does not.
+        if node.mongo_address().is_some() {
+            node.catch_up().await;
+        }
         node
     }
 
@@ -120,10 +125,7 @@ impl Node {
 
     /// A running standalone node that also serves MongoDB's wire protocol.
     pub async fn with_mongo_port() -> Self {
-        let node = Self::standalone(json!({ "MongoPort": free_ports(1) })).await;
-        // A driver waits until `hello` succeeds, which needs a leader. The tests' client does not.
-        node.catch_up().await;
-        node
+        Self::standalone(json!({ "MongoPort": free_ports(1) })).await
     }
 
     /// The `host:port` of its MongoDB listener, if one is configured.

@@ -16,7 +16,6 @@ const DOCUMENTS: i32 = 1_200;
 
 async fn start() -> Node {
     let node = Node::standalone(json!({ "MongoPort": free_ports(1), "MaxBodyBytes": 1 << 20 })).await;
-    node.catch_up().await;
 
     let mut client = connect(&node).await;
     let document = |k: i32| doc! { "_id": format!("{k:04}"), "k": k, "n": 0, "pad": "x".repeat(1_000) };

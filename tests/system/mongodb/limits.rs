@@ -40,7 +40,6 @@ async fn a_drivers_query_outlasts_the_default_timeout_of_http_until_it_is_killed
 #[tokio::test(flavor = "multi_thread")]
 async fn the_operators_time_limit_ends_a_query_with_a_code_that_is_not_retried() {
     let node = Node::standalone(json!({ "MongoPort": free_ports(1), "MongoMaxTimeMs": 1 })).await;
-    node.catch_up().await;
     let mut connection = connect(&node).await;
     connection.run("shop", doc! { "insert": "items", "documents": [{}], "maxTimeMS": 60_000 }).await.ok();
 

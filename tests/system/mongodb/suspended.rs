@@ -14,9 +14,7 @@ const SPILLED: &str = "jettra_query_spilled_bytes_total";
 const POOL_BYTES: usize = 2 << 20;
 
 async fn small_node() -> Node {
-    let node = Node::standalone(json!({ "MongoPort": free_ports(1), "QueryMemoryBytes": POOL_BYTES })).await;
-    node.catch_up().await;
-    node
+    Node::standalone(json!({ "MongoPort": free_ports(1), "QueryMemoryBytes": POOL_BYTES })).await
 }
 
 /// Inserts documents and returns them by ascending price.
