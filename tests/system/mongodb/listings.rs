@@ -6,7 +6,7 @@ use serde_json::json;
 use super::wire::{code, session_id};
 use super::{add_user, connect, connect_as, node_with_password};
 use crate::common::activity::fill;
-use crate::common::{Cluster, Node, free_ports};
+use crate::common::{Cluster, LIMIT, Node, eventually, free_ports};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn indexes_are_listed_in_batches_checked_and_counted() {
@@ -71,8 +71,15 @@ async fn collection_scans_are_counted() {
 
     let stages =
         [doc! { "$collStats": { "queryExecStats": {} } }, doc! { "$replaceWith": "$queryExecStats.collectionScans" }];
-    let rows = connection.run("shop", doc! { "aggregate": "items", "pipeline": stages }).await.batch().1;
-    assert_eq!(rows[0].get_i64("total").unwrap(), 2);
+    let command = doc! { "aggregate": "items", "pipeline": stages };
+
+    // A query's thread counts the scan after it has handed over the last batch.
+    let total = eventually(LIMIT, "both scans are counted", async || {
+        let total = connection.run("shop", command.clone()).await.batch().1[0].get_i64("total").unwrap();
+        if total >= 2 { Ok(total) } else { Err(total.to_string()) }
+    })
+    .await;
+    assert_eq!(total, 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]
