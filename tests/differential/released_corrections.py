@@ -158,12 +158,17 @@ def sorts_by_whole_values(case: Case) -> bool:
 def filters_before_it_fails(case: Case) -> bool:
     """The release rejects an operand in a stage that a later `$match` now precedes."""
     is_filtered = re.search(r"\$(addFields|set)\b.*\$match", show(case.statement))
-    return bool(is_filtered) and case.is_newly_accepted(r"^\$\w+ takes ")
+    return bool(is_filtered) and case.is_newly_accepted(r"^\$\w+ (takes|cannot convert) ")
 
 
 def matches_before_a_final_newline(case: Case) -> bool:
     has_anchor = re.search(r"Regex\('[^']*\$'", show(case.statement))
     return case.kind.endswith("bson") and bool(has_anchor) and not case.new.code
+
+
+def matches_only_ascii_words(case: Case) -> bool:
+    has_word_class = any(r"\w" in str(pattern) for pattern in operands(case.statement, "regex"))
+    return case.kind.endswith("bson") and has_word_class and not case.new.code
 
 
 def pads_power(case: Case) -> bool:
@@ -173,7 +178,8 @@ def pads_power(case: Case) -> bool:
             return False
 
         short, padded = map(Decimal, texts)
-        return short == padded and len(padded.as_tuple().digits) == 34 and old.keys() == new.keys()
+        is_padded = len(padded.as_tuple().digits) == 34 or padded.as_tuple().exponent == -6176
+        return short == padded and is_padded and old.keys() == new.keys()
 
     return "$pow" in show(case.statement) and case.differs_only_in(is_equal_decimal)
 
@@ -195,6 +201,7 @@ SINCE_0_2: dict[str, Recognizer] = {
     "a removed field keeps its position": as_released(moves_a_removed_field),
     "$elemMatch among exclusions keeps its position": as_released(moves_a_matched_array),
     "$ matches before a final newline": as_released(matches_before_a_final_newline),
+    "a word character is ASCII": as_released(matches_only_ascii_words),
     "$getField of null is null": as_released(gets_a_field_of_null),
     "a match of $indexOfCP may cross the end": as_released(finds_text_across_the_end),
     "decimal milliseconds round to even": as_released(rounds_half_a_millisecond),

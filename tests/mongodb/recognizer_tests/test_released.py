@@ -49,6 +49,7 @@ EXAMPLES = {
         {"find": "c", "projection": {"l": {"$elemMatch": {"$gt": 0}}, "n": 0}}, [{"l": [1], "m": 2}]
     ),
     "$ matches before a final newline": Example({"find": "c", "filter": {"s": Regex("b$")}}, [{"s": "ab\n"}]),
+    "a word character is ASCII": Example(evaluate({"$regexMatch": {"input": "$s", "regex": r"\w"}}), [{"s": "é"}]),
     "$getField of null is null": Example(
         evaluate({"$getField": {"field": "x", "input": "$a"}}), [{"a": None}], "http json"
     ),
