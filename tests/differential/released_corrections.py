@@ -161,6 +161,13 @@ def filters_before_it_fails(case: Case) -> bool:
     return bool(is_filtered) and case.is_newly_accepted(r"^\$\w+ (takes|cannot convert) ")
 
 
+def skips_operands_beside_false(case: Case) -> bool:
+    """The filter is an `$and` with a false constant, so nothing matches. MongoDB evaluates no other operand."""
+    conjunctions = [one.get("$and", []) for one in operands(case.statement, "$expr") if isinstance(one, dict)]
+    is_false = any(one in (0, None, {"$literal": 0}, {"$literal": None}) for ones in conjunctions for one in ones)
+    return is_false and case.is_newly_accepted(r"^\$\w+ ") and case.new == Outcome("[]")
+
+
 def matches_before_a_final_newline(case: Case) -> bool:
     has_anchor = re.search(r"Regex\('[^']*\$'", show(case.statement))
     return case.kind.endswith("bson") and bool(has_anchor) and not case.new.code
@@ -184,16 +191,17 @@ def pads_power(case: Case) -> bool:
     return "$pow" in show(case.statement) and case.differs_only_in(is_equal_decimal)
 
 
-ERROR_CODES: dict[str, Recognizer] = {
+ERRORS: dict[str, Recognizer] = {
     "two changes of one element have MongoDB's code": has_code(40, "changes the same array element"),
     "a stage that an update cannot have has MongoDB's code": has_code(72, "an update pipeline supports only"),
+    "a false constant decides $and": skips_operands_beside_false,
 }
 SINCE_0_3: dict[str, Recognizer] = {
-    **ERROR_CODES,
+    **ERRORS,
     "a decimal power has 34 digits": pads_power,
 }
 SINCE_0_2: dict[str, Recognizer] = {
-    **ERROR_CODES,
+    **ERRORS,
     "an inclusion among exclusions has MongoDB's code": as_released(has_code(31253, "")),
     "an exclusion among inclusions has MongoDB's code": as_released(has_code(31254, "")),
     "$lookup matches null as find does": as_released(joins_more_gaps),

@@ -29,6 +29,9 @@ EXAMPLES = {
         {"update": "c", "updates": [{"q": {"l": 1}, "u": {"$set": {"l.$": 2, "l.0": 3}}}]}, [{"l": [1]}]
     ),
     "a stage that an update cannot have has MongoDB's code": Example(update([{"$limit": 1}]), [{"a": 1}]),
+    "a false constant decides $and": Example(
+        aggregate([{"$match": {"$expr": {"$and": [{"$size": "$a"}, False]}}}]), [{"a": 1}]
+    ),
     "a decimal power has 34 digits": Example(evaluate({"$pow": ["$n", 2]}), [{"n": Decimal128("1.5")}]),
     "an inclusion among exclusions has MongoDB's code": Example({"find": "c", "projection": {"a": 0, "b": 1}}, [{}]),
     "an exclusion among inclusions has MongoDB's code": Example({"find": "c", "projection": {"a": 1, "b": 0}}, [{}]),
