@@ -250,6 +250,12 @@ DIFFERENCES = {
     "_id may be set to an equal number of another type": Difference(
         update({"$set": {"_id": 1.0}}), [{"_id": 1}], writes.sets_an_equal_id, needs_reduction=True
     ),
+    "the same holds for the _id of an upsert": Difference(
+        {"update": "c", "updates": [{"q": {"_id": 1}, "u": {"$set": {"_id": 1.0}}, "upsert": True}]},
+        [{"_id": 2}],
+        writes.sets_an_equal_id,
+        needs_reduction=True,
+    ),
     "an overflowing power keeps its sign": Difference(
         evaluate({"$pow": ["$a", 2**31 - 1]}), [{"_id": 1, "a": Decimal128("-1.5")}], numbers.overflows_a_negative_power
     ),

@@ -118,4 +118,8 @@ def sets_an_equal_id(case: Case) -> bool:
         if "_id" in returned and not case.command.get("new"):
             returned["_id"] = old
         return case.ours == expected
-    return False
+
+    # An upsert takes the old `_id` from its filter.
+    return case.behaves_like(
+        rewritten(case.command, "_id", lambda old: {"_id": ids[0] if is_same_number(old, ids[0]) else old})
+    )
