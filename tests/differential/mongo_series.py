@@ -80,6 +80,9 @@ class Generator(random.Random):
 
         # MongoDB 7 skips or shifts the series of some partitions that have a value below the lower bound.
         usable = [{"$match": {field: {"$not": {"$lt": explicit[0]}}}}] if partitions and bounds == explicit else []
+        # It may start the months of a later partition before the least value, if some month lacks that value's day.
+        if partitions and bounds == "full" and HOURS.get(series.get("unit", ""), 0) >= HOURS["month"]:
+            usable = [{"$match": {"$expr": {"$lte": [{"$dayOfMonth": f"${field}"}, 28]}}}]
 
         # MongoDB completes its partitions in any order, and otherwise leaves only the order of ties open.
         # It wrongly drops a $sort that directly follows the stage.
