@@ -161,6 +161,12 @@ def filters_before_it_fails(case: Case) -> bool:
     return bool(is_filtered) and case.is_newly_accepted(r"^\$\w+ (takes|cannot convert) ")
 
 
+def fails_on_another_document(case: Case) -> bool:
+    """A sorted query meets another invalid operand first, because the next release chose another plan."""
+    both_fail = all(re.match(r"\$\w+ takes ", one.message) for one in (case.old, case.new))
+    return both_fail and bool(operands(case.statement, "sort"))
+
+
 def skips_operands_beside_false(case: Case) -> bool:
     """The filter is an `$and` with a false constant, so nothing matches. MongoDB evaluates no other operand."""
     conjunctions = [one.get("$and", []) for one in operands(case.statement, "$expr") if isinstance(one, dict)]
@@ -206,6 +212,7 @@ SINCE_0_2: dict[str, Recognizer] = {
     "an exclusion among inclusions has MongoDB's code": as_released(has_code(31254, "")),
     "$lookup matches null as find does": as_released(joins_more_gaps),
     "an index finds another match first": as_released(chooses_another_match),
+    "an index finds another error first": as_released(fails_on_another_document),
     "a removed field keeps its position": as_released(moves_a_removed_field),
     "$elemMatch among exclusions keeps its position": as_released(moves_a_matched_array),
     "$ matches before a final newline": as_released(matches_before_a_final_newline),

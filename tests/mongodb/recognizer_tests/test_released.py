@@ -45,6 +45,11 @@ EXAMPLES = {
         "mongosh bson",
         [{"key": {"s": 1}}],
     ),
+    "an index finds another error first": Example(
+        {"find": "c", "filter": {"$expr": {"$in": [1, {"$reverseArray": "$l"}]}}, "sort": {"t": 1, "_id": -1}},
+        [{"t": 2, "l": "a"}, {"t": 1}],
+        indexes=[{"key": {"t": 1}}],
+    ),
     "a removed field keeps its position": Example(
         aggregate([{"$set": {"b": 3}}, {"$unset": "a"}, {"$set": {"a": 3}}]), [{"a": 1, "b": 2}]
     ),
