@@ -24,7 +24,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The highest level that this version supports.
-pub const LEVEL: u64 = 10;
+pub const LEVEL: u64 = 11;
 
 /// From this level on, `apply` finds and changes a single document itself.
 pub const MODIFY: u64 = 8;
