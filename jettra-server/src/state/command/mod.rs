@@ -10,13 +10,15 @@
 //! a command without `time`, and the leader inserts it with [`stamp`]. `by` identifies the user, unless the command is
 //! internal. Documents are embedded verbatim, and decoding neither copies nor validates them.
 //!
-//! A new command needs a variant of [`Op`], an arm in `encode`, `decode` and `properties`, and a function under `apply`.
+//! A new command needs a variant of [`Op`], an arm in `encode`, `decode`, `level` and `properties`, and a function
+//! under `apply`.
 
 mod collection;
 mod decode;
 mod deferred;
 mod encode;
 mod history;
+mod level;
 mod models;
 mod modify;
 mod names;

@@ -91,8 +91,7 @@ pub use retention::{RetentionRule, Verdict, VersionWalk};
 pub use role::{BuiltInRole, UserRole};
 pub use rules::{AllRules, RULES};
 pub use settings::{
-    BACKUP_BACKLOG, BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, SCRAM_VERIFIERS,
-    Settings,
+    BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, SCRAM_VERIFIERS, Settings,
 };
 pub use shared_map::SharedMap;
 pub use staging::{RESTORING, Staging, StagingContents, staging_name};
