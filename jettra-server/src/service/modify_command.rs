@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 
+use super::match_rule::MatchRule;
 use super::parsing::{ParseCost, off_runtime};
 use super::update_spec::UpdateSpec;
 use crate::dialect::Change;
@@ -45,7 +46,8 @@ impl ModifyBuilder<'_> {
 
         let default = state.collation(db, col.as_str());
         let collation = condition.collation.as_ref().unwrap_or(&default);
-        let is_basic = self.is_basic(collation.is_simple() && default.is_simple());
+        let has_simple_collation = collation.is_simple() && default.is_simple();
+        let is_basic = self.is_basic(has_simple_collation);
         if !is_basic && (!self.may_extend() || condition.filter().has_search() || condition.filter().has_regex()) {
             return None;
         }
@@ -55,7 +57,8 @@ impl ModifyBuilder<'_> {
         if !planned_collation.is_simple() {
             filter.to_mut().collate(planned_collation);
         }
-        let access = found.or_else(|| self.access(&filter, planned_collation, is_basic))?;
+        let rule = MatchRule::of(spec, has_simple_collation);
+        let access = found.or_else(|| self.access(&filter, planned_collation, rule))?;
 
         let update = if modification.change.is_some() { Some(spec.edit(&limit)?) } else { None };
         let (filter, extension) = if is_basic && access.is_basic() {
@@ -104,7 +107,7 @@ impl ModifyBuilder<'_> {
             && (has_simple_collation || !self.spec.compares_strings())
     }
 
-    fn access(&self, filter: &Filter, collation: &Collation, is_basic: bool) -> Option<Access> {
+    fn access(&self, filter: &Filter, collation: &Collation, rule: MatchRule) -> Option<Access> {
         let ModifyBuilder { state, db, col, spec, .. } = *self;
         let modification = &spec.modification;
 
@@ -130,10 +133,9 @@ impl ModifyBuilder<'_> {
             if modification.is_many { search.by_id() } else { search.access(|probe| off_runtime(probe)) }
         };
 
-        // Programs see which match changes. It is the one that `findOne` returns, except where 0.3.0 takes the first
-        // match in one index.
-        let may_follow_index = spec.model.is_bson() && is_basic && modification.sort.parts.is_empty();
-        if may_follow_index && let Some(access) = plan(false, None) {
+        if rule == MatchRule::FirstInIndexOrder
+            && let Some(access) = plan(false, None)
+        {
             return Some(access);
         }
         plan(true, self.may_extend().then(|| state.stats(db, col)))
