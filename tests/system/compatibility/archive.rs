@@ -1,17 +1,17 @@
-//! Version 0.3 and this one share the archive of a continuous backup.
+//! Releases and this version share the archive of a continuous backup.
 
 use serde_json::json;
 
-use super::released::V0_3;
+use super::released::{Release, V0_3, V0_4};
 use crate::common::{LIMIT, Node, eventually};
 use crate::storage::archive_forks::{copy_of, reported_timeline};
 use crate::storage::archive_recovery::{Site, insert};
 use crate::storage::continuous::{URL, archived};
 
-/// A node of version 0.3 with two archived documents.
-async fn released_node(site: &Site) -> Node {
+/// A node of a release with two archived documents.
+async fn released_node(site: &Site, release: &'static Release) -> Node {
     let mut node = site.node("alone");
-    node.run_program(Some(V0_3.server().await));
+    node.run_program(Some(release.server().await));
     node.start().await;
     node.put("/api/backup/schedule", json!({ "every": "1h", "to": URL, "continuous": true })).await.ok();
     archived(&node, 1).await;
@@ -19,18 +19,17 @@ async fn released_node(site: &Site) -> Node {
     node
 }
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
-async fn soak_released_archive_continues_through_a_rollback_and_an_upgrade() {
+/// Returns the report of a verification of the archive.
+async fn roll_back_and_upgrade(release: &'static Release) -> String {
     let site = Site::new().await;
-    let mut node = released_node(&site).await;
-    for program in [None, Some(V0_3.server().await), None] {
+    let mut node = released_node(&site, release).await;
+    for program in [None, Some(release.server().await), None] {
         node.run_program(program);
         node.restart().await;
         archived(&node, insert(&node, 2).await).await;
     }
 
-    let mut restore = tokio::process::Command::new(V0_3.server().await);
+    let mut restore = tokio::process::Command::new(release.server().await);
     restore.args(["restore", URL, "--data-dir", "old"]).current_dir(node.dir()).envs(site.bucket.environment());
     let output = restore.output().await.unwrap();
     assert!(String::from_utf8_lossy(&output.stdout).contains(" 8 documents"), "{output:?}");
@@ -39,14 +38,26 @@ async fn soak_released_archive_continues_through_a_rollback_and_an_upgrade() {
     archived(&node, insert(&node, 2).await).await;
     assert_eq!(site.bucket.names(".zip").len(), 1);
     assert_eq!(site.restore(&[URL]).await, Ok(10));
-    assert!(site.run(&["backup", "verify", URL, "--replay"]).await.unwrap().contains("before feature level 10"));
+    site.run(&["backup", "verify", URL, "--replay"]).await.unwrap()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
+async fn soak_released_archive_continues_through_a_rollback_and_an_upgrade() {
+    assert!(roll_back_and_upgrade(&V0_3).await.contains("before feature level 10"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_AE1C8A1E names its binary"]
+async fn soak_released_ae1c8a1e_archive_continues_through_a_rollback_and_an_upgrade() {
+    assert!(!roll_back_and_upgrade(&V0_4).await.contains("before feature level 10"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "builds the release from git history, unless JETTRA_SERVER_2094C82A names its binary"]
 async fn soak_released_fork_below_level_10_is_reported_and_the_upgrade_starts_a_timeline() {
     let site = Site::new().await;
-    let mut original = released_node(&site).await;
+    let mut original = released_node(&site, &V0_3).await;
     original.kill();
     let mut copy = copy_of(&site, &original, "copy");
     original.start().await;

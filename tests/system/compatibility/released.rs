@@ -14,6 +14,7 @@ pub struct Release {
 pub static V0_1: Release = Release { commit: "a7c10c3", level: 7, server: OnceLock::new() };
 pub static V0_2: Release = Release { commit: "d274d63", level: 8, server: OnceLock::new() };
 pub static V0_3: Release = Release { commit: "2094c82a", level: 9, server: OnceLock::new() };
+pub static V0_4: Release = Release { commit: "ae1c8a1e", level: 10, server: OnceLock::new() };
 
 impl Release {
     /// The release's `jettra-server`: the binary that `JETTRA_SERVER_<COMMIT>` names, or else one built from git history

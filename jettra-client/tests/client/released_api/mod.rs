@@ -1,5 +1,5 @@
-//! A program that uses the whole public API of the client at a7c10c3, d274d63 and 2094c82a. It stops compiling if a
-//! change breaks it.
+//! A program that uses the whole public API of the client at a7c10c3, d274d63, 2094c82a and ae1c8a1e. It stops
+//! compiling if a change breaks it.
 //!
 //! It was generated from the declarations of those commits. It calls every function with its argument and return
 //! types, destructures every struct, matches every enum exhaustively, and requires every trait implementation. If it
@@ -23,6 +23,7 @@ macro_rules! implements {
 mod client_items;
 mod items_of_0_2;
 mod items_of_0_3;
+mod items_of_0_4;
 mod types_items;
 mod wire_items;
 mod wire_items_of_0_3;
