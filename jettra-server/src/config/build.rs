@@ -94,6 +94,7 @@ pub(super) fn defaults() -> Config {
         allowed_hosts: Vec::new(),
         trusted_proxies: Vec::new(),
         metrics_public: false,
+        strict_string_conversions: false,
         sql_exact_arithmetic: false,
         mongo_defer_unique_checks: false,
         mongo_list_system_names: false,
@@ -162,6 +163,9 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         allowed_hosts: allowed_hosts(values)?,
         trusted_proxies: trusted_proxies(values)?,
         metrics_public: values.switch(keys::METRICS_PUBLIC)?.unwrap_or(default.metrics_public),
+        strict_string_conversions: values
+            .switch(keys::STRICT_STRING_CONVERSIONS)?
+            .unwrap_or(default.strict_string_conversions),
         sql_exact_arithmetic: values.switch(keys::SQL_EXACT_ARITHMETIC)?.unwrap_or(default.sql_exact_arithmetic),
         mongo_defer_unique_checks: values
             .switch(keys::MONGO_DEFER_UNIQUE_CHECKS)?

@@ -151,6 +151,8 @@ pub struct Config {
     pub log_retain_bytes: u64,
     /// Free disk space below which writes get `storage_full`, in bytes.
     pub disk_reserve_bytes: u64,
+    /// Whether conversions accept only the dates and numbers in strings that release 0.3.0 did.
+    pub strict_string_conversions: bool,
     /// Whether SQL computes with exact decimals in `bson` databases too.
     pub sql_exact_arithmetic: bool,
     /// Whether unique indexes are checked at the commit of a driver's transaction instead of at each statement.

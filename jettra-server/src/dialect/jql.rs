@@ -32,7 +32,7 @@ pub(super) fn aggregate(reader: &mut Reader<'_>, now_ms: u64) -> Result<Statemen
     reader.keyword("PIPELINE")?;
     let pipeline =
         value_of(reader, Dates { position: Position::Query, now_ms }, Kind::Array, "a list of stages in brackets")?;
-    Ok(Statement::aggregate(&collection, Pipeline::parse(&pipeline, reader.model)?))
+    Ok(Statement::aggregate(&collection, Pipeline::parse(&pipeline, reader.mode())?))
 }
 
 /// The name of a collection, in quotes or up to the next blank; `keyword` follows it.

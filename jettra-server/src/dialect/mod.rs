@@ -38,7 +38,7 @@ pub use operation::{
 };
 pub use select::Select;
 
-use crate::document::{DatabaseName, Value, ValueModel, json};
+use crate::document::{DatabaseName, Notations, Value, ValueModel, json};
 use crate::error::{Error, Result};
 use parameters::Dollars;
 use sql::Way;
@@ -74,6 +74,7 @@ pub struct Environment {
     pub model: ValueModel,
     /// Whether SQL computes with exact decimals in a `bson` database too.
     pub has_exact_arithmetic: bool,
+    pub notations: Notations,
 }
 
 /// A result for a text that may contain typed values.
@@ -87,7 +88,7 @@ pub struct Converted<T> {
 /// [`parse_in`] with the default configuration, for a statement that is an operation.
 #[cfg(any(test, feature = "fuzzing"))]
 pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64, model: ValueModel) -> Result<Statement> {
-    let environment = Environment { now_ms, model, has_exact_arithmetic: false };
+    let environment = Environment { now_ms, model, has_exact_arithmetic: false, notations: Notations::Common };
     match parse_in(text, parameters, environment, Catalog::default())?.value {
         Action::Operation(statement, _) => Ok(*statement),
         _ => Err(Place::START.error("the statement needs a node")),
@@ -150,6 +151,7 @@ fn parse_in_model(
     let first = word.to_ascii_uppercase();
 
     let mut mongosh = Reader::new(text, &parameters, model);
+    mongosh.notations = environment.notations;
     if (first == "DB" || word == "rs") && matches!(reader.peek(), Some('.' | '[')) {
         let action = mongo::parse(&mut mongosh, now_ms, catalog)?;
         return Ok(converted(action, &mongosh));

@@ -9,8 +9,8 @@ use sqlparser::tokenizer::Location;
 
 use super::conversions::Conversions;
 use super::parameters::{Dollars, Parameters};
-use crate::document::ValueModel;
 use crate::document::names::shown;
+use crate::document::{Notations, ParseMode, ValueModel};
 use crate::error::{Error, Result};
 
 /// Where something stands in a text: line and column, both from 1 on; columns count characters.
@@ -95,6 +95,7 @@ pub(super) struct Reader<'a> {
     /// Whether arithmetic is allowed. In a file of data, `555-1234` is a mistake.
     pub computes: bool,
     pub model: ValueModel,
+    pub notations: Notations,
     pub conversions: Conversions,
 }
 
@@ -111,8 +112,13 @@ impl<'a> Reader<'a> {
             computes: true,
             dollars: Dollars::Plain,
             model,
+            notations: Notations::Common,
             conversions: Conversions::default(),
         }
+    }
+
+    pub fn mode(&self) -> ParseMode {
+        ParseMode { model: self.model, notations: self.notations }
     }
 
     /// The value of a parameter, which comes next.

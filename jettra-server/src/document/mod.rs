@@ -9,7 +9,7 @@
 //! - `body`: a whole document on its way in; [`size`]: its limits as text and as BSON; [`zero_names`]: names that BSON lacks
 //! - [`value`], [`number`]: values; `value_order`: their total order; [`decimal`]: arithmetic; [`date`]: moments
 //! - [`date_literal`], [`numeric_id`]: query operands that stand for stored strings; `expiry`: the dates of a TTL index
-//! - `date_string`: the notations of dates that conversions accept
+//! - `date_string`: the notations of dates that conversions accept; `parse_mode`: the setting that restricts them
 //! - [`path`]: where something stands in it; [`field_set`]: the fields that a stage reads; `tokens`: reading in one pass
 //! - [`path_set`]: the parts of a document that a transaction has used
 //! - [`filter`]: which documents are meant; [`expression`]: what is worked out from one
@@ -73,6 +73,7 @@ pub mod numeric_id;
 pub mod options;
 pub mod order_key;
 pub(crate) mod parse_limits;
+mod parse_mode;
 mod patch;
 pub mod path;
 pub mod path_set;
@@ -111,6 +112,7 @@ pub use filter::Filter;
 pub use index::IndexDefinition;
 pub use model::ValueModel;
 pub use names::{CollectionName, DatabaseName, DocumentId, NodeName};
+pub use parse_mode::{Notations, ParseMode};
 pub use patch::MergePatch;
 pub use sort::Sort;
 pub use value::Value;

@@ -1,6 +1,6 @@
 //! The position of a value within a filter, expression or pipeline, and the error messages that name it.
 
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use super::meta_kind::{Meta, MetaSet};
 use super::model::ValueModel;
 use super::parse_limits::{OPERATOR_PARTS, ParseLimits};
+use super::parse_mode::{Notations, ParseMode};
 use super::semantics::Semantics;
 use super::unicode::nearest;
 use crate::error::Error;
@@ -28,6 +29,8 @@ pub(crate) struct Together {
     pub now_ms: OnceLock<u64>,
     /// The operands of `$meta`.
     pub metadata: Mutex<MetaSet>,
+    /// Whether an operator converts strings under [`Notations::Strict`].
+    pub has_strict_conversion: AtomicBool,
     /// The seed of `$rand` inside `apply`, and the number of values that were drawn.
     seed: Option<(u64, AtomicU64)>,
 }
@@ -67,6 +70,7 @@ pub(crate) struct Place {
     /// Whether `_id` is the id of a stored document, and therefore a string.
     pub has_text_ids: bool,
     pub semantics: Semantics,
+    pub notations: Notations,
     /// Whether this is the filter of an index or of a command, whose grammar has no `$expr` and no `$jsonSchema`.
     pub is_replicated: bool,
     /// Whether `$geoWithin` and `$geoIntersects` exist in the form that `apply` can evaluate.
@@ -80,8 +84,9 @@ pub(crate) struct Place {
 
 impl Place {
     /// The top level of a filter, update or pipeline that only this node evaluates.
-    pub fn root(model: ValueModel) -> Place {
-        Place::of("", model)
+    pub fn root(mode: impl Into<ParseMode>) -> Place {
+        let ParseMode { model, notations } = mode.into();
+        Place { notations, ..Place::of("", model) }
     }
 
     /// The top level of anything that `apply` parses, with the semantics of a feature level.
@@ -113,6 +118,7 @@ impl Place {
             has_placeholders: false,
             has_text_ids: false,
             semantics: Semantics::Latest,
+            notations: Notations::Common,
             is_replicated: false,
             has_metered_regions: false,
             defers_now: false,
@@ -122,8 +128,14 @@ impl Place {
     }
 
     /// The top of a query over stored documents. Unlike the other constructors, it has limits that `apply` must not use.
-    pub fn query(model: ValueModel) -> Place {
-        Place { has_text_ids: model.is_json(), limits: &ParseLimits::QUERY, ..Place::root(model) }
+    pub fn query(mode: impl Into<ParseMode>) -> Place {
+        let root = Place::root(mode);
+        Place { has_text_ids: root.model.is_json(), limits: &ParseLimits::QUERY, ..root }
+    }
+
+    /// The mode for a part that is parsed later.
+    pub fn mode(&self) -> ParseMode {
+        ParseMode { model: self.model, notations: self.notations }
     }
 
     /// Counts towards [`ParseLimits::total_parts`].

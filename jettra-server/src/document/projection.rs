@@ -11,6 +11,7 @@ use super::filter::position::Positions;
 use super::json::{self, Fields};
 use super::model::{ValueModel, caused_by};
 use super::names::shown;
+use super::parse_mode::{Notations, ParseMode};
 use super::path::Path;
 use super::path_set::{self, PathSet};
 use super::place::Place;
@@ -171,9 +172,10 @@ impl QueryProjection {
     ///
     /// # Errors
     /// `bad_request`.
-    pub fn parse(text: Option<&str>, model: ValueModel) -> Result<Self> {
+    pub fn parse(text: Option<&str>, mode: impl Into<ParseMode>) -> Result<Self> {
+        let ParseMode { model, notations } = mode.into();
         match text.map(|text| json::compact(text.as_bytes(), model)) {
-            Some(Ok(json)) if model.value(&json).kind() == Kind::Object => Self::of_json(model.value(&json)),
+            Some(Ok(json)) if model.value(&json).kind() == Kind::Object => Self::of_json(model.value(&json), notations),
             _ => Ok(QueryProjection { fields: Projection::parse(text, model)?, arrays: ArrayProjections::default() }),
         }
     }
@@ -182,12 +184,12 @@ impl QueryProjection {
     ///
     /// # Errors
     /// `bad_request`.
-    pub fn of_json(json: Value<'_>) -> Result<Self> {
+    pub fn of_json(json: Value<'_>, notations: Notations) -> Result<Self> {
         check_count(json.members().count())?;
         let mut paths = Vec::new();
         let mut arrays = Vec::new();
         let mut named = Tree::default();
-        let top = Place { has_text_ids: false, ..Place::query(json.model()) };
+        let top = Place { has_text_ids: false, notations, ..Place::query(json.model()) };
 
         for (name, choice) in json.members() {
             match ArrayProjection::parse(&name, choice, &top)? {

@@ -89,15 +89,16 @@ impl<'a> Request<'a> {
 
     /// A parser with the variables of `command`. `$$CLUSTER_TIME` is at least the time of every acknowledged write.
     pub async fn parser(&self, model: ValueModel, command: &Fields<'_>) -> Result<Parser> {
+        let mode = self.service.parse_mode(model);
         if model.is_json() || !(self.mentions_cluster_time() || self.view_mentions_cluster_time()) {
-            return Parser::new(model, command);
+            return Parser::new(mode, command);
         }
 
         self.service.wait_until_readable(&self.context).boxed().await?;
         let consensus = self.service.cluster.consensus()?;
         let time = ClusterTime::recent(&consensus.state(), consensus.applied_index());
         Parser::at_time(
-            model,
+            mode,
             command,
             CommandTime { cluster_time: Some((time.seconds, time.increment)), ..CommandTime::now() },
         )

@@ -224,7 +224,7 @@ impl Bulk {
                 limit.check(&document.json, None).map(|()| Parsed::Insert(document))
             }
             BulkOperation::Modify(modification) => {
-                Ok(Parsed::Modify(Box::new(UpdateSpec::new(self.model, *modification))))
+                Ok(Parsed::Modify(Box::new(UpdateSpec::new(service.parse_mode(self.model), *modification))))
             }
         };
         let mut pending =

@@ -54,7 +54,12 @@ struct Source {
 impl Source {
     fn parse(&self, service: &Service, model: ValueModel, indexes: Option<&Indexes>) -> Result<Converted<Action>> {
         let has_exact_arithmetic = service.config.sql_exact_arithmetic;
-        let environment = Environment { now_ms: service.cluster.time_ms(), model, has_exact_arithmetic };
+        let environment = Environment {
+            now_ms: service.cluster.time_ms(),
+            model,
+            has_exact_arithmetic,
+            notations: service.notations(),
+        };
         let catalog = Catalog { database: self.db.as_str(), indexes };
         self.cost.run(|| dialect::parse_in(&self.text, &self.parameters, environment, catalog))
     }

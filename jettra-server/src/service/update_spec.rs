@@ -11,7 +11,7 @@ use super::job::StepSize;
 use super::parsing::ParseCost;
 use crate::dialect::{Change, Modification, Returning};
 use crate::document::update::Update;
-use crate::document::{Collate, Collation, ValueModel};
+use crate::document::{Collate, Collation, Notations, ParseMode, ValueModel};
 use crate::error::Result;
 use crate::query::Cursor;
 use crate::query::logical::FindProjection;
@@ -92,6 +92,8 @@ pub(super) struct PendingPart {
 pub struct UpdateSpec {
     /// The value model in which it was parsed.
     pub(super) model: ValueModel,
+    /// The notations for the views that its subqueries read.
+    pub(super) notations: Notations,
     pub(super) modification: Modification,
     /// The parsed change. Its error is reported only after the checks of access and of earlier attempts.
     pub(super) editor: Option<Result<Arc<Update>>>,
@@ -111,15 +113,17 @@ pub struct UpdateSpec {
 }
 
 impl UpdateSpec {
-    pub fn new(model: ValueModel, modification: Modification) -> Self {
-        let parse = |change: &Change| ParseCost::of_change(change).run(|| change.editor(model).map(Arc::new));
+    pub fn new(mode: impl Into<ParseMode>, modification: Modification) -> Self {
+        let mode: ParseMode = mode.into();
+        let parse = |change: &Change| ParseCost::of_change(change).run(|| change.editor(mode).map(Arc::new));
         UpdateSpec {
-            model,
+            model: mode.model,
+            notations: mode.notations,
             editor: modification.change.as_ref().map(parse),
             modification,
             returning: None,
             image: None,
-            fields: FindProjection::whole(model),
+            fields: FindProjection::whole(mode.model),
             part: None,
             may_slice: false,
             after: None,

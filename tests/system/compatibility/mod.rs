@@ -17,6 +17,7 @@ mod replay;
 mod replay_mongodb;
 mod rolling;
 mod startup;
+mod strict_conversions;
 mod upgrade;
 mod validators;
 mod wire_values;

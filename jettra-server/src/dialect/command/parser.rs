@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::arguments::{Argument, Arguments, Usage};
-use crate::document::{Collation, Filter, Sort, ValueModel};
+use crate::document::{Collation, Filter, Notations, ParseMode, Sort, ValueModel};
 use crate::error::Result;
 use crate::query::logical::{CommandTime, FindProjection, Variables};
 use crate::sys::blocking::off_runtime;
@@ -11,30 +11,37 @@ use crate::sys::blocking::off_runtime;
 /// Parses arguments in the value model of a database, with the variables of a command's `let`.
 pub struct Parser {
     pub model: ValueModel,
+    notations: Notations,
     pub variables: Variables,
 }
 
 impl Parser {
-    pub fn new(model: ValueModel, command: &dyn Arguments) -> Result<Parser> {
-        Parser::at_time(model, command, CommandTime::now())
+    pub fn new(mode: ParseMode, command: &dyn Arguments) -> Result<Parser> {
+        Parser::at_time(mode, command, CommandTime::now())
     }
 
     /// A parser with given values of `$$NOW` and `$$CLUSTER_TIME`.
-    pub fn at_time(model: ValueModel, command: &dyn Arguments, time: CommandTime) -> Result<Parser> {
-        let evaluate = || Variables::parse(model.value(&command.to_object("let", Usage::Query(model))?), time);
+    pub fn at_time(mode: ParseMode, command: &dyn Arguments, time: CommandTime) -> Result<Parser> {
+        let ParseMode { model, notations } = mode;
+        let evaluate =
+            || Variables::parse(model.value(&command.to_object("let", Usage::Query(model))?), time, notations);
         // Even a short expression can take long.
         let variables = if command.has("let") { off_runtime(evaluate) } else { evaluate() };
-        Ok(Parser { model, variables: variables.map_err(|error| command.locate("let", error))? })
+        Ok(Parser { model, notations, variables: variables.map_err(|error| command.locate("let", error))? })
+    }
+
+    pub fn mode(&self) -> ParseMode {
+        ParseMode { model: self.model, notations: self.notations }
     }
 
     pub fn filter(&self, fields: &dyn Arguments, name: &str) -> Result<Filter> {
         let json = self.variables.bind_filter(fields.to_object(name, Usage::Query(self.model))?)?;
-        Filter::parse(&json, self.model).map_err(|error| fields.locate(name, error))
+        Filter::parse(&json, self.mode()).map_err(|error| fields.locate(name, error))
     }
 
     pub fn projection(&self, fields: &dyn Arguments, name: &str) -> Result<FindProjection> {
         let json = self.variables.bind_projection(fields.to_object(name, Usage::Query(self.model))?)?;
-        FindProjection::of_json(self.model.value(&json)).map_err(|error| fields.locate(name, error))
+        FindProjection::of_json(self.model.value(&json), self.notations).map_err(|error| fields.locate(name, error))
     }
 
     /// The argument `sort`. Without it, a `$natural` hint stands for that sort.

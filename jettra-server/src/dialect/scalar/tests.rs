@@ -5,6 +5,7 @@ use serde_json::value::RawValue;
 
 use crate::dialect::operation::Condition;
 use crate::dialect::{Action, Catalog, Change, Environment, Statement, parse, parse_in};
+use crate::document::Notations;
 use crate::document::ValueModel::{self, Bson, Json};
 use crate::document::filter::Filter;
 use crate::document::steps::Shape;
@@ -208,7 +209,7 @@ fn equalities_on_the_id_are_exact_filters() {
 
 #[test]
 fn exact_assignments_keep_their_meaning_in_the_log_and_need_level_10() {
-    let environment = Environment { now_ms: 0, model: Bson, has_exact_arithmetic: true };
+    let environment = Environment { now_ms: 0, model: Bson, has_exact_arithmetic: true, notations: Notations::Common };
     for (value, form, result) in [
         ("n + 0.2", r#"["exact",["ARITHMETIC",["+"],["field","n"],["value","0.2"]]]"#, "20.19"),
         ("-n", r#"["exact",["NEGATE",[],["field","n"]]]"#, "-19.99"),

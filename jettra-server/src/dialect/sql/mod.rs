@@ -33,7 +33,7 @@ pub(super) use syntax::Way;
 /// # Errors
 /// `bad_request`, with line and column; what is legal SQL but not served is named.
 pub(super) fn parse(text: &str, parameters: &[Vec<u8>], way: Way, environment: Environment) -> Result<Statement> {
-    let Environment { now_ms, model, has_exact_arithmetic } = environment;
+    let Environment { now_ms, model, has_exact_arithmetic, .. } = environment;
     let tree = syntax::parse(text, way)?;
     let mut binder = Binder::new(text, parameters, way == Way::Find, now_ms, model);
     binder.is_exact = has_exact_arithmetic && model.is_bson();

@@ -14,7 +14,7 @@ use crate::document::number::Number;
 use crate::document::numeric::Numeric;
 use crate::document::place::quoted;
 use crate::document::value::{Kind, Value};
-use crate::document::{Collation, ValueModel, date_literal, numeric_id};
+use crate::document::{Collation, Notations, ValueModel, date_literal, numeric_id};
 use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
@@ -46,6 +46,14 @@ pub(super) enum Yields {
 impl Operator {
     pub const fn yielding(self, yields: Yields) -> Operator {
         Operator { yields, ..self }
+    }
+
+    /// Whether it reads dates or numbers in strings, and so depends on [`Notations`].
+    pub fn converts_strings(&self) -> bool {
+        matches!(
+            self.name,
+            "$convert" | "$dateFromString" | "$toDate" | "$toDecimal" | "$toDouble" | "$toInt" | "$toLong"
+        )
     }
 }
 
@@ -183,6 +191,11 @@ impl<'a, 'w> Arguments<'a, 'w> {
     /// Whether the change with this constant of [`crate::feature`] applies to the operator.
     pub fn has(&self, feature: u64) -> bool {
         self.call.semantics.has(feature)
+    }
+
+    /// Whether a conversion accepts [`Notations::Common`].
+    pub fn has_common_notations(&self) -> bool {
+        self.has(feature::TEXT_CONVERSIONS) && self.call.notations == Notations::Common
     }
 
     /// Whether MongoDB's results for unusual operands replace those of `json` databases and of earlier levels.

@@ -113,7 +113,7 @@ fn parsed<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some(zone) = zone.filter(|_| format.is_some() || !args.is_written(1)) else { return null() };
     let text = args.model().value(&input).text();
     let found = match &format {
-        Some(format) => by_format(&text, format, args.has(feature::TEXT_CONVERSIONS)),
+        Some(format) => by_format(&text, format, args.has_common_notations()),
         None => without_format(args, &text)?,
     };
     let date =
@@ -137,7 +137,7 @@ pub(super) fn without_format(args: Arguments<'_, '_>, text: &str) -> Result<Opti
     if let Some(time) = Moment::parse_stored(text) {
         return Ok(Some((time, text.get(10..).is_some_and(has_offset))));
     }
-    if !args.has(feature::TEXT_CONVERSIONS) {
+    if !args.has_common_notations() {
         return Ok(None);
     }
 

@@ -74,7 +74,7 @@ use super::semantics::Semantics;
 use super::sort::ElementOrder;
 use super::steps::StepBudget;
 use super::value::Kind;
-use crate::document::{Collate, Collation, Value, ValueModel};
+use crate::document::{Collate, Collation, Notations, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 
@@ -124,6 +124,7 @@ struct Call {
     prepared: Prepared,
     coercion: Coercion,
     semantics: Semantics,
+    notations: Notations,
 }
 
 /// A constant argument that is compiled when the expression is parsed.
@@ -170,6 +171,11 @@ impl Expression {
     /// The value of `$$NOW`, if this expression or one that was parsed with it uses the variable.
     pub(super) fn now_ms(&self) -> Option<u64> {
         self.together.now_ms.get().copied()
+    }
+
+    /// Whether this expression, or one that was parsed with it, converts strings under [`Notations::Strict`].
+    pub(super) fn has_strict_conversion(&self) -> bool {
+        self.together.has_strict_conversion.load(Ordering::Relaxed)
     }
 
     /// Parses an expression (checked, compact JSON) that stands at `at`.
@@ -306,6 +312,7 @@ impl Expression {
         budget: &StepBudget,
     ) -> Result<Evaluated<'a>> {
         debug_assert!(!matches!(&self.node, Node::Call(call) if call.semantics == Semantics::Latest));
+        debug_assert!(!self.has_strict_conversion());
 
         // Steps for each byte that the operators go through. Matching is linear in the size of the patterns.
         let collating = if self.collation.is_simple() { 0 } else { super::collation::COLLATION_SCANS };

@@ -18,7 +18,7 @@ use crate::document::place::{Place, quoted, unknown};
 use crate::document::semantics::Semantics;
 use crate::document::sort::ElementOrder;
 use crate::document::value::{Kind, Value};
-use crate::document::{Collation, ValueModel};
+use crate::document::{Collation, Notations, ValueModel};
 use crate::error::{Error, Result, ValueFault};
 use crate::feature;
 
@@ -194,6 +194,10 @@ impl Parser {
             _ if operator.name == "$rand" => Prepared::Random(at.together.clone()),
             _ => Prepared::None,
         };
+        if at.notations == Notations::Strict && operator.converts_strings() {
+            at.together.has_strict_conversion.store(true, Ordering::Relaxed);
+        }
+
         let coercion = coercion(operator, &arguments, at);
         Ok(Node::Call(Box::new(Call {
             operator,
@@ -202,6 +206,7 @@ impl Parser {
             prepared,
             coercion,
             semantics: at.semantics,
+            notations: at.notations,
         })))
     }
 

@@ -99,7 +99,7 @@ fn bson_cast(args: Arguments<'_, '_>, value: Value<'_>, target: &str) -> Result<
     }
 
     let strict = super::bson_casts::cast(value, target);
-    if value.kind() != Kind::String || !args.has(feature::TEXT_CONVERSIONS) {
+    if value.kind() != Kind::String || !args.has_common_notations() {
         return Ok(strict);
     }
 
@@ -196,7 +196,7 @@ fn to_number<'a>(args: Arguments<'a, '_>, value: Cow<'a, [u8]>) -> Result<Cow<'a
             {
                 return Ok(Cow::Owned(text.into_owned().into_bytes()));
             }
-            if args.has(feature::TEXT_CONVERSIONS)
+            if args.has_common_notations()
                 && let Some(number) = numeric_text::as_json(&text)
                 && json::compact(number.as_bytes(), args.model()).is_ok()
             {

@@ -21,7 +21,7 @@ use crate::document::place::{Place, cut, quoted, unknown};
 use crate::document::table::{self, Entry, entry};
 use crate::document::text::TextQuery;
 use crate::document::value::{Kind, Value};
-use crate::document::{ValueModel, date_literal, json, numeric_id};
+use crate::document::{ParseMode, ValueModel, date_literal, json, numeric_id};
 use crate::error::{Error, Result};
 use crate::feature;
 
@@ -196,8 +196,8 @@ impl Filter {
     ///
     /// # Errors
     /// `bad_request`, with the place as `at`.
-    pub fn parse(text: &[u8], model: ValueModel) -> Result<Filter> {
-        Filter::parse_beside(text, &Place::query(model))
+    pub fn parse(text: &[u8], mode: impl Into<ParseMode>) -> Result<Filter> {
+        Filter::parse_beside(text, &Place::query(mode))
     }
 
     /// Parses a filter that `apply` evaluates, with the syntax of feature level `level`. A number never equals an `_id`.

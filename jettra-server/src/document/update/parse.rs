@@ -13,7 +13,7 @@ use crate::document::path::Path;
 use crate::document::place::{Place, quoted, unknown};
 use crate::document::table::{self, Entry, entry};
 use crate::document::value::{Kind, Value};
-use crate::document::{ValueModel, date_literal, json};
+use crate::document::{ParseMode, ValueModel, date_literal, json};
 use crate::error::{Error, Result, ValueFault};
 
 /// Parses the operand for one path.
@@ -84,16 +84,16 @@ impl Update {
     ///
     /// # Errors
     /// `bad_request`, with the place as `at`.
-    pub fn parse(text: &[u8], model: ValueModel) -> Result<Update> {
-        Update::parse_filtered(text, b"[]", model)
+    pub fn parse(text: &[u8], mode: impl Into<ParseMode>) -> Result<Update> {
+        Update::parse_filtered(text, b"[]", mode)
     }
 
     /// Parses an update together with its `arrayFilters`, which are checked, compact JSON.
     ///
     /// # Errors
     /// As [`Update::parse`].
-    pub fn parse_filtered(text: &[u8], array_filters: &[u8], model: ValueModel) -> Result<Update> {
-        Update::parse_at(text, array_filters, Place::root(model))
+    pub fn parse_filtered(text: &[u8], array_filters: &[u8], mode: impl Into<ParseMode>) -> Result<Update> {
+        Update::parse_at(text, array_filters, Place::root(mode))
     }
 
     /// Like [`Update::parse_filtered`] inside `apply`, with the semantics of a feature level.

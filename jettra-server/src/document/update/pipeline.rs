@@ -3,6 +3,8 @@
 //! From [`crate::feature::EXTENDED_MODIFY`] on, `apply` runs these stages. Their list, results and costs are replicated
 //! logic. Their errors are not: `apply` declines a pipeline that fails.
 
+use std::sync::atomic::Ordering;
+
 use bytes::Bytes;
 
 use crate::document::expression::Expression;
@@ -16,9 +18,14 @@ use crate::error::Result;
 
 const MAX_STAGES: usize = 1_000;
 
-/// The parsed stages, each with its position for errors.
+/// The parsed pipeline of an update.
 #[derive(Debug, Clone)]
-pub struct UpdatePipeline(Vec<(String, Stage)>);
+pub struct UpdatePipeline {
+    /// Each stage with its position for errors.
+    stages: Vec<(String, Stage)>,
+    /// Whether the result depends on the configuration of this node, so that `apply` must not run it.
+    pub(super) has_strict_conversion: bool,
+}
 
 #[derive(Debug, Clone)]
 enum Stage {
@@ -37,7 +44,7 @@ impl UpdatePipeline {
             return Err(at.error(format!("a pipeline is an array of at most {MAX_STAGES} stages")));
         }
 
-        let mut pipeline = UpdatePipeline(Vec::new());
+        let mut stages = Vec::new();
         let mut has_text_ids = at.has_text_ids;
         for (n, json) in json.elements().enumerate() {
             at.count_parts(OPERATOR_PARTS)?;
@@ -49,9 +56,11 @@ impl UpdatePipeline {
             let here = Place { has_text_ids, ..at.below(&n.to_string()).below(&name) };
             let (stage, keeps_id) = Stage::parse(&name, operand, &here)?;
             has_text_ids &= keeps_id;
-            pipeline.0.push((here.text, stage));
+            stages.push((here.text, stage));
         }
 
+        let has_strict_conversion = at.together.has_strict_conversion.load(Ordering::Relaxed);
+        let mut pipeline = UpdatePipeline { stages, has_strict_conversion };
         if at.model.is_bson() {
             pipeline.keep_positions();
         }
@@ -63,8 +72,8 @@ impl UpdatePipeline {
         let mut checks = 0..MAX_PLACEHOLDER_CHECKS;
         let mut is_changed = false;
 
-        for n in 1..self.0.len() {
-            let (earlier, later) = self.0.split_at_mut(n);
+        for n in 1..self.stages.len() {
+            let (earlier, later) = self.stages.split_at_mut(n);
             let (_, stage) = &mut earlier[n - 1];
             is_changed |= match stage {
                 Stage::Shape(shape) => shape.computes(),
@@ -90,7 +99,7 @@ impl UpdatePipeline {
     pub(super) fn run(&self, document: &[u8], budget: Option<&StepBudget>) -> Result<Bytes> {
         let mut output: Option<Bytes> = None;
 
-        for (at, stage) in &self.0 {
+        for (at, stage) in &self.stages {
             let input = output.as_deref().unwrap_or(document);
             output = Some(match stage {
                 Stage::Shape(shape) => shape.apply_within(input, at, budget)?,
@@ -124,7 +133,7 @@ impl Stage {
 
 impl Collate for UpdatePipeline {
     fn collate(&mut self, collation: &Collation) {
-        for (_, stage) in &mut self.0 {
+        for (_, stage) in &mut self.stages {
             match stage {
                 Stage::Shape(shape) => shape.collate(collation),
                 Stage::Replace(root) => root.collate(collation),

@@ -14,7 +14,8 @@ use crate::service::parsing::{ParseCost, off_runtime};
 
 /// Passes the rows that a pipeline's first stage has produced through its other stages.
 pub fn run_later_stages(request: &Request<'_>, namespace: &str, rows: &[Bytes], stages: &[u8]) -> Result<Reply> {
-    let pipeline = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, ValueModel::Bson))?;
+    let mode = request.service.parse_mode(ValueModel::Bson);
+    let pipeline = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, mode))?;
     let rows = off_runtime(|| run_on_documents(&pipeline, rows, Budget::until(request.context.call.deadline)))?;
     Batch::whole(request.server, namespace, &rows, ValueModel::Bson)
 }

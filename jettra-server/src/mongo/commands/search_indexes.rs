@@ -80,7 +80,8 @@ pub async fn list(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) ->
     let namespace = request.namespace()?;
     let name = format!("{}.{}", namespace.0, namespace.1);
 
-    let later = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, ValueModel::Bson))?;
+    let mode = request.service.parse_mode(ValueModel::Bson);
+    let later = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, mode))?;
     let is_counted = later.reads_field("vectors");
     let selector = selector(options)?;
 

@@ -3,7 +3,6 @@
 //! So filters and expressions need not know of them. A pipeline is read as its stages read it: what is a literal there,
 //! or a value in a filter, stays.
 
-use crate::document::ValueModel;
 use crate::document::compose::{ArrayWriter, ObjectWriter};
 use crate::document::expression::{Expression, is_variable};
 use crate::document::extended::Typed;
@@ -12,6 +11,7 @@ use crate::document::names::shown;
 use crate::document::place::Place;
 use crate::document::semantics::Semantics;
 use crate::document::value::{Kind, Value};
+use crate::document::{Notations, ParseMode, ValueModel};
 use crate::error::{Error, Result};
 
 /// A name and its value; `None` is missing.
@@ -238,7 +238,7 @@ impl Variables {
     ///
     /// # Errors
     /// `bad_request` for an invalid name or expression; `too_large`.
-    pub fn parse(definitions: Value<'_>, time: CommandTime) -> Result<Variables> {
+    pub fn parse(definitions: Value<'_>, time: CommandTime, notations: Notations) -> Result<Variables> {
         let model = definitions.model();
         let mut variables = Variables::built_in(time, model);
         let mut bytes = 0;
@@ -247,7 +247,7 @@ impl Variables {
 
         for (name, json) in definitions.members() {
             check_name(&name)?;
-            let at = at.get_or_insert_with(|| Place::query(model).below("let"));
+            let at = at.get_or_insert_with(|| Place::query(ParseMode { model, notations }).below("let"));
             let mut bound = json.to_vec();
             if json.windows(2).any(|bytes| bytes == b"$$") {
                 // Binding searches all earlier variables.

@@ -21,7 +21,7 @@ use super::unwind::Unwind;
 use super::vector_search;
 use super::view_level;
 use super::window::Window;
-use crate::document::ValueModel;
+use crate::document::ParseMode;
 use crate::document::expression::Expression;
 use crate::document::filter::{Filter, Place, quoted};
 use crate::document::index_fault::IndexFault;
@@ -173,29 +173,30 @@ impl Pipeline {
     ///
     /// # Errors
     /// `bad_request`, with the place as `at`, such as `2.$group.total`.
-    pub fn parse(text: &[u8], model: ValueModel) -> Result<Pipeline> {
-        Pipeline::parse_from(text, 0, model)
+    pub fn parse(text: &[u8], mode: impl Into<ParseMode>) -> Result<Pipeline> {
+        Pipeline::parse_from(text, 0, mode.into())
     }
 
     /// Parses the stages from position `first` on, for a caller that handles the earlier ones itself.
     ///
     /// # Errors
     /// As [`Pipeline::parse`]. Places count from `first`.
-    pub fn parse_from(text: &[u8], first: usize, model: ValueModel) -> Result<Pipeline> {
+    pub fn parse_from(text: &[u8], first: usize, mode: ParseMode) -> Result<Pipeline> {
         if text.len() > MAX_BYTES {
             return Err(Error::bad_request(format!("the pipeline has {} bytes; the limit is {MAX_BYTES}", text.len())));
         }
-        let json = json::compact_data(text, model, Semantics::Latest)
+        let json = json::compact_data(text, mode.model, Semantics::Latest)
             .map_err(|error| Error::bad_request(format!("the pipeline is not JSON: {error}")))?;
-        stages_from(model.value(&json), first, &Place::query(model))
+        stages_from(mode.model.value(&json), first, &Place::query(mode))
     }
 
     /// Parses the checked, compact stages of a view.
     ///
     /// # Errors
     /// As [`Pipeline::parse`].
-    pub fn parse_view(json: &[u8], model: ValueModel) -> Result<Pipeline> {
-        let mut pipeline = Pipeline::parse(json, model)?;
+    pub fn parse_view(json: &[u8], mode: ParseMode) -> Result<Pipeline> {
+        let model = mode.model;
+        let mut pipeline = Pipeline::parse(json, mode)?;
         if pipeline.target.is_some() {
             return Err(CollectionFault::ViewStage.error("a view cannot contain $out or $merge"));
         }
@@ -217,14 +218,14 @@ impl Pipeline {
     ///
     /// # Errors
     /// As [`Pipeline::parse`].
-    pub fn parse_update(text: &[u8], model: ValueModel) -> Result<UpdatePipeline> {
-        let parsed = UpdatePipeline::parse(text, &Place::query(model));
+    pub fn parse_update(text: &[u8], mode: ParseMode) -> Result<UpdatePipeline> {
+        let parsed = UpdatePipeline::parse(text, &Place::query(mode));
         if parsed.is_ok() {
             return parsed;
         }
 
         // Only the parser of all stages can tell an unknown stage from an unsupported one.
-        let pipeline = Pipeline::parse(text, model)?;
+        let pipeline = Pipeline::parse(text, mode)?;
         match pipeline.stages.iter().find(|stage| !matches!(stage.operator, Operator::Shape(_) | Operator::Replace(_)))
         {
             Some(stage) => {

@@ -12,7 +12,7 @@ use crate::document::path_set::PathSet;
 use crate::document::projection::QueryProjection;
 use crate::document::reshape::Shape;
 use crate::document::value::Kind;
-use crate::document::{Collate, Collation, Filter, Value, ValueModel, json};
+use crate::document::{Collate, Collation, Filter, Notations, ParseMode, Value, ValueModel, json};
 use crate::error::Result;
 use crate::limits::PARSED_BYTES_PER_BYTE;
 
@@ -69,12 +69,15 @@ impl FindProjection {
     ///
     /// # Errors
     /// `bad_request`.
-    pub fn parse(text: Option<&str>, model: ValueModel) -> Result<Self> {
+    pub fn parse(text: Option<&str>, mode: impl Into<ParseMode>) -> Result<Self> {
+        let mode: ParseMode = mode.into();
+        let model = mode.model;
+
         let object = text.filter(|text| text.trim_start().starts_with('{'));
         match object.and_then(|text| json::compact(text.as_bytes(), model).ok()) {
-            Some(json) if is_computed(model.value(&json)) => Self::of_json(model.value(&json)),
+            Some(json) if is_computed(model.value(&json)) => Self::of_json(model.value(&json), mode.notations),
             _ => Ok(FindProjection {
-                form: Form::Paths(QueryProjection::parse(text, model)?),
+                form: Form::Paths(QueryProjection::parse(text, mode)?),
                 memory: PARSED_BYTES_PER_BYTE * text.map_or(0, str::len),
                 metadata: MetaSet::default(),
             }),
@@ -85,20 +88,20 @@ impl FindProjection {
     ///
     /// # Errors
     /// `bad_request`.
-    pub fn of_json(json: Value<'_>) -> Result<Self> {
+    pub fn of_json(json: Value<'_>, notations: Notations) -> Result<Self> {
         let memory = PARSED_BYTES_PER_BYTE * json.len();
         if !is_computed(json) {
             return Ok(FindProjection {
-                form: Form::Paths(QueryProjection::of_json(json)?),
+                form: Form::Paths(QueryProjection::of_json(json, notations)?),
                 memory,
                 metadata: MetaSet::default(),
             });
         }
-        let at = Place::query(json.model()).below("$project");
+        let at = Place::query(ParseMode { model: json.model(), notations }).below("$project");
         if json.members().any(|(_, choice)| choice.member("$meta").is_some()) {
             let [others, added] =
                 [false, true].map(|is_meta| members_where(json, |choice| choice.member("$meta").is_some() == is_meta));
-            let others = Box::new(Self::of_json(at.model.value(&others))?);
+            let others = Box::new(Self::of_json(at.model.value(&others), notations)?);
             let memory = memory.max(others.memory);
             *at.together.metadata.lock() = others.metadata;
             let form = Form::WithMetadata(others, Shape::add_fields(at.model.value(&added), &at)?);

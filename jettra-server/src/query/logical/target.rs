@@ -6,7 +6,7 @@ use crate::document::names::shown;
 use crate::document::path::Path;
 use crate::document::place::{Place, quoted};
 use crate::document::value::{Kind, Value};
-use crate::document::{Collate, Collation, CollectionName, DatabaseName, sort};
+use crate::document::{Collate, Collation, CollectionName, DatabaseName, ParseMode, sort};
 use crate::error::{CollectionFault, Result};
 
 /// Where a pipeline writes.
@@ -51,6 +51,8 @@ pub struct MergeUpdate {
     variables: Vec<(String, Expression)>,
     /// The collation of the statement.
     pub collation: Collation,
+    /// The mode in which the bound stages are parsed.
+    pub mode: ParseMode,
 }
 
 impl Collate for Merge {
@@ -133,6 +135,7 @@ fn when_matched(json: Value<'_>, at: &Place) -> Result<WhenMatched> {
         return Ok(WhenMatched::Update(MergeUpdate {
             stages: stages.into(),
             variables,
+            mode: at.mode(),
             collation: Collation::default(),
         }));
     }

@@ -46,11 +46,11 @@ pub(super) async fn execute(
             save(service, context, ((db, collection), model), documents, None, returning).await?
         }
         Operation::Modify { collection, modification } => {
-            let spec = UpdateSpec { returning, ..UpdateSpec::new(model, *modification) };
+            let spec = UpdateSpec { returning, ..UpdateSpec::new(service.parse_mode(model), *modification) };
             update(service, context, (db, collection), spec).await?
         }
         Operation::FindAndModify { collection, modification, image, fields } => {
-            let spec = UpdateSpec::new(model, *modification);
+            let spec = UpdateSpec::new(service.parse_mode(model), *modification);
             let result =
                 update_many::find_and_modify(service, context, (db, collection), spec, (image, &fields)).await?;
             return Ok(Outcome::Modified(result));

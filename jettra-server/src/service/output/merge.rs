@@ -52,7 +52,7 @@ impl Attempt<'_> {
     pub fn run(mut self, mut rows: Items<Bytes>) -> Result<()> {
         let model = self.writer.model;
         if let WhenMatched::Update(update) = &self.merge.when_matched {
-            Pipeline::parse_update(&update.bound(model.value(b"null"))?, model)?;
+            Pipeline::parse_update(&update.bound(model.value(b"null"))?, update.mode)?;
         }
 
         let mut pending = Vec::new();

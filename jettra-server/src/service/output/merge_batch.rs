@@ -159,7 +159,7 @@ impl Batch<'_> {
             WhenMatched::Replace => Bytes::copy_from_slice(&result),
             WhenMatched::KeepExisting => old.clone(),
             WhenMatched::Update(update) => {
-                let mut stages = Pipeline::parse_update(&update.bound(result)?, model)?;
+                let mut stages = Pipeline::parse_update(&update.bound(result)?, update.mode)?;
                 stages.collate(&update.collation);
                 stages.transform(old.clone())?
             }

@@ -181,6 +181,7 @@ async fn admit_and_run(
     let admission_time = || deadline.saturating_duration_since(Instant::now()).min(limits::SCAN);
     let has_space = disk_check(service);
     let reporter = super::statistics::reporter(service, context, &namespace.0);
+    let notations = service.notations();
 
     let quota = service.quotas.queries.acquire(&context.principal, 1, admission_time()).await?;
     let job = move |sink: &mut Sink<Head>| {
@@ -199,7 +200,7 @@ async fn admit_and_run(
         };
         let view = open(&state, namespace, &overlay, (at, pin), session.as_ref(), model).and_then(|(database, pin)| {
             let actual = database.model();
-            let database = Arc::new(database.with_reporter(reporter));
+            let database = Arc::new(database.with_reporter(reporter).with_notations(notations));
             if model.is_some_and(|expected| expected != actual) {
                 return Err(actual.mismatch(db.as_str()));
             }

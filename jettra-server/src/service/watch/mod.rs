@@ -79,9 +79,10 @@ impl Watches {
         }
         let filter = match (&spec.filter, &spec.db) {
             (Some(text), Some(db)) => {
-                Some(WatchFilter::parse(text, service.model(context, db).await.unwrap_or(ValueModel::Json))?)
+                let model = service.model(context, db).await.unwrap_or(ValueModel::Json);
+                Some(WatchFilter::parse(text, model, service.notations())?)
             }
-            (Some(text), None) => Some(WatchFilter::parse_in_either_model(text)?),
+            (Some(text), None) => Some(WatchFilter::parse_in_either_model(text, service.notations())?),
             (None, _) => None,
         };
 

@@ -37,7 +37,7 @@ use super::{Call, Coercion, Evaluated, Expression, Node, Prepared};
 use crate::document::path::Path;
 use crate::document::semantics::Semantics;
 use crate::document::table::Entry;
-use crate::document::{Collation, Value, ValueModel};
+use crate::document::{Collation, Notations, Value, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use operands::Strict;
@@ -113,6 +113,7 @@ impl Term {
             coercion: Coercion::None,
             // `apply` runs some SQL operators, and no later level has changed one.
             semantics: Semantics::Level(feature::SQL_MODIFY),
+            notations: Notations::Common,
         })))
     }
 
