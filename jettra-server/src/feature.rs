@@ -132,6 +132,14 @@ pub const TEXT_CONVERSIONS: u64 = 10;
 pub const NUMERIC_FIELD_NAMES: u64 = 10;
 /// From this level on, replicated operators follow MongoDB for unusual operands, such as distant dates and offsets.
 pub const UNUSUAL_OPERANDS: u64 = 10;
+/// From this level on, replicated mathematical functions never replace a decimal128 operand with the nearest double.
+pub const DECIMAL_OPERANDS: u64 = 11;
+/// From this level on, a replicated `$add` or `$subtract` moves a BSON date exactly, or fails.
+pub const EXACT_DATE_SUMS: u64 = 11;
+/// From this level on, a replicated `$rename` that an array blocks fails with MongoDB's code.
+pub const RENAME_ERRORS: u64 = 11;
+/// From this level on, the stored error for an `_id` that is not a string does not put that value in quotes.
+pub const ID_TYPE_ERRORS: u64 = 11;
 /// From this level on, the positional `$` of a replicated update may refer to an `$or` or to a parallel array.
 pub const INDIRECT_POSITIONS: u64 = 10;
 /// From this level on, a loop in a replicated expression evaluates its invariants once, and is charged accordingly.

@@ -10,6 +10,7 @@ use super::extended;
 use super::json::{Fields, push_string, unquote};
 use super::model::ValueModel;
 use super::names::{shown, shown_in};
+use super::place::quoted;
 use super::semantics::Semantics;
 use super::{DocumentId, json, zero_names};
 use crate::error::{Error, Result};
@@ -23,6 +24,8 @@ pub struct Document {
     /// Where the value of the field `id` stands.
     plain_id_value: Option<Range<usize>>,
     model: ValueModel,
+    /// Selects the wording of errors, which `apply` stores.
+    semantics: Semantics,
 }
 
 /// A checked document whose field `_id` is its id.
@@ -62,7 +65,7 @@ impl Document {
 
     fn parse_with(body: &Bytes, model: ValueModel, semantics: Semantics) -> Result<Document> {
         let json = checked_object(body, "the document", model, semantics)?;
-        let mut document = Document { json, id_value: None, plain_id_value: None, model };
+        let mut document = Document { json, id_value: None, plain_id_value: None, model, semantics };
         for field in Fields::of_object(&document.json).map_err(not_json)? {
             let field = field.map_err(not_json)?;
             let value = field.offset..field.offset + field.value.len();
@@ -163,7 +166,11 @@ impl Document {
             None if value == b"null" => Ok(None),
             None => Err(Error::bad_request(format!(
                 "the document's _id is {}, but an id must be a string: quote it, or omit it to have one generated{}",
-                shown(&String::from_utf8_lossy(value)),
+                if self.semantics.has(crate::feature::ID_TYPE_ERRORS) {
+                    quoted(value)
+                } else {
+                    shown(&String::from_utf8_lossy(value))
+                },
                 super::type_loss::ID_HINT
             ))),
         }

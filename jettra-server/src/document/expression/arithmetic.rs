@@ -50,26 +50,65 @@ fn term(args: Arguments<'_, '_>, value: &[u8]) -> Result<(Numeric, bool)> {
     Ok((Numeric::long(date.ms(), args.model()), true))
 }
 
+fn whole_ms(ms: Numeric) -> Numeric {
+    ms.rounded(0, if matches!(ms, Numeric::Decimal(_)) { Rounding::HalfEven } else { Rounding::HalfUp })
+}
+
+/// Whether dates move in integer arithmetic. A [`Numeric`] turns into a double, which rounds beyond 2^53.
+fn has_exact_dates(args: Arguments<'_, '_>) -> bool {
+    args.model().is_bson() && args.has(feature::EXACT_DATE_SUMS)
+}
+
+/// The whole milliseconds of a number, if they fit an int64.
+fn exact_ms(ms: Numeric) -> Option<i128> {
+    match whole_ms(ms) {
+        // The shortest text of a large double is not its exact value.
+        Numeric::Double(ms) => (i64::MIN as f64..i64::MAX as f64).contains(&ms).then_some(ms as i128),
+        ms => ms.to_i64().map(i128::from),
+    }
+}
+
+/// Like [`later`], for [`has_exact_dates`]. `None` is an offset that is out of range.
+fn exactly_later<'a>(args: Arguments<'a, '_>, date: Numeric, offset: Option<i128>) -> Result<Evaluated<'a>> {
+    let sum = exact_ms(date).zip(offset).and_then(|(date, offset)| i64::try_from(date + offset).ok());
+    owned(Typed::Date(in_range(args, sum)?).to_json())
+}
+
 /// The date that is `ms` after `date`, both in milliseconds.
 fn later<'a>(args: Arguments<'a, '_>, date: Numeric, ms: Numeric) -> Result<Evaluated<'a>> {
-    let rounding = if matches!(ms, Numeric::Decimal(_)) { Rounding::HalfEven } else { Rounding::HalfUp };
-    match date.add(ms.rounded(0, rounding))?.to_i64() {
+    match date.add(whole_ms(ms))?.to_i64() {
         Some(ms) if args.follows_mongodb() => owned(Typed::Date(ms).to_json()),
         ms => owned(in_range(args, ms.and_then(Moment::of_ms))?.to_json(args.model())),
     }
 }
 
 fn add<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
-    let (mut total, mut date) = (Numeric::of_i64(0, args.model()), None);
+    let mut total = Numeric::of_i64(0, args.model());
+    // The same sum without overflow, while all numbers are BSON integers.
+    let mut integer_total = Some(0_i128);
+    let mut date = None;
+
     for n in 0..args.count() {
         match args.given(n)?.map(|value| term(args, &value)).transpose()? {
             None => return null(),
-            Some((value, false)) => total = total.add(value)?,
+            Some((value, false)) => {
+                total = total.add(value)?;
+                integer_total = match value {
+                    Numeric::Int(value) => integer_total.map(|sum| sum + i128::from(value)),
+                    Numeric::Long(value) => integer_total.map(|sum| sum + i128::from(value)),
+                    _ => None,
+                };
+            }
             Some(_) if date.is_some() => return Err(args.error("takes at most one date")),
             Some((value, true)) => date = Some(value),
         }
     }
-    date.map_or_else(|| number(total), |date| later(args, date, total))
+
+    match date {
+        None => number(total),
+        Some(date) if has_exact_dates(args) => exactly_later(args, date, integer_total.or_else(|| exact_ms(total))),
+        Some(date) => later(args, date, total),
+    }
 }
 
 fn subtract<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
@@ -78,6 +117,7 @@ fn subtract<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
         ((_, false), (_, true)) => {
             Err(caused_by(args.error("cannot subtract a date from a number"), ValueFault::TypeMismatch, args.model()))
         }
+        ((date, true), (ms, false)) if has_exact_dates(args) => exactly_later(args, date, exact_ms(ms).map(|ms| -ms)),
         ((date, true), (ms, false)) => later(args, date, ms.negated()),
         ((a, _), (b, _)) => number(a.subtract(b)?),
     }

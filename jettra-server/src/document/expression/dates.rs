@@ -93,7 +93,7 @@ pub(super) fn zone(args: Arguments<'_, '_>, n: usize) -> Result<Option<Zone>> {
 }
 
 /// Fails if a computed date is out of range.
-pub(super) fn in_range(args: Arguments<'_, '_>, date: Option<Moment>) -> Result<Moment> {
+pub(super) fn in_range<T>(args: Arguments<'_, '_>, date: Option<T>) -> Result<T> {
     date.ok_or_else(|| args.error("would give a date outside the years 0 to 9999"))
 }
 

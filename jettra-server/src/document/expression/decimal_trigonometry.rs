@@ -10,6 +10,8 @@ pub type Wide = dec::Decimal<30>;
 pub type Function = fn(Wide) -> Option<Wide>;
 
 const PI: &str = "3.14159265358979323846264338327950288419716939937510582097494459230781640628620899862803483";
+/// The first 6,300 decimal places of 1 / 2π.
+const TURNS_PER_RADIAN: &str = include_str!("turns_per_radian.txt");
 /// A series ends with a term that is this many digits below its sum.
 const SERIES_DIGITS: i32 = 60;
 /// Larger angles would need more digits of π.
@@ -89,6 +91,30 @@ fn reduced(x: Wide) -> Option<Wide> {
     }
     let turn = pi()? * whole(2);
     library(x, |context, x| context.rem_near(x, &turn))
+}
+
+/// An equivalent angle that is small enough for [`sin`], [`cos`] and [`tan`], by the method of Payne and Hanek.
+pub fn without_turns(x: Wide) -> Option<Wide> {
+    /// The product of this many digits and a coefficient is exact.
+    const HEAD_DIGITS: usize = 50;
+    const TAIL_DIGITS: usize = 80;
+
+    if magnitude(x) <= MAX_ANGLE_DIGITS {
+        return Some(x);
+    }
+    let mut coefficient = x;
+    coefficient.set_exponent(0);
+
+    // The exponent moves the skipped places before the point, where they only add whole turns.
+    let mut places = TURNS_PER_RADIAN.lines().flat_map(str::chars).skip(usize::try_from(x.exponent()).ok()?);
+    let head: String = places.by_ref().take(HEAD_DIGITS).collect();
+    let tail: String = places.take(TAIL_DIGITS).collect();
+    debug_assert_eq!(tail.len(), TAIL_DIGITS);
+    let head: Wide = format!("0.{head}").parse().ok()?;
+    let tail: Wide = format!("0.{tail}E-{HEAD_DIGITS}").parse().ok()?;
+
+    let fraction = library(coefficient * head, |context, turns| context.rem_near(turns, &whole(1)))?;
+    Some((fraction + coefficient * tail) * whole(2) * pi()?)
 }
 
 pub fn sin(x: Wide) -> Option<Wide> {

@@ -1,5 +1,6 @@
 //! Powers, logarithms and trigonometry. They use `libm` and decNumber, so results do not depend on the platform.
 
+use std::cmp::Ordering;
 use std::f64::consts::PI;
 
 use dec::{Context, Decimal128};
@@ -12,6 +13,7 @@ use crate::document::numeric::Numeric;
 use crate::document::place::quoted;
 use crate::document::value::Kind;
 use crate::error::{Result, ValueFault};
+use crate::feature;
 
 pub(super) static OPERATORS: &[Operator] = &[
     list("$sqrt", 1, 1, "The square root", |args| unary(args, NOT_NEGATIVE, libm::sqrt, |cx, x| cx.sqrt(x))),
@@ -22,12 +24,12 @@ pub(super) static OPERATORS: &[Operator] = &[
         unary(args, positive("$log10:domain"), libm::log10, |cx, x| cx.log10(x))
     }),
     list("$log", 2, 2, "`[number, base]`: the logarithm", logarithm),
-    list("$sin", 1, 1, "The sine of an angle in radians", |args| trigonometric(args, FINITE, libm::sin, precise::sin)),
-    list("$cos", 1, 1, "The cosine", |args| trigonometric(args, FINITE, libm::cos, precise::cos)),
-    list("$tan", 1, 1, "The tangent", |args| trigonometric(args, FINITE, libm::tan, precise::tan)),
+    list("$sin", 1, 1, "The sine of an angle in radians", |args| periodic(args, libm::sin, precise::sin)),
+    list("$cos", 1, 1, "The cosine", |args| periodic(args, libm::cos, precise::cos)),
+    list("$tan", 1, 1, "The tangent", |args| periodic(args, libm::tan, precise::tan)),
     list("$asin", 1, 1, "The inverse sine, in radians", |args| trigonometric(args, UNIT, libm::asin, precise::asin)),
     list("$acos", 1, 1, "The inverse cosine", |args| trigonometric(args, UNIT, libm::acos, precise::acos)),
-    list("$atan", 1, 1, "The inverse tangent", |args| trigonometric(args, ANY, libm::atan, precise::atan)),
+    list("$atan", 1, 1, "The inverse tangent", inverse_tangent),
     list("$atan2", 2, 2, "`[y, x]`: the angle of a point", angle),
     list("$sinh", 1, 1, "The hyperbolic sine", |args| trigonometric(args, ANY, libm::sinh, precise::sinh)),
     list("$cosh", 1, 1, "The hyperbolic cosine", |args| trigonometric(args, ANY, libm::cosh, precise::cosh)),
@@ -84,14 +86,34 @@ const fn positive(fault: &'static str) -> Domain {
 impl Domain {
     fn check(self, args: Arguments<'_, '_>, value: Numeric) -> Result<f64> {
         let nearest = value.to_f64();
-        // A decimal may be too small for a double.
-        let is_tiny = nearest == 0.0 && !value.to_decimal().is_zero();
-        if nearest.is_nan() || (self.contains)(if is_tiny { f64::MIN_POSITIVE.copysign(nearest) } else { nearest }) {
+        if nearest.is_nan() || (self.contains)(representative(args, value, nearest)) {
             return Ok(nearest);
         }
         let error = args.error(format_args!("takes {}, not {}", self.description, quoted(value.to_json())));
         Err(caused_by(error, ValueFault::Argument(self.fault), args.model()))
     }
+}
+
+/// A double on the same side of 0, ±1 and ±∞ as `value`. Those are the boundaries of all domains.
+fn representative(args: Arguments<'_, '_>, value: Numeric, nearest: f64) -> f64 {
+    if nearest == 0.0 && !value.to_decimal().is_zero() {
+        return f64::MIN_POSITIVE.copysign(nearest);
+    }
+    if !keeps_decimals(args, &[value]) || !value.to_decimal().is_finite() {
+        return nearest;
+    }
+
+    let magnitude = match value.absolute().compare(Numeric::Int(1)) {
+        Ordering::Less => nearest.abs().min(1.0 - f64::EPSILON),
+        Ordering::Equal => 1.0,
+        Ordering::Greater => nearest.abs().clamp(1.0 + f64::EPSILON, f64::MAX),
+    };
+    magnitude.copysign(nearest)
+}
+
+/// Whether an operand is a decimal128 that must not be replaced with the nearest double.
+fn keeps_decimals(args: Arguments<'_, '_>, operands: &[Numeric]) -> bool {
+    has_decimal(operands) && args.has(feature::DECIMAL_OPERANDS)
 }
 
 fn has_decimal(operands: &[Numeric]) -> bool {
@@ -139,11 +161,29 @@ fn trigonometric<'a>(
     args: Arguments<'a, '_>,
     domain: Domain,
     of_double: fn(f64) -> f64,
-    of_decimal: precise::Function,
+    of_decimal: impl FnOnce(precise::Wide) -> Option<precise::Wide>,
 ) -> Result<Evaluated<'a>> {
     let Some(value) = args.number(0)? else { return null() };
     let nearest = domain.check(args, value)?;
     refined(args, of_double(nearest), &[value], || of_decimal(precise::widened(value.to_decimal())?))
+}
+
+fn periodic<'a>(
+    args: Arguments<'a, '_>,
+    of_double: fn(f64) -> f64,
+    of_decimal: precise::Function,
+) -> Result<Evaluated<'a>> {
+    trigonometric(args, FINITE, of_double, |angle| {
+        of_decimal(if args.has(feature::DECIMAL_OPERANDS) { precise::without_turns(angle)? } else { angle })
+    })
+}
+
+fn inverse_tangent<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    let Some(value) = args.number(0)? else { return null() };
+    if keeps_decimals(args, &[value]) && value.to_decimal().is_infinite() {
+        return angle_of(args, [value, Numeric::Int(1)]);
+    }
+    refined(args, libm::atan(value.to_f64()), &[value], || precise::atan(precise::widened(value.to_decimal())?))
 }
 
 /// Like [`float`], but a decimal128 gets its digits from `compute` if that has a result.
@@ -187,10 +227,30 @@ fn angle<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     if let Some(y) = args.given(0)?.filter(|y| args.model().value(y).kind() != Kind::Number) {
         return Err(caused_by(args.wrong("numbers", Some(&y)), ValueFault::Argument("$atan2"), args.model()));
     }
-    let Some([y, x]) = pair(args, "$atan2:second")? else { return null() };
+    pair(args, "$atan2:second")?.map_or_else(null, |point| angle_of(args, point))
+}
+
+fn angle_of<'a>(args: Arguments<'a, '_>, point: [Numeric; 2]) -> Result<Evaluated<'a>> {
+    let [y, x] = if keeps_decimals(args, &point) { finite_direction(point) } else { point };
     refined(args, libm::atan2(y.to_f64(), x.to_f64()), &[y, x], || {
         precise::atan2(precise::widened(y.to_decimal())?, precise::widened(x.to_decimal())?)
     })
+}
+
+/// Replaces the origin, or a point at infinity, with a point that has the same angle in IEEE 754.
+fn finite_direction(point: [Numeric; 2]) -> [Numeric; 2] {
+    let [y, x] = point.map(Numeric::to_decimal);
+    let with_sign = |magnitude: f64, sign: Decimal128| {
+        Numeric::Decimal(Numeric::Double(if sign.is_signed() { -magnitude } else { magnitude }).to_decimal())
+    };
+
+    if y.is_zero() && x.is_zero() {
+        return [with_sign(0.0, y), with_sign(1.0, x)];
+    }
+    if y.is_nan() || x.is_nan() || (y.is_finite() && x.is_finite()) {
+        return point;
+    }
+    [y, x].map(|part| with_sign(if part.is_infinite() { 1.0 } else { 0.0 }, part))
 }
 
 fn logarithm<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
@@ -209,7 +269,8 @@ fn logarithm<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
 
 fn power<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let Some([base, exponent]) = pair(args, "$pow:second")? else { return null() };
-    if base.to_f64() == 0.0 {
+    let is_zero = if keeps_decimals(args, &[base]) { base.to_decimal().is_zero() } else { base.to_f64() == 0.0 };
+    if is_zero {
         // MongoDB takes the decimal -0 for negative.
         let is_signed = matches!(exponent, Numeric::Decimal(_)) && exponent.to_f64().is_sign_negative();
         let domain = if is_signed { Domain { contains: |_| false, ..EXPONENT_OF_ZERO } } else { EXPONENT_OF_ZERO };
@@ -224,10 +285,35 @@ fn power<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     }
     match decimal(args, base, |context, base| context.pow(base, &Wide::from(exponent.to_decimal())))? {
         // decNumber leaves cases such as 0⁰ undefined that IEEE 754 defines.
+        Numeric::Decimal(result) if result.is_nan() && args.has(feature::DECIMAL_OPERANDS) => {
+            number(special_power(args, base.to_decimal(), exponent.to_decimal())?)
+        }
         Numeric::Decimal(result) if result.is_nan() => float(args, nearest, &[base, exponent]),
         result if args.follows_mongodb() => number(result.padded()),
         result => number(result),
     }
+}
+
+/// The power by the rules of IEEE 754, for operands that decNumber rejects.
+fn special_power(args: Arguments<'_, '_>, base: Decimal128, exponent: Decimal128) -> Result<Numeric> {
+    if exponent.is_zero() || base == Decimal128::ONE {
+        return Ok(Numeric::Decimal(Decimal128::ONE));
+    }
+
+    // Without trailing zeros, a fraction has a negative scale, and a multiple of ten a positive one.
+    let shortest = Context::<Decimal128>::default().reduce(exponent);
+    let is_fraction = shortest.is_finite() && shortest.exponent() < 0;
+    let is_odd = shortest.is_finite() && shortest.exponent() == 0 && shortest.coefficient() % 2 != 0;
+    if base.is_nan() || exponent.is_nan() || (base.is_finite() && base.is_negative() && is_fraction) {
+        return Ok(Numeric::Decimal(Decimal128::NAN));
+    }
+
+    let mut magnitude = Numeric::Decimal(Decimal128::ONE);
+    if base != -Decimal128::ONE {
+        let positive = Numeric::Decimal(base).absolute();
+        magnitude = decimal(args, positive, |context, base| context.pow(base, &Wide::from(exponent)))?.padded();
+    }
+    Ok(if base.is_negative() && is_odd { magnitude.negated() } else { magnitude })
 }
 
 /// An integer power of an integer, or of a number of a `json` database, if it needs no rounding.

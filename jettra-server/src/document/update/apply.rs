@@ -42,6 +42,8 @@ pub(super) struct Context<'a> {
     pub positions: &'a Positions<'a>,
     pub time: UpdateTime,
     pub is_insert: bool,
+    /// Whether the path to the current value passes an array.
+    pub is_in_array: bool,
     /// Elements that were put before new ones, in all arrays.
     pub padding: &'a Cell<usize>,
     /// The work done for `$[…]` so far.
@@ -222,7 +224,7 @@ impl Change {
         let after = match old.map(|old| (old.kind(), old)) {
             None => changes.of_object(context.update.model.value(b"{}"), context)?,
             Some((Kind::Object, old)) => changes.of_object(old, context)?,
-            Some((Kind::Array, old)) => changes.of_array(old, context)?,
+            Some((Kind::Array, old)) => changes.of_array(old, Context { is_in_array: true, ..context })?,
             Some((_, old)) => {
                 for (name, change) in &changes.list {
                     change.refuse_new(context, || {
@@ -237,9 +239,22 @@ impl Change {
 
     /// An error where the change would make a value at a place that cannot have one.
     fn refuse_new(&self, context: Context<'_>, why: impl Fn() -> String) -> Result<()> {
+        let has_rename_errors = context.is_in_array && context.update.semantics.has(feature::RENAME_ERRORS);
+
         match self.outcome(None, context)? {
+            // MongoDB rejects an array in the target of `$rename` before it tries to create the path.
+            Outcome::Set(_) if has_rename_errors && self.moves_value(context.document) => Err(self.error(why())),
             Outcome::Set(_) => Err(caused_by(self.error(why()), ValueFault::PathNotViable, context.update.model)),
             Outcome::Kept | Outcome::Removed => Ok(()),
+        }
+    }
+
+    /// Whether `$rename` brings a value of the document to this path, or below it.
+    fn moves_value(&self, document: Value<'_>) -> bool {
+        match self {
+            Change::Here { action: Action::MovedFrom(source), .. } => source.value(document).is_some(),
+            Change::Here { .. } => false,
+            Change::Inside(changes) => changes.list.iter().any(|(_, change)| change.moves_value(document)),
         }
     }
 

@@ -283,8 +283,18 @@ impl Update {
                 let (padding, work, growth) = (&Cell::new(0), &Cell::new(0), &Cell::new(0));
                 let computed = &self.computed_values(document.bytes())?;
                 let positions = &Positions::new(filter, document, self.semantics);
-                let context =
-                    Context { update: self, document, computed, positions, time, is_insert, padding, work, growth };
+                let context = Context {
+                    update: self,
+                    document,
+                    computed,
+                    positions,
+                    time,
+                    is_insert,
+                    is_in_array: false,
+                    padding,
+                    work,
+                    growth,
+                };
                 let after = changes.of_object(document, context)?.unwrap_or_else(|| document.to_vec());
                 if !is_insert && changes.list.iter().any(|(name, _)| is_insert_only(name)) {
                     check_insert_only(document, self.model.value(&after))?;

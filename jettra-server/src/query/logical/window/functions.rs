@@ -107,7 +107,8 @@ fn moving_average(json: Value<'_>, at: &Place) -> Result<WindowFunction> {
         }
         (None, Some(alpha)) if alpha.kind() == Kind::Number => {
             let alpha = Numeric::of(alpha)?;
-            (alpha.to_f64() > 0.0 && alpha.to_f64() < 1.0).then(|| Numeric::Decimal(alpha.to_decimal()))
+            let is_fraction = alpha.compare(Numeric::Int(0)).is_gt() && alpha.compare(Numeric::Int(1)).is_lt();
+            is_fraction.then(|| Numeric::Decimal(alpha.to_decimal()))
         }
         _ => None,
     };
