@@ -29,3 +29,4 @@ mod streaming;
 mod terminal;
 mod type_loss;
 mod typed;
+mod upgrade;

@@ -7,7 +7,7 @@ use crate::client::JettraClient;
 use crate::error::Result;
 use crate::request::Request;
 use crate::retry::Safety;
-use crate::wire::UpgradeAnswer;
+use crate::wire::{UpgradeAnswer, UpgradePlan};
 
 impl JettraClient {
     /// Returns the effective configuration of the node that responds, by key.
@@ -62,7 +62,19 @@ impl JettraClient {
     /// # Errors
     /// Code `conflict` if a member does not support it or does not answer.
     pub async fn upgrade(&self, level: Option<u64>) -> Result<UpgradeAnswer> {
-        let body = level.map_or_else(|| json!({}), |level| json!({"featureLevel": level}));
-        self.call_json(Request::post("/api/cluster/upgrade", Safety::Idempotent).json(&body)).await
+        self.call_json(upgrade_request(level)).await
     }
+
+    /// Predicts the effect of [`upgrade`](Self::upgrade), and changes nothing.
+    ///
+    /// # Errors
+    /// Code `forbidden` unless the user is an administrator.
+    pub async fn plan_upgrade(&self, level: Option<u64>) -> Result<UpgradePlan> {
+        self.call_json(upgrade_request(level).param("dry_run", "true")).await
+    }
+}
+
+fn upgrade_request(level: Option<u64>) -> Request {
+    let body = level.map_or_else(|| json!({}), |level| json!({"featureLevel": level}));
+    Request::post("/api/cluster/upgrade", Safety::Idempotent).json(&body)
 }

@@ -22,6 +22,7 @@ mod query;
 mod rules;
 mod transaction;
 mod undo;
+mod upgrade;
 mod user;
 mod watch;
 
@@ -52,6 +53,7 @@ pub use query::{BulkWriteResult, Candidate, CommandAnswer, Explanation, PlanRepo
 pub use rules::{RulesChecked, Violation};
 pub use transaction::{BatchWritten, Begun};
 pub use undo::{PastPoint, RestoreReport, Undo};
+pub use upgrade::{ChangedDefinition, FeatureLevel, MemberVersion, UpgradePlan};
 pub use user::{Account, RoleGrant, UserInfo, WhoAmI};
 pub use watch::{ChangeData, ChangeOp, CollectionPath, CompactedData, NoPosition, Position, ProgressData};
 

@@ -16,6 +16,7 @@
 //! - [`sort`], [`projection`], [`array_projection`]: in which order an answer has them, and which of their fields it shows
 //! - [`rule`]: what a database keeps of its documents; [`schema`]: that as JSON Schema; `work`: what they may take
 //! - [`options`]: the options of a collection; [`validator`], `json_schema`, `metered_pattern`: its validator
+//! - `numeric_paths`: the paths in a view or validator whose meaning has changed
 //! - `semantics`: the language at each feature level; `unicode`: pinned character data; `golden`: the tests of both
 //! - [`steps`]: the work budget of a replicated command; `regex_cost`, `index_cost`: what patterns and indexes take of it
 //! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
@@ -70,6 +71,7 @@ pub mod names;
 pub mod number;
 pub mod numeric;
 pub mod numeric_id;
+mod numeric_paths;
 pub mod options;
 pub mod order_key;
 pub(crate) mod parse_limits;

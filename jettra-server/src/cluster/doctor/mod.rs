@@ -3,11 +3,12 @@
 //! - `mod`: gathers the input, on the leader if it is reachable; `input`: its types
 //! - `diagnose`: the list of checks, a pure function of the input
 //! - `votes`, `replication`, `machines`, `timing`, `data`, `passwords`, `split_brain`, `non_member`: the checks
-//! - `notices`: conditions that do not affect health
+//! - `notices`, `definitions`: conditions that do not affect health
 //! - `text`: formatting shared by the checks
 //! - `finding`: a finding, and when it was first seen
 
 mod data;
+mod definitions;
 mod diagnose;
 mod finding;
 mod input;
@@ -29,6 +30,7 @@ use jettra_client::wire::{ClusterEvent, Diagnosis, EventKind, HealthReport, Stat
 use parking_lot::Mutex;
 use serde_json::json;
 
+use self::definitions::DefinitionNotices;
 use self::diagnose::diagnose;
 use self::finding::FirstSeen;
 use self::input::{HealthInput, MemberHealth, Standing};
@@ -50,17 +52,25 @@ pub struct Doctor {
     local: Arc<LocalNode>,
     reports: Arc<Reports>,
     first_seen: Mutex<FirstSeen>,
+    definitions: DefinitionNotices,
 }
 
 impl Doctor {
     pub fn new(local: &Arc<LocalNode>, reports: &Arc<Reports>) -> Arc<Self> {
-        Arc::new(Doctor { local: local.clone(), reports: reports.clone(), first_seen: Mutex::default() })
+        Arc::new(Doctor {
+            local: local.clone(),
+            reports: reports.clone(),
+            first_seen: Mutex::default(),
+            definitions: DefinitionNotices::default(),
+        })
     }
 
     /// The response of `GET /api/cluster/doctor`.
     pub async fn report(&self) -> HealthReport {
         let mut notices = match self.local.lifecycle.running() {
-            Some(consensus) => notices::all(&consensus).await,
+            Some(consensus) => {
+                [notices::all(&consensus).await, self.definitions.current(&consensus.state()).await].concat()
+            }
             None => Vec::new(),
         };
 

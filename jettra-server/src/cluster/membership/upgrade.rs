@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 
 use super::changes::Changes;
 use crate::cluster::local::node::LocalNode;
+use crate::cluster::status::changed_definitions;
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::raft::Consensus;
@@ -57,9 +58,14 @@ pub async fn upgrade(changes: &Changes, consensus: &Consensus, level: Option<u64
             Err(e) => (false, now, e.message().to_owned()),
         };
         let level = |level: u64| json!({"featureLevel": level});
-        return Ok(
-            json!({"allowed": allowed, "before": level(now), "after": level(then), "reason": reason, "nodes": nodes}),
-        );
+        let mut plan =
+            json!({"allowed": allowed, "before": level(now), "after": level(then), "reason": reason, "nodes": nodes});
+
+        let definitions = changed_definitions::find(&consensus.state()).await?;
+        if !definitions.is_empty() {
+            plan["changedDefinitions"] = json!(definitions);
+        }
+        return Ok(plan);
     }
     let level = decided?;
     changes.writer.propose(Op::RaiseFeatureLevel { level }).await?;

@@ -7,10 +7,12 @@
 //! - `events`: the cluster event log; `alarms`: the alarms in it
 //! - `schedule_changes`, `extra_backups`: reductions of the backup schedule and interruptions of the archive in it
 //! - `audit`: the audit log
+//! - `changed_definitions`: the views and validators whose meaning differs between releases
 //! - `type_losses`: the `json` databases to which drivers have written typed values
 
 pub mod alarms;
 pub mod audit;
+pub mod changed_definitions;
 pub mod events;
 pub mod extra_backups;
 pub mod machines;

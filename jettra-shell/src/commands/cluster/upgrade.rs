@@ -1,29 +1,52 @@
-//! `cluster upgrade [level]`
+//! `cluster upgrade [level] [--dry-run]`
 
+use jettra_client::wire::UpgradePlan;
 use serde_json::json;
 
-use crate::commands::command::{Argument, Command};
+use crate::commands::command::{Argument, Command, flags};
 use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
+use crate::text;
 
 /// Raises the feature level.
 pub const COMMAND: Command = Command {
     name: "cluster upgrade",
     aliases: &[],
-    usage: "cluster upgrade [level]",
+    usage: "cluster upgrade [level] [--dry-run]",
     help: "raise the feature level after all nodes run a version that supports it; this cannot be undone",
-    arguments: &[Argument::Any],
+    arguments: &[Argument::OneOf(&["--dry-run"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
-    let level = match arguments {
+    let (words, [dry_run]) = flags(arguments, ["--dry-run"]);
+    let level = match &words[..] {
         [] => None,
         [level] => Some(level.parse().map_err(|_| Failure::Usage(COMMAND.usage))?),
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
+    if dry_run {
+        return Ok(planned(&shell.client.plan_upgrade(level).await?));
+    }
+
     shell.confirm("Older server versions will no longer be able to run in this cluster. Continue?")?;
     let answer = shell.client.upgrade(level).await?;
     Ok(Report::Message(format!("The cluster is at feature level {}", answer.feature_level), json!(answer)))
+}
+
+fn planned(plan: &UpgradePlan) -> Report {
+    let verdict = if plan.allowed { "Allowed" } else { "Rejected" };
+    let mut lines = vec![
+        format!("{verdict} (dry run): nothing was changed"),
+        format!("before: feature level {}", plan.before.feature_level),
+        format!("after:  feature level {}", plan.after.feature_level),
+        format!("reason: {}", text::plain(&plan.reason)),
+    ];
+
+    for definition in &plan.changed_definitions {
+        lines.push(format!("review: {}", text::plain(&definition.what)));
+        lines.push(format!("next:   {}", text::plain(&definition.next)));
+    }
+    Report::Message(lines.join("\n"), json!(plan))
 }

@@ -152,45 +152,7 @@ pub struct UpgradeResult {
     #[serde(flatten)]
     outcome: wire::UpgradeAnswer,
     /// What each member supports.
-    nodes: Vec<MemberVersion>,
-}
-
-/// The predicted effect of an upgrade.
-#[derive(JsonSchema)]
-pub struct UpgradePlan {
-    /// Whether the upgrade would be accepted.
-    allowed: bool,
-    /// The current level.
-    before: FeatureLevel,
-    /// The level after the upgrade.
-    after: FeatureLevel,
-    /// The reason for the decision.
-    reason: String,
-    /// What each member supports.
-    nodes: Vec<MemberVersion>,
-}
-
-/// A feature level.
-#[derive(JsonSchema)]
-#[serde(rename_all = "camelCase")]
-struct FeatureLevel {
-    /// The number of the level.
-    feature_level: u64,
-}
-
-/// The version of a member, or the reason why it is unknown.
-#[derive(JsonSchema)]
-#[serde(rename_all = "camelCase")]
-#[schemars(extend("required" = ["id"]))]
-struct MemberVersion {
-    /// The member's `NodeID`.
-    id: String,
-    /// The member's version.
-    version: String,
-    /// The highest feature level that the member supports.
-    feature_level: u64,
-    /// Why the member could not be queried.
-    error: String,
+    nodes: Vec<wire::MemberVersion>,
 }
 
 /// The federated view, with the Raft role of each reachable peer in `raftPeerStates`.

@@ -2,6 +2,7 @@
 
 use jettra_client::wire::{
     ChangePlan, ClusterEvent, FederatedConfig, FederatedNode, FederatedView, HealthReport, Quorum, TransferAnswer,
+    UpgradePlan,
 };
 use serde_json::{Value, json};
 
@@ -10,9 +11,7 @@ use crate::http::openapi::generate::operation::{Content, Operation, operation};
 use crate::http::openapi::generate::parameters::{choice, integer, text};
 use crate::http::openapi::generate::requests::ClusterSettings;
 use crate::http::openapi::generate::responses::ClusterView;
-use crate::http::openapi::generate::responses::{
-    FederatedStatus, MembershipResponse, SafeToStop, UpgradePlan, UpgradeResult,
-};
+use crate::http::openapi::generate::responses::{FederatedStatus, MembershipResponse, SafeToStop, UpgradeResult};
 use crate::http::openapi::generate::schemas::Either;
 use crate::http::request_bodies::{MemberRequest, RegisterRequest, UpgradeRequest};
 
