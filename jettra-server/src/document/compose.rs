@@ -9,6 +9,8 @@ use crate::limits::DOCUMENT_TEXT;
 
 /// Bytes in the longest string or array that an operator builds.
 pub(crate) const LONGEST: usize = 16 << 20;
+/// The values that one operator merges or sorts in memory.
+const MAX_VALUES: usize = 250_000;
 
 /// Writes an object, member by member.
 pub(crate) struct ObjectWriter<'o> {
@@ -135,7 +137,6 @@ impl MergedObject {
 /// # Errors
 /// `too_large`.
 pub(crate) fn check_count(values: usize) -> Result<()> {
-    const MAX_VALUES: usize = 250_000;
     if values <= MAX_VALUES {
         return Ok(());
     }
