@@ -3,6 +3,7 @@
 //! ```text
 //! <kind> <source> on <document>
 //!   <model> <level> <digest of the outcomes on all documents> <outcome on this document>
+//!   guide <level> <start of the row in the upgrade guide, if that level changes a result>
 //! ```
 
 use std::fmt;
@@ -18,6 +19,14 @@ pub struct Case {
     pub source: String,
     pub document: String,
     pub records: Vec<Record>,
+    pub guide_rows: Vec<GuideRow>,
+}
+
+/// Refers to the row of the upgrade guide that describes how a feature level changes a case.
+pub struct GuideRow {
+    pub level: u64,
+    /// The start of the row's first cell.
+    pub input: String,
 }
 
 /// The outcome of a case from a feature level on.
@@ -32,7 +41,11 @@ pub fn read() -> Vec<Case> {
     let mut cases: Vec<Case> = Vec::new();
 
     for line in std::fs::read_to_string(PATH).unwrap().lines() {
-        if let Some(record) = line.strip_prefix("  ") {
+        if let Some(row) = line.strip_prefix("  guide ") {
+            let (level, input) = row.split_once(' ').expect(line);
+            let row = GuideRow { level: level.parse().expect(line), input: input.into() };
+            cases.last_mut().expect(line).guide_rows.push(row);
+        } else if let Some(record) = line.strip_prefix("  ") {
             let (model, rest) = record.split_once(' ').expect(line);
             let (level, outcome) = rest.split_once(' ').expect(line);
             let model = ValueModel::parse(model).expect(line);
@@ -46,6 +59,7 @@ pub fn read() -> Vec<Case> {
                 source: source.into(),
                 document: document.into(),
                 records: Vec::new(),
+                guide_rows: Vec::new(),
             });
         }
     }
@@ -62,7 +76,8 @@ pub fn write(cases: &[Case]) {
 impl fmt::Display for Case {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "{} {} on {}", self.kind, self.source, self.document)?;
-        self.records.iter().try_for_each(|record| write!(f, "{record}"))
+        self.records.iter().try_for_each(|record| write!(f, "{record}"))?;
+        self.guide_rows.iter().try_for_each(|row| writeln!(f, "  guide {} {}", row.level, row.input))
     }
 }
 

@@ -2,10 +2,12 @@
 //!
 //! - `file`: the format of `tests/golden/operators.txt`; `operands`: the documents on which a case runs
 //! - `run`: evaluates one case; `characters`: the cases for Unicode's tables; `coverage`: finds what has no case
+//! - `guide`: finds the changed results that the upgrade guide lacks
 
 mod characters;
 mod coverage;
 mod file;
+mod guide;
 mod operands;
 mod run;
 

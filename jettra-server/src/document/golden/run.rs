@@ -42,6 +42,12 @@ fn outcome(program: &Result<Program>, document: &[u8], level: u64) -> String {
     }
 }
 
+/// The result in an outcome, without its steps; `None` if the evaluation did not succeed.
+pub fn result(outcome: &str) -> Option<&str> {
+    let result = outcome.trim_start_matches(|c: char| c.is_ascii_digit()).strip_prefix(" steps: ")?;
+    (!matches!(result, "declined" | "failed" | "not applicable")).then_some(result)
+}
+
 fn text(json: &[u8]) -> String {
     String::from_utf8(json.to_vec()).unwrap()
 }
