@@ -50,6 +50,9 @@ pub const LEASES: u64 = 10;
 
 /// From this level on, indexes and collections may have a collation, and a relayed query may name one.
 pub const COLLATIONS: u64 = 9;
+/// From this level on, `apply` ignores `normalization` when it compares a definition with an existing one. Below it,
+/// the proposer sends the stored text of the collation.
+pub const EQUAL_COLLATIONS: u64 = 11;
 
 /// From this level on, a database may have the `bson` value model.
 pub const BSON: u64 = 8;

@@ -36,6 +36,13 @@ impl IndexDefinition {
             .settled()
     }
 
+    /// Takes the text of an equal collation from the index of the same name, so that the two definitions compare equal.
+    pub fn adopt_collation(&mut self, existing: &IndexDefinition) {
+        if self.name == existing.name && self.declared_collation == existing.declared_collation {
+            self.declared_collation.clone_from(&existing.declared_collation);
+        }
+    }
+
     /// The index that finds ids, and keeps them unique, in a collection with a default collation.
     pub(crate) fn of_collated_ids(collation: &Collation, model: ValueModel) -> Result<IndexDefinition> {
         let (collation, model) = (collation.json(), model.as_str());

@@ -342,6 +342,23 @@ impl CollectionOptions {
         self.json.clone()
     }
 
+    /// Takes the text of an equal collation from an existing collection, so that their options compare equal.
+    ///
+    /// # Errors
+    /// As [`Self::check_length`].
+    pub fn adopt_collation(&mut self, existing: &Collation) -> Result<()> {
+        if existing.is_simple() || self.collation != *existing {
+            return Ok(());
+        }
+
+        self.json = object_of(|name| match name {
+            "collation" => Ok(Some(existing.json().as_bytes().to_vec())),
+            _ => Ok(self.value().member(name).map(|value| value.to_vec())),
+        })?;
+        self.collation = existing.clone();
+        self.check_length()
+    }
+
     fn json_with_order(&self, is_on: bool) -> String {
         debug_assert!(NAMES.ends_with(&[INSERTION_ORDER]) && self.insertion_order != Some(true));
         let others = &self.json[..self.json.len() - 1];

@@ -151,6 +151,12 @@ pub async fn create_within(
     if service.cluster.state()?.feature_level() < feature::INDEX_TYPES {
         (definition.background, definition.lists_sparse) = (None, false);
     }
+    if service.cluster.state()?.feature_level() < feature::EQUAL_COLLATIONS {
+        for (existing, _) in service.cluster.state()?.indexes(&db, &col) {
+            definition.adopt_collation(&existing.definition);
+        }
+    }
+
     let mut ttl = None;
     if definition.expire_after.is_some() || definition.filter.is_some() {
         service.wait_until_readable(context).await?;

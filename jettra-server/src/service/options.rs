@@ -58,8 +58,11 @@ pub async fn list(service: &Service, context: &Context, db: &DatabaseName) -> Re
 /// `conflict` if it exists with other options.
 pub async fn create(service: &Service, context: &Context, (db, name): Namespace, text: &[u8]) -> Result<u64> {
     let (state, model, json) = prepare(service, context, (&db, &name), text).await?;
-    let options =
+    let mut options =
         checked(&state, (&db, &name), || CollectionOptions::parse(model.value(&json), options_level(&state)))?;
+    if state.feature_level() < feature::EQUAL_COLLATIONS {
+        options.adopt_collation(&state.collation(&db, name.as_str()))?;
+    }
 
     let json = options.json_to_create(state.feature_level());
     if json == "{}" && state.collection_options(&db, name.as_str()).is_none() {

@@ -4,6 +4,7 @@ mod activity;
 mod body_fields;
 mod bson;
 mod budget;
+mod collation_identity;
 mod collations;
 mod collections;
 mod commands;

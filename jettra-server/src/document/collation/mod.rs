@@ -28,8 +28,10 @@ pub struct Collation(Option<Arc<Language>>);
 
 struct Language {
     collator: CollatorBorrowed<'static>,
-    /// All options, so that equal collations have equal text.
+    /// All options, as they are stored and listed.
     json: String,
+    /// The options that affect comparisons, which `normalization` does not.
+    identity: String,
 }
 
 /// A parsed part of a request that compares values.
@@ -101,9 +103,10 @@ impl Collation {
     }
 }
 
+/// Equal collations may differ in [`Collation::json`], which is what `apply` compares in stored definitions.
 impl PartialEq for Collation {
     fn eq(&self, other: &Self) -> bool {
-        self.0.as_ref().map(|language| &language.json) == other.0.as_ref().map(|language| &language.json)
+        self.0.as_ref().map(|language| &language.identity) == other.0.as_ref().map(|language| &language.identity)
     }
 }
 

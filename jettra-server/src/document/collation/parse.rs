@@ -144,6 +144,9 @@ impl Language {
             NORMALIZATION.write(NORMALIZATION.read(json)?.unwrap_or(false)),
             BACKWARDS.write(is_backwards),
         ];
-        Ok(Language { collator, json: format!(r#"{{"locale":"{name}",{}}}"#, members.join(",")) })
+
+        let json = format!(r#"{{"locale":"{name}",{}}}"#, members.join(","));
+        let identity = json.replace(&NORMALIZATION.write(true), &NORMALIZATION.write(false));
+        Ok(Language { collator, json, identity })
     }
 }

@@ -167,6 +167,8 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
 
 /// The definition to propose, given the indexes that exist. Fails if one of them is equivalent but not the same.
 fn reconcile(mut definition: IndexDefinition, before: &[IndexDefinition]) -> Result<IndexDefinition> {
+    before.iter().for_each(|other| definition.adopt_collation(other));
+
     let renamed = |other: &&IndexDefinition| {
         other.name != definition.name
             && IndexDefinition { name: definition.name.clone(), ..(*other).clone() } == definition

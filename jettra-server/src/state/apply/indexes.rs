@@ -66,7 +66,12 @@ pub(super) fn create(
         // A program that creates its indexes at each start must still start while one of them is hidden or prepared.
         let hidden = known.definition.hidden || definition.hidden;
         let prepares_unique = known.definition.prepares_unique || definition.prepares_unique;
-        if *known.definition != (IndexDefinition { hidden, prepares_unique, ..definition.clone() }) {
+        let mut wanted = IndexDefinition { hidden, prepares_unique, ..definition.clone() };
+        if stage.core.feature_level >= feature::EQUAL_COLLATIONS {
+            wanted.adopt_collation(&known.definition);
+        }
+
+        if *known.definition != wanted {
             let name = shown(&definition.name);
             let message =
                 format!("there is an index {name} with another definition: drop it first, or choose another name");
