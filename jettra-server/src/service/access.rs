@@ -10,6 +10,7 @@ use jettra_client::wire::HealthReport;
 
 pub use crate::auth::ALL_DATABASES;
 use crate::auth::{Permission, Principal};
+use crate::cluster::BEFORE_DOCUMENT_IDS;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{By, State};
@@ -77,19 +78,23 @@ pub fn check_schema_change(principal: &Principal, db: &DatabaseName, col: &Colle
 /// Removes the findings and notices about databases that the user may not see.
 pub fn visible_findings(principal: &Principal, mut report: HealthReport) -> HealthReport {
     for list in [&mut report.findings, &mut report.notices] {
-        list.retain(|finding| finding.collection.as_deref().is_none_or(|path| is_path_visible(principal, path)));
+        list.retain(|finding| finding.collection.as_deref().is_none_or(|path| is_path_visible(principal, INSPECT, path)));
     }
     HealthReport::new(report.findings, report.notices)
 }
 
 /// Whether the user may see a cluster event, given as JSON.
 pub fn is_event_visible(principal: &Principal, event: &[u8]) -> bool {
-    ValueModel::Json.value(event).member("collection").is_none_or(|path| is_path_visible(principal, &path.text()))
+    let event = ValueModel::Json.value(event);
+    let Some(path) = event.member("collection") else { return true };
+
+    let names_documents = event.member("message").is_some_and(|message| message.text().contains(BEFORE_DOCUMENT_IDS));
+    is_path_visible(principal, if names_documents { READ } else { INSPECT }, &path.text())
 }
 
 /// `path` is `database/collection`.
-fn is_path_visible(principal: &Principal, path: &str) -> bool {
-    path.split_once('/').is_none_or(|(db, _)| principal.can(INSPECT, db))
+fn is_path_visible(principal: &Principal, permission: Permission, path: &str) -> bool {
+    path.split_once('/').is_none_or(|(db, _)| principal.can(permission, db))
 }
 
 /// The credentials that a long response was granted under. They can be revoked while it is sent.

@@ -13,6 +13,7 @@ use super::relay::{self, Operation, RelayedDocument};
 use super::response_budget::{BudgetPermit, MAX_WAIT, SMALL_RESPONSE_BYTES};
 use super::shared::{Service, blocking, internal};
 use super::{access, rules, transactions};
+use crate::cluster::redaction::without_key_holder;
 use crate::document::extended::id::value_of;
 use crate::document::{DocumentId, Filter, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
@@ -127,12 +128,14 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
     if let Some(entered) = transactions::enter(service, context).await? {
         // No index is created for new rules here, because it would outlive a rollback.
         rules::check_new(service, writes)?;
+        let may_read = writes.iter().all(|write| context.principal.can(access::READ, write.db.as_str()));
         let (writes, index, key) = (writes.to_vec(), entered.pin.index().unwrap_or(0), context.key()?);
         let (_, results) = blocking(move || {
             let session = entered.session();
             session.once(key.as_ref(), || Ok((0, session.write(&writes)?)))
         })
-        .await?;
+        .await
+        .map_err(|error| if may_read { error } else { without_key_holder(error) })?;
         return Ok(Written { results, rev: 0, index, created_indexes: Vec::new() });
     }
     let created_indexes = rules::prepare_new(service, &context.call, writes).await?;

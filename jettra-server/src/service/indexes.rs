@@ -11,6 +11,7 @@ use super::context::{Context, Namespace};
 use super::shared::Service;
 pub use super::ttl_report::ExpiryReport;
 use crate::cluster::Call;
+use crate::cluster::redaction::visible_index;
 use crate::dialect::command::Indexes;
 use crate::document::index_pattern::{KeyPattern, KeyType};
 use crate::document::names::shown;
@@ -39,6 +40,9 @@ pub async fn list(service: &Service, context: &Context, (db, col): &Namespace) -
     let state = service.cluster.state()?;
     let mut indexes = state.indexes(db, col);
     indexes.retain(|(index, _)| !index.definition.is_built_in());
+    for (index, _) in &mut indexes {
+        *index = visible_index(&state, &context.call, db, index);
+    }
     Ok(IndexList { indexes, documents: state.count(db, col), index })
 }
 
@@ -232,8 +236,12 @@ pub(super) async fn build(
     // This node may still have to apply what the leader has.
     service.cluster.consensus()?.wait_applied(done.index, limits::INDEX_BUILD).await;
     let status = loop {
-        let indexes = service.cluster.state()?.indexes(&db, &col);
-        match indexes.iter().find(|(index, _)| index.definition.name == name).map(|(index, _)| &index.state) {
+        let index = {
+            let state = service.cluster.state()?;
+            let found = state.indexes(&db, &col).into_iter().find(|(index, _)| index.definition.name == name);
+            found.map(|(index, _)| visible_index(&state, call, &db, &index))
+        };
+        match index.as_ref().map(|index| &index.state) {
             Some(IndexState::Ready) => break CreationStatus::Created,
             Some(IndexState::Failed { why, ids }) => {
                 let error =

@@ -7,7 +7,7 @@ use super::finding::Found;
 use super::input::HealthInput;
 use super::text::shell;
 use crate::cluster::status::alarms::{
-    ARCHIVE_FAILED, ARCHIVE_FORK, ARCHIVE_GAP, BACKUP_MISSING, BACKUP_UNREADABLE, RULE_NOT_ENFORCED,
+    ARCHIVE_FAILED, ARCHIVE_FORK, ARCHIVE_GAP, BACKUP_MISSING, BACKUP_UNREADABLE, BEFORE_DOCUMENT_IDS, RULE_NOT_ENFORCED,
 };
 
 fn alarms<'a>(input: &'a HealthInput, name: &'a str) -> impl Iterator<Item = &'a ClusterEvent> {
@@ -97,7 +97,7 @@ pub(super) fn unenforced_rules(input: &HealthInput, found: &mut Vec<Found>) {
     found.extend(alarms(input, RULE_NOT_ENFORCED).map(|alarm| Found {
         key: format!("rules of {}", alarm.details.get("collection").and_then(Value::as_str).unwrap_or_default()),
         since: Some(alarm.time),
-        what: alarm.message.clone(),
+        what: alarm.message.split(BEFORE_DOCUMENT_IDS).next().unwrap_or_default().to_owned(),
         works: "everything else".to_owned(),
         at_risk: "a unique rule accepts duplicates; writes that a referenced rule must check fail".to_owned(),
         next: "correct the documents that POST /api/rules/check lists, then save the rule in _rules again".to_owned(),

@@ -6,7 +6,7 @@
 //! - `forward`: runs work here if this node leads, and otherwise on the leader; `forward_batch`: lets concurrent writes share a call
 //! - `consistency`: waits until a read is as fresh as requested
 //! - `leases`: orders writers that conflict
-//! - `write`: checks and proposes commands
+//! - `write`: checks and proposes commands; `redaction`: hides the ids in errors from callers who may not read
 
 pub mod assumed_models;
 pub mod call;
@@ -17,6 +17,7 @@ pub mod forward_batch;
 pub mod leases;
 pub mod messages;
 pub mod permission;
+pub mod redaction;
 pub mod write;
 
 use std::sync::Arc;

@@ -16,6 +16,7 @@ use super::forward::{Attempt, Forwarder, Reached, Transport};
 use super::leases::{Gate, LeaseId, WritePermit};
 use super::messages::{Forwarded, Work, wrong_answer};
 use super::permission::check_forwarded_permission;
+use super::redaction::hide_key_holders;
 use crate::cluster::local::clock::ClusterClock;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::node::LocalNode;
@@ -84,7 +85,7 @@ impl Writer {
             if command.op.depends_on_model() && done.as_ref().is_ok_and(|done| done.outcome.has_success()) {
                 call.models.make_final();
             }
-            match done {
+            let mut committed = match done {
                 // These errors say that the request was not applied, which is untrue if an earlier attempt was.
                 Err(error)
                     if command.request.is_some()
@@ -93,7 +94,13 @@ impl Writer {
                     self.recorded(call, command, &error).boxed().await.ok_or(error)
                 }
                 done => done,
+            }?;
+
+            // A node that is stopping must still report a write that has succeeded.
+            if let Ok(state) = self.local.state() {
+                hide_key_holders(&state, call, &command.op, &mut committed.outcome);
             }
+            Ok(committed)
         })
     }
 

@@ -25,6 +25,8 @@ pub const BACKUP_UNREADABLE: &str = "backup_unreadable";
 pub const CORRUPTION: &str = "corruption";
 /// A rule lacks the index that enforces it.
 pub const RULE_NOT_ENFORCED: &str = "rule_not_enforced";
+/// In such an alarm of a release before 0.5, this text is followed by the ids of documents.
+pub const BEFORE_DOCUMENT_IDS: &str = ", because document";
 
 /// What tells alarms apart: name, node and collection.
 pub type AlarmKey = (String, Option<String>, Option<String>);

@@ -13,6 +13,7 @@ use super::cleanup;
 use super::expected::Expected;
 use super::options::{RestoreOptions, Restored};
 use super::ordered::OrderedDocuments;
+use crate::cluster::redaction::visible_index;
 use crate::cluster::{AssumedModels, Call, Consistency};
 use crate::document::options::CollectionOptions;
 use crate::document::rule::{Needed, Rules};
@@ -452,7 +453,9 @@ impl Target {
             let contents = self.contents()?;
             let mut indexes = contents.collections.get(col).into_iter().flat_map(|(_, indexes)| indexes.iter());
             let index = indexes.find(|index| index.definition.name == name);
-            match &index.ok_or_else(|| self.staging.changed("an index was dropped"))?.state {
+            let index = index.ok_or_else(|| self.staging.changed("an index was dropped"))?;
+            let index = visible_index(&self.service.cluster.state()?, &self.call, self.staging.db(), index);
+            match &index.state {
                 IndexState::Ready => return Ok(Ok(())),
                 IndexState::Building { .. } => std::thread::sleep(POLL),
                 IndexState::Failed { why, .. } => {

@@ -62,6 +62,17 @@ impl Index {
         !matches!(self.state, IndexState::Failed { .. })
     }
 
+    /// Why its build has failed, without the ids and values of documents.
+    pub fn failure_summary(&self) -> Option<String> {
+        match &self.state {
+            IndexState::Failed { ids, .. } if ids.len() > 1 => {
+                Some(format!("documents have the same {}", self.definition.field()))
+            }
+            IndexState::Failed { .. } => Some("a document cannot be indexed".to_owned()),
+            IndexState::Ready | IndexState::Building { .. } => None,
+        }
+    }
+
     /// Whether queries may use it.
     pub fn is_ready(&self) -> bool {
         self.state == IndexState::Ready

@@ -13,7 +13,7 @@ use crate::state::apply::{check_caller, outcome_of};
 use crate::state::command::{By, RequestKey};
 use crate::state::machine::State;
 use crate::state::model::{
-    CatalogVersion, ClusterIdentity, Database, Envelope, Halt, IndexState, MemberDoc, Outcome, RESTORING, RULES,
+    CatalogVersion, ClusterIdentity, Database, Envelope, Halt, MemberDoc, Outcome, RESTORING, RULES,
     SETTINGS_DOC, Settings, Staging, StagingContents, User, staging_name, system,
 };
 use crate::state::pins::Pin;
@@ -189,9 +189,9 @@ impl State {
                 if view.stats.get(*collection).count == 0 || serving.clone().any(|index| index.is_kept()) {
                     continue;
                 }
-                let why = match serving.next().map(|index| &index.state) {
-                    Some(IndexState::Failed { why, .. }) => format!("its index cannot be built, because {why}"),
-                    _ => format!("it has no index on {}", shown(needed.field())),
+                let why = match serving.next().and_then(|index| index.failure_summary()) {
+                    Some(why) => format!("its index cannot be built: {why}"),
+                    None => format!("it has no index on {}", shown(needed.field())),
                 };
                 unenforced.insert(format!("{db}/{}", needed.collection), why);
             }

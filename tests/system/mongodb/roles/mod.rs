@@ -2,10 +2,12 @@
 //!
 //! - `matrix`: every role against every route and command
 //! - `grants`: changes of roles; `boundaries`: requests that span databases, nodes or users
+//! - `hidden_ids`: the errors that users get who may not read
 //! - `rotation`: changes that keep connections; `window_lock`: the lock of the recovery window
 
 mod boundaries;
 mod grants;
+mod hidden_ids;
 mod matrix;
 mod rotation;
 mod window_lock;
