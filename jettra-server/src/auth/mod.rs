@@ -8,6 +8,7 @@
 //!
 //! - Users, password hashes and revocations are replicated. Caches and rate limits are local.
 //! - This node's users may be outdated. A command therefore carries the user's revision, and `apply` checks it again.
+//! - A request outlasts a change of its user only if its [`Authorization`] can be renewed.
 //! - A token is valid for one revision of its user, which advances with every change that removes a permission.
 //! - A member whose state is not open never assumes protected mode.
 //! - An unknown user costs the same work and gets the same error as a wrong password.
@@ -58,7 +59,7 @@ use self::token::Renewals;
 use crate::cluster::{Actor, Call, Cluster, Consistency, Protocol};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
-use crate::state::{Command, NewUser, Op, State, User};
+use crate::state::{Authorization, Command, NewUser, Op, State, User};
 use crate::sys::task;
 use jettra_client::wire::{ErrorCode, LoginAnswer};
 
@@ -379,7 +380,7 @@ impl Auth {
                 }
             });
         }
-        Ok(Principal { name: valid.user, roles: user.roles.clone(), rev: valid.user_rev, token: Some(valid.id) })
+        Ok(Principal { name: valid.user, roles: user.roles.clone(), rev: valid.user_rev, token: Some(valid.id), authorization: Authorization::default() })
     }
 
     /// `POST /api/login`.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{ADMIN, Role};
 use crate::document::names::shown;
 use crate::error::{Error, Result};
-use crate::state::{ALL_DATABASES, BuiltInRole, By, Permission, Roles, User};
+use crate::state::{ALL_DATABASES, Authorization, BuiltInRole, By, Permission, Roles, User};
 
 /// The user on whose behalf a request runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,13 +16,15 @@ pub struct Principal {
     pub rev: u64,
     /// The id of the token that authenticated the request, if any.
     pub token: Option<String>,
+    /// Records the checks of a request that a password has authenticated. A token ends with its user's revision.
+    pub authorization: Authorization,
 }
 
 impl Principal {
     /// The unauthenticated caller of a public route.
     pub fn nobody() -> Self {
         let roles = Roles::uniform(Role::Reader, vec![ALL_DATABASES.to_owned()]);
-        Principal { name: String::new(), roles: roles.into(), rev: 0, token: None }
+        Principal { name: String::new(), roles: roles.into(), rev: 0, token: None, authorization: Authorization::default() }
     }
 
     /// Whether the caller of a public route is unauthenticated.
@@ -31,22 +33,27 @@ impl Principal {
     }
 
     pub(super) fn admin() -> Self {
-        Principal { name: ADMIN.to_owned(), roles: Roles::admin().into(), rev: 0, token: None }
+        Principal { name: ADMIN.to_owned(), roles: Roles::admin().into(), rev: 0, token: None, authorization: Authorization::default() }
     }
 
     pub(super) fn of(name: &str, user: &User) -> Self {
-        Principal { name: name.to_owned(), roles: user.roles.clone(), rev: user.rev, token: None }
+        Principal { name: name.to_owned(), roles: user.roles.clone(), rev: user.rev, token: None, authorization: Authorization::of(user) }
     }
 
     /// The credentials that a command carries, so that the leader and `apply` can check them again.
     pub fn by(&self) -> Option<By> {
-        let by = By { user: self.name.as_str().into(), rev: self.rev, token: self.token.clone() };
+        let by = By { user: self.name.as_str().into(), rev: self.rev, token: self.token.clone(), authorization: self.authorization.clone() };
         Some(by).filter(|by| !by.user.is_empty())
+    }
+
+    /// [`Self::roles`], or those with which the request has continued after a change of the user.
+    pub fn current_roles(&self) -> Arc<Roles> {
+        self.authorization.roles().unwrap_or_else(|| self.roles.clone())
     }
 
     /// Whether the user has a permission on a database, whether or not that exists.
     pub fn can(&self, permission: Permission, db: &str) -> bool {
-        self.roles.allows(permission, db)
+        self.authorization.check(&self.roles, permission, Some(db))
     }
 
     /// Whether the user may read the documents of a database.
@@ -57,7 +64,7 @@ impl Principal {
     /// Whether the user has a permission on the cluster. For a permission on a database this is only a necessary
     /// condition, with which a request can be rejected before its database is known.
     pub fn has(&self, permission: Permission) -> bool {
-        self.roles.includes(permission)
+        self.authorization.check(&self.roles, permission, None)
     }
 
     /// Fails with `forbidden` unless [`Self::can`] is true.

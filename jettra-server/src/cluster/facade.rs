@@ -111,12 +111,12 @@ impl Cluster {
         self.routing.reads.ready_to_read(call, consistency, min_index).await
     }
 
-    /// Rejects a permission that this node knows to be revoked.
+    /// Rejects credentials whose user or token this node knows to have changed. They are not renewed.
     ///
     /// # Errors
     /// `unauthorized` with the cause `UserChanged`.
     pub fn check_permission(&self, by: Option<&By>) -> Result<()> {
-        check_permission(&self.local, by)
+        check_permission(&self.local, by.cloned().map(By::without_renewal).as_ref())
     }
 
     /// Checks a permission that another node granted, after catching up to the revision that it rests on.

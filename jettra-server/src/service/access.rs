@@ -106,18 +106,23 @@ impl Grant {
         Grant(principal.by())
     }
 
+    /// For a stream, whose client resumes it under the new roles after any change of the user.
+    pub fn of_stream(principal: &Principal) -> Self {
+        Grant(principal.by().map(By::without_renewal))
+    }
+
     /// The user's name; empty for an unauthenticated client.
     pub(super) fn user(&self) -> &str {
         self.0.as_ref().map_or("", |by| &by.user)
     }
 
-    /// Checks that the user, password, role and token have not changed since the request began.
+    /// Checks that the password, the token and the permissions that the request has used are still valid.
     ///
     /// # Errors
     /// `unauthorized`.
     pub fn check(&self, state: &State) -> Result<()> {
         let Some(by) = &self.0 else { return Ok(()) };
-        state.may(by).map_err(|e| Error::internal(e.to_string()))?
+        state.may_continue(by).map_err(|e| Error::internal(e.to_string()))?
     }
 
     /// Returns a rate-limited [`Grant::check`] that is cheap enough to call for every document.

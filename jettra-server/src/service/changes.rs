@@ -90,7 +90,7 @@ impl Poller {
         let mut stop = service.cluster.stopped();
         loop {
             let state = service.cluster.state()?;
-            access::Grant::of(&context.principal).check(&state)?;
+            access::Grant::of_stream(&context.principal).check(&state)?;
             let unread = self.subscription.unread(state.feed(), after);
             if matches!(unread, Unread::Range { .. }) || Instant::now() >= until {
                 return Ok(unread);
@@ -152,7 +152,7 @@ impl Poller {
         };
 
         // After the read, so that no change that follows a revocation is returned.
-        access::Grant::of(&context.principal).check(&service.cluster.state()?)?;
+        access::Grant::of_stream(&context.principal).check(&service.cluster.state()?)?;
         // A database that gets the watched name is not a change of the watched one.
         changes.retain(|changed| self.scope.covers_database(&changed.db));
         merge_replacements(&mut changes, &mut through);

@@ -37,7 +37,7 @@ pub async fn exists(service: &Service, context: &Context, name: &str) -> Result<
 
 /// The caller's own account, which needs no permission.
 pub fn own(context: &Context) -> UserSummary {
-    UserSummary { name: context.principal.name.clone(), roles: context.principal.roles.clone() }
+    UserSummary { name: context.principal.name.clone(), roles: context.principal.current_roles() }
 }
 
 pub async fn create(service: &Service, context: &Context, name: &str, user: UserChange) -> Result<()> {

@@ -75,7 +75,7 @@ pub use command::{DeferredUpdate, Head, ObservedQuery, ObservedValues, ScanPosit
 pub use feed::{Scope, Subscription, Unread};
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;
-pub use model::{ALL_DATABASES, BuiltInRole, Permission, RoleGrant, Roles};
+pub use model::{ALL_DATABASES, Authorization, BuiltInRole, Permission, RoleGrant, Roles};
 pub use model::{
     Answer, Audit, BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, Change, Changed,
     CheckedCollection, DigestCheck, Halt, Index, IndexState, LogEntry, MemberDoc, MemberInfo, NewEvent, Outcome,

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::assumed_models::AssumedModels;
 use super::leases::LeaseId;
 use crate::document::ValueModel;
-use crate::state::{Audit, By};
+use crate::state::{Audit, By, State};
 
 /// The principal of what nodes do by themselves. No user has this name.
 pub const NODE_PRINCIPAL: &str = "_node";
@@ -74,6 +74,12 @@ impl Call {
     /// The call of the step that completes a job, and carries the job's audit entry if it has one.
     pub fn last_step(&self) -> Call {
         Call { is_step: self.is_step && self.audit.is_none(), ..self.clone() }
+    }
+
+    /// This call with [renewed](State::renew) credentials, if it needs and gets them.
+    pub(super) fn renewed(&self, state: &State) -> Option<Box<Call>> {
+        let by = state.renew(self.by.as_ref()?)?;
+        Some(Box::new(Call { by: Some(by), ..self.clone() }))
     }
 
     /// How long it may still take.

@@ -16,7 +16,7 @@ const KNOWS: Duration = Duration::from_secs(1);
 /// `unauthorized` with the cause `UserChanged`.
 pub fn check_permission(local: &LocalNode, by: Option<&By>) -> Result<()> {
     let Some(by) = by else { return Ok(()) };
-    local.state()?.may(by).map_err(|e| Error::internal(e.to_string()))?
+    local.state()?.may_continue(by).map_err(|e| Error::internal(e.to_string()))?
 }
 
 /// The same for a right that another node has let in: it may know more than this one has applied, which must not be

@@ -146,6 +146,26 @@ impl Writer {
 
     /// Proposes `command` on the leader and waits until it is applied there.
     pub async fn commit(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
+        let renew = || call.renewed(&self.local.state().ok()?).filter(|_| is_renewable(&command.op));
+        let mut renewed = renew();
+        loop {
+            let attempt = renewed.as_deref().unwrap_or(call);
+            let done = self.commit_once(attempt, command).await;
+            let error = done.as_ref().map_or_else(Some, |done| done.outcome.last_error());
+            if !error.is_some_and(|error| error.has_cause(Cause::UserChanged)) {
+                return done;
+            }
+
+            // Nothing was written or recorded, so the command can be proposed again once this node knows the change.
+            self.reads.ready_to_read(call, Consistency::Linearizable, None).boxed().await.ok();
+            match renew() {
+                Some(next) if next.by != attempt.by && !call.left().is_zero() => renewed = Some(next),
+                _ => return done,
+            }
+        }
+    }
+
+    async fn commit_once(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
         if command.op.check_names(&|_| ValueModel::Json).is_err() || !command.op.bson_database_names().is_empty() {
             self.check_bson_names(call, &command.op).boxed().await?;
         }
@@ -307,6 +327,17 @@ impl Writer {
             return Ok(Ok(Forwarded::Deferred));
         }
         Ok(self.propose_in_turn(consensus, permit, &unstamped, limit).await?.map(Forwarded::Committed))
+    }
+}
+
+/// Whether an operation depends on its user only through the permissions that its own request has checked.
+fn is_renewable(op: &Op) -> bool {
+    match op {
+        // The writes of a transaction were checked by earlier requests. A load commits without a snapshot.
+        Op::Commit { since, .. } => *since == 0,
+        // A change of one's own password carries the roles, and would bring the former ones back.
+        Op::SetUser { .. } => false,
+        _ => true,
     }
 }
 

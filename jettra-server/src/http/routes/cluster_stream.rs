@@ -37,7 +37,7 @@ async fn stream(app: &Arc<App>, request: &Request) -> Result<Response> {
     let quota = app.service.quotas.ui_streams.try_acquire(&principal, 1)?;
     let (writer, chunks) = Writer::new(IDLE, 1, ());
     let reader = Reader {
-        grant: Grant::of(&principal),
+        grant: Grant::of_stream(&principal),
         principal,
         app: app.clone(),
         cluster: feed.cluster.subscribe(),

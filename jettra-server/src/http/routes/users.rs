@@ -94,7 +94,7 @@ async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
 
 async fn whoami(app: &Arc<App>, request: &Request) -> Result<Response> {
     let principal = &request.context.principal;
-    let roles = &principal.roles;
+    let roles = &principal.current_roles();
     let databases = if roles.has_all_databases() { json!([ALL_DATABASES]) } else { json!(roles.databases()) };
     let mode = if app.service.auth.is_protected_mode() { "protected" } else { "password" };
 

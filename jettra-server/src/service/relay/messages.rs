@@ -13,7 +13,7 @@ use crate::service::context::{Context, ReadOptions};
 use crate::service::query::spec::{CountSpec, FindSpec};
 use crate::service::shared::internal;
 use crate::service::stream::Output;
-use crate::state::{Command, Models, Op, RequestKey, stamp};
+use crate::state::{Authorization, Command, Models, Op, RequestKey, stamp};
 
 /// The maximum time that a node works on a relayed request.
 const MAX_TIMEOUT: Duration = Duration::from_secs(600);
@@ -51,7 +51,7 @@ pub struct Caller {
 
 impl Caller {
     pub fn new(context: &Context, timeout: Duration) -> Self {
-        let Principal { name: user, roles, rev, token } = context.principal.clone();
+        let Principal { name: user, roles, rev, token, .. } = context.principal.clone();
         let limit_ms = u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX);
         Caller {
             user,
@@ -70,7 +70,7 @@ impl Caller {
     pub(super) fn into_parts(self) -> (Principal, Call) {
         let Caller { user: name, role, rev, token, databases, grants, limit_ms, id, models } = self;
         let roles = Roles::from_parts(role, databases.unwrap_or_else(|| vec![ALL_DATABASES.to_owned()]), grants);
-        let principal = Principal { name, roles: roles.into(), rev, token };
+        let principal = Principal { name, roles: roles.into(), rev, token, authorization: Authorization::default() };
         let call = Call {
             principal: principal.name.clone(),
             by: principal.by(),

@@ -105,7 +105,7 @@ impl Watches {
             memory: self.memory.clone(),
             selection: Arc::new(Selection::new(scope, &context.principal)),
             filter: filter.map(Arc::new),
-            grant: Grant::of(&context.principal),
+            grant: Grant::of_stream(&context.principal),
             position,
             last_sent: None,
             outbox: outbox.clone(),

@@ -38,7 +38,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use smol_str::SmolStr;
 
-use super::model::Audit;
+use super::model::{Audit, Authorization};
 use crate::error::Error;
 
 pub use collection::{CollectionAction, IndexChange};
@@ -83,6 +83,17 @@ pub struct By {
     /// The token's id, if the caller used one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token: Option<String>,
+    /// Exists only on the node that has authenticated the caller: see [`super::State::renew`].
+    #[serde(skip)]
+    pub authorization: Authorization,
+}
+
+impl By {
+    /// The same credentials for a transaction or a stream, which ends with the revision of its user.
+    #[must_use]
+    pub fn without_renewal(self) -> By {
+        By { authorization: Authorization::default(), ..self }
+    }
 }
 
 /// An operation with its idempotency key.

@@ -463,7 +463,7 @@ fn who_asks_stands_beside_the_command() {
         (None, r#"{"v":1,"op":"delete_db","by":{"user":"ann","rev":7},"name":"shop"}"#),
         (Some("t1"), r#"{"v":1,"op":"delete_db","by":{"user":"ann","rev":7,"token":"t1"},"name":"shop"}"#),
     ] {
-        let by = By { user: "ann".into(), rev: 7, token: token.map(str::to_owned) };
+        let by = By { user: "ann".into(), rev: 7, token: token.map(str::to_owned), authorization: Default::default() };
         let written = drop().encode_unstamped(Some(&by));
         assert_eq!(written, line);
         assert_eq!(Command::decode(&written).unwrap(), (drop(), Head { by: Some(by.clone()), ..Head::default() }));

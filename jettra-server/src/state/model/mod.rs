@@ -16,10 +16,12 @@
 //! - [`system`]: the system collections. Their documents are in `catalog`, `member`, `user`, `event`, `audit`,
 //!   `drops`, `cluster` and `settings`
 //! - `permission`, `role`, `grants`: permissions, the roles that combine them, and the roles of a user
+//! - `authorization`: the permissions on which a running request relies
 //! - `progress`: the in-memory progress of maintenance
 //! - `shared_map`: the copy-on-write map of the catalog and the statistics
 
 pub mod audit;
+mod authorization;
 mod bulk_writes;
 mod catalog;
 mod chain;
@@ -59,6 +61,7 @@ mod version;
 mod window;
 
 pub use audit::{Audit, AuditDoc, AuditEvent, AuditKind, FieldChange};
+pub use authorization::Authorization;
 pub use bulk_writes::ReplacedVersion;
 pub use catalog::{
     Catalog, CatalogDoc, CatalogVersion, DEFAULT_ENGINE, Database, ExpiryIndex, id_text, made_at, named_at,

@@ -79,6 +79,14 @@ impl Outcome {
         }
     }
 
+    /// The error of the last command of the entry, if that has failed.
+    pub(crate) fn last_error(&self) -> Option<&Error> {
+        match &self.result {
+            Ok(Answer::Sequence(outcomes)) => outcomes.last()?.last_error(),
+            result => result.as_ref().err(),
+        }
+    }
+
     /// The approximate size of its variable parts.
     pub(in crate::state) fn memory_bytes(&self) -> usize {
         let of_writes =

@@ -136,6 +136,18 @@ impl State {
         check_caller(&self.view().core.users, by, token)
     }
 
+    /// The credentials with which a request continues, if its user has changed in a way that does not concern it.
+    pub fn renew(&self, by: &By) -> Option<By> {
+        let view = self.view();
+        let user = view.core.users.get(by.user.as_str())?;
+        (user.rev > by.rev && by.authorization.renew(user)).then(|| By { rev: user.rev, ..by.clone() })
+    }
+
+    /// Like [`Self::may`], but also accepts credentials that can be [renewed](Self::renew).
+    pub fn may_continue(&self, by: &By) -> Result<Result<(), Error>, Halt> {
+        Ok(self.may(by)?.or_else(|changed| self.renew(by).map(drop).ok_or(changed)))
+    }
+
     /// The stored outcome of an earlier attempt of a request, if any.
     pub fn outcome_of(&self, request: &RequestKey, now_ms: u64) -> Result<Option<Outcome>, Halt> {
         let core = &self.view().core;

@@ -46,6 +46,9 @@ impl Leases {
         let started = Instant::now();
         let id = LeaseId(u64::from_le_bytes(random::bytes()));
         let request = &LeaseRequest { id, claims: claims.limited(), conflicts, attempt_ms: attempt.as_millis() as u64 };
+        let renewed = call.renewed(&self.local.state().ok()?);
+        let call = renewed.as_deref().unwrap_or(call);
+
         // Created first, so that a canceled request leaves the leader's queue.
         let lease = Lease { id, leases: Some(self.clone()) };
 
