@@ -176,6 +176,8 @@ pub const COUNT_LIMIT_ERRORS: u64 = 10;
 pub const REVOKED_ACCESS: u64 = 10;
 /// From this level on, a user may have several roles, and a change of a user may keep their logins.
 pub const DATABASE_ROLES: u64 = 10;
+/// From this level on, a drop records the roles that outlast it, and there is the setting `dropRevokesRoles`.
+pub const ROLES_AFTER_DROPS: u64 = 11;
 /// From this level on, there is the setting `recoveryWindowLocked`.
 pub const WINDOW_LOCK: u64 = 10;
 /// From this level on, rules, indexes and read validation are charged against the step budget of a command.

@@ -12,6 +12,7 @@ mod bench;
 mod cluster;
 mod completion;
 mod demo;
+mod dropped_roles;
 mod encrypted_backups;
 mod examples;
 mod files;

@@ -6,7 +6,7 @@ use serde_json::json;
 use crate::client::JettraClient;
 use crate::error::Result;
 use crate::request::{Request, segment};
-use crate::wire::{DatabaseDetails, DatabaseInfo};
+use crate::wire::{DatabaseDetails, DatabaseInfo, DropReport};
 
 impl JettraClient {
     /// The databases that the user may use, by name.
@@ -69,6 +69,14 @@ impl JettraClient {
     /// See [`Error`](crate::Error).
     pub async fn delete_database(&self, name: &str) -> Result<()> {
         self.call(Request::write(Method::DELETE, "/api/dbs").param("name", name)).await.map(drop)
+    }
+
+    /// Like [`delete_database`](JettraClient::delete_database), and reports the users who keep access to the name.
+    ///
+    /// # Errors
+    /// See [`Error`](crate::Error).
+    pub async fn delete_database_with_report(&self, name: &str) -> Result<DropReport> {
+        self.call_json(Request::write(Method::DELETE, "/api/dbs").param("name", name)).await
     }
 
     /// Renames a database.

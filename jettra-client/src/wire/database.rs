@@ -2,6 +2,15 @@
 
 use serde::{Deserialize, Serialize};
 
+/// The result of dropping a database.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[non_exhaustive]
+pub struct DropReport {
+    /// Names the users whose roles also apply to a new database of the same name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub warning: Option<String>,
+}
+
 /// The types, order and arithmetic of a database's values.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]

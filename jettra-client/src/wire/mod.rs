@@ -40,7 +40,7 @@ pub use cluster::{
 };
 pub use collection::{CollectionInfo, TailBatch};
 pub use contention::{ContendedQuery, ContentionList};
-pub use database::{DatabaseDetails, ValueModel};
+pub use database::{DatabaseDetails, DropReport, ValueModel};
 pub use description::{CollectionDescription, FieldDescription, StoredSize, TypeFrequency};
 pub use doctor::{Diagnosis, Finding, HealthReport};
 pub use error::{ErrorBody, ErrorCode, ErrorDetail};

@@ -323,6 +323,7 @@ mod tests {
             changed: rev,
             created: None,
             revoked: vec![],
+            outlasted: Default::default(),
             first_password_id: None,
         }
     }

@@ -43,6 +43,7 @@ pub use self::status::events::EventQuery;
 pub use self::status::samples::Samples;
 pub use self::routing::redaction;
 pub use self::status::alarms::BEFORE_DOCUMENT_IDS;
+pub use self::status::remaining_roles;
 pub use self::status::schedule_changes;
 pub use self::status::traffic::NodeTraffic;
 pub use self::tasks::digests::DigestRequest;

@@ -1,6 +1,8 @@
 //! Runs a command that arrived as mongosh text, with the handlers and the access checks of the port.
 
-use bson::{RawBsonRef, RawDocument};
+use std::borrow::Cow;
+
+use bson::{RawBsonRef, RawDocument, RawDocumentBuf};
 
 use super::client::{Channel, Client};
 use super::commands::{self, Kind};
@@ -23,6 +25,8 @@ pub struct StatementReply {
     pub json: Vec<u8>,
     /// The log index of a write.
     pub index: Option<u64>,
+    /// It is not part of `json`, which scripts read.
+    pub warning: Option<String>,
 }
 
 /// Runs a command for the caller in `context`. A transaction must belong to this node.
@@ -86,13 +90,28 @@ fn check_supported(server: &Server, fields: &Fields<'_>) -> Result<()> {
 fn render(mut reply: Reply, command: &DatabaseCommand) -> Result<StatementReply> {
     reply.body.count("ok", 1);
     let bytes = reply.body.finish();
-    let whole = RawBsonRef::Document(RawDocument::from_bytes(&bytes).map_err(decode::invalid)?);
+    let (result, warning) = split_warning(RawDocument::from_bytes(&bytes).map_err(decode::invalid)?)?;
+    let whole = RawBsonRef::Document(&result);
     let selected = command.result_path.iter().copied().try_fold(whole, child).unwrap_or(RawBsonRef::Null);
 
     // A reply may have types that a `json` database lacks, such as timestamps.
     let json =
         decode::to_json(selected, Target::data(command.model)).or_else(|_| decode::to_json(selected, Target::Bson))?;
-    Ok(StatementReply { json, index: Some(reply.index).filter(|index| *index > 0) })
+    Ok(StatementReply { json, index: Some(reply.index).filter(|index| *index > 0), warning })
+}
+
+/// Separates the field `warning` from the rest of a reply.
+fn split_warning(reply: &RawDocument) -> Result<(Cow<'_, RawDocument>, Option<String>)> {
+    let Ok(warning) = reply.get_str("warning") else { return Ok((Cow::Borrowed(reply), None)) };
+
+    let mut rest = RawDocumentBuf::new();
+    for field in reply {
+        let (name, value) = field.map_err(decode::invalid)?;
+        if name.as_str() != "warning" {
+            rest.append(name, value);
+        }
+    }
+    Ok((Cow::Owned(rest), Some(warning.to_owned())))
 }
 
 fn child<'a>(parent: RawBsonRef<'a>, name: &str) -> Option<RawBsonRef<'a>> {

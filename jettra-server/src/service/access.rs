@@ -11,6 +11,7 @@ use jettra_client::wire::HealthReport;
 pub use crate::auth::ALL_DATABASES;
 use crate::auth::{Permission, Principal};
 use crate::cluster::BEFORE_DOCUMENT_IDS;
+use crate::cluster::remaining_roles::USERS_PATH;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{By, State};
@@ -94,6 +95,9 @@ pub fn is_event_visible(principal: &Principal, event: &[u8]) -> bool {
 
 /// `path` is `database/collection`.
 fn is_path_visible(principal: &Principal, permission: Permission, path: &str) -> bool {
+    if path == USERS_PATH {
+        return principal.has(MONITOR);
+    }
     path.split_once('/').is_none_or(|(db, _)| principal.can(permission, db))
 }
 

@@ -3,10 +3,11 @@
 use futures_util::FutureExt as _;
 use jettra_client::wire::DatabaseInfo;
 
-use super::access::{ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, DROP_DATABASE, INSPECT};
+use super::access::{ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, DROP_DATABASE, INSPECT, MONITOR};
 use super::context::{Context, Namespace};
 use super::shared::Service;
 use super::system_views;
+use crate::cluster::remaining_roles;
 use crate::document::ValueModel;
 use crate::document::names::SYSTEM_DATABASE;
 use crate::document::{CollectionName, DatabaseName};
@@ -167,9 +168,22 @@ pub async fn stored_size(service: &Service, context: &Context, (db, name): &Name
     found.ok_or_else(|| Error::not_found(format!("ns does not exist: {db}.{name}")))
 }
 
-pub async fn drop_database(service: &Service, context: &Context, name: DatabaseName) -> Result<u64> {
-    context.principal.check(DROP_DATABASE, name.as_str())?;
-    change(service, context, Op::DeleteDatabase { name }).await
+/// The result of [`drop_database`].
+pub struct Dropped {
+    pub index: u64,
+    /// Names the users who keep access to the name.
+    pub warning: Option<String>,
+}
+
+pub async fn drop_database(service: &Service, context: &Context, name: DatabaseName) -> Result<Dropped> {
+    let caller = &context.principal;
+    caller.check(DROP_DATABASE, name.as_str())?;
+    let index = change(service, context, Op::DeleteDatabase { name: name.clone() }).await?;
+
+    let warning = remaining_roles::warning(&service.cluster.state()?, &name, |name, user| {
+        name == caller.name || caller.has(MONITOR) || caller.current_roles().may_manage(&user.roles)
+    });
+    Ok(Dropped { index, warning })
 }
 
 pub async fn rename_database(

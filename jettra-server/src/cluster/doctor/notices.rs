@@ -4,6 +4,7 @@ use jettra_client::wire::{ClusterEvent, Finding};
 
 use super::input::MemberHealth;
 use crate::cluster::status::events::recent_events;
+use crate::cluster::status::remaining_roles;
 use crate::cluster::status::schedule_changes::reductions;
 use crate::cluster::status::type_losses::{self, TypeLoss};
 use crate::raft::Consensus;
@@ -13,7 +14,8 @@ use crate::sys::clock::now_ms;
 pub(super) async fn all(consensus: &Consensus) -> Vec<Finding> {
     let schedule = reduced_schedule(&recent_events(consensus).await);
     let types = type_losses::recorded(consensus).await.into_values().map(lost_types);
-    schedule.into_iter().chain(types).collect()
+    let roles = remaining_roles::notice(&consensus.state());
+    schedule.into_iter().chain(types).chain(roles).collect()
 }
 
 pub(super) fn slowed_writes(member: &MemberHealth) -> Option<Finding> {

@@ -6,6 +6,7 @@
 //! - `samples`: the last 15 minutes of throughput, latency and lag; `traffic`: each member's reads and connections
 //! - `events`: the cluster event log; `alarms`: the alarms in it
 //! - `schedule_changes`, `extra_backups`: reductions of the backup schedule and interruptions of the archive in it
+//! - `remaining_roles`: the users who keep access to the name of a dropped database
 //! - `audit`: the audit log
 //! - `changed_definitions`: the views and validators whose meaning differs between releases
 //! - `type_losses`: the `json` databases to which drivers have written typed values
@@ -16,6 +17,7 @@ pub mod changed_definitions;
 pub mod events;
 pub mod extra_backups;
 pub mod machines;
+pub mod remaining_roles;
 pub mod render;
 pub mod report;
 pub mod samples;

@@ -67,7 +67,8 @@ async fn database_command(app: &App, request: &Request, command: &DatabaseComman
     }
 
     let reply = mongo::run_statement(&app.mongo, &request.context, &request.origin, command).await?;
-    Ok(reply.index.into_iter().fold(Response::raw_json(reply.json.into()), Response::index))
+    let response = Response::raw_json(reply.json.into()).warning(reply.warning.as_deref());
+    Ok(reply.index.into_iter().fold(response, Response::index))
 }
 
 /// The warning is a header, because the body may be a document.

@@ -66,8 +66,13 @@ async fn create(app: &Arc<App>, request: &Request) -> Result<Response> {
 
 async fn delete(app: &Arc<App>, request: &Request) -> Result<Response> {
     let name = DatabaseName::parse(request.query.required("name")?)?;
-    let index = catalog::drop_database(&app.service, &request.context, name).await?;
-    Ok(Response::status_only("deleted")?.index(index))
+    let dropped = catalog::drop_database(&app.service, &request.context, name).await?;
+
+    let mut body = serde_json::json!({ "status": "deleted" });
+    if let Some(warning) = &dropped.warning {
+        body["warning"] = warning.as_str().into();
+    }
+    Ok(Response::json(&body)?.index(dropped.index).warning(dropped.warning.as_deref()))
 }
 
 async fn rename(app: &Arc<App>, request: &Request) -> Result<Response> {

@@ -160,7 +160,13 @@ pub async fn compact(request: &Request<'_>) -> Result<Reply> {
 }
 
 pub async fn drop_database(request: &Request<'_>) -> Result<Reply> {
-    catalog::drop_database(request.service, &request.context, request.database()?).await.map(done)
+    let dropped = catalog::drop_database(request.service, &request.context, request.database()?).await?;
+
+    let mut reply = done(dropped.index);
+    if let Some(warning) = &dropped.warning {
+        reply.body.string("warning", warning);
+    }
+    Ok(reply)
 }
 
 pub async fn rename(request: &Request<'_>) -> Result<Reply> {

@@ -85,10 +85,24 @@ pub(super) fn set_user(
         stage.remove(system::VERIFIERS, &user.name)?;
     }
 
-    let mut doc = UserDoc::new(&user.name, &user.roles, &user.password_hash);
+    // Granting roles that the user has already confirms that they are still intended.
+    if let Some(known) = Arc::make_mut(&mut stage.core.users).get_mut(&user.name)
+        && user.keeps_logins
+        && known.roles == user.roles
+        && known.password_hash == user.password_hash
+    {
+        known.outlasted.clear();
+    }
+    store_user(stage, user, None)
+}
+
+/// Writes a user's document, with the past that [`Stage::core`] has of that user. See [`UserDoc::changed_rev`].
+fn store_user(stage: &mut Stage<'_>, user: &NewUser, changed_rev: Option<u64>) -> Result<Answer, AnswerOrHalt> {
+    let mut doc = UserDoc { changed_rev, ..UserDoc::new(&user.name, &user.roles, &user.password_hash) };
     if let Some(known) = stage.core.users.get(&user.name) {
         doc.created = known.created;
         doc.revoked.clone_from(&known.revoked);
+        doc.outlasted = user.roles.bound_names().filter(|db| known.outlasted.contains(*db)).map(str::to_owned).collect();
         doc.login_rev = user.keeps_logins.then_some(known.rev);
         if known.password_hash == user.password_hash {
             doc.first_password_id.clone_from(&known.first_password_id);
@@ -178,9 +192,10 @@ const MAX_REVOKED: usize = 256;
 
 /// Revokes the access to a dropped database, and records that so that an undo can name the users.
 pub(super) fn revoke_database(stage: &mut Stage<'_>, name: &str, id: u64) -> Result<(), AnswerOrHalt> {
+    let revokes_all = stage.core.settings.drop_revokes_roles != 0;
     if stage.core.feature_level >= feature::REVOKED_ACCESS {
         let users = Arc::make_mut(&mut stage.core.users).values_mut();
-        for user in users.filter(|user| user.roles.after_drop(name).is_some()) {
+        for user in users.filter(|user| user.roles.after_drop(name, revokes_all).is_some()) {
             if user.revoked.len() >= MAX_REVOKED {
                 user.revoked.remove(0);
             }
@@ -189,7 +204,24 @@ pub(super) fn revoke_database(stage: &mut Stage<'_>, name: &str, id: u64) -> Res
     }
 
     // This stores exactly the users that were changed above.
-    change_roles(stage, |roles| roles.after_drop(name))
+    change_roles(stage, |roles| roles.after_drop(name, revokes_all))?;
+    if stage.core.feature_level >= feature::ROLES_AFTER_DROPS {
+        record_remaining_roles(stage, name)?;
+    }
+    Ok(())
+}
+
+/// Marks the users who keep a role on a dropped database, so that they are still known once its name is used again.
+fn record_remaining_roles(stage: &mut Stage<'_>, db: &str) -> Result<(), AnswerOrHalt> {
+    let mut marked = Vec::new();
+    for (name, user) in Arc::make_mut(&mut stage.core.users) {
+        if user.roles.bound_names().any(|own| own == db) && user.outlasted.insert(db.to_owned()) {
+            let unchanged = NewUser::new(name.clone(), Arc::clone(&user.roles), user.password_hash.clone());
+            // The user's streams would skip the events of this drop if it counted as a change of the user.
+            marked.push((NewUser { keeps_logins: true, ..unchanged }, user.changed));
+        }
+    }
+    marked.iter().try_for_each(|(user, changed)| store_user(stage, user, Some(*changed)).map(drop))
 }
 
 /// Stores the users for whom `change` returns new roles.

@@ -237,6 +237,7 @@ fn of_setting(name: &str) -> u64 {
         | "maxCollections" | "maxEvents" | "maxEventBytes" | "eventMs" | "digestCheckMs" => FIRST,
         "backupEveryMs" | "backupKeep" | "backupTo" | "backupUsers" => feature::SCHEDULE,
         "scramVerifiers" => feature::SCRAM,
+        "dropRevokesRoles" => feature::ROLES_AFTER_DROPS,
         "backupContinuous" | "backupBacklogBytes" | "backupRemoveUploaded" => feature::CONTINUOUS_BACKUP,
         "recoveryWindowMs" | "recoveryWindowBytes" => feature::HISTORY,
         "recoveryWindowLocked" => feature::WINDOW_LOCK,

@@ -157,9 +157,16 @@ impl Roles {
         !grants.is_empty() && grants.iter().all(is_delegated)
     }
 
-    /// The roles after a database was dropped, if they change. MongoDB's roles belong to the name, and remain.
-    pub fn after_drop(&self, db: &str) -> Option<Roles> {
-        self.map_databases(|role, own| (own != db || !role.is_native()).then(|| own.to_owned()))
+    /// The roles after a database was dropped, if they change. MongoDB's roles belong to the name, and remain unless
+    /// `revokes_all` is set.
+    pub fn after_drop(&self, db: &str, revokes_all: bool) -> Option<Roles> {
+        self.map_databases(|role, own| (own != db || !(revokes_all || role.is_native())).then(|| own.to_owned()))
+    }
+
+    /// The databases to which one of MongoDB's roles gives access by their name. An administrator needs no such role.
+    pub fn bound_names(&self) -> impl Iterator<Item = &str> {
+        let bound = self.grants.iter().filter(|grant| !self.is_admin() && !grant.role.is_native());
+        bound.map(|grant| grant.db.as_str()).filter(|db| *db != ALL_DATABASES)
     }
 
     /// The roles after a database was renamed, if they change.

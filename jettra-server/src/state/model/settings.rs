@@ -62,6 +62,9 @@ pub struct Settings {
     /// 1 if new collections keep insertion order, unless their database or their options say otherwise.
     #[serde(skip_serializing_if = "is_zero")]
     pub insertion_order: u64,
+    /// 1 if dropping a database also revokes MongoDB's roles on it.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub drop_revokes_roles: u64,
     /// The maximum number of entries in the cluster event log.
     pub max_events: u64,
     /// Bytes of those events.
@@ -128,6 +131,7 @@ impl Default for Settings {
             max_databases: 1_000,
             max_collections: 10_000,
             insertion_order: 0,
+            drop_revokes_roles: 0,
             max_events: 10_000,
             max_event_bytes: 8 * MIB,
             event_ms: 365 * DAY_MS,
@@ -165,6 +169,7 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     ("maxDatabases", 1, 100_000),
     ("maxCollections", 4, 1_000_000),
     (INSERTION_ORDER, 0, 1),
+    ("dropRevokesRoles", 0, 1),
     ("maxEvents", 10, 1_000_000),
     ("maxEventBytes", 64 << 10, 1 << 30),
     ("eventMs", 60_000, 3_650 * DAY_MS),
@@ -370,6 +375,7 @@ mod tests {
             backup_keep: 1,
             recovery_window_locked: 1,
             insertion_order: 1,
+            drop_revokes_roles: 1,
             backup_continuous: 1,
             backup_backlog_bytes: 1,
             backup_remove_uploaded: 1,

@@ -1,5 +1,6 @@
 //! The stored records of users and tokens.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -15,19 +16,22 @@ pub struct User {
     pub password_hash: String,
     /// The revision of the last change that invalidated earlier authentications.
     pub rev: u64,
-    /// The revision of the last change of any kind.
+    /// The revision of the last change of anything but [`Self::outlasted`].
     pub changed: u64,
     /// The revision that created the user, if known.
     pub created: Option<u64>,
     /// The ids of the databases whose drop removed a role, oldest first.
     pub revoked: Vec<u64>,
+    /// The names of the databases whose drop has left the user a role, until it is revoked or granted again.
+    pub outlasted: BTreeSet<String>,
     /// The [`User::password_id`] that rotations of the password have preserved.
     pub first_password_id: Option<String>,
 }
 
 impl User {
-    /// The user whose document was written at revision `changed`.
-    pub fn from_doc(doc: UserDoc, changed: u64) -> User {
+    /// The user whose document was written at revision `written`.
+    pub fn from_doc(doc: UserDoc, written: u64) -> User {
+        let changed = doc.changed_rev.unwrap_or(written);
         debug_assert!(doc.login_rev.is_none_or(|rev| rev <= changed));
         User {
             roles: Arc::new(Roles::from_parts(doc.role, doc.databases, doc.roles)),
@@ -36,6 +40,7 @@ impl User {
             changed,
             created: doc.created,
             revoked: doc.revoked,
+            outlasted: doc.outlasted,
             first_password_id: doc.first_password_id,
         }
     }
@@ -68,6 +73,12 @@ pub struct UserDoc {
     /// Recorded from [`crate::feature::REVOKED_ACCESS`] on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub revoked: Vec<u64>,
+    /// Recorded from [`crate::feature::ROLES_AFTER_DROPS`] on.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub outlasted: BTreeSet<String>,
+    /// [`User::changed`], if only `outlasted` was written since.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changed_rev: Option<u64>,
     /// See [`Roles::grants`]. This and the following fields exist from [`crate::feature::DATABASE_ROLES`] on.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub roles: Vec<RoleGrant>,
@@ -88,6 +99,8 @@ impl UserDoc {
             databases: roles.databases().to_vec(),
             created: None,
             revoked: Vec::new(),
+            outlasted: BTreeSet::new(),
+            changed_rev: None,
             roles: roles.grants().to_vec(),
             login_rev: None,
             first_password_id: None,

@@ -124,8 +124,8 @@ async function ask(context, question, act, to, said) {
   if (typed === null) return;
   const name = typed.normalize("NFC");
   try {
-    await act(name);
-    context.bar.tell(said(name));
+    const response = await act(name);
+    context.bar.tell(response?.warning ? `${said(name)} Warning: ${response.warning}.` : said(name));
     location.hash = href(...to(name));
     await context.refresh();
   } catch (error) {

@@ -2,7 +2,7 @@
 
 use crate::commands::command::{Argument, Command, checked_name, exactly};
 use crate::failure::Failure;
-use crate::output::Report;
+use crate::output::{Report, note};
 use crate::shell::Shell;
 use crate::text;
 
@@ -19,7 +19,9 @@ pub const COMMAND: Command = Command {
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let [name] = exactly(arguments, &COMMAND)?;
     shell.confirm(&format!("Delete the database {} and all its data?", text::plain(name)))?;
-    shell.client.delete_database(checked_name(name)?).await?;
+    let report = shell.client.delete_database_with_report(checked_name(name)?).await?;
+    report.warning.as_deref().into_iter().for_each(note);
+
     if shell.database.as_deref() == Some(name) {
         shell.database = None;
     }

@@ -2,11 +2,13 @@
 //!
 //! - `matrix`: every role against every route and command
 //! - `grants`: changes of roles; `boundaries`: requests that span databases, nodes or users
+//! - `drops`: the roles on a dropped database
 //! - `hidden_ids`: the errors that users get who may not read
 //! - `other_databases`: requests that outlast a change of their user
 //! - `rotation`: changes that keep connections; `window_lock`: the lock of the recovery window
 
 mod boundaries;
+mod drops;
 mod grants;
 mod hidden_ids;
 mod matrix;

@@ -23,6 +23,7 @@ pub fn operations() -> Vec<Operation> {
             .body::<CreateDatabaseRequest>(json!({"name": "drafts"}))
             .returns::<StatusAnswer>(json!({"status": "created"})),
         operation("DELETE /api/dbs", "dropDatabase", "Drop a database if it exists")
+            .describe("If users keep roles on its name, the field `warning` and the header `X-Jettra-Warning` name them.")
             .parameter(name("name", "archive", "The database."))
             .returns::<StatusAnswer>(json!({"status": "deleted"})),
         operation("POST /api/dbs/rename", "renameDatabase", "Rename a database")
