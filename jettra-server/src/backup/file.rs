@@ -9,6 +9,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use zip::ZipArchive;
 
+use super::keys::{BackupKeys, labels};
 use crate::document::date::Moment;
 use crate::state::{Expander, Halt, Past, Saved, Tally, When};
 use crate::storage::records::{MAX_CHUNK_BYTES, RecordReader};
@@ -66,6 +67,9 @@ pub struct Manifest {
     /// Short forms of the public keys for which it is encrypted.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub recipients: Vec<String>,
+    /// The complete public keys of a full backup that has any. Releases before 0.5 do not record them.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub keys: Option<BackupKeys>,
     /// The collections that had documents. An encrypted backup lists them only after [`Backup::unlock`].
     pub collections: Vec<Collection>,
 }
@@ -121,6 +125,11 @@ pub(super) fn hash(
 impl Manifest {
     pub fn is_encrypted(&self) -> bool {
         self.format == ENCRYPTED_FORMAT
+    }
+
+    /// Names the keys of its users.
+    pub fn users_keys(&self) -> String {
+        self.keys.as_ref().map_or_else(|| "the key that backupUsers had then".to_owned(), |keys| labels(&keys.users))
     }
 
     pub fn ends_before(&self, when: When) -> bool {
@@ -245,10 +254,31 @@ impl Backup {
             return Ok(None);
         }
 
-        let file = self.zip.by_name(USERS).map_err(zip_failed(&self.path))?;
-        let Some(decrypted) = Identities::read(&[key.to_owned()])?.reader(file).map_err(failed(&self.path))? else {
-            return Err(format!("the key in {} does not decrypt the users of this backup", key.display()));
+        let Some(users) = self.decrypt_users(&Identities::read(&[key.to_owned()])?)? else {
+            return Err(format!(
+                "the key in {} does not decrypt the users of this backup, which need {}",
+                key.display(),
+                self.manifest.users_keys()
+            ));
         };
+        Ok(Some(users))
+    }
+
+    /// Verifies its users, if it has any. Returns a warning if `identities` do not decrypt them. Blocks.
+    ///
+    /// # Errors
+    /// Corruption.
+    pub fn verify_users(&mut self, identities: &Identities) -> Result<Option<String>> {
+        if self.manifest.users.is_none() || self.decrypt_users(identities)?.is_some() {
+            return Ok(None);
+        }
+        let keys = self.manifest.users_keys();
+        Ok(Some(format!("not checked: the users, which no given key decrypts; they need {keys} (setting backupUsers)")))
+    }
+
+    fn decrypt_users(&mut self, identities: &Identities) -> Result<Option<Vec<u8>>> {
+        let file = self.zip.by_name(USERS).map_err(zip_failed(&self.path))?;
+        let Some(decrypted) = identities.reader(file).map_err(failed(&self.path))? else { return Ok(None) };
 
         let mut users = Vec::new();
         decrypted.take(MANIFEST_LIMIT).read_to_end(&mut users).map_err(failed(&self.path))?;

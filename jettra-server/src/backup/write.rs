@@ -11,6 +11,7 @@ use super::file::{
     Collection, ENCRYPTED_COLLECTIONS, ENCRYPTED_FORMAT, ENCRYPTED_RECORDS, FORMAT, HASH, MANIFEST, Manifest, RECORDS,
     Result, USERS, failed, hash, zip_failed,
 };
+use super::keys::BackupKeys;
 use super::output::SyncingWriter;
 use crate::document::DatabaseName;
 use crate::state::{Pin, State};
@@ -45,7 +46,8 @@ pub fn write(
 
     // In this order, a backup of a revision after a change of keys uses the new ones.
     let pin = state.pin_without_changes();
-    let recipients = Recipients::parse(&state.settings().backup_recipients)?;
+    let keys = BackupKeys::of(&state.settings());
+    let recipients = Recipients::parse(&keys.data)?;
     let entry = if recipients.is_empty() { RECORDS } else { ENCRYPTED_RECORDS };
     zip.start_file(entry, options).map_err(zip_failed(path))?;
     let mut packed = zstd::Encoder::new(recipients.writer(&mut zip).map_err(&failed)?, 1).map_err(&failed)?;
@@ -68,14 +70,14 @@ pub fn write(
     packed.finish().and_then(EncryptingWriter::finish).map_err(&failed)?;
 
     let mut manifest = manifest(state, &pin, cluster, db);
-    let key = &state.settings().backup_users;
     if db.is_none() {
+        manifest.keys = Some(keys.clone()).filter(|keys| !keys.is_empty());
         manifest.since = state.remembers_since(&pin).map_err(|e| e.to_string())?;
     }
-    if db.is_none() && !key.is_empty() {
+    if db.is_none() && !keys.users.is_empty() {
         let (users, count) = state.users_for_backup(&pin).map_err(|e| e.to_string())?;
         zip.start_file(USERS, options.large_file(false)).map_err(zip_failed(path))?;
-        zip.write_all(&Recipients::parse(key)?.encrypt(&users).map_err(&failed)?).map_err(&failed)?;
+        zip.write_all(&Recipients::parse(&keys.users)?.encrypt(&users).map_err(&failed)?).map_err(&failed)?;
         manifest.users = Some(count);
     }
     drop(pin);
@@ -122,6 +124,7 @@ fn manifest(state: &State, pin: &Pin, cluster: &str, db: Option<&DatabaseName>) 
         time: pin.time_ms(),
         users: None,
         recipients: Vec::new(),
+        keys: None,
         since: None,
         continuous: db.is_none() && state.settings().is_backup_continuous(),
         chain: Some(pin.chain().hash).filter(|hash| db.is_none() && *hash != 0),

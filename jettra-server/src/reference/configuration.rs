@@ -42,7 +42,7 @@ pub const SETTINGS: &[(&str, &str)] = &[
     ("backupBacklogBytes", "Changes that each node holds while the archive is unreachable; 0 means 1 GiB"),
     ("backupRemoveUploaded", "1 deletes a scheduled backup from its node once it is in the bucket"),
     ("backupTo", "Bucket that receives copies of scheduled backups, as `s3://bucket/folder`"),
-    ("backupUsers", "Public key for which full backups include the encrypted users"),
+    ("backupUsers", "Public age keys, separated by commas, for which full backups include the encrypted users"),
     ("backupRecipients", "Public age keys, separated by commas, for which backups and the archive are encrypted"),
     (
         "scramVerifiers",

@@ -151,16 +151,19 @@ impl LocalBackup {
     }
 
     /// Reads the whole file and checks its checksums, and its digests unless it is encrypted and no key is given.
+    /// Also returns a warning about the parts that `identities` do not decrypt.
     ///
     /// # Errors
     /// `conflict` if it is corrupt; `bad_request` for the wrong keys.
-    pub async fn verify(self, identities: Identities) -> Result<Manifest> {
+    pub async fn verify(self, identities: Identities) -> Result<(Manifest, Option<String>)> {
         blocking(move || {
             let mut backup = Backup::open(self.path()).map_err(Error::conflict)?;
-            if backup.unlock_if_given(&identities).map_err(Error::bad_request)? {
-                backup.verify().map_err(Error::conflict)?;
-            }
-            Ok(backup.manifest)
+            let warning = if backup.unlock_if_given(&identities).map_err(Error::bad_request)? {
+                backup.verify().and_then(|()| backup.verify_users(&identities)).map_err(Error::conflict)?
+            } else {
+                Some("the backup is encrypted: without its key, only the checksum was verified".to_owned())
+            };
+            Ok((backup.manifest, warning))
         })
         .await
     }

@@ -27,14 +27,14 @@ pub fn has_private_key(text: &str) -> bool {
 }
 
 /// The keys in a list or a key file, without comments.
-fn split(text: &str) -> impl Iterator<Item = &str> {
+pub fn split(text: &str) -> impl Iterator<Item = &str> {
     let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
     lines.flat_map(|line| line.split([',', ' ', '\t'])).filter(|key| !key.is_empty())
 }
 
-/// Checks for a single post-quantum public key, the only kind that every release can use.
-pub fn check_post_quantum(text: &str) -> Result<(), String> {
-    text.parse::<pq::Recipient>().map(drop).map_err(|e| format!("{e}; {KEY_ADVICE}"))
+/// Whether `text` is a single post-quantum public key, the only kind that every release can use.
+pub fn is_post_quantum(text: &str) -> bool {
+    text.parse::<pq::Recipient>().is_ok()
 }
 
 /// Writes a private key to the new file `path`, and its public key to a second file, whose path is returned.

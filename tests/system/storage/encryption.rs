@@ -13,15 +13,15 @@ use crate::common::{Cluster, Node};
 /// It is both the text of the documents and the name of their collection.
 const SECRET: &str = "confidential";
 
-struct Key {
-    file: String,
-    public: String,
-    private: String,
+pub struct Key {
+    pub file: String,
+    pub public: String,
+    pub private: String,
 }
 
 impl Key {
     #[expect(deprecated, reason = "most existing age keys are X25519")]
-    fn new(dir: &Path, name: &str) -> Key {
+    pub fn new(dir: &Path, name: &str) -> Key {
         let identity = age::x25519::Identity::generate();
         let public = identity.to_public().to_string();
         let private = identity.to_string().expose_secret().to_owned();

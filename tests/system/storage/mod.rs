@@ -24,3 +24,4 @@ mod slowed_writes;
 mod unattended;
 mod undo;
 mod undo_obstacles;
+mod users_key;

@@ -5,17 +5,19 @@ use jettra_client::wire::{ClusterEvent, Finding};
 use super::input::MemberHealth;
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::remaining_roles;
-use crate::cluster::status::schedule_changes::reductions;
+use crate::cluster::status::schedule_changes::{incomplete_rotation, reductions};
 use crate::cluster::status::type_losses::{self, TypeLoss};
 use crate::raft::Consensus;
+use crate::state::Settings;
 use crate::sys::clock::now_ms;
 
 /// The notices in this node's copy of the replicated state.
 pub(super) async fn all(consensus: &Consensus) -> Vec<Finding> {
-    let schedule = reduced_schedule(&recent_events(consensus).await);
+    let events = recent_events(consensus).await;
+    let schedule = reduced_schedule(&events).into_iter().chain(old_users_key(&events, &consensus.state().settings()));
     let types = type_losses::recorded(consensus).await.into_values().map(lost_types);
     let roles = remaining_roles::notice(&consensus.state());
-    schedule.into_iter().chain(types).chain(roles).collect()
+    schedule.chain(types).chain(roles).collect()
 }
 
 pub(super) fn slowed_writes(member: &MemberHealth) -> Option<Finding> {
@@ -49,6 +51,19 @@ fn reduced_schedule(events: &[ClusterEvent]) -> Option<Finding> {
         next: "set the lost fields again with alter backup schedule, or confirm that the change is intended: \
                alter backup schedule acknowledge"
             .to_owned(),
+        collection: None,
+    })
+}
+
+fn old_users_key(events: &[ClusterEvent], settings: &Settings) -> Option<Finding> {
+    let (since, what) = incomplete_rotation(events, settings)?;
+
+    Some(Finding {
+        since,
+        what,
+        works: "everything, as long as you have that key".to_owned(),
+        at_risk: "without that key, no backup restores the users".to_owned(),
+        next: "set backupUsers to the new key, or confirm the separate key: alter backup schedule acknowledge".to_owned(),
         collection: None,
     })
 }

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use jettra_client::wire::{ClusterEvent, EventKind};
 use serde_json::Value;
 
+use crate::backup::keys::{BackupKeys, labels};
 use crate::state::{BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_TO, NewEvent, Settings};
 
 /// The number of scheduled backups to keep if a request does not name it.
@@ -97,6 +98,32 @@ pub fn reductions(events: &[ClusterEvent], now_ms: u64) -> BTreeMap<Reduction, u
 
     open.retain(|_, time| now_ms < time.saturating_add(REPORTED_MS));
     open
+}
+
+/// The time of a rotation that has left the users of new backups with another key, and a warning about it.
+///
+/// A separate key may be intended, so an acknowledgement ends the warning. Time does not: the harm comes only when the
+/// old key is discarded.
+pub fn incomplete_rotation(events: &[ClusterEvent], settings: &Settings) -> Option<(u64, String)> {
+    let keys = BackupKeys::of(settings);
+    if !keys.has_separate_users_key() {
+        return None;
+    }
+
+    let changes = |event: &ClusterEvent, setting: &str| {
+        event.kind == EventKind::Settings && event.details.get("changed").and_then(|all| all.get(setting)).is_some()
+    };
+    let confirms = |event: &ClusterEvent| {
+        changes(event, Settings::BACKUP_USERS) || event.details.get("call").is_some_and(|call| call == ACKNOWLEDGE)
+    };
+    let mut unconfirmed = events.iter().rev().take_while(|event| !confirms(event));
+    let rotation = unconfirmed.find(|event| changes(event, Settings::BACKUP_RECIPIENTS))?;
+
+    let warning = format!(
+        "backupRecipients was changed but backupUsers was not: the users in new backups still need {}",
+        labels(&keys.users)
+    );
+    Some((rotation.time, warning))
 }
 
 #[cfg(test)]

@@ -14,7 +14,7 @@ use crate::cluster::status::events::recent_events;
 use crate::cluster::status::extra_backups::{
     changes_recipients, interruptions, interrupts_archive, pause_ms, starts_archive,
 };
-use crate::cluster::status::schedule_changes::reductions;
+use crate::cluster::status::schedule_changes::{incomplete_rotation, reductions};
 use crate::cluster::status::view::MembershipView;
 use crate::error::Result;
 use crate::raft::Consensus;
@@ -182,7 +182,8 @@ pub async fn backup_schedule(cx: &TaskContext) -> Result<(BackupSchedule, Vec<Lo
 pub async fn backup_warnings(cx: &TaskContext) -> Result<Vec<String>> {
     let consensus = cx.local.consensus()?;
     let events = recent_events(&consensus).await;
-    Ok(reductions(&events, cx.clock.time_ms()).keys().map(ToString::to_string).collect())
+    let rotation = incomplete_rotation(&events, &consensus.state().settings()).map(|(_, warning)| warning);
+    Ok(reductions(&events, cx.clock.time_ms()).keys().map(ToString::to_string).chain(rotation).collect())
 }
 
 #[cfg(test)]

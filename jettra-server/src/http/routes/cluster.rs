@@ -111,8 +111,14 @@ async fn settings(app: &Arc<App>, request: &Request) -> Result<Response> {
 }
 
 async fn change_settings(app: &Arc<App>, request: &Request) -> Result<Response> {
-    let (settings, index) = admin::change_settings(&app.service, &request.context, request.json()?).await?;
-    Ok(Response::json(&*settings)?.index(index))
+    let changes: serde_json::Map<String, serde_json::Value> = request.json()?;
+    let affects_backups = changes.keys().any(|name| name.starts_with("backup"));
+    let (settings, index) = admin::change_settings(&app.service, &request.context, changes).await?;
+
+    // The change has succeeded, even if its warnings cannot be read.
+    let warnings = if affects_backups { app.service.cluster.backup_warnings().await.ok() } else { None };
+    let warning = warnings.filter(|all| !all.is_empty()).map(|all| all.join("; "));
+    Ok(Response::json(&*settings)?.index(index).warning(warning.as_deref()))
 }
 
 async fn safe_to_stop(app: &Arc<App>, request: &Request) -> Result<Response> {

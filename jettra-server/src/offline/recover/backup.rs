@@ -153,6 +153,11 @@ fn show(manifest: &Manifest, is_readable: bool) {
     if manifest.is_encrypted() {
         crate::sys::stdio::say!("encrypted for {}", manifest.recipients.join(", "));
     }
+    if manifest.users.is_some() && manifest.keys.is_some() {
+        crate::sys::stdio::say!("the users need {} (setting backupUsers)", manifest.users_keys());
+    } else if manifest.users.is_some() {
+        warn("the key of the users is not recorded: test yours with backup verify --identity FILE");
+    }
     if !is_readable {
         warn("pass --identity FILE to list the collections");
         return;

@@ -82,6 +82,15 @@ fn verify_file(args: &VerifyArgs, source: &Source, backup: &mut Backup) -> Resul
     if args.replay {
         complain(format_args!("{REPLAYED}"));
     }
+    verify_users(source, backup)
+}
+
+fn verify_users(source: &Source, backup: &mut Backup) -> Result<(), String> {
+    if let Some(warning) = backup.verify_users(&source.identities)? {
+        complain(format_args!("  {warning}"));
+    } else if backup.manifest.users.is_some() {
+        complain(format_args!("  checked: that a given key decrypts the users"));
+    }
     Ok(())
 }
 
@@ -118,7 +127,7 @@ fn verify_timeline(args: &VerifyArgs, source: &Source, target: &Target<'_>) -> R
         complain(format_args!("{NOT_DECRYPTED}"));
     }
     report_rest(&recovery, &progress, args.replay);
-    Ok(())
+    verify_users(source, &mut backup)
 }
 
 /// Prints the checks of a verification that could read all records.

@@ -16,6 +16,7 @@ use crate::document::names::MAX_DOCUMENT_ID;
 use crate::document::options::INSERTION_ORDER;
 use crate::document::{DocumentId, Filter, IndexDefinition, ValueModel};
 use crate::feature;
+use crate::sys::age_key;
 
 /// The level that every release supports.
 const FIRST: u64 = 1;
@@ -85,7 +86,7 @@ impl Op {
             }
             Op::ClusterUpdateNode { nodes } => highest(nodes.iter().map(of_node_change)),
             Op::ClusterEvent(event) => needed_if(event.kind == EventKind::Backup, feature::SCHEDULE),
-            Op::SetSettings(changes) => highest(changes.keys().map(|name| of_setting(name))),
+            Op::SetSettings(changes) => highest(changes.iter().map(|(name, value)| of_setting(name, value))),
 
             Op::SetUser { user, only_if_no_admin: _, expected } => {
                 of_user(user).max(needed_if(expected.is_some(), feature::USERS))
@@ -230,8 +231,11 @@ fn of_user(user: &NewUser) -> u64 {
     needed_if(*keeps_logins || !roles.is_uniform(), feature::DATABASE_ROLES)
 }
 
-fn of_setting(name: &str) -> u64 {
+fn of_setting(name: &str, value: &serde_json::Value) -> u64 {
     match name {
+        "backupUsers" if value.as_str().is_some_and(|keys| !keys.is_empty() && !age_key::is_post_quantum(keys)) => {
+            feature::ENCRYPTED_BACKUPS
+        }
         "maxDocumentBytes" | "maxVersions" | "maxVersionBytes" | "tombstoneMs" | "maxChangeRevisions" | "requestMs"
         | "maxRequests" | "maxRequestBytes" | "sessionMs" | "maxSessions" | "maxSessionOutcomes" | "maxDatabases"
         | "maxCollections" | "maxEvents" | "maxEventBytes" | "eventMs" | "digestCheckMs" => FIRST,

@@ -94,7 +94,7 @@ pub struct Settings {
     /// The destination of off-site copies, as `s3://bucket/folder`; empty if there is none.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub backup_to: String,
-    /// The public key with which full backups encrypt the users; empty to omit the users.
+    /// The public keys with which full backups encrypt the users; empty to omit the users.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub backup_users: String,
     /// The public keys for which backups and archive segments are encrypted; empty for no encryption.
@@ -197,8 +197,6 @@ pub const BACKUP_BACKLOG: &str = "backupBacklogBytes";
 pub const BACKUP_REMOVE_UPLOADED: &str = "backupRemoveUploaded";
 /// The name of [`Settings::backup_to`].
 pub const BACKUP_TO: &str = "backupTo";
-/// The name of [`Settings::backup_users`].
-const BACKUP_USERS: &str = "backupUsers";
 /// Longer values are truncated in events and audit entries.
 const MAX_REPORTED_CHARS: usize = 100;
 const MAX_BUCKET_URL_BYTES: usize = 1_000;
@@ -212,16 +210,12 @@ impl Settings {
     /// `bad_request` for an unknown name or an invalid value.
     pub fn check(changes: &Map<String, Value>) -> Result<()> {
         for (name, value) in changes {
-            if name == Self::BACKUP_RECIPIENTS {
+            if name == Self::BACKUP_RECIPIENTS || name == Self::BACKUP_USERS {
                 check_recipients(value).map_err(|why| Error::bad_request(format!("{name}: {why}")))?;
                 continue;
             }
             if name == BACKUP_TO {
                 check_bucket_url(value)?;
-                continue;
-            }
-            if name == BACKUP_USERS {
-                check_key(value)?;
                 continue;
             }
             let Some((_, least, most)) = BOUNDS.iter().find(|(known, ..)| known == name) else {
@@ -309,6 +303,8 @@ impl Settings {
 
     /// The name of [`Self::backup_recipients`].
     pub const BACKUP_RECIPIENTS: &str = "backupRecipients";
+    /// The name of [`Self::backup_users`].
+    pub const BACKUP_USERS: &str = "backupUsers";
 
     /// Whether changes are archived. That requires scheduled backups, from which a restore starts.
     pub fn is_backup_continuous(&self) -> bool {
@@ -341,20 +337,10 @@ fn check_bucket_url(place: &Value) -> Result<()> {
     )))
 }
 
-/// Accepts a public key or an empty string.
-fn check_key(key: &Value) -> Result<()> {
-    let why = match key.as_str() {
-        Some("") => return Ok(()),
-        Some(key) => age_key::check_post_quantum(key).err(),
-        None => Some("expected a public key, or \"\" to omit users from backups".to_owned()),
-    };
-    why.map_or(Ok(()), |why| Err(Error::bad_request(format!("{BACKUP_USERS}: {why}"))))
-}
-
 /// Accepts public keys that can encrypt together, or an empty string.
 fn check_recipients(keys: &Value) -> std::result::Result<(), String> {
     let Some(keys) = keys.as_str().filter(|keys| keys.len() <= MAX_RECIPIENTS_BYTES) else {
-        return Err("expected a string of public keys separated by commas, or \"\" for no encryption".to_owned());
+        return Err("expected a public key, several separated by commas, or \"\" for none".to_owned());
     };
     // The parser would skip one in a comment.
     if age_key::has_private_key(keys) {

@@ -87,11 +87,11 @@ async fn verify(app: &Arc<App>, request: &Request) -> Result<Response> {
     match peers::locate_or_fetch(&app.service, request, request.query.required("file")?).await? {
         Location::Local(backup) => {
             let identities = private_keys(request, None)?;
-            let manifest = backup.verify(identities.clone()).await?;
+            let (manifest, warning) = backup.verify(identities).await?;
 
             let mut body = json!({ "status": "verified", "documents": manifest.documents, "rev": manifest.rev });
-            if manifest.is_encrypted() && identities.is_empty() {
-                body["warning"] = "the backup is encrypted: without its key, only the checksum was verified".into();
+            if let Some(warning) = warning {
+                body["warning"] = warning.into();
             }
             Response::json(&body)
         }
