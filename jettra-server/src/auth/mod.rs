@@ -380,7 +380,13 @@ impl Auth {
                 }
             });
         }
-        Ok(Principal { name: valid.user, roles: user.roles.clone(), rev: valid.user_rev, token: Some(valid.id), authorization: Authorization::default() })
+        Ok(Principal {
+            name: valid.user,
+            roles: user.roles.clone(),
+            rev: valid.user_rev,
+            token: Some(valid.id),
+            authorization: Authorization::default(),
+        })
     }
 
     /// `POST /api/login`.

@@ -24,7 +24,13 @@ impl Principal {
     /// The unauthenticated caller of a public route.
     pub fn nobody() -> Self {
         let roles = Roles::uniform(Role::Reader, vec![ALL_DATABASES.to_owned()]);
-        Principal { name: String::new(), roles: roles.into(), rev: 0, token: None, authorization: Authorization::default() }
+        Principal {
+            name: String::new(),
+            roles: roles.into(),
+            rev: 0,
+            token: None,
+            authorization: Authorization::default(),
+        }
     }
 
     /// Whether the caller of a public route is unauthenticated.
@@ -33,16 +39,33 @@ impl Principal {
     }
 
     pub(super) fn admin() -> Self {
-        Principal { name: ADMIN.to_owned(), roles: Roles::admin().into(), rev: 0, token: None, authorization: Authorization::default() }
+        Principal {
+            name: ADMIN.to_owned(),
+            roles: Roles::admin().into(),
+            rev: 0,
+            token: None,
+            authorization: Authorization::default(),
+        }
     }
 
     pub(super) fn of(name: &str, user: &User) -> Self {
-        Principal { name: name.to_owned(), roles: user.roles.clone(), rev: user.rev, token: None, authorization: Authorization::of(user) }
+        Principal {
+            name: name.to_owned(),
+            roles: user.roles.clone(),
+            rev: user.rev,
+            token: None,
+            authorization: Authorization::of(user),
+        }
     }
 
     /// The credentials that a command carries, so that the leader and `apply` can check them again.
     pub fn by(&self) -> Option<By> {
-        let by = By { user: self.name.as_str().into(), rev: self.rev, token: self.token.clone(), authorization: self.authorization.clone() };
+        let by = By {
+            user: self.name.as_str().into(),
+            rev: self.rev,
+            token: self.token.clone(),
+            authorization: self.authorization.clone(),
+        };
         Some(by).filter(|by| !by.user.is_empty())
     }
 

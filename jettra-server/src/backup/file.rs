@@ -211,6 +211,30 @@ impl Backup {
         Ok(Backup { manifest, zip, path: path.to_owned(), identities: Identities::default() })
     }
 
+    /// Opens a backup of which only a small part is needed, without reading the rest for its hash. Blocks.
+    pub(super) fn peek(file: impl Input, path: &Path) -> Result<Backup> {
+        let file: Box<dyn Input> = Box::new(file);
+        let mut zip = ZipArchive::new(BufReader::new(file)).map_err(zip_failed(path))?;
+        let manifest = Manifest::read(&mut zip, path)?;
+        Ok(Backup { manifest, zip, path: path.to_owned(), identities: Identities::default() })
+    }
+
+    /// The keys of a full backup. If the manifest lacks them, they are read from the settings, which precede the
+    /// documents. Blocks.
+    pub(super) fn keys(&mut self) -> Result<BackupKeys> {
+        let has_none = !self.manifest.is_encrypted() && self.manifest.users.is_none();
+        if has_none || self.manifest.keys.is_some() {
+            return Ok(self.manifest.keys.clone().unwrap_or_default());
+        }
+
+        let mut settings = None;
+        self.read(|key, value| {
+            settings = Saved::settings(&key, &value).map_err(|e| e.to_string())?;
+            Ok(if settings.is_some() { ControlFlow::Break(()) } else { ControlFlow::Continue(()) })
+        })?;
+        settings.as_ref().map(BackupKeys::of).ok_or_else(|| format!("{} has no settings", self.path.display()))
+    }
+
     /// Provides the keys for later reads. An unencrypted backup needs none. Blocks.
     ///
     /// # Errors

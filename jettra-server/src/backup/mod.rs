@@ -25,7 +25,7 @@
 //! - [`file`], `write`: reading and writing such a file; `output`: syncing it as it grows
 //! - [`shelf`]: the backups that a node has, and the one that it is writing
 //! - [`source`], [`clusters`], [`start`]: the folder, the timeline and the full backup that a restore reads
-//! - [`keys`]: the public keys of a backup
+//! - [`keys`]: the public keys of a backup; [`newest_keys`]: those that a cluster has used last
 //! - [`extract`]: rebuilds some collections from the archive
 
 pub mod archive;
@@ -36,6 +36,7 @@ pub mod extract;
 pub mod file;
 pub mod keys;
 pub mod names;
+pub mod newest_keys;
 pub mod outage;
 mod output;
 pub mod recovery;

@@ -170,6 +170,20 @@ impl Inventory {
         self.head.zip(self.bases.last()).is_some_and(|(head, newest)| head.rev >= newest.point.rev)
     }
 
+    /// Reads the segments that end after revision `rev`, in the order of their ends. Blocks.
+    pub(super) fn read_after<'a>(
+        &'a self,
+        runtime: &'a Handle,
+        rev: u64,
+    ) -> impl Iterator<Item = Result<Vec<Redo>, ReadError>> + 'a {
+        let mut segments: Vec<_> = self.segments.iter().copied().filter(|segment| segment.end.rev > rev).collect();
+        segments.sort_by_key(|segment| segment.end);
+
+        let read = |segment| self.archive.read(segment, &self.retries);
+        let mut downloads = futures_util::stream::iter(segments).map(read).buffered(CONCURRENCY);
+        std::iter::from_fn(move || runtime.block_on(downloads.next()))
+    }
+
     /// `point`, with a later time if the cluster has been idle since.
     fn prolonged(&self, point: Point) -> Point {
         self.head.filter(|head| head.rev == point.rev).map_or(point, |head| head.point().max(point))

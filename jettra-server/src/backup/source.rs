@@ -80,6 +80,20 @@ impl Source {
         Backup::from_file(file, Path::new(&url))
     }
 
+    /// See [`Backup::peek`].
+    pub(super) fn peek(&self, name: &str, size: u64) -> Result<Backup, String> {
+        let file = self.runtime.block_on(async { self.repository.open(name, size) }).with_retries(self.retries.clone());
+        Backup::peek(file, Path::new(&format!("{}/{name}", self.repository)))
+    }
+
+    /// The folder that contains this source, or the source itself if it is one.
+    pub fn into_folder(mut self) -> Source {
+        if let (Some(file), Repository::Directory(dir)) = (self.file.take(), &mut self.repository) {
+            *dir = file.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new(".")).to_owned();
+        }
+        self
+    }
+
     pub fn inventory(&self, tag: &str, when: Option<When>) -> Result<Inventory, String> {
         let mut inventory = self.runtime.block_on(Inventory::read(&self.repository, tag, when, &self.retries))?;
         inventory.unlock(&self.identities);

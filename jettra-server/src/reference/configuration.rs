@@ -30,7 +30,10 @@ pub const SETTINGS: &[(&str, &str)] = &[
     ("maxDatabases", "Number of databases, excluding `_system`"),
     ("maxCollections", "Number of collections in all databases"),
     ("insertionOrder", "1 makes new collections keep insertion order, unless their database has its own default"),
-    ("dropRevokesRoles", "1 makes the drop of a database also revoke [MongoDB's roles](../operate/roles.md#dropped-databases) on it"),
+    (
+        "dropRevokesRoles",
+        "1 makes the drop of a database also revoke [MongoDB's roles](../operate/roles.md#dropped-databases) on it",
+    ),
     ("maxEvents", "Entries retained in the cluster event log"),
     ("maxEventBytes", "Total size of those entries"),
     ("eventMs", "Time for which a cluster event is retained"),

@@ -79,7 +79,9 @@ pub fn check_schema_change(principal: &Principal, db: &DatabaseName, col: &Colle
 /// Removes the findings and notices about databases that the user may not see.
 pub fn visible_findings(principal: &Principal, mut report: HealthReport) -> HealthReport {
     for list in [&mut report.findings, &mut report.notices] {
-        list.retain(|finding| finding.collection.as_deref().is_none_or(|path| is_path_visible(principal, INSPECT, path)));
+        list.retain(|finding| {
+            finding.collection.as_deref().is_none_or(|path| is_path_visible(principal, INSPECT, path))
+        });
     }
     HealthReport::new(report.findings, report.notices)
 }

@@ -20,7 +20,8 @@ const DEFINITIONS: [&str; 5] = [
 async fn check(node: &Node, model: &str, stored: &str, requested: &str) {
     node.post("/api/dbs", json!({ "name": model, "model": model })).await.ok();
     let path = format!("/api/command?db={model}");
-    let run = async |text: &str, collation: &str| node.post(&path, json!({ "command": text.replace('@', collation) })).await;
+    let run =
+        async |text: &str, collation: &str| node.post(&path, json!({ "command": text.replace('@', collation) })).await;
     let catalog = async || [run("db.c.getIndexes()", "").await.ok(), run("db.getCollectionInfos()", "").await.ok()];
 
     let documents: Vec<_> = (0..50).map(|n| json!({ "name": format!("name{n}"), "kind": "a", "n": n })).collect();

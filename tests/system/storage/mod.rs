@@ -16,6 +16,7 @@ mod history;
 mod past_definitions;
 mod restart;
 mod restore;
+mod restored_keys;
 mod retention;
 mod schedule;
 mod schedule_changes;

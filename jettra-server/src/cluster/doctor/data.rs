@@ -7,7 +7,8 @@ use super::finding::Found;
 use super::input::HealthInput;
 use super::text::shell;
 use crate::cluster::status::alarms::{
-    ARCHIVE_FAILED, ARCHIVE_FORK, ARCHIVE_GAP, BACKUP_MISSING, BACKUP_UNREADABLE, BEFORE_DOCUMENT_IDS, RULE_NOT_ENFORCED,
+    ARCHIVE_FAILED, ARCHIVE_FORK, ARCHIVE_GAP, BACKUP_MISSING, BACKUP_UNREADABLE, BEFORE_DOCUMENT_IDS,
+    RULE_NOT_ENFORCED,
 };
 
 fn alarms<'a>(input: &'a HealthInput, name: &'a str) -> impl Iterator<Item = &'a ClusterEvent> {

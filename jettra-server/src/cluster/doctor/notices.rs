@@ -63,7 +63,8 @@ fn old_users_key(events: &[ClusterEvent], settings: &Settings) -> Option<Finding
         what,
         works: "everything, as long as you have that key".to_owned(),
         at_risk: "without that key, no backup restores the users".to_owned(),
-        next: "set backupUsers to the new key, or confirm the separate key: alter backup schedule acknowledge".to_owned(),
+        next: "set backupUsers to the new key, or confirm the separate key: alter backup schedule acknowledge"
+            .to_owned(),
         collection: None,
     })
 }

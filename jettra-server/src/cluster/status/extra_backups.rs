@@ -18,7 +18,9 @@ pub fn starts_archive(event: &ClusterEvent) -> bool {
 /// Whether an event changes the keys of the backups. After a new full backup, a restore needs only the new keys.
 pub fn changes_recipients(event: &ClusterEvent) -> bool {
     let changed = event.details.get("changed").filter(|_| event.kind == EventKind::Settings);
-    changed.is_some_and(|changed| changed.get(Settings::BACKUP_RECIPIENTS).or(changed.get(Settings::BACKUP_USERS)).is_some())
+    changed.is_some_and(|changed| {
+        changed.get(Settings::BACKUP_RECIPIENTS).or(changed.get(Settings::BACKUP_USERS)).is_some()
+    })
 }
 
 /// Whether an event reports a loss that only a new full backup repairs.

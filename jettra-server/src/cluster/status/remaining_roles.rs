@@ -67,9 +67,10 @@ pub fn notice(state: &State) -> Option<Finding> {
         what: parts.join("; "),
         works: "everything".to_owned(),
         at_risk: "these users have access to any new data under that name".to_owned(),
-        next: "revoke each role with change user NAME revoke=ROLE@DATABASE, or confirm it by granting it again once the \
+        next:
+            "revoke each role with change user NAME revoke=ROLE@DATABASE, or confirm it by granting it again once the \
                database exists; cluster settings dropRevokesRoles=1 makes later drops revoke all roles"
-            .to_owned(),
+                .to_owned(),
         collection: Some(USERS_PATH.to_owned()),
     })
 }

@@ -10,8 +10,11 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use super::load::{KeyArgs, RetryArgs, load, open_source, warn};
 use super::switch::NAMES;
 use super::verify::{self, VerifyArgs};
-use super::{NewCluster, begin_in};
+use super::{NewCluster, begin_in, protection};
 use crate::backup::file::{Backup, Manifest, moment};
+use crate::backup::keys::BackupKeys;
+use crate::backup::names::{cluster_tag, tag_in};
+use crate::backup::newest_keys::RestoredPoint;
 use crate::backup::source::Source;
 use crate::backup::start::{Recovery, Target};
 use crate::backup::timeline::Timeline;
@@ -91,6 +94,9 @@ pub struct RestoreArgs {
     /// Do not restore the backup schedule, so that a test restore writes nothing to the original's bucket
     #[arg(long)]
     pub no_schedule: bool,
+    /// Encrypt new backups as at the restore point, even if the keys were rotated or encryption was turned on later
+    #[arg(long)]
+    pub old_backup_keys: bool,
     /// Also restore the users, decrypting them with this private key; see `jettra-server backup key`
     #[arg(long, value_name = "FILE")]
     pub users_key: Option<PathBuf>,
@@ -250,6 +256,11 @@ pub fn create_workshop(dir: &Path) -> Result<PathBuf, String> {
     Ok(workshop)
 }
 
+/// The timeline in the name of a scheduled backup.
+fn timeline_of(file: &Path) -> Option<Timeline> {
+    Some(Timeline::split(tag_in(file.file_name()?.to_str()?)?).1)
+}
+
 fn restored(args: &RestoreArgs) -> Result<(), String> {
     let dir = &args.data_dir;
     check_is_empty(dir)?;
@@ -287,6 +298,19 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     if args.no_schedule {
         state.clear_backup_schedule().map_err(|e| e.to_string())?;
     }
+
+    if !args.old_backup_keys {
+        let point = RestoredPoint {
+            cluster_tag: cluster_tag(&backup.manifest.cluster),
+            timeline: timeline_of(recovery.as_ref().map_or(args.file.as_path(), |from| Path::new(&from.base.name))),
+            rev: applied.rev,
+            time_ms: applied.time_ms,
+            keys: BackupKeys::of(&state.settings()),
+        };
+        protection::keep_newest(&state, source, &point)?;
+    }
+    protection::report(&state.settings());
+
     let mut identity = Identity::load_or_create(&workshop, args.node_id.as_deref()).map_err(failed)?;
     identity.feature_level = state.feature_level();
     let last = state.applied().index.unwrap_or(0);

@@ -5,6 +5,7 @@
 //! - `apply`: makes one directory that of a new cluster with one member
 //! - [`backup`]: `jettra-server backup` and `jettra-server restore`: a backup is looked into, and becomes a new cluster
 //! - `load`: opens a backup and builds a state from it
+//! - `protection`: the keys with which a restored cluster continues its backups
 //! - `timelines`: shows and removes the clusters in a folder
 //! - `verify`: `jettra-server backup verify`
 //! - `switch`: how the new content takes the old one's place, in steps that a crash may interrupt
@@ -13,6 +14,7 @@ mod apply;
 pub mod backup;
 mod load;
 mod plan;
+mod protection;
 mod switch;
 mod timelines;
 mod verify;

@@ -55,7 +55,10 @@ fn write_identity(stage: &mut Stage<'_>, cluster_id: &str, token_key: &[u8]) -> 
     Ok(())
 }
 
-pub(super) fn change_settings(stage: &mut Stage<'_>, changes: &Map<String, Value>) -> Result<Answer, AnswerOrHalt> {
+pub(in crate::state) fn change_settings(
+    stage: &mut Stage<'_>,
+    changes: &Map<String, Value>,
+) -> Result<Answer, AnswerOrHalt> {
     let settings = stage.core.settings.with(changes)?;
     set_settings(stage, &settings)
 }

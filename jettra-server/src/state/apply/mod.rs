@@ -39,7 +39,7 @@ use super::model::{Answer, AnswerOrHalt, Envelope, Halt, Issued, Outcome, Payloa
 use super::stage::Stage;
 use crate::error::{Cause, Error};
 
-pub(super) use cluster::clear_backup_schedule;
+pub(super) use cluster::{change_settings, clear_backup_schedule};
 pub use documents::MAX_TOUCHED_BYTES;
 pub(super) use membership::only_members;
 pub(super) use modify::Program;

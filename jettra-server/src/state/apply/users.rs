@@ -102,7 +102,8 @@ fn store_user(stage: &mut Stage<'_>, user: &NewUser, changed_rev: Option<u64>) -
     if let Some(known) = stage.core.users.get(&user.name) {
         doc.created = known.created;
         doc.revoked.clone_from(&known.revoked);
-        doc.outlasted = user.roles.bound_names().filter(|db| known.outlasted.contains(*db)).map(str::to_owned).collect();
+        doc.outlasted =
+            user.roles.bound_names().filter(|db| known.outlasted.contains(*db)).map(str::to_owned).collect();
         doc.login_rev = user.keeps_logins.then_some(known.rev);
         if known.password_hash == user.password_hash {
             doc.first_password_id.clone_from(&known.first_password_id);

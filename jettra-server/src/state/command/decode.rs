@@ -96,7 +96,12 @@ fn roles(record: &Record<'_>) -> Result<Roles> {
 }
 
 fn by(record: &Record<'_>) -> Result<By> {
-    Ok(By { user: record.text("user")?.into(), rev: record.number("rev")?, token: record.optional_text("token")?, authorization: Default::default() })
+    Ok(By {
+        user: record.text("user")?.into(),
+        rev: record.number("rev")?,
+        token: record.optional_text("token")?,
+        authorization: Default::default(),
+    })
 }
 
 fn models(record: &Record<'_>) -> Result<Models> {

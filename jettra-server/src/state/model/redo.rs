@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 
 use bytes::{Buf, BufMut, Bytes};
 
-use super::{CLUSTER_DOC, Halt, Meta, Stats, Window, short_hash, system};
+use super::{CLUSTER_DOC, Halt, Meta, SETTINGS_DOC, Settings, SettingsDoc, Stats, Window, short_hash, system};
 use crate::storage::keys::{self, CollectionId};
 
 /// What an effect does. The numbers are stored.
@@ -84,6 +84,15 @@ impl Redo {
     /// Identifies this record and its predecessors; 0 if it is not chained.
     pub fn hash(&self) -> u64 {
         if self.is_chained() { short_hash(&self.bytes) } else { 0 }
+    }
+
+    /// The settings after this revision, if it has changed them.
+    pub fn settings(&self) -> Result<Option<Settings>, Halt> {
+        let saved = self.effects()?.into_iter().rfind(|effect| {
+            effect.kind == EffectKind::Save && effect.target == system::SETTINGS && effect.id == SETTINGS_DOC
+        });
+        let Some(saved) = saved else { return Ok(None) };
+        Ok(Some(system::parse::<SettingsDoc>(&saved.data, "the settings")?.settings))
     }
 
     pub(in crate::state) fn effects(&self) -> Result<Vec<Effect>, Halt> {

@@ -10,8 +10,8 @@ use crate::document::options::CollectionOptions;
 use crate::document::{DatabaseName, IndexDefinition, ValueModel, json};
 use crate::state::machine::State;
 use crate::state::model::{
-    BackupUser, CatalogDoc, Envelope, Halt, IndexState, InsertPosition, Policy, Stats, UserDoc, made_at,
-    options_of_doc, parse_id, staging_name, system,
+    BackupUser, CatalogDoc, Envelope, Halt, IndexState, InsertPosition, Policy, SETTINGS_DOC, Settings, SettingsDoc,
+    Stats, UserDoc, made_at, options_of_doc, parse_id, staging_name, system,
 };
 use crate::state::pins::Pin;
 use crate::storage::keys::{self, CollectionId};
@@ -168,6 +168,18 @@ impl Saved {
             return Ok(());
         }
         Err(Halt::damage(format!("the backup's document at {key:?} is not valid compact JSON")))
+    }
+
+    /// The cluster's settings, if this record has them.
+    ///
+    /// # Errors
+    /// The record is invalid.
+    pub fn settings(key: &Bytes, value: &Bytes) -> Result<Option<Settings>, Halt> {
+        if key[..] != keys::current(system::SETTINGS, SETTINGS_DOC)[..] {
+            return Ok(None);
+        }
+        let Some(body) = Envelope::decode(value)?.into_body() else { return Ok(None) };
+        Ok(Some(system::parse::<SettingsDoc>(&body, "the settings")?.settings))
     }
 
     pub(in crate::state) fn is_valid_body(body: &Bytes) -> bool {

@@ -13,8 +13,8 @@ use crate::state::apply::{check_caller, outcome_of};
 use crate::state::command::{By, RequestKey};
 use crate::state::machine::State;
 use crate::state::model::{
-    CatalogVersion, ClusterIdentity, Database, Envelope, Halt, MemberDoc, Outcome, RESTORING, RULES,
-    SETTINGS_DOC, Settings, Staging, StagingContents, User, staging_name, system,
+    CatalogVersion, ClusterIdentity, Database, Envelope, Halt, MemberDoc, Outcome, RESTORING, RULES, SETTINGS_DOC,
+    Settings, Staging, StagingContents, User, staging_name, system,
 };
 use crate::state::pins::Pin;
 use crate::storage::keys;

@@ -65,7 +65,12 @@ fn a_command_with_a_revoked_permission_changes_nothing() {
         let user = NewUser::new(name.into(), Roles::uniform(UserRole::Admin, vec!["*".into()]), "x".into());
         Op::SetUser { user, only_if_no_admin: false, expected: None }
     };
-    let by = |user: &str, rev, token: Option<&str>| By { user: user.into(), rev, token: token.map(str::to_owned), authorization: Default::default() };
+    let by = |user: &str, rev, token: Option<&str>| By {
+        user: user.into(),
+        rev,
+        token: token.map(str::to_owned),
+        authorization: Default::default(),
+    };
     let ask = |replica: &mut Replica, id: &str, by: &By| {
         let command = Command::new(Op::Write(write("db", "c", save(id, "{}"))));
         let stamped = stamp(&command.encode_unstamped(Some(by)), replica.now_ms).unwrap();

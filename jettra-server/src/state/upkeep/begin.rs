@@ -4,12 +4,14 @@ use std::sync::Arc;
 
 use base64::Engine as _;
 use bytes::Bytes;
+use serde_json::{Map, Value};
 
 use crate::state::apply;
 use crate::state::machine::State;
 use crate::state::model::{
     AnswerOrHalt, BackupUser, CLUSTER_DOC, Chain, ClusterDoc, ClusterIdentity, Halt, MemberInfo, UserRole, system,
 };
+use crate::state::stage::Stage;
 
 impl State {
     /// Imports the users of a backup, replacing those with the same names. Returns whether they include an
@@ -35,12 +37,25 @@ impl State {
     /// # Errors
     /// As [`State::apply_within`].
     pub fn clear_backup_schedule(&self) -> Result<(), Halt> {
+        self.edit_restored(apply::clear_backup_schedule)
+    }
+
+    /// Changes settings of a restored state, and records that in the new cluster's event log.
+    ///
+    /// # Errors
+    /// As [`State::apply_within`].
+    pub fn change_restored_settings(&self, changes: &Map<String, Value>) -> Result<(), Halt> {
+        self.edit_restored(|stage| apply::change_settings(stage, changes).map(drop))
+    }
+
+    /// Runs `edit` as the next revision.
+    fn edit_restored(&self, edit: impl Fn(&mut Stage<'_>) -> Result<(), AnswerOrHalt>) -> Result<(), Halt> {
         self.staged(|stage| {
             let index = stage.meta.index.map_or(1, |applied| applied + 1);
             let position = stage.meta.position.clone();
             stage.begin(index, &position)?;
 
-            apply::clear_backup_schedule(stage).map_err(|error| match error {
+            edit(stage).map_err(|error| match error {
                 AnswerOrHalt::Answer(error) => Halt::Misuse { what: error.to_string() },
                 AnswerOrHalt::Halt(halt) => halt,
             })?;

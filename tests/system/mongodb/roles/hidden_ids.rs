@@ -27,7 +27,8 @@ async fn errors_of_indexes_name_documents_only_to_readers() {
             node.put("/api/users?id=eva", json!({ "roles": roles(&grants) })).await.ok();
             let geospatial = json!({ "command": "db.c.createIndex({place: '2dsphere'})" });
             let index = doc! { "key": { "v": -1 }, "name": "reversed", "unique": true };
-            let insert = |ordered: bool| doc! { "insert": "c", "documents": [{ "n": 1 }, { "n": 2 }], "ordered": ordered };
+            let insert =
+                |ordered: bool| doc! { "insert": "c", "documents": [{ "n": 1 }, { "n": 2 }], "ordered": ordered };
 
             let mut responses = vec![
                 as_eva(&node, "POST /api/index", unique("v")).await.error("conflict").to_string(),

@@ -88,7 +88,8 @@ async fn no_write_follows_the_loss_of_its_own_database() {
         while connection.run("shop", insert(doc! {})).await.code() != Some(code::UNAUTHORIZED) {}
     }));
     let revoke = async {
-        eventually(LIMIT, "the clients write", async || (count().await > 0).then_some(()).ok_or_else(String::new)).await;
+        eventually(LIMIT, "the clients write", async || (count().await > 0).then_some(()).ok_or_else(String::new))
+            .await;
         admin.put("/api/users?id=eva", json!({ "allowed_dbs": ["other"] })).await.ok();
         count().await
     };
