@@ -3,6 +3,9 @@
 //! This is leveled compaction with capacities that are derived from the largest level (Dong et al., "Optimizing Space
 //! Amplification in RocksDB", CIDR 2017). Levels fill from the last one upwards. Level 0 is merged into the *base
 //! level*, which holds a few tables however large the store is.
+//!
+//! If the largest level shrinks, as after a drop, the capacities follow only as fast as merges drain the other levels.
+//! Writers did not cause that work, so it must neither slow them nor go before level 0.
 
 use std::time::Duration;
 
@@ -55,12 +58,27 @@ pub(super) struct Shape {
     pub level_bytes: [u64; LEVELS],
     /// The size at which a new table ends.
     pub table_bytes: u64,
+    /// The capacity of the last level, from which the others are derived. No level below level 0 is larger.
+    last_capacity: u64,
 }
 
 impl Shape {
     pub fn new(runs: usize, level_bytes: [u64; LEVELS], sizes: TableSizes) -> Shape {
         let table_bytes = (level_bytes.iter().sum::<u64>() / TARGET_TABLES).clamp(sizes.min, sizes.max);
-        Shape { runs, level_bytes, table_bytes }
+        let last_capacity = level_bytes[1..].iter().copied().max().unwrap_or(0);
+        Shape { runs, level_bytes, table_bytes, last_capacity }
+    }
+
+    /// Lowers the capacities of the `previous` version only until some level has one table too many.
+    pub fn after(self, previous: Option<Shape>) -> Shape {
+        let needed_by = |level: usize| {
+            self.level_bytes[level].saturating_sub(self.table_bytes).saturating_mul(capacity_divisor(level))
+        };
+        let needed = (1..LAST_LEVEL).map(needed_by).max().unwrap_or(0);
+
+        // A drop just before the store was opened may have emptied the two largest levels.
+        let before = previous.map_or(self.last_capacity * GROWTH * GROWTH, |shape| shape.last_capacity);
+        Shape { last_capacity: needed.min(before).max(self.last_capacity), ..self }
     }
 
     pub fn bytes(&self) -> u64 {
@@ -73,8 +91,7 @@ impl Shape {
     }
 
     fn capacity(&self, level: usize) -> u64 {
-        let largest = self.level_bytes[1..].iter().copied().max().unwrap_or(0);
-        largest / GROWTH.pow((LAST_LEVEL - level) as u32)
+        self.last_capacity / capacity_divisor(level)
     }
 
     fn base_level(&self) -> usize {
@@ -157,6 +174,10 @@ impl Shape {
     }
 }
 
+fn capacity_divisor(level: usize) -> u64 {
+    GROWTH.pow((LAST_LEVEL - level) as u32)
+}
+
 fn ratio(bytes: u64, limit: u64) -> f64 {
     bytes as f64 / limit.max(1) as f64
 }
@@ -196,6 +217,30 @@ mod tests {
             assert!(delays[SLOW_RUNS].is_zero() && delays.last() == Some(&MAX_DELAY));
             assert!(delays.is_sorted_by(|a, b| a <= b && *b - *a < MAX_DELAY / 6), "{delays:?}");
         }
+    }
+
+    #[test]
+    fn levels_drain_after_a_drop_without_slowing_writes_or_delaying_level_zero() {
+        for previous in [Some(shape(0, [0, 0, 0, 50, 400, 3_000, 30_000])), None] {
+            let mut levels = [0, 0, 0, 50, 400, 3_000, 0];
+            assert_eq!(shape(SLOW_RUNS, levels).after(previous).due_levels()[0], 0);
+
+            let mut current = shape(0, levels).after(previous);
+            while let Some(&level) = current.due_levels().first() {
+                assert!(current.write_delay().is_zero(), "{current:?}");
+                let moved = levels[level].min(16);
+                levels[level] -= moved;
+                levels[current.target_of(level)] += moved;
+                current = shape(0, levels).after(Some(current));
+            }
+            assert!(levels[LAST_LEVEL] >= 3_000, "{levels:?}");
+        }
+    }
+
+    #[test]
+    fn a_backlog_that_writers_add_after_a_drop_slows_them() {
+        let dropped = shape(0, [0, 0, 0, 0, 0, 3_000, 0]).after(None);
+        assert!(!shape(0, [0, 0, 0, 0, 2_000, 3_000, 0]).after(Some(dropped)).write_delay().is_zero());
     }
 
     proptest! {

@@ -31,9 +31,9 @@ pub(super) struct Tables {
 }
 
 impl Tables {
-    pub fn new(version: u64, levels: Levels, sizes: TableSizes) -> Tables {
+    pub fn new(version: u64, levels: Levels, sizes: TableSizes, previous: Option<Shape>) -> Tables {
         let level_bytes = levels.each_ref().map(|level| bytes(level.iter().flatten()));
-        let shape = Shape::new(levels[0].len(), level_bytes, sizes);
+        let shape = Shape::new(levels[0].len(), level_bytes, sizes).after(previous);
         let min_cache_bytes =
             levels.iter().flatten().flatten().map(|table| table.cache.capacity()).min().unwrap_or(u64::MAX);
         Tables { version, levels, shape, backlog: shape.backlog(), min_cache_bytes, extents: Extents::default() }

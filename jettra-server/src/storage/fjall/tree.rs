@@ -67,7 +67,7 @@ impl Tree {
         let (manifest, entries) = manifest::open(path, |dir| create(dir).map(drop))?;
 
         let folder = TableFolder::new(manifest.dir(), FIRST_CACHE_BYTES.min(max_cache_bytes));
-        let tables = Tables::new(manifest.number(), open_tables(&folder, &entries)?, sizes);
+        let tables = Tables::new(manifest.number(), open_tables(&folder, &entries)?, sizes, None);
         manifest.remove_unlisted_files(&entries).map_err(|e| StorageError::io(manifest.dir(), &e))?;
 
         let next = |number: fn(&Table) -> u64| tables.runs().flatten().map(number).max().unwrap_or(0) + 1;
@@ -136,7 +136,7 @@ impl Tree {
         files(&levels).for_each(|file| file.set_listed(true));
         edits.replaced.extend(files(&before.levels).filter(|file| !file.is_listed()).cloned());
 
-        let after = Tables::new(edits.manifest.number(), levels, self.sizes);
+        let after = Tables::new(edits.manifest.number(), levels, self.sizes, Some(before.shape));
         self.pace.set_rest_factor(after.shape.rest_factor());
         *self.tables.write() = Arc::new(after);
         Ok(())
