@@ -6,6 +6,7 @@
 //!
 //! - `block`, `cursor`: decode blocks and merge runs; `split`: cuts a range into parts for a parallel scan
 //! - `table`, `run`, `tables`: one table, a run, and reads over all runs; `extents`: the runs that a read can skip
+//! - `pinning`: filters and indexes that are too large for the cache
 //! - `verify`: checks the files
 //! - `tree`, [`manifest`]: the current list of tables, in memory and on disk
 //! - `writer`: writes tables; `checkpoint`: writes a batch
@@ -35,6 +36,7 @@ mod garbage;
 mod manifest;
 mod merge;
 mod pace;
+mod pinning;
 mod policy;
 mod rewrite;
 mod run;

@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 
 use super::block::Block;
 use super::manifest::{self, TableEntry};
+use super::pinning::{PinBudget, PinnedBlocks};
 use crate::sys::fd_limit;
 
 /// Bytes that are read, verified and cached together. Scans and merges pay per block, and a single read per byte.
@@ -32,6 +33,7 @@ pub(super) enum Caching {
 pub(super) struct TableFolder {
     /// The directory of the manifests.
     pub dir: PathBuf,
+    pins: PinBudget,
     /// The cache of the tables that are opened from now on.
     pub cache: Mutex<Arc<Cache>>,
     descriptors: Arc<DescriptorTable>,
@@ -41,6 +43,7 @@ impl TableFolder {
     pub fn new(dir: &Path, cache_bytes: u64) -> Arc<Self> {
         Arc::new(TableFolder {
             dir: dir.to_owned(),
+            pins: PinBudget::new(),
             cache: Mutex::new(Arc::new(Cache::with_capacity_bytes(cache_bytes))),
             descriptors: Arc::new(DescriptorTable::new(fd_limit::table_files(fd_limit::limit()))),
         })
@@ -81,15 +84,17 @@ impl TableFile {
         self.is_listed.load(Ordering::Relaxed)
     }
 
-    fn open(&self, entry: TableEntry, cache: Arc<Cache>) -> lsm_tree::Result<lsm_tree::Table> {
+    fn open(&self, entry: TableEntry, cache: Arc<Cache>, pinned: Option<&PinnedBlocks>) -> lsm_tree::Result<lsm_tree::Table> {
         debug_assert_eq!(entry.id, self.id);
         let path = self.path();
         manifest::check_section_count(&mut File::open(&path)?)?;
 
         let checksum = Checksum::from_raw(entry.checksum);
         let descriptors = Some(self.folder.descriptors.clone());
+        let pins_filter = pinned.is_some_and(|pinned| pinned.has_filter);
+        let pins_index = pinned.is_some_and(|pinned| pinned.has_index);
         let table =
-            lsm_tree::Table::recover(path, checksum, entry.global_seqno, TREE_ID, cache, descriptors, false, false)?;
+            lsm_tree::Table::recover(path, checksum, entry.global_seqno, TREE_ID, cache, descriptors, pins_filter, pins_index)?;
         if table.id() == self.id { Ok(table) } else { Err(lsm_tree::Error::Unrecoverable) }
     }
 }
@@ -110,16 +115,23 @@ pub(super) struct Table(Arc<Shared>);
 
 struct Shared {
     handle: lsm_tree::Table,
-    /// The top level of a partitioned index, which is small.
+    /// The top level of a partitioned index, which is small, or a pinned index.
     root: OnceLock<Block>,
+    pinned: Option<PinnedBlocks>,
     file: Arc<TableFile>,
 }
 
 impl Table {
     pub fn open(file: Arc<TableFile>, entry: TableEntry) -> lsm_tree::Result<Table> {
         let cache = file.folder.cache.lock().clone();
-        let handle = file.open(entry, cache)?;
-        Ok(Table(Arc::new(Shared { handle, root: OnceLock::new(), file })))
+        let mut handle = file.open(entry, cache.clone(), None)?;
+
+        // The library pins only while it opens a table, and reports the sizes only afterwards.
+        let pinned = file.folder.pins.reserve(&handle);
+        if pinned.is_some() {
+            handle = file.open(entry, cache, pinned.as_ref())?;
+        }
+        Ok(Table(Arc::new(Shared { handle, root: OnceLock::new(), pinned, file })))
     }
 
     /// The number of index blocks above a data block.
@@ -127,11 +139,15 @@ impl Table {
         1 + usize::from(self.regions.index.is_some())
     }
 
+    fn keeps_root(&self) -> bool {
+        self.index_levels() > 1 || self.0.pinned.as_ref().is_some_and(|pinned| pinned.has_index)
+    }
+
     /// The index block at depth 0.
     pub fn root(&self, caching: Caching) -> lsm_tree::Result<Cow<'_, Block>> {
         match self.0.root.get() {
             Some(root) => Ok(Cow::Borrowed(root)),
-            None if self.index_levels() == 1 => self.block(self.regions.tli, 0, caching).map(Cow::Owned),
+            None if !self.keeps_root() => self.block(self.regions.tli, 0, caching).map(Cow::Owned),
             None => {
                 let root = self.block(self.regions.tli, 0, Caching::Uncached)?;
                 Ok(Cow::Borrowed(self.0.root.get_or_init(|| root)))
@@ -180,6 +196,7 @@ impl Table {
     pub fn cached_block_of(&self, key: &[u8]) -> lsm_tree::Result<Option<Block>> {
         let child = |index: &Block| self.cached_block(index.child(index.search(|last| last < key)));
         let index = match self.index_levels() {
+            1 if self.keeps_root() => return Ok(child(&*self.root(Caching::Cached)?)),
             1 => self.cached_block(self.regions.tli),
             _ => child(&*self.root(Caching::Cached)?),
         };
