@@ -116,12 +116,38 @@ const MANY_TOMBSTONES: usize = 256;
 /// How much work it is worth to free disk space.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Urgency {
-    /// The disk has space: free only large amounts, and yield to writes.
+    /// The disk has space: free only large amounts that are cheap to free.
     Idle,
     /// Writes have paused: smaller amounts are worth freeing too.
     Quiet,
+    /// The disk approaches its reserve: smaller amounts are worth freeing under load too.
+    DiskTight,
     /// The disk is near its reserve: free whatever can be freed.
     DiskLow,
+}
+
+impl Urgency {
+    /// Whether the disk is the reason for it.
+    pub fn lacks_space(self) -> bool {
+        matches!(self, Urgency::DiskTight | Urgency::DiskLow)
+    }
+}
+
+/// An estimate of the deleted and overwritten data in an engine's files.
+#[derive(Debug, Clone, Copy)]
+pub struct Garbage {
+    pub bytes: u64,
+    /// The size of the files, including the garbage.
+    pub file_bytes: u64,
+    /// False until all files were sampled once. The estimate is too low until then.
+    pub is_complete: bool,
+}
+
+impl Garbage {
+    /// The size that the files would have without the garbage.
+    pub fn live_bytes(self) -> u64 {
+        self.file_bytes - self.bytes
+    }
 }
 
 /// Where an engine notes, in the directory of a store, up to where a durable point has written: what goes missing of it is
@@ -245,6 +271,11 @@ pub trait Engine: Send + Sync + 'static {
     /// Does one bounded step of returning the space of deleted data to the file system. Returns whether there may be more to do.
     fn release_space(&self, _urgency: Urgency) -> Result<bool> {
         Ok(false)
+    }
+
+    /// The estimate that [`Engine::release_space`] maintains, if the engine has one.
+    fn garbage(&self) -> Option<Garbage> {
+        None
     }
 
     /// Sets whether new data is compressed immediately instead of by a later compaction.

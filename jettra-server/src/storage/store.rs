@@ -23,7 +23,7 @@ use super::cold::{ColdReads, MAX_OBSERVED_PAIRS};
 use super::parallel::Cores;
 use super::scan::{Scan, as_slice};
 use super::{
-    Backlog, ChunkLimit, Engine, FileCheck, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Throttle, Urgency,
+    Backlog, ChunkLimit, Engine, FileCheck, Garbage, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Throttle, Urgency,
     is_empty_range, keys,
 };
 use crate::sys::supervise::DropGuard;
@@ -205,6 +205,11 @@ impl Store {
         self.engine.backlog()
     }
 
+    /// See [`Engine::garbage`].
+    pub fn garbage(&self) -> Option<Garbage> {
+        self.engine.garbage()
+    }
+
     /// Deletes the files whose keys all start with one of the prefixes. Blocks.
     ///
     /// The other files may still have keys with these prefixes, and older versions of them may reappear. So nothing may
@@ -238,8 +243,8 @@ impl Store {
         }
         let deleted = self.deleted_in_engine.load(Ordering::Relaxed);
         // Overwritten data is garbage too and is not counted, so a low disk is always worth a search.
-        if urgency == Urgency::Idle && deleted < self.search_threshold(threshold) {
-            return Ok(false);
+        if urgency == Urgency::Idle && deleted < threshold {
+            return self.release_uncounted();
         }
         let has_more = self.keep(self.engine.release_space(urgency))?;
         if !has_more {
@@ -251,8 +256,9 @@ impl Store {
         Ok(has_more)
     }
 
-    fn search_threshold(&self, min_bytes: u64) -> u64 {
-        min_bytes.max(self.backlog().stored_bytes / WORTH_SEARCHING_DIVISOR)
+    /// One step for an engine that estimates its garbage, and so finds work that the counts here miss.
+    fn release_uncounted(&self) -> Result<bool> {
+        Ok(self.garbage().is_some() && self.keep(self.engine.release_space(Urgency::Idle))?)
     }
 
     /// One step of [`Store::release_space`] while writes have paused.
@@ -269,8 +275,8 @@ impl Store {
             return Ok(true);
         }
         let churn = self.churn.load(Ordering::Relaxed);
-        if churn < self.search_threshold(WORTH_RELEASING_IF_QUIET) {
-            return Ok(false);
+        if churn < WORTH_RELEASING_IF_QUIET.max(self.backlog().stored_bytes / WORTH_SEARCHING_DIVISOR) {
+            return self.release_uncounted();
         }
         let has_more = self.keep(self.engine.release_space(Urgency::Quiet))?;
         if !has_more {

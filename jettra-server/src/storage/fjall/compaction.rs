@@ -1,7 +1,9 @@
 //! Runs compactions one at a time: merges on a thread of their own, and the removal of garbage on the caller's.
+//!
+//! If garbage becomes excessive, the merge thread removes it too, so that its removal keeps up with any load.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::mpsc::{Receiver, RecvTimeoutError, SyncSender, sync_channel};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -9,15 +11,16 @@ use std::time::{Duration, Instant};
 use parking_lot::{Mutex, MutexGuard};
 
 use super::failure::retrying;
-use super::garbage::{Collector, Step};
+use super::garbage::{self, Selection};
 use super::manifest::MAX_RUNS;
 use super::merge;
 use super::policy::{LAST_LEVEL, SLOW_RUNS, STOP_RUNS};
 use super::rewrite::{self, Replacements};
+use super::survey::Survey;
 use super::table::Table;
 use super::tombstones::{self, KeyRange};
 use super::tree::Tree;
-use crate::storage::{Result, StorageError, Urgency};
+use crate::storage::{Garbage, Result, StorageError, Urgency};
 use crate::sys::fatal::Kind;
 use crate::sys::fd_limit;
 
@@ -55,7 +58,7 @@ impl MergeThread {
         Ok(MergeThread { compactor: compactor.clone(), wake: Some(wake), thread: Some(thread) })
     }
 
-    /// Reports a checkpoint of `bytes`.
+    /// Reports a checkpoint of `bytes`, or with 0, other work.
     pub fn wake(&self, bytes: usize) {
         self.compactor.unsettled_bytes.fetch_add(bytes, Ordering::Relaxed);
         if let Some(wake) = &self.wake {
@@ -85,12 +88,16 @@ pub(super) struct Compactor {
     /// Bytes that were written since the last early merges.
     unsettled_bytes: AtomicUsize,
     /// Held during each step that replaces tables. Checkpoints only add tables, and do not need it.
-    turn: Mutex<Collector>,
+    turn: Mutex<()>,
+    /// Locked before `turn`.
+    survey: Mutex<Survey>,
+    /// Whether the survey has sampled all tables since the store was opened.
+    is_surveyed: AtomicBool,
 }
 
 impl Compactor {
     pub fn new(tree: &Arc<Tree>) -> Arc<Self> {
-        Arc::new(Compactor { tree: tree.clone(), unsettled_bytes: AtomicUsize::new(0), turn: Mutex::default() })
+        Arc::new(Compactor { tree: tree.clone(), unsettled_bytes: AtomicUsize::new(0), turn: Mutex::default(), survey: Mutex::default(), is_surveyed: AtomicBool::new(false) })
     }
 
     fn run(&self, woken: &Receiver<()>) {
@@ -113,9 +120,13 @@ impl Compactor {
             }
 
             // The next checkpoint reports a failure.
+            let began = Instant::now();
             let Ok(has_merged) = self.merge_next(is_settling && is_quiet) else { return };
             is_settling &= has_merged;
-            let pause = if has_merged { Duration::ZERO } else { last_checkpoint.elapsed().clamp(QUIET, MAX_RETRY) };
+
+            // While both have work, merges and the removal of garbage get equal time.
+            let Ok(has_removed) = self.remove_excess(began.elapsed()) else { return };
+            let pause = if has_merged || has_removed { Duration::ZERO } else { last_checkpoint.elapsed().clamp(QUIET, MAX_RETRY) };
             event = woken.recv_timeout(pause);
         }
     }
@@ -139,12 +150,12 @@ impl Compactor {
 
     /// See [`merge::step`].
     pub fn merge(&self, level: usize, max_overlap: u64) -> Result<bool> {
-        Ok(self.step(Some(self.turn.lock()), |_| merge::step(&self.tree, level, max_overlap))? == Some(true))
+        Ok(self.step(Some(self.turn.lock()), || merge::step(&self.tree, level, max_overlap))? == Some(true))
     }
 
     /// See [`rewrite::merge_small_runs`].
     pub fn merge_small_runs(&self, is_required: bool) -> Result<bool> {
-        Ok(self.step(Some(self.turn.lock()), |_| rewrite::merge_small_runs(&self.tree, is_required))? == Some(true))
+        Ok(self.step(Some(self.turn.lock()), || rewrite::merge_small_runs(&self.tree, is_required))? == Some(true))
     }
 
     /// Makes room in level 0 for a checkpoint. Slowed writes normally keep it far from needing that.
@@ -168,14 +179,14 @@ impl Compactor {
 
     /// Removes the garbage from the start of `range`. Returns the part that remains, which is all of it during a shortage.
     pub fn clear(&self, range: KeyRange) -> Result<Option<KeyRange>> {
-        let end = self.step(self.turn.try_lock_for(MERGE_WAIT), |_| tombstones::compact(&self.tree, &range))?;
+        let end = self.step(self.turn.try_lock_for(MERGE_WAIT), || tombstones::compact(&self.tree, &range))?;
         let Some(end) = end.flatten() else { return Ok(Some(range)) };
         Ok((end < range.1).then(|| ([&end[..], &[0]].concat(), range.1)))
     }
 
     /// Removes the tables for which `is_dropped` holds, except during a shortage.
     pub fn drop_tables(&self, is_dropped: impl Fn(&Table) -> bool) -> Result<()> {
-        let edit = |_: &mut Collector| {
+        let edit = || {
             self.tree
                 .edit(|levels, _| levels.iter_mut().flatten().for_each(|run| run.retain(|table| !is_dropped(table))))
         };
@@ -185,7 +196,7 @@ impl Compactor {
     /// Binds the tables to a cache of `bytes`. Reads and checkpoints continue meanwhile.
     /// Does nothing during a long merge or a shortage.
     pub fn replace_cache(&self, bytes: u64) -> Result<()> {
-        let rebind = |_: &mut Collector| {
+        let rebind = || {
             let cache = self.tree.folder.grow_cache(bytes);
 
             let mut replacements = Replacements::new();
@@ -198,34 +209,76 @@ impl Compactor {
         self.step(self.turn.try_lock_for(MERGE_WAIT), rebind).map(drop)
     }
 
-    /// Does one step of freeing the disk space of deleted data. Returns whether there may be more to do.
+    pub fn garbage(&self) -> Garbage {
+        let is_complete = self.is_surveyed.load(Ordering::Acquire);
+        let tables = self.tree.tables();
+        Garbage { bytes: garbage::bytes(tables.runs().flatten()), file_bytes: tables.file_bytes(), is_complete }
+    }
+
+    /// Does one step of estimating garbage and one of freeing its disk space. Returns whether there may be more to do.
     pub fn release_space(&self, urgency: Urgency) -> Result<bool> {
-        if urgency == Urgency::Idle && !self.tree.pace.is_calm() {
+        let mut survey = self.survey.lock();
+        let is_recent = survey.step(&self.tree, urgency)?;
+        self.is_surveyed.fetch_or(survey.is_between_passes(), Ordering::Release);
+
+        let selection = Selection::for_urgency(&self.tree, urgency);
+        if !selection.is_empty(&self.tree.tables()) {
+            let collected = self.collect(self.turn.try_lock_for(MERGE_WAIT), selection)?;
+            if collected != Some(false) {
+                survey.note_rewrite();
+                return Ok(true);
+            }
+        }
+        if !is_recent {
             return Ok(true);
         }
 
-        let shape = self.tree.shape();
-        match self.step(self.turn.try_lock(), |collector| collector.step(&self.tree, urgency))? {
-            None | Some(Step::More) => Ok(true),
-            // The disk reserve includes the space to merge level 0, so merging a large one lowers the reserve.
-            Some(Step::NothingFound) if urgency == Urgency::DiskLow && shape.level_bytes[0] >= WORTH_MERGING as u64 => {
-                self.merge(0, u64::MAX)
-            }
-            Some(Step::NothingFound | Step::Unchanged) => Ok(false),
+        // The disk reserve includes the space to merge level 0, so merging a large one lowers the reserve.
+        if urgency.lacks_space() && self.tree.shape().level_bytes[0] >= WORTH_MERGING as u64 {
+            return self.merge(0, u64::MAX);
         }
+        // A running merge writes tables that have no estimate yet.
+        Ok(urgency != Urgency::Idle && self.turn.is_locked())
+    }
+
+    /// Removes excessive garbage for about `duration`, but for at least one step. Returns whether it did a step.
+    pub fn remove_excess(&self, duration: Duration) -> Result<bool> {
+        let began = Instant::now();
+        let mut has_worked = false;
+        while (!has_worked || began.elapsed() < duration) && garbage::is_excessive(&self.tree.tables()) {
+            let rewrites = !garbage::is_mostly_in_level_zero(&self.tree.tables());
+            let has_rewritten = rewrites && self.collect(Some(self.turn.lock()), Selection::EXCESS)? == Some(true);
+            if !has_rewritten && !self.merge(self.tree.shape().level_zero_step(), u64::MAX)? {
+                break;
+            }
+            has_worked = true;
+        }
+        Ok(has_worked)
+    }
+
+    /// See [`garbage::collect`] and [`Self::step`].
+    fn collect(&self, turn: Option<MutexGuard<'_, ()>>, selection: Selection) -> Result<Option<bool>> {
+        self.step(turn, || {
+            let has_rewritten = garbage::collect(&self.tree, selection)?;
+            if has_rewritten {
+                self.tree.delete_replaced();
+                merge::join_small_tables(&self.tree)?;
+            }
+            Ok(has_rewritten)
+        })
     }
 
     /// Runs `work`, and deletes the tables that it replaced. Returns `None` if it should be tried again: the caller did
     /// not get its `turn`, or disk space or descriptors were lacking. Any other failure is permanent.
     fn step<T>(
         &self,
-        turn: Option<MutexGuard<'_, Collector>>,
-        work: impl FnOnce(&mut Collector) -> Result<T>,
+        turn: Option<MutexGuard<'_, ()>>,
+        work: impl FnOnce() -> Result<T>,
     ) -> Result<Option<T>> {
-        let Some(mut turn) = turn.filter(|_| fd_limit::has_room(FILES_PER_STEP)) else { return Ok(None) };
+        let Some(turn) = turn.filter(|_| fd_limit::has_room(FILES_PER_STEP)) else { return Ok(None) };
         self.tree.lock_edits().failure.clone().map_or(Ok(()), Err)?;
 
-        let result = work(&mut turn);
+        let result = work();
         self.tree.delete_replaced();
         MutexGuard::unlock_fair(turn);
 

@@ -22,18 +22,32 @@ use crate::storage::{Order, Result, as_slice, keys};
 const MAX_LEVEL_ZERO_TABLES: u64 = 32;
 /// A step merges a table with about this many tables, or gaps between tables. Its other keys stay in their level.
 const MAX_TARGETS: usize = 16;
+/// The number of small tables that are joined in one step.
+const MIN_JOINED: usize = 4;
+const MAX_JOINED: usize = 40;
 
 /// Does one step on `level`, unless the step would not fit on the disk. Below level 0, it also declines if each table
 /// overlaps more than `max_overlap` times its own size. Returns whether it changed the tree. Steps must not run
 /// concurrently.
 pub(super) fn step(tree: &Tree, level: usize, max_overlap: u64) -> Result<bool> {
     debug_assert!(level < LAST_LEVEL);
+    execute(tree, |tables, free| Plan::new(tables, level, max_overlap, free))
+}
+
+/// Joins some adjacent small tables within their level, as a step. Removing garbage leaves such tables in ranges that
+/// no merge may reach again. Returns whether it changed the tree.
+pub(super) fn join_small_tables(tree: &Tree) -> Result<bool> {
+    execute(tree, |tables, free| Ok((1..=LAST_LEVEL).find_map(|level| Plan::joining(tables, level, free))))
+}
+
+/// Runs the step that `choose` plans from the current tables and the free bytes of the disk.
+fn execute(tree: &Tree, choose: impl FnOnce(&Tables, u64) -> lsm_tree::Result<Option<Plan<'_>>>) -> Result<bool> {
     let free = free_bytes(&tree.folder.dir);
 
     // No checkpoint may add a table to the target between the plan and its reservation.
     let mut edits = tree.lock_edits();
     let tables = tree.tables();
-    let plan = guarded(&tree.path, "compaction", || Plan::new(&tables, level, max_overlap, free))?;
+    let plan = guarded(&tree.path, "compaction", || choose(&tables, free))?;
     let Some(plan) = plan else { return Ok(false) };
     edits.reserved = plan.reservation();
     drop(edits);
@@ -87,6 +101,20 @@ impl<'a> Plan<'a> {
         plan.choose_targets(free / 4)?;
         let bytes = tables::bytes(plan.inputs());
         Ok((bytes > 0 && bytes + bytes / 8 < free).then_some(plan))
+    }
+
+    fn joining(tables: &'a Tables, level: usize, free: u64) -> Option<Self> {
+        let is_small = |table: &Table| table.is_smaller_than(tables.shape.small_bytes());
+        let can_join = |left: &Table, right: &Table| {
+            is_small(left) && is_small(right) && keys::group(left.last_key()) == keys::group(right.first_key())
+        };
+        let adjacent = tables.level(level).chunk_by(can_join).find(|adjacent| adjacent.len() >= MIN_JOINED)?;
+
+        let targets: Run = adjacent.iter().take(MAX_JOINED).cloned().collect();
+        if tables::bytes(&targets) > free / 2 {
+            return None;
+        }
+        Some(Plan { tables, level, target_level: level, sources: Vec::new(), is_move: false, targets, remainder: None })
     }
 
     fn target_run(&self) -> &'a [Table] {

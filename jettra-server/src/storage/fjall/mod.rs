@@ -12,6 +12,7 @@
 //! - `writer`: writes tables; `checkpoint`: writes a batch
 //! - `policy`: which level is due; `merge`: one step on a level; `compaction`: runs the steps
 //! - `rewrite`, `garbage`: compactions that need little free disk space, and which tables they pick
+//! - `survey`: estimates the garbage in each table
 //! - `tombstones`: compactions of the ranges in which deleted keys slow scans
 //! - `pace`: how checkpoints and merges yield to clients
 //! - `failure`: what the library's errors mean; `salvage`: reads a corrupt tree
@@ -44,7 +45,11 @@ pub(super) mod salvage;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod scale_tests;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod space_tests;
 mod split;
+mod survey;
 mod table;
 mod tables;
 #[cfg(test)]
@@ -71,7 +76,7 @@ use self::table::{Caching, Table};
 use self::tombstones::DeletedRanges;
 use self::tree::Tree;
 use super::{
-    Backlog, Batch, ChunkLimit, Engine, FileCheck, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Urgency,
+    Backlog, Batch, ChunkLimit, Engine, FileCheck, Garbage, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Urgency,
     is_empty_range, keys,
 };
 use crate::sys::fd_limit;
@@ -221,7 +226,15 @@ impl Engine for FjallEngine {
     }
 
     fn release_space(&self, urgency: Urgency) -> Result<bool> {
-        self.compactor.release_space(urgency)
+        let has_more = self.compactor.release_space(urgency)?;
+        if urgency == Urgency::Idle && garbage::is_excessive(&self.tree.tables()) {
+            self.merges.wake(0);
+        }
+        Ok(has_more)
+    }
+
+    fn garbage(&self) -> Option<Garbage> {
+        Some(self.compactor.garbage())
     }
 
     fn compress_writes(&self, is_enabled: bool) -> Result<()> {

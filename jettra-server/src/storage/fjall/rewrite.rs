@@ -6,12 +6,9 @@
 //! - [`without_garbage`] copies one table without the entries that no read can return, which frees the space of deleted data.
 
 use std::collections::BTreeMap;
-use std::fs::File;
 use std::ops::{Bound, Range};
 
 use lsm_tree::InternalValue;
-use lsm_tree::table::block::decoder::ParsedItem as _;
-use lsm_tree::table::{Block, BlockHandle, IndexBlock, KeyedBlockHandle};
 
 use super::failure::guarded;
 use super::manifest::MAX_RUNS;
@@ -30,8 +27,6 @@ const MAX_MERGED_RUNS: usize = 32;
 const MAX_MERGED_BYTES: u64 = 128 << 20;
 /// Bytes that are worth rewriting to have one run fewer.
 const BYTES_PER_RUN: u64 = 256 << 10;
-/// The number of keys from which the garbage in a table is estimated.
-const SAMPLES: u64 = 64;
 
 /// The tables that take the position of other tables, by the ids of those.
 pub(super) type Replacements = BTreeMap<u64, Run>;
@@ -116,7 +111,8 @@ impl Located<'_> {
         Ok(item.is_tombstone() && tables::find(self.older.iter().copied(), &item.key.user_key)?.is_none())
     }
 
-    fn is_garbage(&self, key: &[u8]) -> lsm_tree::Result<bool> {
+    /// Whether the table's entry for `key` is hidden, or a tombstone that hides nothing.
+    pub fn is_garbage(&self, key: &[u8]) -> lsm_tree::Result<bool> {
         if tables::find(self.newer.iter().copied(), key)?.is_some() {
             return Ok(true);
         }
@@ -146,43 +142,6 @@ impl Located<'_> {
         }
         Ok(false)
     }
-
-    /// Estimates how many bytes of the table are garbage, from the last keys of evenly spaced blocks.
-    pub fn garbage_bytes(&self) -> lsm_tree::Result<u64> {
-        let table = self.table;
-        let blocks = data_blocks(table)?;
-        let total = blocks.iter().map(|block| u64::from(block.size())).sum::<u64>().max(1);
-        let (mut end, mut sampled, mut garbage) = (0, 0, 0);
-        for block in &blocks {
-            end += u64::from(block.size());
-            // A large block stands for several samples.
-            let weight = end * SAMPLES / total - sampled;
-            sampled += weight;
-            if weight > 0 && self.is_garbage(block.end_key())? {
-                garbage += weight;
-            }
-        }
-        Ok(table.metadata.file_size * garbage / SAMPLES)
-    }
-}
-
-/// The position and the last key of each data block.
-fn data_blocks(table: &Table) -> lsm_tree::Result<Vec<KeyedBlockHandle>> {
-    let file = File::open(&*table.path)?;
-    let read_index = |handle: BlockHandle| -> lsm_tree::Result<Vec<KeyedBlockHandle>> {
-        let index = IndexBlock::new(Block::from_file(&file, handle, table.metadata.index_block_compression)?);
-        Ok(index.iter().map(|item| item.materialize(index.as_slice())).collect())
-    };
-
-    let top_level = read_index(table.regions.tli)?;
-    if table.regions.index.is_none() {
-        return Ok(top_level);
-    }
-    let mut blocks = Vec::new();
-    for partition in top_level {
-        blocks.extend(read_index(partition.into_inner())?);
-    }
-    Ok(blocks)
 }
 
 /// Copies a table without the keys that newer runs have and without tombstones that hide nothing.

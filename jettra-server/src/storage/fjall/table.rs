@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::fs::File;
 use std::ops::Deref;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
 use lsm_tree::table::BlockHandle;
@@ -64,12 +64,14 @@ pub(super) struct TableFile {
     folder: Arc<TableFolder>,
     id: u64,
     is_listed: AtomicBool,
+    /// See [`Table::garbage_bytes`].
+    garbage_bytes: AtomicU64,
 }
 
 impl TableFile {
     /// A file that no manifest lists yet.
     pub fn new(folder: &Arc<TableFolder>, id: u64) -> Arc<Self> {
-        Arc::new(TableFile { folder: folder.clone(), id, is_listed: AtomicBool::new(false) })
+        Arc::new(TableFile { folder: folder.clone(), id, is_listed: AtomicBool::new(false), garbage_bytes: AtomicU64::new(0) })
     }
 
     pub fn path(&self) -> PathBuf {
@@ -214,6 +216,21 @@ impl Table {
     /// The size on disk, without the index and the filter.
     pub fn bytes(&self) -> u64 {
         self.metadata.file_size
+    }
+
+    /// The size on disk with the index and the filter.
+    pub fn file_bytes(&self) -> u64 {
+        *self.regions.metadata.offset() + u64::from(self.regions.metadata.size())
+    }
+
+    /// The part of [`Table::file_bytes`] that the last survey found to be garbage; 0 before the first one.
+    pub fn garbage_bytes(&self) -> u64 {
+        self.file().garbage_bytes.load(Ordering::Relaxed)
+    }
+
+    pub fn set_garbage_bytes(&self, bytes: u64) {
+        debug_assert!(bytes <= self.file_bytes());
+        self.file().garbage_bytes.store(bytes, Ordering::Relaxed);
     }
 
     /// Whether its items take less than `bytes`, as far as its size and its number of full blocks tell.

@@ -44,6 +44,11 @@ impl Tables {
         self.levels.iter().flatten()
     }
 
+    /// The size of all files.
+    pub fn file_bytes(&self) -> u64 {
+        self.runs().flatten().map(Table::file_bytes).sum()
+    }
+
     /// The runs that may have keys between the bounds, newest first.
     pub fn runs_for<'a>(&'a self, from: Bound<&[u8]>, to: Bound<&[u8]>) -> impl Iterator<Item = &'a Run> + use<'a> {
         // After an error no run is skipped, and a read reports the error if it needs that block.
