@@ -46,7 +46,7 @@ pub struct Head {
     pub vote: Vote,
     /// The state's last log id and membership.
     pub meta: SnapshotMeta,
-    /// The size of the state on the sender's disk. Version 0.1 neither sends nor reads it.
+    /// The size of the state on the sender's disk, without known garbage. Version 0.1 neither sends nor reads it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bytes: Option<u64>,
 }

@@ -37,8 +37,12 @@ pub(super) struct Failure {
 }
 
 impl SnapshotSender {
-    /// The size of the state on disk, as an estimate of the space that its receiver needs.
+    /// The size of the state on disk without its garbage, as an estimate of the space that its receiver needs.
     pub(super) async fn size(&self) -> Option<u64> {
+        if let Some(garbage) = self.store.state().store().garbage() {
+            return Some(garbage.live_bytes());
+        }
+
         let dir = self.store.dir().to_owned();
         let measure = move || Some(directory_bytes(&dir.join(store::in_use(&dir).ok()??.to_string())));
         task::spawn_blocking(measure).await.ok().flatten()
