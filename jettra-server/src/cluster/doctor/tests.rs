@@ -31,6 +31,7 @@ fn member(n: u64) -> MemberHealth {
         disk_free: 100 << 30,
         disk_total: 200 << 30,
         disk_reserve: 256 * MIB,
+        disk_deficit: Some(0),
         unmerged_runs: 3,
         slowdown: None,
         fsyncs: 1000,

@@ -3,21 +3,25 @@
 //! There are two reserves. Below `DiskReserveBytes`, writes that add data are rejected; deletes, drops, settings, passwords and the
 //! cluster's own writes continue. These still grow the log, so below a second, smaller reserve only the cluster's own writes do.
 //!
-//! Slightly above the first reserve the disk counts as low on any node, which then shortens its log and frees the space of deleted
-//! data as fast as it can (see `tasks::cleanup`).
+//! Below twice the first reserve the disk is *tight* on any node, which then shortens its log and frees more garbage. Slightly above
+//! the reserve it is *low*, and the node frees all garbage as fast as it can (see `tasks::cleanup`). `disk_pressure` decides whether
+//! that is enough.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Instant;
 
 use jettra_client::wire::ErrorCode;
+use parking_lot::Mutex;
 
+use super::disk_pressure::{DiskPressure, DiskState};
 use super::node::LocalNode;
 use super::write_throttle::WriteThrottle;
 use crate::backup::space::Space;
 use crate::error::{Error, Result};
-use crate::raft::{Consensus, ServerState};
+use crate::raft::{Consensus, LogStore, ServerState};
 use crate::state::{Op, Settings};
-use crate::storage::Backlog;
+use crate::storage::{Backlog, Garbage};
 use crate::sys::clock::now_ms;
 use crate::sys::task;
 
@@ -47,6 +51,9 @@ pub struct DiskGuard {
     disk_free: AtomicU64,
     /// Bytes that the store needs for compaction.
     merge_bytes: AtomicU64,
+    pressure: Mutex<DiskPressure>,
+    /// The last verdict of `pressure`.
+    is_exhausted: AtomicBool,
     pub throttle: WriteThrottle,
 }
 
@@ -56,6 +63,8 @@ impl DiskGuard {
             local: local.clone(),
             disk_free: AtomicU64::new(u64::MAX),
             merge_bytes: AtomicU64::new(0),
+            pressure: Mutex::default(),
+            is_exhausted: AtomicBool::new(false),
             throttle: WriteThrottle::default(),
         })
     }
@@ -125,13 +134,24 @@ impl DiskGuard {
         reserve.saturating_add(reserve / 4).saturating_sub(self.disk_free.load(Ordering::Relaxed))
     }
 
+    /// The bytes to free until twice the reserve is free. The disk is tight while this is not 0.
+    pub fn wanted_bytes(&self) -> u64 {
+        self.reserve().saturating_mul(2).saturating_sub(self.disk_free.load(Ordering::Relaxed))
+    }
+
+    /// [`Self::missing_bytes`] if freeing garbage and log cannot provide them, and otherwise 0. Only this justifies the
+    /// loss of data.
+    pub fn deficit_bytes(&self) -> u64 {
+        if self.is_exhausted.load(Ordering::Relaxed) { self.missing_bytes() } else { 0 }
+    }
+
     /// The free bytes above the reserve.
     pub fn spare_bytes(&self) -> u64 {
         self.disk_free.load(Ordering::Relaxed).saturating_sub(self.reserve())
     }
 
     /// Looks how much room there is, each second.
-    pub async fn refresh(&self) {
+    pub async fn refresh(&self, log: &LogStore) {
         let dir = self.local.options().data_dir.clone();
         let space = task::spawn_blocking(move || crate::sys::host_metrics::disk_space(&dir)).await.ok().flatten();
         // Where the system does not tell there is nothing to go by.
@@ -141,6 +161,8 @@ impl DiskGuard {
         let merge = self.local.state().map_or(0, |state| state.store().bytes_to_merge());
         self.merge_bytes.store(merge, Ordering::Relaxed);
         self.throttle.observe(self.backlog(), now_ms());
+        self.observe_pressure(log);
+
         let full = self.is_full();
         if full != was_full {
             let reserve = self.reserve();
@@ -152,6 +174,25 @@ impl DiskGuard {
                 "free disk space crossed the reserve"
             );
         }
+    }
+
+    fn observe_pressure(&self, log: &LogStore) {
+        // After a start, any file may be garbage until it is sampled.
+        let garbage_bytes =
+            self.garbage().map_or(0, |garbage| if garbage.is_complete { garbage.bytes } else { garbage.file_bytes });
+        // Only whole chunks are freed.
+        let log_bytes = log.disk_bytes().saturating_sub(MIN_LOG_BYTES + log.chunk_bytes());
+
+        let disk = DiskState {
+            is_tight: self.wanted_bytes() > 0,
+            missing_bytes: self.missing_bytes(),
+            reclaimable_bytes: garbage_bytes + log_bytes,
+        };
+        self.is_exhausted.store(self.pressure.lock().observe(Instant::now(), disk), Ordering::Relaxed);
+    }
+
+    fn garbage(&self) -> Option<Garbage> {
+        self.local.state().ok()?.store().garbage()
     }
 
     /// How far this node's compaction is behind.

@@ -17,9 +17,9 @@ use crate::sys::task;
 /// 1.7 s with half as many, 2.1 s with these, 3.5 s with twice as many, in one run each; the loads took about as long.
 const POINT_BYTES: u64 = 32 << 20;
 
-/// The interval between checkpoints, and the interval while the disk is low: the log is purged only up to a checkpoint.
+/// The interval between checkpoints, and the interval while the disk is tight: the log is purged only up to a checkpoint.
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(30);
-const CHECKPOINT_INTERVAL_IF_LOW: Duration = Duration::from_secs(5);
+const CHECKPOINT_INTERVAL_IF_TIGHT: Duration = Duration::from_secs(5);
 
 /// Lowers `LogRetainBytes` to what the limit of open files allows.
 fn retainable_bytes(configured: u64) -> u64 {
@@ -89,10 +89,10 @@ impl Maintenance {
             if let Some(fault) = picture.halted.or_else(|| consensus.log().fault()) {
                 return self.halt(&consensus, &fault).await;
             }
-            self.disk.refresh().await;
+            self.disk.refresh(consensus.log()).await;
             let disk = consensus.log().disk_bytes();
-            let missing = self.disk.missing_bytes();
-            consensus.bound_log(disk_guard::log_limit(retain_bytes, disk, missing), self.disk.spare_bytes()).await;
+            let wanted = self.disk.wanted_bytes();
+            consensus.bound_log(disk_guard::log_limit(retain_bytes, disk, wanted), self.disk.spare_bytes()).await;
             disk_then = disk_then.min(disk);
             let point_bytes = POINT_BYTES.max(self.local.options().storage.buffer_bytes as u64 / 2);
             let grown = disk.saturating_sub(disk_then) >= point_bytes.min(self.local.options().retain_bytes / 4)
@@ -100,7 +100,7 @@ impl Maintenance {
                 || consensus.state().is_filling()
                 || std::mem::take(&mut replayed);
             // openraft drops a request while a checkpoint is in progress, so the interval repeats it until one covers everything.
-            let interval = if missing > 0 { CHECKPOINT_INTERVAL_IF_LOW } else { CHECKPOINT_INTERVAL };
+            let interval = if wanted > 0 { CHECKPOINT_INTERVAL_IF_TIGHT } else { CHECKPOINT_INTERVAL };
             let due = (grown && picture.snapshot >= index_then) || last_point.elapsed() >= interval;
             if picture.applied > picture.snapshot && due && consensus.state().can_write() {
                 consensus.durable_point().await;

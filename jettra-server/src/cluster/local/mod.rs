@@ -6,6 +6,7 @@
 //! - `repair`: replaces a corrupt state; `retired`: a member with a corrupt log; `incident`: the record of either
 //! - `maintenance`: checkpoints and log purging
 //! - `disk_guard`: rejects writes when the disk is nearly full; `write_throttle`: slows them when compaction is behind
+//! - `disk_pressure`: when freeing garbage and log is not enough
 //! - `clock`: cluster time
 //! - `split_brain`: fences a second cluster; `cluster_id`: which of two clusters is older
 //! - `founding`: the promise to found a cluster
@@ -16,6 +17,7 @@ pub mod addresses;
 pub mod clock;
 pub mod cluster_id;
 pub mod disk_guard;
+pub mod disk_pressure;
 pub mod founding;
 pub mod identity;
 pub mod identity_store;

@@ -42,6 +42,9 @@ pub struct Report {
     pub disk_total: u64,
     /// Bytes that must stay free for writes to be taken.
     pub disk_reserve: u64,
+    /// The bytes that it lacks and cannot gain from garbage or its log. Versions before 0.5 do not send this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disk_deficit: Option<u64>,
     /// Sorted runs in its store that wait for a compaction.
     #[serde(default)]
     pub unmerged_runs: usize,
@@ -177,6 +180,7 @@ impl Reports {
             disk_free: machine.disk_free,
             disk_total: machine.disk_total,
             disk_reserve: self.disk.reserve(),
+            disk_deficit: Some(self.disk.deficit_bytes()),
             unmerged_runs: self.disk.backlog().runs,
             slowdown: self.disk.throttle.slowdown(),
             fsyncs: fsyncs.map_or(0, |f| f.count),

@@ -286,7 +286,7 @@ impl Archiver {
 
 /// Deletes the records up to revision `archived`, and those for which there is no space.
 async fn trim(cx: &TaskContext, consensus: &Consensus, backlog: &Arc<Mutex<Backlog>>, archived: u64) {
-    let (backlog, state, missing_bytes) = (backlog.clone(), consensus.state(), cx.disk.missing_bytes());
+    let (backlog, state, missing_bytes) = (backlog.clone(), consensus.state(), cx.disk.deficit_bytes());
     let trim = move || {
         let mut backlog = backlog.lock();
         let max_bytes = log_limit(state.settings().max_backlog_bytes(), backlog.bytes(), missing_bytes);

@@ -30,7 +30,7 @@ impl StoreJob for Reclaimer {
     const KIND: JobKind = JobKind::Reclaim;
     const NAME: &'static str = "the reclaimer";
 
-    fn step(&mut self, Input { state, job, is_disk_low }: &Input) -> Result<Next, Halt> {
+    fn step(&mut self, Input { state, job, is_disk_low, .. }: &Input) -> Result<Next, Halt> {
         // A full buffer would stall clients.
         if state.is_crowded() && !is_disk_low {
             return Ok(Next::Wait(RECLAIM_PAUSE));
@@ -58,7 +58,7 @@ impl StoreJob for Sweeper {
     const KIND: JobKind = JobKind::HistorySweep;
     const NAME: &'static str = "the history sweep";
 
-    fn step(&mut self, Input { state, job, is_disk_low }: &Input) -> Result<Next, Halt> {
+    fn step(&mut self, Input { state, job, is_disk_low, .. }: &Input) -> Result<Next, Halt> {
         let has_more = self.0.step(state)?;
         job.advance(self.0.take_records_read());
         job.set_urgency(if *is_disk_low { 1.0 } else { self.0.lag(state) });
@@ -76,7 +76,7 @@ impl StoreJob for Purger {
     const KIND: JobKind = JobKind::Purge;
     const NAME: &'static str = "the erasure of purged data";
 
-    fn step(&mut self, Input { state, job, is_disk_low }: &Input) -> Result<Next, Halt> {
+    fn step(&mut self, Input { state, job, is_disk_low, .. }: &Input) -> Result<Next, Halt> {
         job.set_urgency(f64::from(*is_disk_low));
         if self.0.step(state)? {
             job.advance(1);
@@ -95,7 +95,7 @@ pub(super) struct SpaceRelease {
 }
 
 impl SpaceRelease {
-    fn urgency(&mut self, applied_bytes: u64, is_disk_low: bool) -> Urgency {
+    fn urgency(&mut self, applied_bytes: u64, is_disk_tight: bool, is_disk_low: bool) -> Urgency {
         if is_disk_low {
             self.last_low = Some(Instant::now());
         }
@@ -108,6 +108,8 @@ impl SpaceRelease {
             Urgency::DiskLow
         } else if self.last_busy.is_some_and(|at| at.elapsed() >= QUIET_AFTER) {
             Urgency::Quiet
+        } else if is_disk_tight {
+            Urgency::DiskTight
         } else {
             Urgency::Idle
         }
@@ -118,10 +120,10 @@ impl StoreJob for SpaceRelease {
     const KIND: JobKind = JobKind::SpaceRelease;
     const NAME: &'static str = "the task that releases disk space";
 
-    fn step(&mut self, Input { state, job, is_disk_low }: &Input) -> Result<Next, Halt> {
+    fn step(&mut self, Input { state, job, is_disk_tight, is_disk_low }: &Input) -> Result<Next, Halt> {
         let store = state.store();
-        let urgency = self.urgency(store.applied_bytes(), *is_disk_low);
-        job.set_urgency(f64::from(urgency == Urgency::DiskLow));
+        let urgency = self.urgency(store.applied_bytes(), *is_disk_tight, *is_disk_low);
+        job.set_urgency(f64::from(urgency.lacks_space()));
         if urgency != Urgency::DiskLow {
             store.fit_cache(state.live_bytes())?;
         }

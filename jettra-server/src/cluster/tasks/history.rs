@@ -1,4 +1,6 @@
 //! Advances the recovery window of an idle cluster, and shortens it while the disk of any member is nearly full.
+//!
+//! Shortening cannot be undone, so each member first frees its garbage and its log (see `local::disk_pressure`).
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -62,8 +64,9 @@ impl WindowKeeper {
     }
 
     async fn must_shorten(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) -> bool {
-        self.last_full =
-            cx.disk.is_full().then(Instant::now).or(self.last_full.filter(|at| at.elapsed() < LOW_AFTER_FULL));
+        let has_deficit = cx.disk.deficit_bytes() > 0;
+        let is_full = has_deficit && cx.disk.is_full();
+        self.last_full = is_full.then(Instant::now).or(self.last_full.filter(|at| at.elapsed() < LOW_AFTER_FULL));
         if self.last_disk_check.is_some_and(|last| last.elapsed() < DISK_INTERVAL)
             || consensus.state().settings().is_window_locked()
             || !consensus.state().window_holds(MIN_WINDOW_BYTES)
@@ -72,7 +75,7 @@ impl WindowKeeper {
         }
         self.last_disk_check = Some(Instant::now());
         let members = consensus.state().members();
-        let is_low = self.last_full.is_some() || cx.disk.missing_bytes() > 0 || {
+        let is_low = self.last_full.is_some() || has_deficit || {
             let reports = cx.reports.all(consensus, &members).await;
             reports.values().filter_map(|peer| peer.report.as_ref()).any(is_nearly_full)
         };
@@ -85,5 +88,8 @@ impl WindowKeeper {
 }
 
 fn is_nearly_full(report: &Report) -> bool {
+    if let Some(deficit) = report.disk_deficit {
+        return deficit > 0;
+    }
     report.disk_total > 0 && report.disk_free < report.disk_reserve.saturating_add(report.disk_reserve / 4)
 }
