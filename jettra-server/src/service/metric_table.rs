@@ -115,6 +115,8 @@ pub const METRICS: &[Metric] = &[
         help: "Sorted runs that await compaction (fjall only)." },
     Metric { name: "jettra_store_compaction_backlog_bytes", kind: Kind::Gauge,
         help: "Bytes that await compaction (fjall only)." },
+    Metric { name: "jettra_store_garbage_bytes", kind: Kind::Gauge,
+        help: "Estimated bytes of deleted and overwritten data in the tables (fjall only)." },
     Metric { name: "jettra_store_table_written_bytes_total", kind: Kind::Counter,
         help: "Bytes of tables written by checkpoints and compactions (fjall only)." },
     Metric { name: "jettra_write_throttle_seconds", kind: Kind::Histogram,

@@ -6,6 +6,7 @@ use super::finding::Found;
 use super::input::{HealthInput, MemberHealth};
 use super::text::{gib, said, shell};
 use crate::cluster::local::clock::MAX_SKEW_MS;
+use crate::cluster::local::disk_guard::is_almost_full;
 use crate::cluster::status::alarms::{BACKUP_FAILED, BACKUP_NOT_COPIED};
 use crate::cluster::status::report::Report;
 
@@ -17,8 +18,6 @@ const BUSY_US: u64 = 20_000_000;
 const SLOW_FSYNC_US: u64 = 100_000;
 /// Fewer fsyncs than this in a minute say nothing.
 const FSYNCS: u64 = 50;
-/// Less free than so many times the reserve is almost full.
-const ALMOST: u64 = 4;
 /// More unmerged runs than this mean that compactions do not fit on the disk or cannot open their files.
 const MAX_UNMERGED_RUNS: usize = 32;
 
@@ -62,7 +61,7 @@ pub(super) fn disks(input: &HealthInput, found: &mut Vec<Found>) {
                 },
                 next,
             });
-        } else if free < reserve.saturating_mul(ALMOST) {
+        } else if is_almost_full(free, reserve) {
             found.push(Found {
                 key,
                 since: None,

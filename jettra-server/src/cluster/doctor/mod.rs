@@ -75,7 +75,9 @@ impl Doctor {
         };
 
         let diagnosis = self.diagnosis().await;
-        notices.extend(self.gather().await.members.iter().filter_map(notices::slowed_writes));
+        let members = self.gather().await.members;
+        notices.extend(members.iter().filter_map(notices::slowed_writes));
+        notices.extend(members.iter().filter_map(notices::garbage));
         HealthReport::new(diagnosis.findings, notices)
     }
 

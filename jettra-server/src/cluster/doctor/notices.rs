@@ -3,6 +3,7 @@
 use jettra_client::wire::{ClusterEvent, Finding};
 
 use super::input::MemberHealth;
+use super::text::gib;
 use crate::cluster::status::events::recent_events;
 use crate::cluster::status::remaining_roles;
 use crate::cluster::status::schedule_changes::{incomplete_rotation, reductions};
@@ -36,6 +37,24 @@ pub(super) fn slowed_writes(member: &MemberHealth) -> Option<Finding> {
         at_risk: "no data; a follower that is slower than the leader falls behind".to_owned(),
         next: "wait if this is a bulk load; otherwise give the node a faster disk, more free space or more cores"
             .to_owned(),
+        collection: None,
+    })
+}
+
+pub(super) fn garbage(member: &MemberHealth) -> Option<Finding> {
+    let garbage = member.report.as_ref()?.garbage?;
+
+    Some(Finding {
+        since: garbage.since_ms,
+        what: format!(
+            "about {} of the {} in the store of {} are garbage: deleted or overwritten data that awaits compaction",
+            gib(garbage.bytes),
+            gib(garbage.file_bytes),
+            member.id
+        ),
+        works: "everything".to_owned(),
+        at_risk: "no data; the node frees this space before it shortens the recovery window".to_owned(),
+        next: "wait; if jettra_store_garbage_bytes keeps rising, give the node a faster disk or more cores".to_owned(),
         collection: None,
     })
 }

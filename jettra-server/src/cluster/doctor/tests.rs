@@ -34,6 +34,7 @@ fn member(n: u64) -> MemberHealth {
         disk_deficit: Some(0),
         unmerged_runs: 3,
         slowdown: None,
+        garbage: None,
         fsyncs: 1000,
         fsync_p99_us: 2_000,
         fsync_all_us: 1_500_000,

@@ -15,6 +15,7 @@ use jettra_client::wire::ErrorCode;
 use parking_lot::Mutex;
 
 use super::disk_pressure::{DiskPressure, DiskState};
+use super::garbage_monitor::GarbageMonitor;
 use super::node::LocalNode;
 use super::write_throttle::WriteThrottle;
 use crate::backup::space::Space;
@@ -44,6 +45,11 @@ pub fn log_limit(retain_bytes: u64, log_bytes: u64, missing_bytes: u64) -> u64 {
     }
 }
 
+/// Whether so few bytes are `free` that the operator should act.
+pub fn is_almost_full(free: u64, reserve: u64) -> bool {
+    free < reserve.saturating_mul(4)
+}
+
 /// Tracks the free disk space.
 pub struct DiskGuard {
     local: Arc<LocalNode>,
@@ -54,6 +60,7 @@ pub struct DiskGuard {
     pressure: Mutex<DiskPressure>,
     /// The last verdict of `pressure`.
     is_exhausted: AtomicBool,
+    pub garbage_monitor: GarbageMonitor,
     pub throttle: WriteThrottle,
 }
 
@@ -65,6 +72,7 @@ impl DiskGuard {
             merge_bytes: AtomicU64::new(0),
             pressure: Mutex::default(),
             is_exhausted: AtomicBool::new(false),
+            garbage_monitor: GarbageMonitor::default(),
             throttle: WriteThrottle::default(),
         })
     }
@@ -162,6 +170,7 @@ impl DiskGuard {
         self.merge_bytes.store(merge, Ordering::Relaxed);
         self.throttle.observe(self.backlog(), now_ms());
         self.observe_pressure(log);
+        self.garbage_monitor.observe(self.garbage(), is_almost_full(free, self.reserve()), now_ms());
 
         let full = self.is_full();
         if full != was_full {

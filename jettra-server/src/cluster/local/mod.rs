@@ -6,7 +6,7 @@
 //! - `repair`: replaces a corrupt state; `retired`: a member with a corrupt log; `incident`: the record of either
 //! - `maintenance`: checkpoints and log purging
 //! - `disk_guard`: rejects writes when the disk is nearly full; `write_throttle`: slows them when compaction is behind
-//! - `disk_pressure`: when freeing garbage and log is not enough
+//! - `disk_pressure`: when freeing garbage and log is not enough; `garbage_monitor`: reports the garbage
 //! - `clock`: cluster time
 //! - `split_brain`: fences a second cluster; `cluster_id`: which of two clusters is older
 //! - `founding`: the promise to found a cluster
@@ -19,6 +19,7 @@ pub mod cluster_id;
 pub mod disk_guard;
 pub mod disk_pressure;
 pub mod founding;
+pub mod garbage_monitor;
 pub mod identity;
 pub mod identity_store;
 pub mod incident;

@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::machines::MachineCache;
 use crate::cluster::local::disk_guard::DiskGuard;
+use crate::cluster::local::garbage_monitor::GarbageReport;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::local::write_throttle::Slowdown;
 use crate::raft::{Consensus, Envelope};
@@ -51,6 +52,9 @@ pub struct Report {
     /// Present while it slows writes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slowdown: Option<Slowdown>,
+    /// Present while its store has notable garbage.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub garbage: Option<GarbageReport>,
     /// Fsyncs of the log in the last minute.
     pub fsyncs: u64,
     /// Ninety-nine of a hundred of them took no longer, in microseconds.
@@ -183,6 +187,7 @@ impl Reports {
             disk_deficit: Some(self.disk.deficit_bytes()),
             unmerged_runs: self.disk.backlog().runs,
             slowdown: self.disk.throttle.slowdown(),
+            garbage: self.disk.garbage_monitor.report(),
             fsyncs: fsyncs.map_or(0, |f| f.count),
             fsync_p99_us: fsyncs.map_or(0, |f| u64::try_from(f.p99.as_micros()).unwrap_or(u64::MAX)),
             fsync_all_us: fsyncs.map_or(0, |f| u64::try_from(f.all.as_micros()).unwrap_or(u64::MAX)),
