@@ -20,7 +20,7 @@ use super::node::LocalNode;
 use super::write_throttle::WriteThrottle;
 use crate::backup::space::Space;
 use crate::error::{Error, Result};
-use crate::raft::{Consensus, LogStore, ServerState};
+use crate::raft::{Consensus, ServerState};
 use crate::state::{Op, Settings};
 use crate::storage::{Backlog, Garbage};
 use crate::sys::clock::now_ms;
@@ -159,7 +159,7 @@ impl DiskGuard {
     }
 
     /// Looks how much room there is, each second.
-    pub async fn refresh(&self, log: &LogStore) {
+    pub async fn refresh(&self, consensus: &Consensus) {
         let dir = self.local.options().data_dir.clone();
         let space = task::spawn_blocking(move || crate::sys::host_metrics::disk_space(&dir)).await.ok().flatten();
         // Where the system does not tell there is nothing to go by.
@@ -169,7 +169,7 @@ impl DiskGuard {
         let merge = self.local.state().map_or(0, |state| state.store().bytes_to_merge());
         self.merge_bytes.store(merge, Ordering::Relaxed);
         self.throttle.observe(self.backlog(), now_ms());
-        self.observe_pressure(log);
+        self.observe_pressure(consensus);
         self.garbage_monitor.observe(self.garbage(), is_almost_full(free, self.reserve()), now_ms());
 
         let full = self.is_full();
@@ -185,12 +185,11 @@ impl DiskGuard {
         }
     }
 
-    fn observe_pressure(&self, log: &LogStore) {
+    fn observe_pressure(&self, consensus: &Consensus) {
         // After a start, any file may be garbage until it is sampled.
         let garbage_bytes =
             self.garbage().map_or(0, |garbage| if garbage.is_complete { garbage.bytes } else { garbage.file_bytes });
-        // Only whole chunks are freed.
-        let log_bytes = log.disk_bytes().saturating_sub(MIN_LOG_BYTES + log.chunk_bytes());
+        let log_bytes = consensus.purgeable_log_bytes().saturating_sub(MIN_LOG_BYTES);
 
         let disk = DiskState {
             is_tight: self.wanted_bytes() > 0,

@@ -89,7 +89,7 @@ impl Maintenance {
             if let Some(fault) = picture.halted.or_else(|| consensus.log().fault()) {
                 return self.halt(&consensus, &fault).await;
             }
-            self.disk.refresh(consensus.log()).await;
+            self.disk.refresh(&consensus).await;
             let disk = consensus.log().disk_bytes();
             let wanted = self.disk.wanted_bytes();
             consensus.bound_log(disk_guard::log_limit(retain_bytes, disk, wanted), self.disk.spare_bytes()).await;

@@ -80,6 +80,11 @@ impl Consensus {
         self.followers.set_purge_point(upto);
     }
 
+    /// The size of the log without one chunk, which a purge may leave because it frees only whole ones.
+    pub fn purgeable_log_bytes(&self) -> u64 {
+        self.log.disk_bytes().saturating_sub(self.keeper.chunk_bytes)
+    }
+
     fn retention(&self, picture: &Picture, retain_bytes: u64, spare_bytes: u64) -> Retention {
         let state = self.state();
         let (first, next) = self.log.bounds();

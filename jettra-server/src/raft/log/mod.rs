@@ -336,7 +336,7 @@ impl LogStore {
     }
 
     /// The size at which a chunk is closed.
-    pub fn chunk_bytes(&self) -> u64 {
+    pub(super) fn chunk_bytes(&self) -> u64 {
         self.shared.writer.lock().log.config().wal.chunk_max_size() as u64
     }
 
