@@ -12,6 +12,7 @@ mod corruption;
 mod disaster_recovery;
 mod disk_space;
 mod encryption;
+mod garbage;
 mod history;
 mod past_definitions;
 mod restart;
