@@ -23,8 +23,8 @@ use super::cold::{ColdReads, MAX_OBSERVED_PAIRS};
 use super::parallel::Cores;
 use super::scan::{Scan, as_slice};
 use super::{
-    Backlog, ChunkLimit, Engine, FileCheck, Garbage, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Throttle, Urgency,
-    is_empty_range, keys,
+    Backlog, ChunkLimit, Engine, FileCheck, Garbage, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Throttle,
+    Urgency, is_empty_range, keys,
 };
 use crate::sys::supervise::DropGuard;
 

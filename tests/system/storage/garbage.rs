@@ -40,7 +40,8 @@ async fn delete(node: &Node, collection: &str, numbers: impl IntoIterator<Item =
 /// The bytes of documents, indexes and history.
 async fn retained_bytes(node: &Node) -> u64 {
     let report = node.get("/api/history?db=shop").await.ok();
-    let sizes = |usage: &Value| ["documentBytes", "indexBytes", "historyBytes"].map(|name| usage[name].as_u64().unwrap());
+    let sizes =
+        |usage: &Value| ["documentBytes", "indexBytes", "historyBytes"].map(|name| usage[name].as_u64().unwrap());
     report["collections"].as_array().unwrap().iter().flat_map(sizes).sum()
 }
 
@@ -161,7 +162,8 @@ async fn a_snapshot_needs_no_space_for_the_garbage_of_its_sender() {
 async fn a_queue_on_a_small_disk_does_not_cost_the_recovery_window() {
     let disk = SmallDisk::new(160);
     let data = disk.path().join("data");
-    let node = Node::standalone(json!({"DataDir": data, "DiskReserveBytes": 32 * MIB, "WriteBufferBytes": 8 * MIB})).await;
+    let node =
+        Node::standalone(json!({"DataDir": data, "DiskReserveBytes": 32 * MIB, "WriteBufferBytes": 8 * MIB})).await;
     save(&node, "orders", 0..10).await;
     let dropped = node.delete("/api/cols?database=shop&collection=orders").await.number("x-jettra-index");
 

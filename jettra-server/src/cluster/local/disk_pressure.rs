@@ -58,7 +58,8 @@ impl DiskPressure {
         progress.is_stalled &= missing_bytes >= progress.missing_bytes;
 
         let has_lasted = |since: Option<Instant>, time: Duration| since.is_some_and(|since| now - since >= time);
-        progress.is_stalled || (has_lasted(self.tight_since, HEAD_START) && has_lasted(self.deficit_since, CONFIRMATION))
+        progress.is_stalled
+            || (has_lasted(self.tight_since, HEAD_START) && has_lasted(self.deficit_since, CONFIRMATION))
     }
 }
 

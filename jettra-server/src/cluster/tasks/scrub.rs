@@ -146,7 +146,8 @@ mod tests {
     #[test]
     fn a_member_without_data_starts_no_pass() {
         let state = State::open(Arc::new(Store::in_memory())).unwrap();
-        let input = Input { state, job: Scheduler::new().start(JobKind::Scrub, ""), is_disk_tight: false, is_disk_low: false };
+        let input =
+            Input { state, job: Scheduler::new().start(JobKind::Scrub, ""), is_disk_tight: false, is_disk_low: false };
         let mut passes = Passes::default();
         passes.last_step.at -= REST;
 

@@ -97,7 +97,8 @@ impl<J: StoreJob> PeriodicTask for Slices<J> {
         }
 
         let job = self.job.take().unwrap_or_else(|| cx.local.scheduler.start(J::KIND, ""));
-        let input = Input { state, job, is_disk_tight: cx.disk.wanted_bytes() > 0, is_disk_low: cx.disk.missing_bytes() > 0 };
+        let input =
+            Input { state, job, is_disk_tight: cx.disk.wanted_bytes() > 0, is_disk_low: cx.disk.missing_bytes() > 0 };
         let mut work = std::mem::take(&mut self.work);
         self.pause = POLL;
         match task::spawn_blocking(move || run_slice(&mut work, input).map(|next| (work, next))).await {

@@ -97,7 +97,13 @@ pub(super) struct Compactor {
 
 impl Compactor {
     pub fn new(tree: &Arc<Tree>) -> Arc<Self> {
-        Arc::new(Compactor { tree: tree.clone(), unsettled_bytes: AtomicUsize::new(0), turn: Mutex::default(), survey: Mutex::default(), is_surveyed: AtomicBool::new(false) })
+        Arc::new(Compactor {
+            tree: tree.clone(),
+            unsettled_bytes: AtomicUsize::new(0),
+            turn: Mutex::default(),
+            survey: Mutex::default(),
+            is_surveyed: AtomicBool::new(false),
+        })
     }
 
     fn run(&self, woken: &Receiver<()>) {
@@ -126,7 +132,11 @@ impl Compactor {
 
             // While both have work, merges and the removal of garbage get equal time.
             let Ok(has_removed) = self.remove_excess(began.elapsed()) else { return };
-            let pause = if has_merged || has_removed { Duration::ZERO } else { last_checkpoint.elapsed().clamp(QUIET, MAX_RETRY) };
+            let pause = if has_merged || has_removed {
+                Duration::ZERO
+            } else {
+                last_checkpoint.elapsed().clamp(QUIET, MAX_RETRY)
+            };
             event = woken.recv_timeout(pause);
         }
     }
@@ -270,11 +280,7 @@ impl Compactor {
 
     /// Runs `work`, and deletes the tables that it replaced. Returns `None` if it should be tried again: the caller did
     /// not get its `turn`, or disk space or descriptors were lacking. Any other failure is permanent.
-    fn step<T>(
-        &self,
-        turn: Option<MutexGuard<'_, ()>>,
-        work: impl FnOnce() -> Result<T>,
-    ) -> Result<Option<T>> {
+    fn step<T>(&self, turn: Option<MutexGuard<'_, ()>>, work: impl FnOnce() -> Result<T>) -> Result<Option<T>> {
         let Some(turn) = turn.filter(|_| fd_limit::has_room(FILES_PER_STEP)) else { return Ok(None) };
         self.tree.lock_edits().failure.clone().map_or(Ok(()), Err)?;
 

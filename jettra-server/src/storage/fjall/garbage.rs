@@ -36,14 +36,17 @@ pub(super) struct Selection {
 
 impl Selection {
     /// The tables that account for excessive garbage.
-    pub const EXCESS: Selection = Selection { min_share: 1000 / EXCESS_DIVISOR, min_tables: 0, includes_level_zero: false };
+    pub const EXCESS: Selection =
+        Selection { min_share: 1000 / EXCESS_DIVISOR, min_tables: 0, includes_level_zero: false };
 
     pub fn for_urgency(tree: &Tree, urgency: Urgency) -> Selection {
         match urgency {
             Urgency::Idle => {
                 Selection { min_share: 500, min_tables: TOLERATED_TABLES, includes_level_zero: tree.pace.is_calm() }
             }
-            Urgency::Quiet | Urgency::DiskTight => Selection { min_share: 166, min_tables: 0, includes_level_zero: true },
+            Urgency::Quiet | Urgency::DiskTight => {
+                Selection { min_share: 166, min_tables: 0, includes_level_zero: true }
+            }
             Urgency::DiskLow => Selection { min_share: 1, min_tables: 0, includes_level_zero: true },
         }
     }

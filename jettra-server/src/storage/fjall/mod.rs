@@ -76,8 +76,8 @@ use self::table::{Caching, Table};
 use self::tombstones::DeletedRanges;
 use self::tree::Tree;
 use super::{
-    Backlog, Batch, ChunkLimit, Engine, FileCheck, Garbage, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Urgency,
-    is_empty_range, keys,
+    Backlog, Batch, ChunkLimit, Engine, FileCheck, Garbage, MANY_TOMBSTONES, Order, Pair, Result, StorageError,
+    Urgency, is_empty_range, keys,
 };
 use crate::sys::fd_limit;
 

@@ -64,7 +64,14 @@ impl Survey {
         if self.is_pass_due(&tables, written_bytes, urgency) {
             self.is_outdated = false;
             let version = tables.version;
-            self.pass = Some(Pass { urgency, version, written_bytes, position: u64::MAX, worked: Duration::ZERO, next_step: began });
+            self.pass = Some(Pass {
+                urgency,
+                version,
+                written_bytes,
+                position: u64::MAX,
+                worked: Duration::ZERO,
+                next_step: began,
+            });
         }
 
         let Some(pass) = self.pass.as_mut().filter(|pass| pass.position > 0) else { return Ok(true) };
@@ -124,7 +131,8 @@ fn sample_next(tables: &Tables, position: u64) -> lsm_tree::Result<u64> {
 fn garbage_bytes(located: &Located<'_>) -> lsm_tree::Result<u64> {
     // The tables of a load with ascending ids are not read at all.
     let table = located.table;
-    let mut newer = tables::scan(located.newer.iter().copied(), Included(table.first_key()), Included(table.last_key()))?;
+    let mut newer =
+        tables::scan(located.newer.iter().copied(), Included(table.first_key()), Included(table.last_key()))?;
     if table.tombstone_count() == 0 && newer.next().transpose()?.is_none() {
         return Ok(0);
     }

@@ -71,7 +71,12 @@ pub(super) struct TableFile {
 impl TableFile {
     /// A file that no manifest lists yet.
     pub fn new(folder: &Arc<TableFolder>, id: u64) -> Arc<Self> {
-        Arc::new(TableFile { folder: folder.clone(), id, is_listed: AtomicBool::new(false), garbage_bytes: AtomicU64::new(0) })
+        Arc::new(TableFile {
+            folder: folder.clone(),
+            id,
+            is_listed: AtomicBool::new(false),
+            garbage_bytes: AtomicU64::new(0),
+        })
     }
 
     pub fn path(&self) -> PathBuf {
@@ -86,7 +91,12 @@ impl TableFile {
         self.is_listed.load(Ordering::Relaxed)
     }
 
-    fn open(&self, entry: TableEntry, cache: Arc<Cache>, pinned: Option<&PinnedBlocks>) -> lsm_tree::Result<lsm_tree::Table> {
+    fn open(
+        &self,
+        entry: TableEntry,
+        cache: Arc<Cache>,
+        pinned: Option<&PinnedBlocks>,
+    ) -> lsm_tree::Result<lsm_tree::Table> {
         debug_assert_eq!(entry.id, self.id);
         let path = self.path();
         manifest::check_section_count(&mut File::open(&path)?)?;
@@ -95,8 +105,16 @@ impl TableFile {
         let descriptors = Some(self.folder.descriptors.clone());
         let pins_filter = pinned.is_some_and(|pinned| pinned.has_filter);
         let pins_index = pinned.is_some_and(|pinned| pinned.has_index);
-        let table =
-            lsm_tree::Table::recover(path, checksum, entry.global_seqno, TREE_ID, cache, descriptors, pins_filter, pins_index)?;
+        let table = lsm_tree::Table::recover(
+            path,
+            checksum,
+            entry.global_seqno,
+            TREE_ID,
+            cache,
+            descriptors,
+            pins_filter,
+            pins_index,
+        )?;
         if table.id() == self.id { Ok(table) } else { Err(lsm_tree::Error::Unrecoverable) }
     }
 }
