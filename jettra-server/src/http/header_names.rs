@@ -1,7 +1,9 @@
-//! The headers of every response. A name that is given as text is parsed and copied each time that it is inserted.
+//! The headers of most requests and responses. A name that is given as text is parsed and copied each time that it is inserted.
 
 use axum::http::HeaderName;
 
+pub(super) const CLUSTER: HeaderName = HeaderName::from_static("x-jettra-cluster");
+pub(super) const EXPECTED_CLUSTER: HeaderName = HeaderName::from_static("jettra-cluster");
 pub(super) const INDEX: HeaderName = HeaderName::from_static("x-jettra-index");
 pub(super) const LEADER: HeaderName = HeaderName::from_static("x-jettra-leader");
 pub(super) const NODE: HeaderName = HeaderName::from_static("x-jettra-node");

@@ -17,6 +17,7 @@ use crate::http::app::App;
 use crate::http::audit::RequestAudit;
 use crate::http::body;
 use crate::http::conn::info::ConnectionInfo;
+use crate::http::expected_cluster;
 use crate::http::header_names::{INDEX, LEADER, NODE, REQUEST_ID, RESOURCE_POLICY, ROLE};
 use crate::http::meter::Meter;
 use crate::http::proxy::client as proxy;
@@ -40,8 +41,12 @@ pub(super) async fn serve(
     let (parts, body) = request.into_parts();
     let id = span::id(&parts.headers);
     let span = span::of(route, &id, &parts);
+    let expected = expected_cluster::of(&parts.headers).cloned();
     let (mut answered, known) = enter(&app, route, parts, body, &id).instrument(span).await;
     insert_copy(answered.headers_mut(), REQUEST_ID, &id);
+    if !known && let Some(expected) = &expected {
+        expected_cluster::confirm(&app, expected, answered.headers_mut());
+    }
     meter.record(answered.status(), started.elapsed());
     finish(&app, answered, known)
 }
@@ -64,6 +69,8 @@ async fn enter(
         if route.access != Access::Public || route.method != Method::GET {
             app.service.cluster.local.lifecycle.wait_started(app.service.config.request_timeout).await;
         }
+        // Before authentication, so that another cluster's credentials do not count as a failed login.
+        expected_cluster::check(app, expected_cluster::of(&parts.headers))?;
         check_one_host(&parts.headers)?;
         if route.kind != Kind::Page || route.access == Access::Machine {
             check_page(&parts.headers, authority(&parts))?;
@@ -262,6 +269,7 @@ pub(super) fn finish(app: &App, mut response: Response<axum::body::Body>, known:
         headers.remove(INDEX);
         return response;
     }
+    expected_cluster::announce(app, headers);
     insert(headers, NODE, app.service.cluster.name());
     let (role, leader) = app.service.cluster.status.renderer.standing();
     insert(headers, ROLE, role.as_str());

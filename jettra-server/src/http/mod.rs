@@ -17,6 +17,7 @@ mod body;
 mod body_fields;
 mod cluster_feed;
 mod conn;
+mod expected_cluster;
 mod header_names;
 mod meter;
 mod middleware;

@@ -45,6 +45,11 @@ impl IdentityStore {
         self.identity.read().name.clone()
     }
 
+    /// The id of this node's cluster, unless it waits to be registered.
+    pub fn cluster_id(&self) -> Option<String> {
+        self.identity.read().membership.as_ref().map(|membership| membership.cluster_id.clone())
+    }
+
     /// Whether this node has joined or created a cluster.
     pub fn is_member(&self) -> bool {
         self.identity.read().membership.is_some()

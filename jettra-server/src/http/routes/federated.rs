@@ -67,5 +67,9 @@ async fn node_leader(app: &Arc<App>, _: &Request) -> Result<Response> {
 }
 
 async fn federated_config(app: &Arc<App>, _: &Request) -> Result<Response> {
-    Response::json(&app.service.cluster.status.renderer.federated_config()?)
+    let response = Response::json(&app.service.cluster.status.renderer.federated_config()?)?;
+
+    // The level tells a client whether all of these members support `Jettra-Cluster`.
+    let level = app.service.cluster.state()?.feature_level();
+    Ok(response.header("x-jettra-feature-level", level.to_string()))
 }

@@ -37,11 +37,14 @@ pub fn idempotency() -> [Parameter; 2] {
 }
 
 /// The response headers of every operation.
-pub const COMMON: [&str; 5] = ["X-Request-Id", "X-Jettra-Node", "X-Jettra-Role", "X-Jettra-Leader", "X-Jettra-Index"];
+pub const COMMON: [&str; 6] =
+    ["X-Request-Id", "X-Jettra-Cluster", "X-Jettra-Node", "X-Jettra-Role", "X-Jettra-Leader", "X-Jettra-Index"];
 
 /// Name, type and description of each response header.
-const RESPONSE: [(&str, &str, &str); 15] = [
+const RESPONSE: [(&str, &str, &str); 17] = [
     ("X-Request-Id", "string", "The id of the request in the logs."),
+    ("X-Jettra-Cluster", "string", "The cluster's id. An unauthenticated client gets it if `Jettra-Cluster` names it."),
+    ("X-Jettra-Feature-Level", "integer", "The cluster's feature level."),
     ("X-Jettra-Node", "string", "The `NodeID` of the node that responded."),
     ("X-Jettra-Role", "string", "That node's Raft role, such as `LEADER` or `FOLLOWER`."),
     ("X-Jettra-Leader", "string", "The leader's URL, such as `http://node1:8080`; absent if no leader is known."),

@@ -121,7 +121,7 @@ fn response_headers(document: &Value) -> String {
     let row = |(name, header): (&String, &Value)| vec![format!("`{name}`"), text(&header["description"]).to_owned()];
     let rows = members(&document["components"]["headers"]).map(row);
     format!(
-        "## Response headers\n\nUnauthenticated clients do not get the `X-Jettra-*` headers.\n\n{}",
+        "## Response headers\n\nUnauthenticated clients do not get the `X-Jettra-*` headers, except as noted.\n\n{}",
         table(&["Header", "Value"], rows)
     )
 }

@@ -112,7 +112,8 @@ pub fn federated() -> Vec<Operation> {
             .returns::<FederatedStatus>(federated_view()),
         leader.clone(),
         operation("GET /api/federated/config", "getFederatedConfig", "List the members' URLs")
-            .returns::<FederatedConfig>(json!({"federatedServers": [URL]})),
+            .returns::<FederatedConfig>(json!({"federatedServers": [URL]}))
+            .headers(&["X-Jettra-Feature-Level"]),
         operation("POST /federated/stop", "federatedStop", "Shut down a member's process")
             .describe("The same as `POST /api/cluster/stop`, but without a body it stops the node that receives the request.")
             .optional_body::<MemberRequest>(json!({"node": "node3"}))
