@@ -1,9 +1,9 @@
 //! The builder that configures a client.
 
-use std::net::SocketAddr;
 use std::time::Duration;
 
 use crate::client::JettraClient;
+use crate::connector::Connector;
 use crate::error::{Error, Result};
 use crate::settings::{Identity, Settings};
 use crate::targets::Targets;
@@ -107,7 +107,8 @@ impl JettraClientBuilder {
         self
     }
 
-    /// Sets whether the client periodically fetches the member list, to fail over to any member. The default is true.
+    /// Sets whether the client uses the addresses that the cluster advertises, to reach the leader and to fail over to
+    /// any member. The default is true. With false, requests go only to the configured URLs.
     pub fn discover(mut self, discover: bool) -> Self {
         self.settings.discover = discover;
         self
@@ -122,26 +123,9 @@ impl JettraClientBuilder {
         let targets = Targets::new(&self.urls)?;
         let tls = self.tls.client_config();
         let tls = tls.map_err(|error| Error::invalid(format!("cannot use the TLS certificates: {error}")))?;
-        let http = reqwest::Client::builder()
-            .tls_backend_preconfigured(tls)
-            .no_proxy()
-            // Its other address, ::1, might be somebody else's.
-            .resolve("localhost", SocketAddr::from(([127, 0, 0, 1], 0)))
-            .http1_only()
-            .tcp_nodelay(true)
-            .redirect(reqwest::redirect::Policy::none())
-            .referer(false)
-            .connect_timeout(self.settings.connect_timeout)
-            .user_agent(concat!("jettra-client/", env!("CARGO_PKG_VERSION")))
-            .build()
-            .map_err(|error| Error::invalid(format!("cannot create the HTTP client: {}", root_cause(&error))))?;
-        Ok(JettraClient::from_parts(http, self.settings, targets, self.identity))
+        let connector = Connector { tls, timeout: self.settings.connect_timeout };
+        JettraClient::from_parts(connector, self.settings, targets, self.identity)
     }
-}
-
-/// What lies at the bottom of an error: those above it say only that something went wrong.
-fn root_cause(error: &dyn std::error::Error) -> &dyn std::error::Error {
-    error.source().map_or(error, root_cause)
 }
 
 impl JettraClient {

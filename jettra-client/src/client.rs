@@ -2,25 +2,20 @@
 
 use std::fmt;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Instant;
 
 use serde::de::DeserializeOwned;
 
 use crate::codec::Codec;
+use crate::connector::Connector;
 use crate::error::{Error, Result};
 use crate::request::Request;
 use crate::retry::Safety;
 use crate::session::Session;
 use crate::settings::{Identity, Settings};
 use crate::targets::Targets;
-use crate::transport::{Answer, Authorization, Signs, Way, attempt};
-use crate::wire::FederatedConfig;
-
-/// How often the cluster is asked for its members.
-const DISCOVERY_EVERY: Duration = Duration::from_secs(60);
-/// How long that may take.
-const DISCOVERY_TIMEOUT: Duration = Duration::from_secs(2);
+use crate::transport::{Answer, Authorization};
 
 /// A client of a JettraDB node or cluster. Create one with [`builder`](JettraClient::builder), then call
 /// [`database`](JettraClient::database) to work with documents.
@@ -65,7 +60,11 @@ const TRANSACTED: [&str; 8] = [
 
 /// What the clones of a client share.
 pub(crate) struct Inner {
+    /// For the checks of new connections. It is weak, because this struct owns their pools.
+    pub(crate) this: Weak<Inner>,
+    /// Unchecked connections. Requests get theirs from [`Inner::route`].
     pub(crate) http: reqwest::Client,
+    pub(crate) connector: Connector,
     pub(crate) settings: Settings,
     pub(crate) session: Session,
     /// Locked for moments only, never across an await.
@@ -73,7 +72,7 @@ pub(crate) struct Inner {
     /// Locked for moments only, never across an await.
     identity: Mutex<Identity>,
     /// The highest log index that an answer told.
-    index: AtomicU64,
+    pub(crate) index: AtomicU64,
 }
 
 impl JettraClient {
@@ -83,25 +82,27 @@ impl JettraClient {
     }
 
     pub(crate) fn from_parts(
-        http: reqwest::Client,
+        connector: Connector,
         settings: Settings,
         targets: Targets,
         identity: Identity,
-    ) -> JettraClient {
-        JettraClient {
-            inner: Ok(Arc::new(Inner {
-                http,
-                settings,
-                session: Session::new(),
-                targets: Mutex::new(targets),
-                identity: Mutex::new(identity),
-                index: AtomicU64::new(0),
-            })),
-            transaction: None,
-        }
+    ) -> Result<JettraClient> {
+        let http = connector.pool()?;
+        let inner = Arc::new_cyclic(|this| Inner {
+            this: this.clone(),
+            http,
+            connector,
+            settings,
+            session: Session::new(),
+            targets: Mutex::new(targets),
+            identity: Mutex::new(identity),
+            index: AtomicU64::new(0),
+        });
+        Ok(JettraClient { inner: Ok(inner), transaction: None })
     }
 
-    /// The URLs of the known nodes: the configured ones, then the discovered ones.
+    /// The URLs of the known nodes: the configured ones, then the discovered ones, which are checked only
+    /// when the client connects to them.
     pub fn urls(&self) -> Vec<String> {
         self.inner.as_ref().map(|inner| inner.targets().urls()).unwrap_or_default()
     }
@@ -181,19 +182,6 @@ impl Inner {
         self.targets().pick(prefer_leader, tried, Instant::now())
     }
 
-    /// Notes what an answer told beside its body.
-    pub(crate) fn note(&self, url: &str, signs: &Signs) {
-        let mut targets = self.targets();
-        targets.answered(url, signs.node.as_deref(), Instant::now());
-        if let Some(leader) = &signs.leader {
-            targets.leads(leader);
-        }
-        drop(targets);
-        if let Some(index) = signs.index {
-            self.index.fetch_max(index, Ordering::Relaxed);
-        }
-    }
-
     pub(crate) fn authorization(&self) -> Authorization {
         match self.identity().clone() {
             Identity { token: Some(token), .. } => Authorization::Token(token),
@@ -210,31 +198,5 @@ impl Inner {
             identity.token = None;
         }
         has_credentials
-    }
-
-    /// Learns the members in the background, now and then: the calls do not wait for it.
-    fn discover(self: &Arc<Self>) {
-        if !self.settings.discover || !self.targets().discovery_due(Instant::now(), DISCOVERY_EVERY) {
-            return;
-        }
-        let inner = Arc::clone(self);
-        tokio::spawn(async move {
-            let Some(url) = inner.pick(false, &[]) else { return };
-            let authorization = inner.authorization();
-            let way = Way {
-                http: &inner.http,
-                url: &url,
-                authorization: &authorization,
-                session: None,
-                limit: DISCOVERY_TIMEOUT,
-                max_bytes: 64 * 1024,
-            };
-            // Without an answer the client goes on with what it knows.
-            if let Ok(answer) = attempt(&Request::read("/api/federated/config"), way).await
-                && let Ok(config) = serde_json::from_slice::<FederatedConfig>(&answer.body)
-            {
-                inner.targets().members(config.federated_servers.iter().map(String::as_str));
-            }
-        });
     }
 }

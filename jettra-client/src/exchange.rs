@@ -3,9 +3,12 @@
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
+use futures_util::FutureExt as _;
 use futures_util::future::{Either, select};
 
+use crate::address_check::Rejection;
 use crate::client::Inner;
+use crate::discovery::Route;
 use crate::error::{Error, Result};
 use crate::request::{Request, Source};
 use crate::retry::{self, Failure, Next, Safety};
@@ -75,12 +78,14 @@ impl Inner {
     /// Returns once a node has stopped to say anything, though connections to it may still stand: its process hangs, or its
     /// machine.
     pub(crate) async fn hangs(&self, url: &str) {
+        // This probe has no credentials, and a node at its connection limit would fail an address check.
+        let route = Route { http: self.http.clone(), cluster: None };
         let mut silent = 0;
         while silent < MOST_SILENT {
             tokio::time::sleep(self.settings.attempt_timeout).await;
             // Whatever it answers, or if it hangs up: then it may only have too many connections.
             let is_there = !matches!(
-                self.ask("/livez", url).await,
+                self.ask("/livez", url, &route).await,
                 Err(Attempt::Failed(Failure::Unreachable(_) | Failure::Lost { timed_out: true, .. }, _))
             );
             silent = if is_there { 0 } else { silent + 1 };
@@ -89,14 +94,16 @@ impl Inner {
 
     /// Whether a node can serve requests, which it cannot without a leader.
     pub(crate) async fn is_ready(&self, url: &str) -> bool {
-        self.ask("/readyz", url).await.is_ok()
+        let Ok(route) = self.route(url) else { return false };
+        self.ask("/readyz", url, &route).await.is_ok()
     }
 
     /// Asks one node, once.
-    async fn ask(&self, path: &str, url: &str) -> std::result::Result<Answer, Attempt> {
+    async fn ask(&self, path: &str, url: &str, route: &Route) -> std::result::Result<Answer, Attempt> {
         let way = Way {
-            http: &self.http,
+            http: &route.http,
             url,
+            cluster: route.cluster.as_deref(),
             authorization: &Authorization::None,
             session: None,
             limit: self.settings.attempt_timeout,
@@ -110,10 +117,12 @@ impl Exchange<'_> {
     async fn run(mut self) -> Result<Answer> {
         loop {
             let url = self.next_url().await?;
+            let route = self.inner.route(&url)?;
             let authorization = if self.request.anonymous { Authorization::None } else { self.inner.authorization() };
             let way = Way {
-                http: &self.inner.http,
+                http: &route.http,
                 url: &url,
+                cluster: route.cluster.as_deref(),
                 authorization: &authorization,
                 session: self.ticket.as_ref().map(Ticket::header),
                 limit: self.time_for_attempt(),
@@ -131,6 +140,13 @@ impl Exchange<'_> {
                 }
                 Err(Attempt::Unsendable(message)) => {
                     return Err(Error::invalid(format!("cannot send the request: {message}")));
+                }
+                Err(Attempt::Failed(failure, signs)) if failure.is_other_cluster() => {
+                    // Nothing was executed, so any request may be sent again.
+                    if self.leave_if_replaced(&route, &url).await {
+                        continue;
+                    }
+                    (Failure::Unreachable(Rejection::OtherCluster.to_string()), signs)
                 }
                 Err(Attempt::Failed(failure, signs)) => (failure, signs),
             };
@@ -159,6 +175,16 @@ impl Exchange<'_> {
                 self.pause(at_least, &failure).await?;
             }
         }
+    }
+
+    /// Whether the client has left the cluster of `route` while this call still has time.
+    async fn leave_if_replaced(&self, route: &Route, url: &str) -> bool {
+        let Some(cluster) = &route.cluster else { return false };
+
+        // Boxed, to keep the future of every call small.
+        let leaving = self.inner.leave_if_replaced(cluster, url).boxed();
+        let has_left = tokio::time::timeout(self.time_left(), leaving).await.unwrap_or(false);
+        has_left && !self.time_left().is_zero()
     }
 
     async fn attempt(&self, way: Way<'_>) -> std::result::Result<Answer, Attempt> {
@@ -266,7 +292,8 @@ impl Exchange<'_> {
                     ErrorCode::Unavailable => targets.failed(url, Instant::now()),
                     ErrorCode::NotLeader => {
                         if let Some(leader) = refusal.details.get("leaderUrl").and_then(|leader| leader.as_str()) {
-                            targets.leads(leader);
+                            drop(targets);
+                            self.inner.note_leader(leader);
                         }
                     }
                     _ => {}

@@ -63,6 +63,8 @@
 //! - **Documents are preserved.** A [`Document`] has the stored field order and the exact digits of each number.
 //! - **Failover is automatic.** The client sends writes to the leader, skips unreachable nodes and discovers the other
 //!   members of the cluster.
+//! - **Requests stay in the cluster at the configured URLs.** An advertised address is checked before it gets a request or
+//!   credentials, so a tunnel or a mapped port needs no setting.
 //!
 //! # Features
 //!
@@ -77,7 +79,8 @@
 // Layout: `api/` has the calls, one file per area, and `spec/` and `options` their arguments. A call builds a `request`,
 // which `exchange` runs until its deadline: `targets` picks a node, `transport` makes one HTTP attempt, `retry` decides
 // what follows a failure, and `session` numbers the writes. `events` parses Server-Sent Events. `syntax`, `nearest`,
-// `spreadsheet` and `tls_failure` are shared with the server and the shell.
+// `spreadsheet` and `tls_failure` are shared with the server and the shell. `discovery` learns the other members, and
+// `connector` opens connections to them only after an `address_check`.
 
 #![deny(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -94,6 +97,8 @@ pub mod syntax;
 pub use nearest::{edit_distance, nearest};
 
 #[cfg(feature = "http")]
+mod address_check;
+#[cfg(feature = "http")]
 mod api;
 #[cfg(feature = "http")]
 mod bare_id;
@@ -103,6 +108,10 @@ mod builder;
 mod client;
 #[cfg(feature = "http")]
 mod codec;
+#[cfg(feature = "http")]
+mod connector;
+#[cfg(feature = "http")]
+mod discovery;
 #[cfg(feature = "http")]
 mod document;
 #[cfg(feature = "http")]

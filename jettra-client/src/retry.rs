@@ -35,6 +35,13 @@ pub(crate) enum Failure {
     Refused(Refusal),
 }
 
+impl Failure {
+    /// Whether a node rejected the request, unread, because it names another cluster.
+    pub(crate) fn is_other_cluster(&self) -> bool {
+        matches!(self, Failure::Refused(refusal) if refusal.details.contains_key("otherCluster"))
+    }
+}
+
 /// A node's error answer.
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Refusal {

@@ -4,10 +4,12 @@
 //! left alone for a moment unless nothing else is left. Members are learned from the cluster within
 //! bounds: at most [`MOST_LEARNED`], and never a URL to which credentials should not go.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use reqwest::Url;
 
+use crate::address_check::Sighting;
 use crate::error::{Error, Result};
 
 /// How many URLs may be learned beside those that were given.
@@ -26,6 +28,17 @@ pub(crate) struct Targets {
     /// The leader's URL, if it was told.
     leader: Option<String>,
     discovered: Option<Instant>,
+    /// `None` until a configured URL has named its cluster.
+    cluster: Option<PinnedCluster>,
+}
+
+/// The cluster that requests are for.
+#[derive(Debug)]
+struct PinnedCluster {
+    id: Arc<str>,
+    /// Whether a response header has named it, which servers before 0.5.0 do not send.
+    is_announced: bool,
+    sightings: Vec<Sighting>,
 }
 
 #[derive(Debug)]
@@ -36,9 +49,15 @@ struct Target {
     node: Option<String>,
     has_answered: bool,
     rests_until: Option<Instant>,
+    /// The checked connections to an advertised URL, from its first use.
+    pool: Option<reqwest::Client>,
 }
 
 impl Target {
+    fn new(url: String, given: bool) -> Target {
+        Target { url, given, node: None, has_answered: false, rests_until: None, pool: None }
+    }
+
     fn rests(&self, now: Instant) -> bool {
         self.rests_until.is_some_and(|until| until > now)
     }
@@ -52,13 +71,83 @@ impl Targets {
         for url in urls {
             let url = normalize(url)?;
             if !list.iter().any(|target| target.url == url) {
-                list.push(Target { url, given: true, node: None, has_answered: false, rests_until: None });
+                list.push(Target::new(url, true));
             }
         }
         if list.is_empty() {
             return Err(Error::invalid("no URL was given; add the URL of any node, such as http://localhost:8080"));
         }
-        Ok(Targets { list, current: 0, leader: None, discovered: None })
+        Ok(Targets { list, current: 0, leader: None, discovered: None, cluster: None })
+    }
+
+    /// The id of the cluster that requests are for.
+    pub(crate) fn cluster(&self) -> Option<Arc<str>> {
+        self.cluster.as_ref().map(|cluster| cluster.id.clone())
+    }
+
+    pub(crate) fn join_cluster(&mut self, id: Arc<str>) {
+        debug_assert!(self.cluster.is_none(), "connections that were checked for another cluster would remain");
+        self.cluster = Some(PinnedCluster { id, is_announced: false, sightings: Vec::new() });
+    }
+
+    /// Forgets the cluster, its advertised URLs and the connections to them.
+    pub(crate) fn leave_cluster(&mut self) {
+        self.members(std::iter::empty());
+        self.cluster = None;
+        self.leader = None;
+        self.discovered = None;
+    }
+
+    /// Records that a response from `url` named this cluster. Returns whether it is the client's.
+    pub(crate) fn announced(&mut self, url: &str, id: &Arc<str>) -> bool {
+        if self.cluster.is_none() && self.is_given(url) {
+            self.join_cluster(id.clone());
+        }
+
+        let Some(cluster) = self.cluster.as_mut().filter(|cluster| cluster.id == *id) else { return false };
+        cluster.is_announced = true;
+        true
+    }
+
+    pub(crate) fn is_cluster_announced(&self) -> bool {
+        self.cluster.as_ref().is_some_and(|cluster| cluster.is_announced)
+    }
+
+    pub(crate) fn set_sightings(&mut self, sightings: Vec<Sighting>) {
+        if let Some(cluster) = &mut self.cluster {
+            cluster.sightings = sightings;
+        }
+    }
+
+    pub(crate) fn has_sightings(&self) -> bool {
+        self.cluster.as_ref().is_some_and(|cluster| !cluster.sightings.is_empty())
+    }
+
+    pub(crate) fn sighting(&self, url: &str) -> Option<Sighting> {
+        self.cluster.as_ref()?.sightings.iter().find(|sighting| sighting.url == url).cloned()
+    }
+
+    /// Whether `url` was configured, and not only advertised.
+    pub(crate) fn is_given(&self, url: &str) -> bool {
+        self.list.iter().any(|target| target.given && target.url == url)
+    }
+
+    pub(crate) fn given_urls(&self) -> Vec<String> {
+        self.list.iter().filter(|target| target.given).map(|target| target.url.clone()).collect()
+    }
+
+    /// The connections to an advertised URL.
+    pub(crate) fn pool(
+        &mut self,
+        url: &str,
+        create: impl FnOnce() -> Result<reqwest::Client>,
+    ) -> Result<reqwest::Client> {
+        // A cursor can outlive the entry of its node.
+        let Some(at) = self.position(url) else { return create() };
+        match &mut self.list[at].pool {
+            Some(pool) => Ok(pool.clone()),
+            none => Ok(none.insert(create()?).clone()),
+        }
     }
 
     /// The URL to ask next: none of `tried`, unless it is all there is (then none).
@@ -124,7 +213,7 @@ impl Targets {
             let Ok(url) = normalize(url) else { continue };
             let learned = self.list.iter().filter(|target| !target.given).count();
             if learned < MOST_LEARNED && self.position(&url).is_none() && self.may_go_to(&url) {
-                self.list.push(Target { url, given: false, node: None, has_answered: false, rests_until: None });
+                self.list.push(Target::new(url, false));
             }
         }
     }

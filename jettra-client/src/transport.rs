@@ -1,5 +1,6 @@
 //! One attempt of a call over HTTP.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -42,6 +43,8 @@ pub(crate) struct Answer {
     pub(crate) url: String,
     /// The header `X-Jettra-Warning`.
     pub(crate) warning: Option<String>,
+    /// The header `X-Jettra-Feature-Level`.
+    pub(crate) feature_level: Option<u64>,
     pub(crate) signs: Signs,
     /// The body as it comes, instead of `body`, where the request streams.
     pub(crate) opened: Option<Opened>,
@@ -58,6 +61,10 @@ pub(crate) struct Opened {
 /// What every answer tells beside its body.
 #[derive(Debug, Default)]
 pub(crate) struct Signs {
+    /// The id of the node's cluster. Servers before 0.5.0 do not send it.
+    pub(crate) cluster: Option<Arc<str>>,
+    /// Whether the node is the leader.
+    pub(crate) is_leader: bool,
     /// The node that answered.
     pub(crate) node: Option<String>,
     /// The leader, as `NodeID` or URL.
@@ -83,6 +90,8 @@ pub(crate) enum Attempt {
 pub(crate) struct Way<'a> {
     pub(crate) http: &'a reqwest::Client,
     pub(crate) url: &'a str,
+    /// The only cluster that may execute the request.
+    pub(crate) cluster: Option<&'a str>,
     pub(crate) authorization: &'a Authorization,
     /// The value of `Jettra-Session`, for numbered writes.
     pub(crate) session: Option<String>,
@@ -116,6 +125,7 @@ async fn send(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
             cursor: None,
             url,
             warning: None,
+            feature_level: None,
             signs,
             opened,
         });
@@ -129,7 +139,18 @@ async fn send(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
         let next = text(&headers, "x-jettra-next").map(str::to_owned);
         let warning = text(&headers, "x-jettra-warning").map(str::to_owned);
         let cursor = text(&headers, "x-jettra-cursor").map(str::to_owned);
-        return Ok(Answer { body, rev: etag(&headers), next, cursor, url, warning, signs, opened: None });
+        let feature_level = text(&headers, "x-jettra-feature-level").and_then(|level| level.parse().ok());
+        return Ok(Answer {
+            body,
+            rev: etag(&headers),
+            next,
+            cursor,
+            url,
+            warning,
+            feature_level,
+            signs,
+            opened: None,
+        });
     }
     Err(Attempt::Failed(Failure::Refused(refusal(status.as_u16(), &headers, &body)), signs))
 }
@@ -162,6 +183,9 @@ fn build(request: &Request, way: &Way<'_>) -> reqwest::RequestBuilder {
     }
     if request.from > 0 {
         builder = builder.header(RANGE, format!("bytes={}-", request.from));
+    }
+    if let Some(cluster) = way.cluster {
+        builder = builder.header("Jettra-Cluster", cluster);
     }
     if let Some(session) = &way.session {
         builder = builder.header("Jettra-Session", session);
@@ -248,6 +272,8 @@ impl Signs {
     fn of(headers: &HeaderMap) -> Signs {
         let owned = |name| text(headers, name).map(str::to_owned);
         Signs {
+            cluster: text(headers, "x-jettra-cluster").map(Arc::from),
+            is_leader: text(headers, "x-jettra-role") == Some("LEADER"),
             node: owned("x-jettra-node"),
             leader: owned("x-jettra-leader"),
             index: text(headers, "x-jettra-index").and_then(|index| index.parse().ok()),

@@ -8,6 +8,7 @@
 //! - `slow_disk`, `slow_resolver`: libraries that delay `fsync` and name lookups; `preload` builds them
 //! - `node`: one `jettra-server` process: start, kill, stop, freeze, restart
 //! - `cluster`: several of them, registered with one another
+//! - `tunnel`: a forwarded port that records its traffic
 //! - `writers`: clients that write without pause and remember what was acknowledged
 //!
 //! A test that fails prints the end of each node's log. No process outlives its test, however that
@@ -25,6 +26,7 @@ mod node;
 mod preload;
 mod slow_disk;
 mod slow_resolver;
+mod tunnel;
 mod wait;
 mod writers;
 
@@ -34,6 +36,7 @@ pub use http::{Answer, Http, send};
 pub use node::{Node, Whereabouts, free_ports, member_config, program, run_to_end, shell_program, signal};
 pub use slow_disk::slow_fsync_library;
 pub use slow_resolver::slow_resolver_library;
+pub use tunnel::Tunnel;
 pub use wait::{SECOND, eventually};
 pub use writers::{Acknowledged, Writers};
 

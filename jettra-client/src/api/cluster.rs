@@ -2,9 +2,12 @@
 
 use serde::Deserialize;
 
+use crate::address_check::Rejection;
 use crate::client::{JettraClient, decode};
+use crate::discovery::is_same_address;
 use crate::error::{Error, Result};
 use crate::request::Request;
+use crate::targets::normalize;
 use crate::wire::{ClusterView, ErrorCode, FederatedConfig, FederatedNode, FederatedView, MachineMetrics};
 
 /// The parts of `GET /api/federated` that every node tells, however little it knows.
@@ -60,7 +63,7 @@ impl JettraClient {
         let name = request.name();
         let Some(answer) = found(self.call(request).await)? else { return Ok(None) };
         let leader: FederatedNode = decode(&name, false, &answer.body)?;
-        self.inner()?.targets().leads(&leader.url);
+        self.inner()?.note_leader(&leader.url);
         Ok(Some(leader))
     }
 
@@ -108,8 +111,36 @@ impl JettraClient {
     /// ```
     pub async fn get_federated_servers(&self) -> Result<Vec<String>> {
         let config: FederatedConfig = self.call_json(Request::read("/api/federated/config")).await?;
-        self.inner()?.targets().members(config.federated_servers.iter().map(String::as_str));
+        self.inner()?.note_members(&config.federated_servers);
         Ok(config.federated_servers)
+    }
+
+    /// Whether `url` is safe for this client's credentials: it is configured, or the cluster advertises it and the node
+    /// there belongs to the cluster. If a configured URL uses TLS, an advertised one must too.
+    ///
+    /// # Errors
+    /// [`Error::InvalidInput`] for an invalid URL, and [`Error::Connect`] if an advertised one does not respond.
+    pub async fn is_member(&self, url: &str) -> Result<bool> {
+        let inner = self.inner()?;
+        let url = normalize(url)?;
+        let given = inner.targets().given_urls();
+        if given.iter().any(|given| is_same_address(given, &url)) {
+            return Ok(true);
+        }
+        if url.starts_with("http:") && given.iter().any(|given| given.starts_with("https:")) {
+            return Ok(false);
+        }
+
+        // Any server could repeat the cluster's id, so the check alone is not enough.
+        let advertised = inner.fetch_members().await.unwrap_or_else(|| self.urls());
+        if !advertised.iter().any(|advertised| is_same_address(advertised, &url)) {
+            return Ok(false);
+        }
+        match inner.check_address(&url).await {
+            Ok(()) => Ok(true),
+            Err(Rejection::OtherCluster | Rejection::Unconfirmed) => Ok(false),
+            Err(Rejection::Unreachable(cause)) => Err(Error::Connect { message: format!("{url}: {cause}") }),
+        }
     }
 
     /// The cluster as the asked node sees it: term, indexes, members and how far behind they are.
@@ -131,7 +162,7 @@ impl JettraClient {
     pub async fn get_cluster(&self) -> Result<ClusterView> {
         let view: ClusterView = self.call_json(Request::read("/api/cluster")).await?;
         if let Some(leader) = &view.leader_url {
-            self.inner()?.targets().leads(leader);
+            self.inner()?.note_leader(leader);
         }
         Ok(view)
     }

@@ -1,5 +1,6 @@
 //! Watching changes.
 
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::client::JettraClient;
@@ -64,6 +65,8 @@ pub struct Watch {
     filter: Option<String>,
     /// Everything up to here was told; none before the first connection says where "now" is.
     position: Option<Position>,
+    /// The cluster whose history the position refers to.
+    cluster: Option<Arc<str>>,
     connection: Option<Connection>,
     /// Connections in a row that told nothing.
     fruitless: u32,
@@ -146,6 +149,7 @@ impl JettraClient {
             collection: options.collection.clone(),
             filter: options.filter.clone(),
             position: options.after,
+            cluster: None,
             connection: None,
             fruitless: 0,
             looked: Instant::now(),
@@ -250,7 +254,7 @@ impl Watch {
             }
             "compacted" => {
                 let data: CompactedData = serde_json::from_str(&event.data).map_err(unreadable)?;
-                Err(self.compacted(data))
+                Err(self.compacted(data.oldest))
             }
             "" | "message" => {
                 let at = position.ok_or_else(|| unreadable("a change without a position"))?;
@@ -290,8 +294,16 @@ impl Watch {
             .maybe("filter", self.filter.as_ref())
             .maybe("from", self.position)
             .streaming();
-        let opened = self.client.call(request).await?.opened;
-        let opened = opened.ok_or_else(|| unreadable("the response is not an event stream"))?;
+        let response = self.client.call(request).await?;
+
+        // In a recreated cluster, the same position would silently skip unrelated changes.
+        if let Some(cluster) = response.signs.cluster
+            && *self.cluster.get_or_insert_with(|| cluster.clone()) != cluster
+        {
+            return Err(self.compacted(response.signs.index.unwrap_or_default()));
+        }
+
+        let opened = response.opened.ok_or_else(|| unreadable("the response is not an event stream"))?;
         self.connection = Some(Connection { opened, events: Events::default(), has_told: false });
         Ok(())
     }
@@ -321,9 +333,9 @@ impl Watch {
         Ok(())
     }
 
-    fn compacted(&self, data: CompactedData) -> Error {
+    fn compacted(&self, oldest: u64) -> Error {
         let mut details = serde_json::Map::new();
-        details.insert("oldest".to_owned(), data.oldest.into());
+        details.insert("oldest".to_owned(), oldest.into());
         let at = self.position();
         Error::Server {
             code: ErrorCode::Compacted,

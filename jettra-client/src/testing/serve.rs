@@ -17,7 +17,7 @@ use tokio::sync::oneshot;
 use super::call::{Call, Reply};
 use super::routes;
 use super::{Mishap, Received, Shared, lock};
-use crate::wire::ErrorCode;
+use crate::wire::{ErrorCode, FEATURE_LEVEL};
 
 /// The request that clients make on their own account.
 const DISCOVERY: &str = "/api/federated/config";
@@ -65,6 +65,11 @@ async fn answer(shared: Arc<Shared>, request: Request<Incoming>) -> io::Result<R
         authorization: header(AUTHORIZATION.as_str()),
         body: String::from_utf8_lossy(&body).into_owned(),
     };
+    // A client checks an advertised address on its own account too.
+    if received.path == "/livez" && parts.headers.contains_key("jettra-cluster") {
+        return respond(&shared, Reply::json(&serde_json::json!("ok")), None);
+    }
+
     let call = Call::new(&received, header("if-match"), header("if-none-match"));
     let mishap = if received.path == DISCOVERY {
         None
@@ -104,6 +109,8 @@ fn respond(shared: &Shared, reply: Reply, retry_after: Option<u64>) -> io::Resul
     let mut response = Response::builder()
         .status(reply.status)
         .header(CONTENT_TYPE, reply.content_type)
+        .header("X-Jettra-Cluster", &store.cluster)
+        .header("X-Jettra-Feature-Level", FEATURE_LEVEL)
         .header("X-Jettra-Node", &node)
         .header("X-Jettra-Role", role)
         .header("X-Jettra-Leader", &store.leader)

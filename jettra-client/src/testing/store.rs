@@ -78,6 +78,8 @@ struct Numbered {
 /// The state of a cluster in memory.
 #[derive(Debug)]
 pub(super) struct Store {
+    /// The value of `X-Jettra-Cluster`.
+    pub(super) cluster: String,
     pub(super) index: u64,
     pub(super) leader: String,
     pub(super) members: Vec<Member>,
@@ -103,6 +105,7 @@ impl Store {
     pub(super) fn new(urls: Vec<String>) -> Store {
         let member = |(place, url)| Member { id: format!("node{}", place + 1), url, active: true, replica: false };
         Store {
+            cluster: uuid::Uuid::new_v4().to_string(),
             index: 1,
             leader: "node1".into(),
             members: urls.into_iter().enumerate().map(member).collect(),

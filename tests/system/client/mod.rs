@@ -2,6 +2,7 @@
 
 mod bson_types;
 mod calls;
+mod cluster_identity;
 mod examples;
 mod queries;
 mod row_streams;

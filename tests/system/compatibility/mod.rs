@@ -14,7 +14,7 @@ mod index_versions;
 mod legacy_data;
 pub mod levels;
 mod programs_0_2;
-mod released;
+pub mod released;
 mod replay;
 mod replay_mongodb;
 mod rolling;

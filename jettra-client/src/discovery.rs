@@ -1,0 +1,243 @@
+//! Learns the client's cluster, its leader and its members, and keeps requests within that cluster.
+//!
+//! - Only a configured URL decides which cluster the client belongs to.
+//! - Every request names that cluster, and a node of another one rejects it.
+//! - Every new connection to an advertised URL passes an [`AddressCheck`] before it carries a request.
+//! - The client changes its cluster if a configured URL has another one, and none still has the previous one.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, Instant};
+
+use futures_util::FutureExt as _;
+use futures_util::future::join_all;
+
+use crate::address_check::{AddressCheck, Rejection, Sighting};
+use crate::client::Inner;
+use crate::connector::Check;
+use crate::error::Result;
+use crate::request::Request;
+use crate::retry::Failure;
+use crate::targets::normalize;
+use crate::transport::{Answer, Attempt, Signs, Way, attempt};
+use crate::wire::{ClusterView, FederatedConfig, NodeView};
+
+const INTERVAL: Duration = Duration::from_secs(60);
+/// A restart invalidates a member's sighting, so sightings are renewed more often.
+const SIGHTING_INTERVAL: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(2);
+const MAX_RESPONSE_BYTES: usize = 1 << 20;
+/// From this feature level, every member confirms its cluster.
+const CONFIRMING_LEVEL: u64 = 11;
+
+/// The connections to a URL, and the cluster that is expected there.
+pub(crate) struct Route {
+    pub(crate) http: reqwest::Client,
+    pub(crate) cluster: Option<Arc<str>>,
+}
+
+impl Inner {
+    pub(crate) fn route(&self, url: &str) -> Result<Route> {
+        let mut targets = self.targets();
+        let cluster = targets.cluster();
+        if targets.is_given(url) {
+            return Ok(Route { http: self.http.clone(), cluster });
+        }
+
+        let http = targets.pool(url, || self.connector.checked_pool(self.connection_check(url)))?;
+        Ok(Route { http, cluster })
+    }
+
+    fn connection_check(&self, url: &str) -> Check {
+        let client = self.this.clone();
+        let url = url.to_owned();
+        Arc::new(move || {
+            let client = client.upgrade();
+            let url = url.clone();
+            async move {
+                let Some(client) = client else { return Err("the client was dropped".to_owned()) };
+                client.check_address(&url).await.map_err(|rejection| rejection.to_string())
+            }
+            .boxed()
+        })
+    }
+
+    /// Checks that the node at `url` belongs to the client's cluster.
+    pub(crate) async fn check_address(&self, url: &str) -> std::result::Result<(), Rejection> {
+        let cluster = self.targets().cluster().ok_or(Rejection::Unconfirmed)?;
+        let sighting = self.targets().sighting(url);
+        let http = self.connector.pool().map_err(|error| Rejection::Unreachable(error.to_string()))?;
+
+        // An address that never responds must leave time for another node.
+        let settings = &self.settings;
+        let limit = settings.connect_timeout.max(settings.attempt_timeout / 2).min(settings.deadline / 2);
+        let check = AddressCheck { http, url, cluster: &cluster, sighting, authorization: self.authorization(), limit };
+        check.run().await
+    }
+
+    /// Handles the report of `url` that it does not belong to `cluster`. Returns whether the client has left that cluster.
+    pub(crate) async fn leave_if_replaced(&self, cluster: &str, url: &str) -> bool {
+        let given = self.targets().given_urls();
+        if !given.iter().any(|given| given == url) {
+            return false;
+        }
+
+        let mut checks = Vec::new();
+        for other in &given {
+            if other != url {
+                checks.push(self.check_address(other));
+            }
+        }
+        let is_still_served = join_all(checks).await.iter().any(|checked| checked.is_ok());
+
+        let mut targets = self.targets();
+        // A concurrent call may have left already.
+        if targets.cluster().as_deref() != Some(cluster) {
+            return true;
+        }
+        if !is_still_served {
+            targets.leave_cluster();
+            self.index.store(0, Ordering::Relaxed);
+        }
+        !is_still_served
+    }
+
+    /// Records the headers of a response from `url`.
+    pub(crate) fn note(&self, url: &str, signs: &Signs) {
+        let mut targets = self.targets();
+        if let Some(cluster) = &signs.cluster
+            && !targets.announced(url, cluster)
+        {
+            // A late response of the previous cluster says nothing about the present one.
+            return;
+        }
+        targets.answered(url, signs.node.as_deref(), Instant::now());
+        if let Some(index) = signs.index {
+            self.index.fetch_max(index, Ordering::Relaxed);
+        }
+        drop(targets);
+
+        if let Some(leader) = &signs.leader {
+            // The URL that has reached the leader is better than the one that it advertises.
+            self.note_leader(if signs.is_leader { url } else { leader });
+        }
+    }
+
+    /// Records the leader, given as a URL or a `NodeID`.
+    pub(crate) fn note_leader(&self, leader: &str) {
+        let mut targets = self.targets();
+        // The check of an older node is weaker, and saving a hop does not justify it.
+        let may_follow = self.settings.discover && targets.is_cluster_announced();
+        if may_follow || !leader.contains("://") || targets.is_given(leader) {
+            targets.leads(leader);
+        } else {
+            targets.leaderless();
+        }
+    }
+
+    /// Records the advertised URLs of all members.
+    pub(crate) fn note_members(&self, urls: &[String]) {
+        if self.settings.discover {
+            self.targets().members(urls.iter().map(String::as_str));
+        }
+    }
+
+    /// Refreshes the members in the background, if that is due.
+    pub(crate) fn discover(self: &Arc<Self>) {
+        let mut targets = self.targets();
+        let interval = if targets.has_sightings() { SIGHTING_INTERVAL } else { INTERVAL };
+        if !self.settings.discover || !targets.discovery_due(Instant::now(), interval) {
+            return;
+        }
+        drop(targets);
+
+        let inner = Arc::clone(self);
+        tokio::spawn(async move {
+            // After a failure, the client continues with the members that it knows.
+            let Some(members) = inner.fetch_members().await else { return };
+            let is_checkable = inner.targets().cluster().is_some();
+            if is_checkable {
+                inner.note_members(&members);
+            }
+        });
+    }
+
+    /// Returns the advertised URLs, and records the facts that their checks need.
+    pub(crate) async fn fetch_members(&self) -> Option<Vec<String>> {
+        let mut tried = Vec::new();
+        let response = loop {
+            let url = self.pick(false, &tried)?;
+            match self.fetch(&url, "/api/federated/config").await {
+                Ok(response) => break response,
+                Err(Attempt::Failed(Failure::Unreachable(_), _)) => tried.push(url),
+                Err(_) => return None,
+            }
+        };
+
+        let url = response.url;
+        let members = serde_json::from_slice::<FederatedConfig>(&response.body).ok()?.federated_servers;
+        if let Some(cluster) = &response.signs.cluster {
+            self.targets().announced(&url, cluster).then_some(())?;
+        }
+
+        let may_have_older_nodes = response.feature_level.is_none_or(|level| level < CONFIRMING_LEVEL);
+        if may_have_older_nodes && members.len() > 1 {
+            self.fetch_sightings(&url).await;
+        } else {
+            self.targets().set_sightings(Vec::new());
+        }
+        Some(members)
+    }
+
+    async fn fetch_sightings(&self, url: &str) {
+        let requested = Instant::now();
+        let Ok(response) = self.fetch(url, "/api/cluster").await else { return };
+        let Ok(view) = serde_json::from_slice::<ClusterView>(&response.body) else { return };
+        let Some(cluster) = view.cluster_id.as_deref() else { return };
+
+        let mut targets = self.targets();
+        if targets.cluster().as_deref() != Some(cluster) {
+            if !targets.is_given(url) {
+                return;
+            }
+            // An older node ignores the cluster in a request, so its replacement shows only here.
+            if targets.cluster().is_some() {
+                targets.leave_cluster();
+                self.index.store(0, Ordering::Relaxed);
+            }
+            targets.join_cluster(cluster.into());
+        }
+
+        // Behind a tunnel or a mapped port, a URL does not mean to the client what it means to the members.
+        let own = view.nodes.iter().find(|node| Some(&node.id) == view.node_id.as_ref());
+        let is_direct = own.is_some_and(|node| is_same_address(&node.url, url));
+        let members = if is_direct { view.nodes.as_slice() } else { &[] };
+        targets.set_sightings(members.iter().filter_map(|node| sighting(node, requested)).collect());
+    }
+
+    async fn fetch(&self, url: &str, path: &str) -> std::result::Result<Answer, Attempt> {
+        let route = self.route(url).map_err(|error| Attempt::Unsendable(error.to_string()))?;
+        let authorization = self.authorization();
+        let way = Way {
+            http: &route.http,
+            url,
+            cluster: route.cluster.as_deref(),
+            authorization: &authorization,
+            session: None,
+            limit: TIMEOUT,
+            max_bytes: MAX_RESPONSE_BYTES,
+        };
+        attempt(&Request::read(path), way).await
+    }
+}
+
+fn sighting(node: &NodeView, requested: Instant) -> Option<Sighting> {
+    let at = requested.checked_sub(Duration::from_millis(node.last_contact_ms?))?;
+    Some(Sighting { url: normalize(&node.url).ok()?, name: node.id.clone(), at })
+}
+
+/// Whether two URLs lead to the same socket. The client resolves `localhost` to 127.0.0.1.
+pub(crate) fn is_same_address(a: &str, b: &str) -> bool {
+    let resolved = |url: &str| normalize(url).ok().map(|url| url.replacen("://localhost:", "://127.0.0.1:", 1));
+    resolved(a).is_some_and(|a| Some(a) == resolved(b))
+}
