@@ -20,6 +20,10 @@ pub struct Settings {
     pub credentials: Option<(String, String)>,
     /// Whom to believe by https.
     pub tls: Tls,
+    /// Whether the command line allows the use of advertised addresses. It applies to every connection.
+    pub allows_discovery: bool,
+    /// The `discovery` key of the named connection.
+    pub discovery: Option<bool>,
     /// How results are printed, where that was said.
     pub format: Option<Format>,
     /// The layout that was requested by name. [`Shell::layout`] gives the effective one.
@@ -271,6 +275,7 @@ impl Shell {
 pub fn client(settings: &Settings, deadline: Duration) -> Result<JettraClient, Failure> {
     let mut builder =
         JettraClient::builder().urls(settings.url.split(',')).deadline(deadline).tls(settings.tls.clone());
+    builder = builder.discover(settings.allows_discovery && settings.discovery.unwrap_or(true));
     if let Some((user, password)) = &settings.credentials {
         builder = builder.credentials(user, password);
     }

@@ -13,6 +13,7 @@ mod cluster;
 mod completion;
 mod demo;
 mod dropped_roles;
+mod discovery;
 mod encrypted_backups;
 mod examples;
 mod files;

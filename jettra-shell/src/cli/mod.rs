@@ -66,6 +66,10 @@ pub struct Cli {
     #[command(flatten)]
     tls: TlsFiles,
 
+    /// Use only the given URLs, and no address that the cluster advertises
+    #[arg(long)]
+    no_discovery: bool,
+
     /// Output format [default: pretty at the prompt; otherwise table, or ndjson for documents if the output is not a terminal]
     #[arg(long, value_enum, overrides_with = "format")]
     format: Option<FormatName>,
@@ -168,6 +172,8 @@ impl Cli {
             url,
             credentials: credentials(self.user.as_deref().or(named.user.as_deref()), password)?,
             tls: self.tls.clone().or(TlsFiles::new(named.cacert, named.cert, named.key)).read()?,
+            allows_discovery: !self.no_discovery,
+            discovery: named.discovery,
             timing: self.timing,
             format: self.format.map(FormatName::format),
             layout: self.format.and_then(FormatName::layout),

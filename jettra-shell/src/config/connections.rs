@@ -23,6 +23,7 @@ pub const EXAMPLE: &str = r#"# Named connections for jettra-shell. Save this fil
 # cacert = "/etc/jettra/ca.pem"               # CA certificate, if the system does not trust it
 # cert = "/home/eva/eva.pem"                  # client certificate for mutual TLS
 # key = "/home/eva/eva-key.pem"
+# discovery = false                           # use no address that the cluster advertises
 "#;
 
 /// The file.
@@ -50,6 +51,8 @@ pub struct Connection {
     pub cert: Option<PathBuf>,
     /// Its key.
     pub key: Option<PathBuf>,
+    /// Whether to use the addresses that the cluster advertises.
+    pub discovery: Option<bool>,
 }
 
 impl std::fmt::Debug for Connection {

@@ -46,6 +46,7 @@ pub async fn run(shell: &Shell, url: &str, only: Option<&str>) -> Result<Report,
     let settings = Settings {
         url: full_urls(from),
         tls,
+        discovery: named.discovery,
         credentials: credentials(named.user.as_deref(), named.password)?,
         ..shell.settings.clone()
     };

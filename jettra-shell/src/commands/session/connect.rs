@@ -35,6 +35,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let has_own = named.is_some();
     if let Some(named) = named {
         settings.url = full_urls(&named.url);
+        settings.discovery = named.discovery;
         settings.credentials = credentials(named.user.as_deref(), named.password)?;
         settings.tls = TlsFiles::new(named.cacert, named.cert, named.key).read()?;
     }
@@ -72,18 +73,16 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     Ok(report)
 }
 
-/// Whether all of these settings' URLs are nodes of the cluster that the shell is connected to: given, or named by
-/// the cluster itself.
+/// Whether the URLs of `settings` lead to the cluster that the shell is connected to. Some members may be down.
 async fn is_member(shell: &Shell, settings: &Settings) -> Result<bool, Failure> {
-    let wanted = shell::client(settings, TIMEOUT)?.urls();
-    let mut known = shell.client.urls();
-    if wanted.iter().all(|url| known.contains(url)) {
-        return Ok(true);
+    let mut is_confirmed = false;
+    for url in settings.url.split(',') {
+        match shell.outside().is_member(url).await {
+            Ok(true) => is_confirmed = true,
+            Ok(false) => return Ok(false),
+            Err(Error::Connect { .. }) => {}
+            Err(error) => return Err(error.into()),
+        }
     }
-    // What was encrypted so far does not go out in the clear; a cluster that is away names nobody.
-    let in_the_clear =
-        known.iter().any(|url| url.starts_with("https:")) && wanted.iter().any(|url| url.starts_with("http:"));
-    let nodes = shell::client(&shell.settings, TIMEOUT)?.get_federated_nodes().await.unwrap_or_default();
-    known.extend(nodes.into_iter().map(|node| node.url.trim_end_matches('/').to_owned()));
-    Ok(!in_the_clear && wanted.iter().all(|url| known.contains(url)))
+    Ok(is_confirmed)
 }
