@@ -77,14 +77,18 @@ export function connectionNotice() {
     tell();
     ticking = setInterval(tell, 1000);
     say("this node is not responding");
-    const known = (live.cluster?.nodes ?? []).filter((n) => n.id !== live.cluster.nodeId && isWeb(n.url));
+    const known = (live.cluster?.nodes ?? []).filter((n) => n.id !== live.cluster.nodeId);
     fill(others, known.length ? h("li", null, "Other nodes:") : null,
-      known.map((n) => h("li", null, h("a", { href: n.url, rel: "noreferrer" }, n.id))));
+      known.map((n) => h("li", null, isLinkable(n.url) ? h("a", { href: n.url, rel: "noreferrer" }, n.id) : `${n.id} (${n.url})`)));
   });
   return notice;
 }
 
-// A URL from data becomes a link only if it leads to a page.
-export function isWeb(url) {
-  return /^https?:\/\//.test(url);
+// A member's URL becomes a link only if this page was opened at the URL that its own node advertises. Behind a tunnel or
+// a mapped port, the link could lead to another cluster.
+export function isLinkable(url) {
+  const own = live.cluster?.nodes?.find((n) => n.id === live.cluster.nodeId);
+  const origin = (text) => new URL(text).origin.replace("//localhost:", "//127.0.0.1:");
+  const isWeb = (text) => /^https?:\/\//.test(text);
+  return isWeb(url) && isWeb(own?.url) && origin(own.url) === origin(location.href);
 }

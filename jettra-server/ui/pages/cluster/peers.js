@@ -6,7 +6,7 @@ import { button } from "../../dialog.js";
 import { h, keyed, setText } from "../../dom.js";
 import { count, UNKNOWN } from "../../format.js";
 import { live } from "../../live.js";
-import { isWeb } from "../../notices.js";
+import { isLinkable } from "../../notices.js";
 import { addNode, ACTIONS, actOn } from "./actions.js";
 import { contact } from "./map.js";
 import { standing } from "./words.js";
@@ -45,7 +45,7 @@ function updateRow(row, node) {
   setText(part.id, node.id === live.cluster.nodeId ? `${node.id} (this node)` : node.id);
   part.id.title = node.description ?? "";
   setText(part.url, node.url);
-  if (isWeb(node.url)) part.url.href = node.url;
+  if (isLinkable(node.url)) part.url.href = node.url;
   else part.url.removeAttribute("href");
   setText(part.role, node.role);
   setText(part.status, node.status);

@@ -5,7 +5,7 @@ mod screenshots;
 use std::time::{Duration, Instant};
 
 use crate::browser::Browser;
-use crate::common::{Cluster, Http, Node, SECOND, eventually};
+use crate::common::{Cluster, Http, Node, SECOND, Tunnel, eventually};
 use futures_util::StreamExt as _;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -529,4 +529,17 @@ async fn a_meter_is_as_wide_as_it_says() {
         let is = meter["is"].as_f64().unwrap();
         assert!((68.0..=70.0).contains(&is), "a meter of 69 % is {is} % wide");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn a_page_behind_a_tunnel_links_to_no_advertised_address() {
+    let mut cluster = Cluster::start(2).await;
+    let tunnel = Tunnel::to(cluster.nodes[0].port).await;
+    let browser = Browser::open(&tunnel.url()).await;
+    browser.shows("#peers", &cluster.nodes[1].url()).await;
+
+    cluster.nodes[0].kill();
+    browser.shows("#lost", "node2").await;
+    assert_eq!(browser.run("return document.querySelectorAll('#peers a[href], #lost a').length").await, 0);
 }
