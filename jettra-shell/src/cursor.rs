@@ -7,6 +7,7 @@ use jettra_client::{Document, RowStream};
 
 use crate::failure::Failure;
 use crate::output::{self, Format, Layout, Report, RowKind, RowStyle, RowWriter, pretty};
+use crate::read_ahead::Source;
 use crate::text::counted;
 
 /// The lines of the screen that a table's frame, its footer and the prompt take.
@@ -62,43 +63,14 @@ impl Cursor {
             None => self.style.render(rows, format)?,
         };
         let footer = match layout {
-            _ if self.has_more() => format!("({}s {first} to {}; type \"it\" for more)", self.noun(), self.position),
-            Some(_) => format!("({})", counted(self.position, self.noun())),
+            _ if self.has_more() => {
+                format!("({}s {first} to {}; type \"it\" for more)", noun(self.style), self.position)
+            }
+            Some(_) => format!("({})", counted(self.position, noun(self.style))),
             None => String::new(),
         };
         let separator = if body.is_empty() || footer.is_empty() { "" } else { "\n" };
         Ok(Report::Page(format!("{body}{separator}{footer}")))
-    }
-
-    /// Prints all rows in a layout for people.
-    pub async fn print_pages(&mut self, layout: Layout) -> Result<(), Failure> {
-        loop {
-            let page = self.take(SCRIPT_PAGE_ROWS).await?;
-            if page.is_empty() {
-                return output::print_line(&format!("({})", counted(self.position, self.noun())));
-            }
-            let rows: Vec<&str> = page.iter().map(Document::as_str).collect();
-            output::print_line(&pretty::rows(&rows, self.style, layout, pretty::output_width()))?;
-        }
-    }
-
-    /// Prints all rows in a format for scripts.
-    pub async fn print_stream(&mut self, format: Option<Format>) -> Result<(), Failure> {
-        debug_assert!(self.pending.is_empty());
-        let mut writer = stdout_writer(format, self.style);
-        loop {
-            match self.stream.next_batch().await {
-                Ok(Some(batch)) => {
-                    batch.iter().try_for_each(|row| writer.push(row.as_str()))?;
-                    writer.flush()?;
-                }
-                Ok(None) => return writer.finish(),
-                Err(error) => {
-                    writer.abort()?;
-                    return Err(incomplete(error));
-                }
-            }
-        }
     }
 
     async fn take(&mut self, max_rows: usize) -> Result<Vec<Document>, Failure> {
@@ -106,26 +78,74 @@ impl Cursor {
         let mut bytes = 0;
         while page.len() < max_rows && bytes < MAX_PAGE_BYTES {
             if self.pending.is_empty() {
-                self.pending = self.stream.next_batch().await.map_err(incomplete)?.unwrap_or_default().into();
+                self.pending = self.stream.next_batch().await.map_err(Failure::incomplete)?.unwrap_or_default().into();
             }
             let Some(row) = self.pending.pop_front() else { break };
             bytes += row.as_str().len();
             page.push(row);
         }
 
-        // `distinct` lists values that are not documents.
-        if page.iter().any(|row| !row.as_str().starts_with('{')) {
-            self.style.kind = RowKind::Pipeline;
-        }
+        adapt_style(&mut self.style, page.iter().map(Document::as_str));
         self.position += page.len() as u64;
         Ok(page)
     }
+}
 
-    fn noun(&self) -> &'static str {
-        if self.style.kind == RowKind::Documents { "document" } else { "row" }
+/// Prints all rows in a layout for people.
+pub async fn print_pages(stream: RowStream, mut style: RowStyle, layout: Layout) -> Result<(), Failure> {
+    let mut count = 0;
+    let mut print = |page: Vec<String>| {
+        let rows: Vec<&str> = page.iter().map(String::as_str).collect();
+        adapt_style(&mut style, rows.iter().copied());
+        count += rows.len() as u64;
+        output::print_line(&pretty::rows(&rows, style, layout, pretty::output_width()))
+    };
+
+    let mut page = Vec::new();
+    let mut bytes = 0;
+    let add = |row: &[u8], _: bool| {
+        page.push(as_text(row)?.to_owned());
+        bytes += row.len();
+        if page.len() < SCRIPT_PAGE_ROWS && bytes < MAX_PAGE_BYTES {
+            return Ok(());
+        }
+        bytes = 0;
+        print(std::mem::take(&mut page))
+    };
+    Source::Rows(stream).for_each(add).await?;
+
+    if !page.is_empty() {
+        print(page)?;
+    }
+    output::print_line(&format!("({})", counted(count, noun(style))))
+}
+
+/// Prints all rows in a format for scripts.
+pub async fn print_stream(stream: RowStream, style: RowStyle, format: Option<Format>) -> Result<(), Failure> {
+    let mut writer = stdout_writer(format, style);
+    let write = |row: &[u8], must_flush: bool| {
+        writer.push(as_text(row)?)?;
+        if must_flush { writer.flush() } else { Ok(()) }
+    };
+
+    let printed = Source::Rows(stream).for_each(write).await;
+    match printed {
+        Ok(()) => writer.finish(),
+        Err(failure) => writer.abort().and(Err(failure)),
     }
 }
 
-fn incomplete(error: jettra_client::Error) -> Failure {
-    Failure::Located(Box::new(error.into()), "note: the result is incomplete".into())
+fn as_text(row: &[u8]) -> io::Result<&str> {
+    std::str::from_utf8(row).map_err(io::Error::other)
+}
+
+/// `distinct` lists values that are not documents.
+fn adapt_style<'a>(style: &mut RowStyle, mut rows: impl Iterator<Item = &'a str>) {
+    if rows.any(|row| !row.starts_with('{')) {
+        style.kind = RowKind::Pipeline;
+    }
+}
+
+fn noun(style: RowStyle) -> &'static str {
+    if style.kind == RowKind::Documents { "document" } else { "row" }
 }

@@ -39,6 +39,11 @@ impl Failure {
         }
     }
 
+    /// An error after a part of a result has been received.
+    pub fn incomplete(error: Error) -> Failure {
+        Failure::Located(Box::new(error.into()), "note: the result is incomplete".into())
+    }
+
     /// The input ends inside this quote, bracket or comment.
     pub fn not_closed(open: &str) -> Failure {
         Failure::Message(format!("unexpected end of input: {open} is not closed"))

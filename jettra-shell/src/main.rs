@@ -16,6 +16,7 @@
 //! | `commands` | the command table, with one file per command: usage, help, completion and implementation |
 //! | `shell` | the session state: the client, the current database and the transaction |
 //! | `cursor` | the result of a query, in pages or as a stream |
+//! | `read_ahead` | receives a result while the output is blocked |
 //! | `language` | the structure and the words of SQL and mongosh text, for completion and suggestions |
 //! | `config` | connection options and `config.toml` |
 //! | `output` | results as tables, JSON or CSV; errors, notes and progress |
@@ -36,6 +37,7 @@ mod language;
 mod migrate;
 mod output;
 mod parse;
+mod read_ahead;
 mod repeat;
 mod script;
 mod shell;

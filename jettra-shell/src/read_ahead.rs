@@ -31,14 +31,14 @@ impl Source {
     ///
     /// # Errors
     /// That of `visit`, or that of the source after the records before it.
-    pub async fn for_each(self, visit: impl FnMut(&[u8], bool) -> Result<(), Failure>) -> Result<(), Failure> {
+    pub async fn for_each(self, mut visit: impl FnMut(&[u8], bool) -> Result<(), Failure>) -> Result<(), Failure> {
         // A backlog for a terminal would only delay Ctrl-C.
         let backlog = Arc::new(Backlog::new(if io::stdout().is_terminal() { 1 } else { MAX_BACKLOG_BYTES }));
 
         // The sender is also dropped if this future is cancelled.
         let (stop, stopped) = oneshot::channel();
         let mut receiving = tokio::spawn(self.receive(backlog.clone(), stopped));
-        let mut visit = visit;
+
         let mut received = None;
         loop {
             if let Some(spool) = backlog.pop() {
@@ -103,7 +103,7 @@ struct Backlog {
 }
 
 struct Queue {
-    /// Oldest first. All but the last are in files, if files can be written.
+    /// Oldest first. Only a lone batch stays in memory, if files can be written.
     spools: VecDeque<Spool>,
     /// The bytes that have not been visited, including those of a popped spool.
     bytes: usize,

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use jettra_client::{JettraClient, ReadOptions, RowStream, Tls, Transaction, ValueModel};
 
-use crate::cursor::Cursor;
+use crate::cursor::{self, Cursor};
 use crate::failure::Failure;
 use crate::output::{Format, Header, Layout, Report, RowKind, RowStyle};
 use crate::text;
@@ -146,16 +146,15 @@ impl Shell {
     pub async fn list(&mut self, rows: RowStream, kind: RowKind) -> Result<Report, Failure> {
         // At the prompt, the format can change between pages.
         let is_typed = if self.is_at_prompt() { self.is_bson().await } else { self.shows_constructors().await };
-        let mut cursor = Cursor::new(rows, RowStyle { kind, is_typed });
+        let style = RowStyle { kind, is_typed };
         if self.is_at_prompt() {
-            return self.show_page(cursor).await;
+            return self.show_page(Cursor::new(rows, style)).await;
         }
 
         let printed = match self.layout() {
-            Some(layout) => cursor.print_pages(layout).await,
-            None => cursor.print_stream(self.settings.format).await,
+            Some(layout) => cursor::print_pages(rows, style, layout).await,
+            None => cursor::print_stream(rows, style, self.settings.format).await,
         };
-        cursor.close().await;
         printed.map(|()| Report::Nothing)
     }
 

@@ -131,3 +131,27 @@ async fn scripts_keep_their_output_and_their_aliases() {
         assert_eq!(printed("csv", &script), "n\n7\nn\n199\n", "{alias}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_result_outlives_its_node_while_the_reader_waits() {
+    let mut node = filled_node().await;
+    let rows: Value = (0..3000).map(|n| json!({"_id": format!("row-{n:04}"), "text": "x".repeat(1000)})).collect();
+    node.post("/api/docs?db=shop&col=long", rows).await.ok();
+
+    let mut shells = ["ndjson", "json", "pretty"].map(|format| spawn(&node, format, "SELECT * FROM long"));
+    for shell in &mut shells {
+        let mut start = Vec::new();
+        while !start.ends_with(b"row-0000") {
+            assert_eq!(shell.stdout.as_mut().unwrap().take(1).read_to_end(&mut start).unwrap(), 1);
+        }
+    }
+    wait_for_cursors(&node, 0).await;
+    node.stop_gracefully().await;
+
+    for shell in shells {
+        let output = shell.wait_with_output().unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let text = String::from_utf8(output.stdout).unwrap();
+        assert!(text.split("row-").skip(1).map(|rest| rest[..4].parse::<u32>().unwrap()).eq(1..3000));
+    }
+}

@@ -1,4 +1,4 @@
-//! Temporary storage for rows that must all be seen before the first one is printed.
+//! Temporary storage for rows that cannot be printed yet.
 
 use std::fs::File;
 use std::io::{self, BufReader, Read, Seek, Write};
@@ -30,14 +30,24 @@ impl Spool {
         self.count
     }
 
+    /// The stored size of the rows.
+    pub fn bytes(&self) -> u64 {
+        self.file_bytes + self.tail.len() as u64
+    }
+
     /// Appends a row.
     ///
     /// # Errors
     /// If the rows fit neither in the temporary directory nor in memory.
     pub fn push(&mut self, row: &str) -> Result<(), Failure> {
+        self.push_bytes(row.as_bytes())
+    }
+
+    /// Like [`Spool::push`], for a row that need not be text.
+    pub fn push_bytes(&mut self, row: &[u8]) -> Result<(), Failure> {
         let length = u32::try_from(row.len()).map_err(io::Error::other)?;
         self.tail.extend_from_slice(&length.to_le_bytes());
-        self.tail.extend_from_slice(row.as_bytes());
+        self.tail.extend_from_slice(row);
         self.count += 1;
 
         if self.tail.len() >= MEMORY_BYTES && self.write_error.is_none() {
@@ -49,6 +59,15 @@ impl Spool {
             ))),
             _ => Ok(()),
         }
+    }
+
+    /// Moves all rows to the file. Returns false if it cannot be written.
+    pub fn release_memory(&mut self) -> bool {
+        if self.write_error.is_none() {
+            self.write_error = self.spill().err();
+            self.tail.shrink_to_fit();
+        }
+        self.write_error.is_none()
     }
 
     fn spill(&mut self) -> io::Result<()> {
@@ -69,6 +88,11 @@ impl Spool {
     /// # Errors
     /// If the file cannot be read, or `visit` fails.
     pub fn for_each(&self, mut visit: impl FnMut(&str) -> Result<(), Failure>) -> Result<(), Failure> {
+        self.for_each_bytes(|row| visit(std::str::from_utf8(row).map_err(io::Error::other)?))
+    }
+
+    /// Like [`Spool::for_each`], for rows that need not be text.
+    pub fn for_each_bytes(&self, mut visit: impl FnMut(&[u8]) -> Result<(), Failure>) -> Result<(), Failure> {
         let mut input: Box<dyn Read> = Box::new(&self.tail[..]);
         if let Some(mut file) = self.file.as_ref() {
             file.rewind()?;
@@ -81,7 +105,7 @@ impl Spool {
             input.read_exact(&mut length)?;
             row.resize(u32::from_le_bytes(length) as usize, 0);
             input.read_exact(&mut row)?;
-            visit(std::str::from_utf8(&row).map_err(io::Error::other)?)?;
+            visit(&row)?;
         }
         Ok(())
     }

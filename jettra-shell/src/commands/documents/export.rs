@@ -11,6 +11,7 @@ use crate::commands::files::{expand_home, named, save_download, with_endings};
 use crate::commands::relaxed;
 use crate::failure::Failure;
 use crate::output::{Report, note, print_line};
+use crate::read_ahead::Source;
 use crate::shell::Shell;
 use crate::text;
 
@@ -66,13 +67,12 @@ async fn require_collection(shell: &Shell, collection: &str) -> Result<(), Failu
 }
 
 /// Copies the download to standard output. A terminal gets control characters as escapes.
-async fn print(mut download: Download) -> Result<(), Failure> {
+async fn print(download: Download) -> Result<(), Failure> {
     let (is_terminal, mut pending) = (std::io::stdout().is_terminal(), Vec::new());
-    while let Some(chunk) = download.next().await? {
+    let write = |chunk: &[u8], _: bool| {
         if !is_terminal {
             let mut out = std::io::stdout().lock();
-            out.write_all(&chunk).and_then(|()| out.flush()).map_err(Failure::Output)?;
-            continue;
+            return out.write_all(chunk).and_then(|()| out.flush()).map_err(Failure::Output);
         }
         // Only complete lines are printed, because a chunk can end within a character.
         for part in chunk.split_inclusive(|byte| *byte == b'\n') {
@@ -81,6 +81,7 @@ async fn print(mut download: Download) -> Result<(), Failure> {
                 print_line(&text::plain(&String::from_utf8_lossy(&std::mem::take(&mut pending))))?;
             }
         }
-    }
-    Ok(())
+        Ok(())
+    };
+    Source::Download(Box::new(download)).for_each(write).await
 }

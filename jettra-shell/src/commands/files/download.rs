@@ -7,18 +7,24 @@ use jettra_client::Download;
 use super::destination::Destination;
 use crate::failure::Failure;
 use crate::output::progress::transferred;
+use crate::read_ahead::Source;
 use crate::text;
 
 /// Writes the download to a file, which is replaced only once the download is complete. Returns the number of bytes.
-pub async fn save_download(mut download: Download, path: &str) -> Result<u64, Failure> {
+pub async fn save_download(download: Download, path: &str) -> Result<u64, Failure> {
     let failed = |error| file_error(path, &error);
     let mut destination = Destination::create(Path::new(path)).map_err(failed)?;
     let (mut bytes, progress) = (0, transferred("received", 0));
-    while let Some(chunk) = download.next().await? {
-        destination.write_all(&chunk).map_err(failed)?;
+
+    // The path may name a pipe with a slow reader.
+    let write = |chunk: &[u8], _: bool| {
+        destination.write_all(chunk).map_err(failed)?;
         bytes += chunk.len() as u64;
         progress(bytes);
-    }
+        Ok(())
+    };
+    Source::Download(Box::new(download)).for_each(write).await?;
+
     destination.commit().map_err(failed)?;
     Ok(bytes)
 }
