@@ -13,7 +13,7 @@ pub struct Identities(pub(crate) HeaderValue);
 impl Identities {
     /// The private keys in the text of one or more key files, or `None` if it has none. The node validates them.
     pub fn parse(text: &str) -> Option<Identities> {
-        let lines = text.lines().filter(|line| !line.trim_start().starts_with('#'));
+        let lines = text.split(['\n', '\r', '\u{feff}']).filter(|line| !line.trim_start().starts_with('#'));
         let words = lines.flat_map(|line| line.split(|c: char| c != '-' && !c.is_ascii_alphanumeric()));
         let keys: Vec<&str> = words.filter(|word| word.starts_with(PREFIX)).collect();
 

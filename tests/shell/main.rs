@@ -17,6 +17,7 @@ mod discovery;
 mod encrypted_backups;
 mod examples;
 mod files;
+mod key_files;
 mod migrate;
 mod person;
 mod presentation;

@@ -32,6 +32,18 @@ pub fn split(text: &str) -> impl Iterator<Item = &str> {
     lines.flat_map(|line| line.split([',', ' ', '\t'])).filter(|key| !key.is_empty())
 }
 
+/// Removes what editors add to private keys. Public keys keep their stricter syntax, because it validates replicated settings.
+fn normalize(text: &str) -> String {
+    // Concatenated files can have a byte order mark on any line.
+    text.replace('\r', "\n").replace(['\u{feff}', '\u{a0}'], " ")
+}
+
+fn read_key_file(path: &Path) -> io::Result<String> {
+    let mut bytes = Vec::new();
+    std::fs::File::open(path)?.take(MAX_KEY_FILE_BYTES).read_to_end(&mut bytes)?;
+    super::text_file::decode(bytes).map(|text| normalize(&text)).map_err(io::Error::other)
+}
+
 /// Whether `text` is a single post-quantum public key, the only kind that every release can use.
 pub fn is_post_quantum(text: &str) -> bool {
     text.parse::<pq::Recipient>().is_ok()
@@ -157,7 +169,7 @@ impl std::fmt::Debug for Identities {
 impl Identities {
     /// Adds the keys in a list or in the text of key files.
     pub fn add(&mut self, text: &str) -> Result<(), String> {
-        for (key, number) in split(text).zip(1..) {
+        for (key, number) in split(&normalize(text)).zip(1..) {
             if self.0.len() == MAX_IDENTITIES {
                 return Err(format!("there are more than {MAX_IDENTITIES} keys"));
             }
@@ -182,8 +194,7 @@ impl Identities {
                 return Err("expected the path of a key file, not the private key itself".to_owned());
             }
 
-            let text = std::fs::File::open(path).and_then(|file| io::read_to_string(file.take(MAX_KEY_FILE_BYTES)));
-            let text = text.map_err(|e| format!("{name}: {e}"))?;
+            let text = read_key_file(path).map_err(|e| format!("{name}: {e}"))?;
             let added = if split(&text).next().is_some() { identities.add(&text) } else { Err("it is empty".into()) };
             added.map_err(|why| format!("{name} does not contain a backup key: {why}"))?;
         }

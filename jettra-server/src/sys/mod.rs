@@ -19,4 +19,5 @@ pub mod signals;
 pub mod stdio;
 pub mod supervise;
 pub mod task;
+pub(crate) mod text_file;
 pub mod window_counter;

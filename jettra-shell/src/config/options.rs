@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use jettra_client::Tls;
+use jettra_client::tls::certificates;
 
 use crate::failure::Failure;
 
@@ -49,9 +50,17 @@ impl TlsFiles {
         let mut tls = Tls::default();
         if let Some(file) = &self.cacert {
             tls = tls.authority(&content(file)?).map_err(|error| wrong(file, error.to_string()))?;
+            tls.client_config().map_err(|error| wrong(file, error.to_string()))?;
         }
         if let (Some(cert), Some(key)) = (&self.cert, &self.key) {
-            tls = tls.identity(&content(cert)?, &content(key)?).map_err(|error| wrong(cert, error.to_string()))?;
+            let chain = content(cert)?;
+            certificates(&chain).map_err(|error| wrong(cert, error.to_string()))?;
+            tls = tls.identity(&chain, &content(key)?).map_err(|error| wrong(key, error.to_string()))?;
+
+            // If the two do not fit together, either file may be the wrong one.
+            tls.client_config().map_err(|error| {
+                Failure::Message(format!("cannot use {} with {}: {error}", key.display(), cert.display()))
+            })?;
         }
         Ok(tls)
     }

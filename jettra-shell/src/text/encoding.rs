@@ -137,7 +137,8 @@ pub fn read_to_string(path: &Path) -> io::Result<String> {
     decode_all(BufReader::new(std::fs::File::open(path)?))
 }
 
-fn decode_all(input: impl BufRead) -> io::Result<String> {
+/// The whole text of a small input.
+pub fn decode_all(input: impl BufRead) -> io::Result<String> {
     let mut decoder = Decoder::new(input);
     std::iter::from_fn(|| decoder.next().transpose()).collect()
 }

@@ -1,11 +1,12 @@
 //! The options that several backup commands share.
 
-use std::io::{self, Read as _};
+use std::io::{self, BufReader, Read as _};
 
 use jettra_client::Identities;
 
 use crate::commands::files::{expand_home, file_error};
 use crate::failure::Failure;
+use crate::text::encoding::decode_all;
 
 const MAX_KEY_FILE_BYTES: u64 = 1 << 20;
 
@@ -34,7 +35,7 @@ pub fn identities(options: &[(&str, &str)]) -> Result<Option<Identities>, Failur
         }
 
         let path = &*expand_home(path);
-        let text = std::fs::File::open(path).and_then(|file| io::read_to_string(file.take(MAX_KEY_FILE_BYTES)));
+        let text = std::fs::File::open(path).and_then(|file| decode_all(BufReader::new(file.take(MAX_KEY_FILE_BYTES))));
         let text = text.map_err(|error| file_error(path, &error))?;
         if Identities::parse(&text).is_none() {
             return Err(file_error(path, &io::Error::other("the file contains no private key (AGE-SECRET-KEY-…)")));
