@@ -330,3 +330,19 @@ fn the_journal_is_a_table() {
     let (code, _, err) = run(shell(&cluster.urls()[0]).args(["-c", "cluster events --limit few"]));
     assert!(code == 1 && err.contains("invalid limit"), "{err}");
 }
+
+#[test]
+fn help_finds_subjects_that_are_not_commands() {
+    let node = FakeNode::start().unwrap();
+    let help = |topic: &str| run(shell(&node.url()).args(["-c", &format!("help {topic}")]));
+    for (topic, expected) in [
+        ("vector", "createSearchIndex"),
+        ("vector search", "$vectorSearch"),
+        ("views", "createView"),
+        ("transactions", "commit"),
+    ] {
+        let (code, out, err) = help(topic);
+        assert!(code == 0 && out.contains(expected), "{topic}: {out}{err}");
+    }
+    assert!(help("fnid").2.contains("did you mean \"find\""));
+}

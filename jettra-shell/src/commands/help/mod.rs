@@ -32,7 +32,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 
     let is_for_script = !is_all && !shell.gives_advice();
     let scripted = if is_for_script { scripted::listing(&topic) } else { None };
-    scripted.or_else(|| pages::page(&topic, is_all)).ok_or_else(|| Failure::Message(super::unknown(&words)))
+    let page = scripted.or_else(|| pages::page(&topic, is_all)).or_else(|| pages::search(&topic));
+    page.ok_or_else(|| Failure::Message(super::unknown(&words)))
 }
 
 /// The result of `db.<path>.help()`: the page of the method that the path ends in, or else of all methods.

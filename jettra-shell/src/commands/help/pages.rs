@@ -39,7 +39,7 @@ pub fn page(topic: &str, is_all: bool) -> Option<Report> {
     commands.sort_by_key(|command| examples.iter().position(|example| example.is_of(command.name)));
 
     let mut entries: Vec<Value> = commands.iter().map(|command| entry(command, &examples)).collect();
-    entries.extend(statements.iter().map(|example| json!({"help": example.comment, "examples": [example.text]})));
+    entries.extend(statements.iter().map(|example| statement_entry(example)));
     if topic.is_empty() && !is_all {
         return Some(Report::Message(overview(), entries.into()));
     }
@@ -54,6 +54,40 @@ pub fn page(topic: &str, is_all: bool) -> Option<Report> {
         sections.push(statement_section(topic, &statements));
     }
     (!sections.is_empty()).then(|| Report::Message(sections.join("\n\n"), entries.into()))
+}
+
+/// The commands and statements that mention a subject without a page, such as `vector`; `None` if there are none.
+pub fn search(topic: &str) -> Option<Report> {
+    /// A shorter word occurs almost everywhere.
+    const MIN_WORD_BYTES: usize = 3;
+
+    let words: Vec<&str> = topic.split_whitespace().map(|word| word.trim_end_matches('s')).collect();
+    if words.iter().all(|word| word.len() < MIN_WORD_BYTES) {
+        return None;
+    }
+    let is_match = |syntax: &str, description: &str| {
+        let text = format!("{syntax} {description}").to_lowercase();
+        words.iter().all(|word| text.contains(*word))
+    };
+
+    let examples = examples::all();
+    let mut lines = Vec::new();
+    let mut entries = Vec::new();
+    for command in TABLE.iter().filter(|command| is_match(command.usage, command.help)) {
+        lines.push(summary(command));
+        entries.push(entry(command, &examples));
+    }
+
+    let statements: Vec<&Example> =
+        examples.iter().filter(|example| example.is_statement() && is_match(example.text, example.comment)).collect();
+    if !statements.is_empty() {
+        lines.push("Example statements:".to_owned());
+    }
+    for example in statements {
+        lines.push(statement_line(example));
+        entries.push(statement_entry(example));
+    }
+    (!lines.is_empty()).then(|| Report::Message(lines.join("\n"), entries.into()))
 }
 
 /// `db.orders.find()` is about `find`, and `group by` is about `select`.
@@ -130,15 +164,18 @@ fn statement_section(topic: &str, statements: &[&Example]) -> String {
     lines.push("Example statements:".to_owned());
 
     let is_group = statements.iter().any(|example| example.group == topic);
-    for Example { text, comment, .. } in statements.iter().take(if is_group { usize::MAX } else { MAX_EXAMPLES }) {
-        let line = if comment.is_empty() { format!("  {text}") } else { format!("  {text}  -- {comment}") };
-        lines.push(if line.len() <= WIDTH || comment.is_empty() {
-            line
-        } else {
-            format!("  {text}\n      -- {comment}")
-        });
-    }
+    let shown = statements.iter().take(if is_group { usize::MAX } else { MAX_EXAMPLES });
+    lines.extend(shown.map(|example| statement_line(example)));
     lines.join("\n")
+}
+
+fn statement_line(Example { text, comment, .. }: &Example) -> String {
+    let line = if comment.is_empty() { format!("  {text}") } else { format!("  {text}  -- {comment}") };
+    if line.len() <= WIDTH || comment.is_empty() { line } else { format!("  {text}\n      -- {comment}") }
+}
+
+fn statement_entry(example: &Example) -> Value {
+    json!({"help": example.comment, "examples": [example.text]})
 }
 
 #[cfg(test)]
