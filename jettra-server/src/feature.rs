@@ -164,6 +164,9 @@ pub const INHERITED_HISTORY: u64 = 10;
 pub const BACKUP_DELTAS: u64 = 10;
 /// From this level on, the leader may limit the documents in a step of an index build or of expiry.
 pub const SIZED_STEPS: u64 = 10;
+/// From this level on, expiry and the dates of updates follow the clock in their command while cluster time is ahead,
+/// and such periods are recorded.
+pub const CLOCK_ERRORS: u64 = 11;
 /// From this level on, members report their background jobs to each other.
 pub const JOB_REPORTS: u64 = 10;
 /// From this level on, a node asks the other members to kill sessions.

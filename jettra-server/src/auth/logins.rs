@@ -95,7 +95,7 @@ impl Auth {
         if token.ended {
             return Ok(());
         }
-        let until_ms = token::remembered_until(self.cluster.time_ms());
+        let until_ms = token::remembered_until(&self.cluster.state()?, self.cluster.time_ms());
         self.run((call, None), Op::TokenEnd { id: token.id, user: token.user, until_ms }).await
     }
 

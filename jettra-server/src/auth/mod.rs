@@ -437,7 +437,7 @@ impl Auth {
                 "logout requires a token: send the token to revoke in the Authorization header",
             ));
         };
-        let until_ms = token::remembered_until(self.cluster.time_ms());
+        let until_ms = token::remembered_until(&self.cluster.state()?, self.cluster.time_ms());
         let op = Op::TokenEnd { id, user: caller.name.clone(), until_ms };
         let done = self.cluster.write(call, &Command::new(op)).await?;
         done.outcome.into_result()?;

@@ -1,7 +1,10 @@
 //! Login tokens. All nodes share the signing key, so each accepts a new token immediately.
 //!
-//! A token is `base64url({"id","user","rev","issued"}).base64url(mac)`. It is valid for 15 minutes. A use in the second half
+//! A token is `base64url({"id","user","rev","issued","time"}).base64url(mac)`. It is valid for 15 minutes. A use in the second half
 //! renews it through a replicated record, for up to 12 hours in total. A logout or any change of the user revokes it.
+//!
+//! A token ages by the clocks and by cluster time, and expires by whichever has advanced more. Setting the clocks back
+//! therefore revives no token, and a token that is issued afterwards gets its full lifetime.
 
 use std::collections::HashMap;
 
@@ -23,6 +26,18 @@ struct Content {
     user: String,
     rev: u64,
     issued: u64,
+    /// Cluster time at the issue. Releases before 0.5 neither write nor read it.
+    #[serde(default)]
+    time: Option<u64>,
+}
+
+impl Content {
+    /// A lower bound of the token's age that no correction of the clocks reduces.
+    fn least_age_ms(&self, state: &State) -> u64 {
+        let Some(time) = self.time else { return 0 };
+        let advanced = state.time_ms().saturating_sub(time.max(self.issued));
+        advanced.max(state.clock_errors().standstill_after(time))
+    }
 }
 
 /// A token that is correctly signed, and neither expired nor revoked by a logout.
@@ -69,7 +84,13 @@ fn mac(state: &State, content: &[u8]) -> Result<[u8; 32]> {
 /// # Errors
 /// `unavailable` before the cluster has a key.
 pub fn issue(state: &State, user: &str, rev: u64, now: u64) -> Result<(String, Op)> {
-    let content = Content { id: crate::sys::random::hex::<8>(), user: user.to_owned(), rev, issued: now };
+    let content = Content {
+        id: crate::sys::random::hex::<8>(),
+        user: user.to_owned(),
+        rev,
+        issued: now,
+        time: Some(state.time_ms()),
+    };
     let record = record(&content.id, user, rev, now);
     let content = serde_json::to_vec(&content).map_err(|e| Error::internal(e.to_string()))?;
     Ok((format!("{}.{}", BASE64.encode(&content), BASE64.encode(mac(state, &content)?)), record))
@@ -81,8 +102,9 @@ fn record(id: &str, user: &str, user_rev: u64, issued_ms: u64) -> Op {
 }
 
 /// Until when a revocation at `now` must be stored: the latest possible expiry, plus clock skew.
-pub fn remembered_until(now: u64) -> u64 {
-    now + limits::TOKEN_MS + 2 * MAX_CLOCK_SKEW_MS
+pub fn remembered_until(state: &State, now: u64) -> u64 {
+    // The record may be evicted by cluster time, which can be ahead of the clocks.
+    now.max(state.time_ms()) + limits::TOKEN_MS + 2 * MAX_CLOCK_SKEW_MS
 }
 
 /// Checks a token's signature and age.
@@ -108,7 +130,7 @@ pub fn check(state: &State, token: &str, now: u64) -> Result<Valid> {
     let ends = renewed
         .max(content.issued.saturating_add(limits::TOKEN_MS))
         .min(content.issued.saturating_add(limits::TOKEN_LONGEST_MS));
-    if ended || ends <= now {
+    if ended || ends <= now || ends - content.issued <= content.least_age_ms(state) {
         return Err(Error::unauthorized("the token has expired or was revoked: log in again"));
     }
     let listed = known.is_some_and(|token| token.issued.is_some());

@@ -21,7 +21,7 @@ use serde::{Deserialize, Serialize};
 use super::file::moment;
 use super::outage::Retries;
 use super::repository::Repository;
-use crate::state::{Fingerprint, Redo};
+use crate::state::{ClockErrors, Fingerprint, Redo};
 use crate::sys::age_key::{Identities, MAX_HEADER_BYTES, Recipients};
 use crate::sys::task;
 
@@ -30,7 +30,7 @@ pub const ARCHIVE: &str = "_archive_";
 const FORMAT: u8 = 1;
 const ENCRYPTED_FORMAT: u8 = 2;
 const HEAD: &str = "head.json";
-const MAX_HEAD_BYTES: u64 = 1 << 10;
+const MAX_HEAD_BYTES: u64 = 4 << 10;
 /// A segment takes no further record after this many bytes.
 pub const SEGMENT_BYTES: usize = 8 << 20;
 /// More than one revision can add to a segment. It limits the memory that a file can claim.
@@ -65,6 +65,17 @@ impl Head {
     pub fn point(self) -> Point {
         Point { rev: self.rev, time: self.time }
     }
+}
+
+/// The content of `head.json`.
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct HeadFile {
+    #[serde(flatten)]
+    pub head: Head,
+    /// A restore needs them here, because it stops before the records that reveal a clock error.
+    #[serde(default, skip_serializing_if = "ClockErrors::is_empty")]
+    pub clock_errors: ClockErrors,
 }
 
 /// Why a segment could not be read.
@@ -174,11 +185,17 @@ impl Archive {
 
     /// The recorded end of the archive, or `None` if that record is missing or corrupt.
     pub async fn head(&self) -> Result<Option<Head>, String> {
+        Ok(self.head_file().await?.map(|file| file.head))
+    }
+
+    /// Like [`Self::head`], with the rest of its file.
+    pub async fn head_file(&self) -> Result<Option<HeadFile>, String> {
         Ok(self.folder.read(HEAD, 0..MAX_HEAD_BYTES).await?.and_then(|json| serde_json::from_slice(&json).ok()))
     }
 
-    pub async fn set_head(&self, end: Head) -> Result<(), String> {
-        self.folder.write(HEAD, serde_json::to_vec(&end).map_err(|e| e.to_string())?.into()).await
+    pub async fn set_head(&self, head: Head, clock_errors: &ClockErrors) -> Result<(), String> {
+        let file = HeadFile { head, clock_errors: clock_errors.clone() };
+        self.folder.write(HEAD, serde_json::to_vec(&file).map_err(|e| e.to_string())?.into()).await
     }
 
     /// All segments, in the order of their first revisions.

@@ -11,7 +11,7 @@ use zip::ZipArchive;
 
 use super::keys::{BackupKeys, labels};
 use crate::document::date::Moment;
-use crate::state::{Expander, Halt, Past, Saved, Tally, When};
+use crate::state::{ClockErrors, ClockReading, Expander, Halt, Neighbours, Past, Saved, Tally, When};
 use crate::storage::records::{MAX_CHUNK_BYTES, RecordReader};
 use crate::sys::age_key::Identities;
 
@@ -60,6 +60,9 @@ pub struct Manifest {
     /// The hash of the redo record of its revision, if that record is chained.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chain: Option<u64>,
+    /// The periods in which cluster time was ahead of the clocks.
+    #[serde(default, skip_serializing_if = "ClockErrors::is_empty")]
+    pub clock_errors: ClockErrors,
     /// See [`crate::feature`].
     pub feature_level: u64,
     /// How many documents there are.
@@ -378,6 +381,8 @@ impl Backup {
     /// # Errors
     /// Why it does not, and what helps.
     pub fn reaches(&self, when: When) -> Result<()> {
+        self.check_clocks(when, None)?;
+
         let Manifest { rev, time, since, database, .. } = &self.manifest;
         let why = match since {
             _ if self.manifest.ends_before(when) => {
@@ -402,7 +407,10 @@ impl Backup {
     /// # Errors
     /// Why it does not, and what helps.
     pub fn reached(&self, when: When, past: &mut Past) -> Result<u64> {
-        let why = match past.end() {
+        let end = past.end();
+        self.check_clocks(when, Some(past.neighbours(self.manifest.time)))?;
+
+        let why = match end {
             Err(id) => format!(
                 "the version of {} at the restore point is no longer retained, because the document \
                  was written too often: use an earlier backup created after the restore point, or omit the \
@@ -415,6 +423,14 @@ impl Backup {
             },
         };
         Err(format!("at: {}: {why}", self.path.display()))
+    }
+
+    /// Fails if a clock error obscures the restore point.
+    fn check_clocks(&self, when: When, neighbours: Option<Neighbours>) -> Result<()> {
+        let When::Time(at_ms) = when else { return Ok(()) };
+        let now = ClockReading { cluster_ms: self.manifest.time, clock_ms: crate::sys::clock::now_ms() };
+        let checked = self.manifest.clock_errors.check_restore(at_ms, neighbours, now);
+        checked.map_err(|why| format!("at: {}: {why}", self.path.display()))
     }
 
     fn forgotten(&self, since: u64) -> String {

@@ -11,7 +11,7 @@ use super::chain::{Selection, Selector};
 use super::names::{SCHEDULED, tag_in};
 use super::outage::{Retries, unavailable};
 use super::repository::{CONCURRENCY, Repository};
-use crate::state::{Redo, When};
+use crate::state::{ClockErrors, ClockReading, Neighbours, Redo, RestorePoint, When};
 use crate::sys::age_key::Identities;
 
 /// A full backup in a repository.
@@ -35,6 +35,8 @@ pub struct Unreadable {
 /// The extent of a recovery.
 pub struct Progress {
     pub reached: Point,
+    /// The last record that was read. The time of `reached` also includes the idle time after it.
+    last_write: RestorePoint,
     /// The hash of the last record.
     hash: u64,
     /// The number of segments that were read.
@@ -54,6 +56,7 @@ pub struct Inventory {
     archive: Archive,
     retries: Retries,
     head: Option<Head>,
+    clock_errors: ClockErrors,
     segments: Vec<Segment>,
     /// Whether [`Self::roll_forward`] passes over the segments that it cannot decrypt. Only for a verification.
     pub skips_locked: bool,
@@ -111,9 +114,30 @@ impl Inventory {
 
         // The head is read first: a cluster that is still running writes it after its segments.
         let archive = Archive::new(repository, tag);
-        let head = retries.run(|| archive.head()).await.map_err(|error| unavailable(&error))?;
+        let file = retries.run(|| archive.head_file()).await.map_err(|error| unavailable(&error))?;
+        let head = file.as_ref().map(|file| file.head);
+        let clock_errors = file.map(|file| file.clock_errors).unwrap_or_default();
         let segments = retries.run(|| archive.segments()).await?;
-        Ok(Inventory { bases, unreadable, archive, retries: retries.clone(), head, segments, skips_locked: false })
+        Ok(Inventory {
+            bases,
+            unreadable,
+            archive,
+            retries: retries.clone(),
+            head,
+            clock_errors,
+            segments,
+            skips_locked: false,
+        })
+    }
+
+    /// Fails if a clock error obscures the restore point.
+    pub fn check_clocks(&self, when: Option<When>, neighbours: Option<Neighbours>) -> Result<(), String> {
+        let Some(When::Time(at_ms)) = when else { return Ok(()) };
+
+        // The time of the head may be a reading of a clock, so only the times of writes count.
+        let times = self.bases.iter().map(|base| base.point.time).chain(neighbours.map(|known| known.after_ms));
+        let now = ClockReading { cluster_ms: times.max().unwrap_or(0), clock_ms: crate::sys::clock::now_ms() };
+        self.clock_errors.check_restore(at_ms, neighbours, now)
     }
 
     /// Provides the keys for encrypted segments.
@@ -223,7 +247,9 @@ impl Inventory {
         };
         let mut downloads = futures_util::stream::iter(segments.iter().copied()).map(download).buffered(CONCURRENCY);
 
-        let mut progress = Progress { reached: base.point, hash: base.hash, segments: 0, unchained: 0, locked: 0 };
+        let last_write = RestorePoint { rev: base.point.rev, time_ms: base.point.time };
+        let mut progress =
+            Progress { reached: base.point, last_write, hash: base.hash, segments: 0, unchained: 0, locked: 0 };
         let mut failures = Vec::new();
         for segment in segments {
             if segment.first > progress.reached.rev + 1 || when == Some(When::Rev(progress.reached.rev)) {
@@ -233,7 +259,8 @@ impl Inventory {
             match downloaded.map_err(|e| e.to_string())? {
                 Ok(records) => {
                     let flow = progress.advance(segment, &records, when, &mut apply);
-                    if flow.map_err(|why| stopped(&why, progress.reached))?.is_break() {
+                    if let ControlFlow::Break(after_ms) = flow.map_err(|why| stopped(&why, progress.reached))? {
+                        self.check_clocks(when, Some(Neighbours { before: progress.last_write, after_ms }))?;
                         return Ok(progress);
                     }
                 }
@@ -245,6 +272,7 @@ impl Inventory {
             }
         }
 
+        self.check_clocks(when, None)?;
         progress.reached = self.prolonged(progress.reached);
         let Some(mut why) = self.shortfall(segments, progress.reached, when) else { return Ok(progress) };
         for (_, failure) in failures.into_iter().filter(|(end, _)| *end > progress.reached) {
@@ -292,14 +320,14 @@ impl Progress {
         Ok(())
     }
 
-    /// Applies the new records of a segment, and breaks at the first one after `when`.
+    /// Applies the new records of a segment, and breaks with the time of the first one after `when`.
     fn advance(
         &mut self,
         segment: &Segment,
         records: &[Redo],
         when: Option<When>,
         apply: &mut impl FnMut(&Redo) -> Result<(), String>,
-    ) -> Result<ControlFlow<()>, String> {
+    ) -> Result<ControlFlow<u64>, String> {
         self.segments += 1;
         let after = self.reached.rev;
         for record in records.iter().filter(|record| record.rev > after) {
@@ -309,11 +337,12 @@ impl Progress {
             }
             let next = Point { rev: record.rev, time: record.time_ms() };
             if when.is_some_and(|when| next.is_after(when)) {
-                return Ok(ControlFlow::Break(()));
+                return Ok(ControlFlow::Break(next.time));
             }
 
             apply(record)?;
             self.reached = next;
+            self.last_write = RestorePoint { rev: next.rev, time_ms: next.time };
             self.hash = record.hash();
             self.unchained += u64::from(!record.is_chained());
         }
@@ -366,7 +395,9 @@ mod tests {
 
         for (own, other, last) in [(&histories[0], &histories[1], 7), (&histories[1], &histories[0], 9)] {
             let fingerprint = Fingerprint { chain: own[last].hash(), event: 0 };
-            runtime.block_on(archive.set_head(Head { rev: last as u64, time: 100, fingerprint })).unwrap();
+            runtime
+                .block_on(archive.set_head(Head { rev: last as u64, time: 100, fingerprint }, &ClockErrors::default()))
+                .unwrap();
             let inventory = runtime.block_on(Inventory::read(&repository, "tag", None, &Retries::default())).unwrap();
             let base = base_at(2, own[2].hash());
             let selection = runtime.block_on(inventory.select(&base, None, None)).unwrap();
@@ -400,7 +431,10 @@ mod tests {
                     .await
                     .unwrap();
             }
-            archive.set_head(Head { rev: 9, time: 500, fingerprint: Fingerprint::default() }).await.unwrap();
+            archive
+                .set_head(Head { rev: 9, time: 500, fingerprint: Fingerprint::default() }, &ClockErrors::default())
+                .await
+                .unwrap();
             let names = archive.folder.list("").await.unwrap().into_keys();
             damage(&names.map(|name| dir.path().join("_archive_tag").join(name)).collect::<Vec<_>>());
             Inventory::read(&repository, "tag", when, &Retries::default()).await.unwrap()

@@ -77,6 +77,7 @@ impl<'a> Recovery<'a> {
             return Err(unavailable(&file.error));
         }
         report_skipped(source, &inventory);
+        inventory.check_clocks(when, None)?;
         let later = inventory.bases.iter().find(|base| is_late(base));
         let hint = later.map_or_else(String::new, |base| format!(": the first restorable time is {}", base.point));
         Err(format!("{} has no intact full backup from before the restore point{hint}", source.repository))

@@ -128,6 +128,7 @@ fn manifest(state: &State, pin: &Pin, cluster: &str, db: Option<&DatabaseName>) 
         since: None,
         continuous: db.is_none() && state.settings().is_backup_continuous(),
         chain: Some(pin.chain().hash).filter(|hash| db.is_none() && *hash != 0),
+        clock_errors: state.clock_errors().as_ref().clone(),
         feature_level: state.feature_level(),
         documents: collections.iter().map(|collection| collection.documents).sum(),
         collections,

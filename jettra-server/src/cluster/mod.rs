@@ -137,7 +137,7 @@ impl Cluster {
         let routing = Routing::new(&local, &disk, &clock);
         let status = Monitoring::new(&local, &disk, &routing.writer, machine, &samples, &wrong_passwords);
         let membership = Members::new(&local, &routing, &status);
-        let doctor = Doctor::new(&local, &status.reports);
+        let doctor = Doctor::new(&local, &clock, &status.reports);
         let tasks = Arc::new(TaskContext {
             local: local.clone(),
             disk: disk.clone(),

@@ -33,7 +33,12 @@ pub async fn undo(
     principal.check(CHANGE_SCHEMA, source.as_str())?;
     access::check_read(&principal, &source)?;
     let options = RestoreOptions { key: context.key()?, ..target(&principal, &request)?.skipping(skip)? };
-    let when = point(&request.at, service.cluster.time_ms().max(service.cluster.state()?.time_ms()))?;
+
+    // An age counts from the present. A time up to cluster time is not in the future, because writes may have it.
+    let now = service.cluster.state()?.clock_reading(service.cluster.time_ms());
+    let when =
+        point(&request.at, now.present_ms()).or_else(|_| point(&request.at, now.cluster_ms.max(now.clock_ms)))?;
+
     service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
     if service.was_applied(context).await? {
         return Ok(None);
@@ -45,6 +50,10 @@ pub async fn undo(
     blocking(move || {
         let (_permit, state) = (permit, service.cluster.state()?);
         check_target(&state, &principal, &options)?;
+        if let When::Time(at_ms) = when {
+            state.check_restore_time(at_ms, state.clock_reading(service.cluster.time_ms()))?;
+        }
+
         let past = state.as_of(when)?;
         let catalog = past.catalog()?;
         let from = resolve_source(&past, &catalog, &principal, &source)?;

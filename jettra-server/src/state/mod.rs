@@ -83,6 +83,7 @@ pub use model::{
     UserRole, When, WriteResult, made_at, staging_name,
 };
 pub use model::{AuditEvent, AuditKind, CatalogVersion, Fingerprint, InsertPosition, NEW_TIMELINE};
+pub use model::{ClockErrors, ClockReading, Neighbours, RestorePoint};
 pub use pins::Pin;
 pub use prefetch::Prefetch;
 pub use read::{

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::model::{
-    AllRules, CLUSTER_DOC, Catalog, Change, Changed, ClusterDoc, ClusterIdentity, Envelope, FEATURE_DOC, FeatureDoc,
-    Halt, META_APPLIED, MemberDoc, Meta, Policies, RULES, RetentionRule, SETTINGS_DOC, Settings, SettingsDoc, Stats,
-    StatsMap, User, UserDoc, parse_id, system,
+    AllRules, CLOCK_DOC, CLUSTER_DOC, Catalog, Change, Changed, ClockDoc, ClockErrors, ClusterDoc, ClusterIdentity,
+    Envelope, FEATURE_DOC, FeatureDoc, Halt, META_APPLIED, MemberDoc, Meta, Policies, RULES, RetentionRule,
+    SETTINGS_DOC, Settings, SettingsDoc, Stats, StatsMap, User, UserDoc, parse_id, system,
 };
 use crate::document::rule::{RuleCache, Rules};
 use crate::feature;
@@ -33,6 +33,7 @@ pub(super) struct Core {
     pub members: Arc<BTreeMap<String, MemberDoc>>,
     pub users: Arc<BTreeMap<String, User>>,
     pub cluster: Option<Arc<ClusterIdentity>>,
+    pub clock_errors: Arc<ClockErrors>,
     /// See [`crate::feature`].
     pub feature_level: u64,
     /// The compiled validation rules.
@@ -119,6 +120,7 @@ impl Core {
             members: Arc::new(members),
             users: Arc::new(users),
             cluster: None,
+            clock_errors: Arc::default(),
             feature_level: 1,
             rules: Arc::default(),
             rule_cache: RuleCache::default(),
@@ -133,6 +135,10 @@ impl Core {
                 FEATURE_DOC => {
                     core.feature_level = system::parse::<FeatureDoc>(&body, "the feature level")?.level;
                     feature::check(core.feature_level, "the data directory").map_err(|what| Halt::Level { what })?;
+                }
+                CLOCK_DOC => {
+                    core.clock_errors =
+                        Arc::new(system::parse::<ClockDoc>(&body, "the record of clock errors")?.periods);
                 }
                 CLUSTER_DOC => {
                     core.cluster = Some(Arc::new(system::parse::<ClusterDoc>(&body, "the cluster's id")?.read()?))

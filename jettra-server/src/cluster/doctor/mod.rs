@@ -7,6 +7,7 @@
 //! - `text`: formatting shared by the checks
 //! - `finding`: a finding, and when it was first seen
 
+mod cluster_time;
 mod data;
 mod definitions;
 mod diagnose;
@@ -34,6 +35,7 @@ use self::definitions::DefinitionNotices;
 use self::diagnose::diagnose;
 use self::finding::FirstSeen;
 use self::input::{HealthInput, MemberHealth, Standing};
+use super::local::clock::ClusterClock;
 use super::local::node::LocalNode;
 use super::status::alarms::{concerns, open_alarms};
 use super::status::events::recent_events;
@@ -50,15 +52,17 @@ const ASK: Duration = Duration::from_secs(2);
 /// Runs the health checks.
 pub struct Doctor {
     local: Arc<LocalNode>,
+    clock: Arc<ClusterClock>,
     reports: Arc<Reports>,
     first_seen: Mutex<FirstSeen>,
     definitions: DefinitionNotices,
 }
 
 impl Doctor {
-    pub fn new(local: &Arc<LocalNode>, reports: &Arc<Reports>) -> Arc<Self> {
+    pub fn new(local: &Arc<LocalNode>, clock: &Arc<ClusterClock>, reports: &Arc<Reports>) -> Arc<Self> {
         Arc::new(Doctor {
             local: local.clone(),
+            clock: clock.clone(),
             reports: reports.clone(),
             first_seen: Mutex::default(),
             definitions: DefinitionNotices::default(),
@@ -78,6 +82,7 @@ impl Doctor {
         let members = self.gather().await.members;
         notices.extend(members.iter().filter_map(notices::slowed_writes));
         notices.extend(members.iter().filter_map(notices::garbage));
+        notices.extend(self.local.state().ok().and_then(|state| cluster_time::ahead(&state, self.clock.time_ms())));
         HealthReport::new(diagnosis.findings, notices)
     }
 

@@ -6,6 +6,8 @@
 //! candidate does before it gets a vote, and every two seconds with the samples.
 //!
 //! With two voters the earlier clock counts, because expiring late does no harm.
+//!
+//! If most clocks are wrong, cluster time stays ahead after their correction: see [`crate::state::ClockErrors`].
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -226,10 +226,13 @@ impl Archiver {
 
         let (now, is_confirmed) = current_point(cx, consensus).await;
         self.has_led |= is_leader && is_confirmed;
+        let clock_errors = consensus.state().clock_errors();
         let Some((records, end)) = self.read_segment(consensus, now).await? else {
-            if let Some(head) = self.head.filter(|head| head.rev == now.rev && head.time + IDLE_MS <= now.time) {
+            // After the clocks were set back, the head must not go on claiming writes up to a future time.
+            let is_outdated = |time: u64| time + IDLE_MS <= now.time || (is_confirmed && now.time + IDLE_MS <= time);
+            if let Some(head) = self.head.filter(|head| head.rev == now.rev && is_outdated(head.time)) {
                 let head = Head { time: now.time, ..head };
-                archive.set_head(head).await?;
+                archive.set_head(head, &clock_errors).await?;
                 self.head = Some(head);
             }
             // The backlog may have overflowed completely. The report then becomes its next record.
@@ -250,7 +253,7 @@ impl Archiver {
         // These settings are at least as new as the records, so no write after a change of keys uses the old ones.
         let recipients = Recipients::parse(&consensus.state().settings().backup_recipients)?;
         archive.store(records, end.point(), recipients).await?;
-        archive.set_head(end).await?;
+        archive.set_head(end, &clock_errors).await?;
         self.head = Some(end);
         if let Some(gap_end) = gap_end {
             cx.backups.observed.lock().archived = Some(end.point());

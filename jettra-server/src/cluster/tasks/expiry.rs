@@ -8,7 +8,7 @@ use super::indexes::{RUN, propose};
 use super::runner::{Due, PeriodicTask};
 use crate::feature;
 use crate::raft::Consensus;
-use crate::state::Op;
+use crate::state::{Op, State};
 use crate::sys::scheduler::{JobKind, LogJob};
 use crate::sys::task;
 
@@ -37,6 +37,10 @@ impl PeriodicTask for Expiry {
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        if would_expire_early(cx, &consensus.state()) {
+            return self.reset();
+        }
+
         // Each run continues only for a backlog, not for the documents that have expired during the previous one.
         let backlog_ms = if self.steps.is_some() { IDLE.as_millis() as u64 } else { 0 };
         let due_ms = cx.clock.time_ms().saturating_sub(backlog_ms);
@@ -58,7 +62,7 @@ impl PeriodicTask for Expiry {
             let limit = steps.limit(state.applied().rev).filter(|_| is_sized);
             let op = limit.map_or(Op::Expire, |documents| Op::ExpireUpTo { documents: documents as u64 });
             let started = Instant::now();
-            if !propose(cx, op).await {
+            if would_expire_early(cx, &state) || !propose(cx, op).await {
                 return self.reset();
             }
 
@@ -67,4 +71,9 @@ impl PeriodicTask for Expiry {
             steps.rest(started.elapsed(), limit).await;
         }
     }
+}
+
+/// Below [`feature::CLOCK_ERRORS`], `apply` deletes by cluster time, so expiry must wait while that is ahead.
+fn would_expire_early(cx: &TaskContext, state: &State) -> bool {
+    state.feature_level() < feature::CLOCK_ERRORS && state.time_ms() > cx.clock.time_ms()
 }

@@ -41,9 +41,11 @@ impl PeriodicTask for WindowKeeper {
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         self.warn_if_limited_by_size(&consensus.state());
 
+        // An idle cluster must record a clock error too, for later restores by time.
+        let is_due = |state: State, now_ms| state.is_history_due(now_ms) || state.is_clock_record_due(now_ms);
         let op = if self.must_shorten(cx, consensus).await {
             HistoryOp::Shorten
-        } else if consensus.state().is_history_due(cx.clock.time_ms()) {
+        } else if is_due(consensus.state(), cx.clock.time_ms()) {
             HistoryOp::Advance
         } else {
             return;

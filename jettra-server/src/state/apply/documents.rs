@@ -163,7 +163,7 @@ fn apply_options(
 ) -> Result<(), AnswerOrHalt> {
     let Some(stored) = stage.core.catalog.options(collection) else { return Ok(()) };
     if !stage.bypasses_validation
-        && stored.options.validate(old, new, stage.now_ms(), &stage.budget)?
+        && stored.options.validate(old, new, stage.present_ms(), &stage.budget)?
         && !totals.has_warned
     {
         totals.has_warned = true;

@@ -16,7 +16,7 @@ const MAX_DOCUMENTS: u64 = 1_000;
 /// A command stops after deleting this many bytes.
 const MAX_BYTES: usize = 16 << 20;
 
-/// `expire`: deletes documents that have expired by cluster time, in each index the earliest first.
+/// `expire`: deletes documents that have expired by its cutoff, in each index the earliest first.
 pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Answer, AnswerOrHalt> {
     let max_documents = max_documents.clamp(1, MAX_DOCUMENTS) as usize;
     let (mut deleted, mut bytes) = (0, 0);
@@ -25,7 +25,7 @@ pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Answer
     let is_fair = stage.core.feature_level >= feature::DELETES;
     // Rotate, so that an index with a permanent backlog does not starve the others.
     let rotation = if is_fair { stage.rev } else { 0 };
-    let now_ms = stage.now_ms();
+    let now_ms = cutoff_ms(stage);
 
     let mut visited = Vec::new();
     for ExpiryIndex { id: due, db, col, collection } in stage.expiry_cursors.due(&stage.core, now_ms, rotation) {
@@ -52,7 +52,7 @@ pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Answer
                 stage.expiry_cursors.record_expiry(due, now_ms);
                 let mut claims = UniqueClaims::default();
                 // A corrected entry counts as a deletion, so that the work of one command stays limited.
-                let size = match correct_legacy_expiry(stage, collection, due, id)? {
+                let size = match correct_legacy_expiry(stage, collection, due, id, now_ms)? {
                     Some(size) => Some(size),
                     None => delete(stage, (db.as_str(), col.as_str(), collection), id, true, &mut claims)?,
                 };
@@ -78,12 +78,17 @@ pub(super) fn expire(stage: &mut Stage<'_>, max_documents: u64) -> Result<Answer
     Ok(Answer::Done { changed: deleted > 0 })
 }
 
+/// The latest deadline that the command expires: its own time, because a wrong clock may have advanced cluster time.
+fn cutoff_ms(stage: &Stage<'_>) -> u64 {
+    if stage.core.feature_level >= feature::CLOCK_ERRORS { stage.clock().clock_ms } else { stage.now_ms() }
+}
+
 /// A lower bound of the entries of an expiry index from the key `from` on.
 fn next_entry(stage: &Stage<'_>, index: CollectionId, from: Vec<u8>) -> Result<Vec<u8>, Halt> {
     if stage.stats(index).count == 0 {
         return Ok(expiry_key(index, u64::MAX));
     }
-    let end = stage.expiry_cursors.search_range(index, stage.now_ms()).end;
+    let end = stage.expiry_cursors.search_range(index, cutoff_ms(stage)).end;
     let first = stage.chunk(Bound::Included(from), &end, ChunkLimit::ONE)?.into_iter().next();
     Ok(first.map_or(end, |(key, _)| key))
 }

@@ -402,6 +402,7 @@ pub(super) fn correct_legacy_expiry(
     collection: CollectionId,
     due: CollectionId,
     id: &str,
+    cutoff_ms: u64,
 ) -> Result<Option<usize>> {
     let level = stage.core.feature_level;
     if level < feature::DATES {
@@ -410,7 +411,7 @@ pub(super) fn correct_legacy_expiry(
     let index = stage.core.catalog.indexes(collection).iter().find(|index| index.due == Some(due)).cloned();
     let (Some(index), Some(document)) = (index, stage.live(collection, id)?) else { return Ok(None) };
     let body = document.body().map_or(&[][..], |body| body);
-    if index.definition.due_ms(body, level).is_some_and(|due_ms| due_ms <= stage.now_ms()) {
+    if index.definition.due_ms(body, level).is_some_and(|due_ms| due_ms <= cutoff_ms) {
         return Ok(None);
     }
     update_expiry_entry(stage, (&index.definition, due), id, (Some(body), Some(body)))?;

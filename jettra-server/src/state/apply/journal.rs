@@ -73,7 +73,7 @@ pub(super) struct Bounds {
 }
 
 pub(super) fn trim(stage: &mut Stage<'_>, collection: CollectionId, bounds: &Bounds) -> Result<(), Halt> {
-    let now_ms = stage.now_ms();
+    let now_ms = stage.present_ms();
     for _ in 0..MAX_TRIMMED {
         let stats = stage.stats(collection);
         let too_many = stats.count > bounds.count || stats.bytes > bounds.bytes;

@@ -7,6 +7,7 @@ mod audit;
 mod capped;
 mod catalog;
 mod change_detail;
+mod clock;
 mod cluster;
 mod commit;
 mod documents;
@@ -78,12 +79,16 @@ fn command(stage: &mut Stage<'_>, index: u64, bytes: &Bytes) -> Result<Outcome, 
         return Ok(Outcome::of(stage.rev, Err(deferred)));
     }
     stage.meta.time_ms = stage.meta.time_ms.max(time_ms);
-    match &command {
+    stage.clock_ms = Some(time_ms);
+
+    let outcome = match &command {
         Command { request: None, op: Op::Sequence { commands, is_ordered } } => {
             sequence::sequence(stage, &head, commands, *is_ordered)
         }
         command => run_once(stage, &head, command),
-    }
+    }?;
+    clock::record(stage)?;
+    Ok(outcome)
 }
 
 /// Runs a command, unless its request key has an outcome already.

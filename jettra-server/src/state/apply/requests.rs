@@ -1,6 +1,6 @@
 //! Idempotent requests: applied once, however often they are retried.
 //!
-//! The first outcome is stored, even an error, and a retry receives it again. Outcomes are evicted by cluster time and
+//! The first outcome is stored, even an error, and a retry receives it again. Outcomes are evicted by the times in the log and
 //! in log order, so every replica treats a retry alike.
 
 use std::collections::BTreeMap;
@@ -123,7 +123,7 @@ fn by_key(stage: &mut Stage<'_>, id: String, hash: &str, head: &Head, op: &Op) -
         !crate::planted::has(crate::planted::Bug::ForgetARequest)
             || !crate::planted::is_of_an_earlier_leader(record.rev)
     });
-    if let Some(record) = known.filter(|record| !has_expired(record, ttl_ms, stage.now_ms())) {
+    if let Some(record) = known.filter(|record| !has_expired(record, ttl_ms, stage.present_ms())) {
         let doc: RequestDoc = system::parse(record.body().map_or(&[], |body| body), "a request's record")?;
         if doc.hash == hash {
             return replay(&doc.outcome);
@@ -215,7 +215,7 @@ impl SessionDoc {
         if let Err(deferred) = stage.budget.charge(steps) {
             return Ok(Err(deferred));
         }
-        Ok(Ok(match known.filter(|record| !has_expired(record, stage.core.settings.session_ms, stage.now_ms())) {
+        Ok(Ok(match known.filter(|record| !has_expired(record, stage.core.settings.session_ms, stage.present_ms())) {
             Some(record) => system::parse(record.body().map_or(&[], |body| body), "a session's record")?,
             None => SessionDoc { id, acked: 0, outcomes: Vec::new(), is_new },
         }))

@@ -266,8 +266,9 @@ pub(super) fn issue_token(
     if known.as_ref().is_some_and(|doc| doc.ended || doc.issued.is_some()) {
         return Ok(Answer::Done { changed: false });
     }
-    // Records younger than the lifetime of a token cannot have expired.
-    let queue = token_queue(stage, expires_ms.saturating_sub(issued.at_ms));
+    // Records younger than the lifetime of a token cannot have expired. Their age is unknown while cluster time stands still.
+    let is_age_known = stage.present_ms() == stage.now_ms();
+    let queue = token_queue(stage, if is_age_known { expires_ms.saturating_sub(issued.at_ms) } else { 0 });
     stage.sweep(&queue, has_token_expired)?;
     if known.is_none() && stage.stats(system::TOKENS).count >= queue.max_count - queue.max_count / RESERVE_DIVISOR {
         return Ok(Answer::Done { changed: false });

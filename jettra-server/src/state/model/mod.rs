@@ -26,6 +26,7 @@ mod bulk_writes;
 mod catalog;
 mod chain;
 mod change;
+mod clock_errors;
 mod cluster;
 mod delta;
 mod digest;
@@ -69,6 +70,7 @@ pub use catalog::{
 };
 pub use chain::{Chain, Fingerprint, NEW_TIMELINE, short_hash};
 pub use change::{Change, Changed, Saves, position_of};
+pub use clock_errors::{CLOCK_DOC, ClockDoc, ClockErrors, ClockReading, Neighbours};
 pub use cluster::{CLUSTER_DOC, ClusterDoc, ClusterIdentity, FEATURE_DOC, FeatureDoc, SETTINGS_DOC, SettingsDoc};
 pub use digest::{CheckedCollection, DigestCheck};
 pub use drops::{DropDoc, MAX_DROPS};

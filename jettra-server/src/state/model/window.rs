@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use super::bulk_writes::{BulkWrites, ReplacedVersion};
+use super::clock_errors::Neighbours;
 use super::delta::{push_number, take_number};
 use super::point::RestorePoint;
 use super::settings::Settings;
@@ -149,6 +150,14 @@ impl Window {
     pub fn time_before(&self, rev: u64) -> u64 {
         let next = self.segments.iter().find(|segment| segment.end.rev > rev);
         next.map_or(u64::MAX, |segment| segment.start_ms.saturating_sub(1))
+    }
+
+    /// The closest known writes around a time; `None` if it is outside the window.
+    pub fn neighbours(&self, at_ms: u64) -> Option<Neighbours> {
+        let ends = std::iter::once(self.floor).chain(self.segments.iter().map(|segment| segment.end));
+        let before = ends.take_while(|end| end.time_ms <= at_ms).last()?;
+        let mut times = self.segments.iter().flat_map(|segment| [segment.start_ms, segment.end.time_ms]);
+        Some(Neighbours { before, after_ms: times.find(|ms| *ms > at_ms)? })
     }
 
     /// Appends the fields in their order, as LEB128 numbers.

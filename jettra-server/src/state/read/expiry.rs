@@ -9,7 +9,7 @@ use crate::storage::is_empty_range;
 use crate::storage::keys::CollectionId;
 
 impl State {
-    /// Whether any document's TTL has passed at `now_ms` of cluster time. Blocks.
+    /// Whether any document's TTL has passed at `now_ms`. Blocks.
     pub fn has_overdue(&self, now_ms: u64) -> Result<bool, Halt> {
         let due = self.expiry_schedule().due(&self.view().core, now_ms, 0);
         for index in due {

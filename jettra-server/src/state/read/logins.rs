@@ -1,5 +1,6 @@
 //! Reads tokens, logins and SCRAM verifiers.
 
+use crate::limits;
 use crate::state::machine::State;
 use crate::state::model::ScramVerifier;
 use crate::state::model::{CLUSTER_DOC, Envelope, Halt, Issued, TokenDoc, User, system};
@@ -47,7 +48,9 @@ impl State {
             let token = Token::from(system::parse::<TokenDoc>(body, "a token")?);
             let is_of = |user: &User| token.issued.is_some_and(|issued| issued.user_rev == user.rev);
             let is_good = !token.ended && token.expires_ms > now_ms && envelope.rev >= key_rev;
-            if is_good && users.get(&token.user).is_some_and(is_of) {
+            // A token that cluster time has outlived stays expired after the clocks are set back.
+            let is_outlived = token.expires_ms.max(envelope.time_ms + limits::TOKEN_MS) <= self.time_ms();
+            if is_good && !is_outlived && users.get(&token.user).is_some_and(is_of) {
                 found.push(token);
             }
         }

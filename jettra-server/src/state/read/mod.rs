@@ -17,6 +17,7 @@ mod audit;
 mod backup;
 mod capped;
 mod changes;
+mod clock;
 mod collection;
 mod documents;
 mod expiry;

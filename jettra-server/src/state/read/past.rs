@@ -11,7 +11,9 @@ use bytes::Bytes;
 use super::past_catalog::{PastCatalog, document, is_newest};
 use crate::document::extended::id::for_report;
 use crate::feature;
-use crate::state::model::{DropDoc, Envelope, FEATURE_DOC, FeatureDoc, Halt, MAX_DROPS, Note, When, system};
+use crate::state::model::{
+    DropDoc, Envelope, FEATURE_DOC, FeatureDoc, Halt, MAX_DROPS, Neighbours, Note, RestorePoint, When, system,
+};
 use crate::storage::Pair;
 use crate::storage::keys::{self, CollectionId};
 
@@ -40,6 +42,8 @@ pub struct Past {
     /// The last known revision and time up to the restore point. `next` is the first known revision after it.
     last: (u64, u64),
     next: u64,
+    /// The cluster time of `next`.
+    next_ms: u64,
     /// The document whose previous versions are being read, with the oldest so far.
     oldest: Option<(CollectionId, String, Envelope)>,
     /// The earliest revision at which a document with incomplete history may have existed, and its id if known.
@@ -65,6 +69,7 @@ impl Past {
             deleted: HashSet::new(),
             last: (0, 0),
             next: u64::MAX,
+            next_ms: u64::MAX,
             oldest: None,
             missing: None,
             drops: Vec::new(),
@@ -92,6 +97,12 @@ impl Past {
     /// Whether the indexes and collection options are exactly those of `rev`, the result of [`Self::end`].
     pub fn has_definitions(&self, rev: u64) -> bool {
         self.catalog.has_definitions(rev, self.last.1)
+    }
+
+    /// The closest known writes around the restore point, after [`Self::end`]. The backup ends at `end_ms`.
+    pub fn neighbours(&self, end_ms: u64) -> Neighbours {
+        let (rev, time_ms) = self.last;
+        Neighbours { before: RestorePoint { rev, time_ms }, after_ms: self.next_ms.min(end_ms) }
     }
 
     /// Whether a record is a version or tombstone of a user document.
@@ -125,6 +136,7 @@ impl Past {
         let state = Envelope::decode(value)?;
         if self.is_later(&state) {
             self.next = self.next.min(state.rev);
+            self.next_ms = self.next_ms.min(state.time_ms);
         } else {
             self.last = self.last.max((state.rev, state.time_ms));
         }

@@ -15,7 +15,7 @@ use super::sources::{Recovered, Sources};
 use crate::document::ValueModel;
 use crate::state::command::Command;
 use crate::state::model::{
-    Change, Content, Envelope, Halt, InsertPosition, Kept, Lives, Stats, StoredOptions, made_at, system,
+    Change, ClockReading, Content, Envelope, Halt, InsertPosition, Kept, Lives, Stats, StoredOptions, made_at, system,
 };
 use crate::state::view::Core;
 use crate::storage::keys::{self, CollectionId};
@@ -145,7 +145,9 @@ impl Replay<'_> {
     fn repeat(&mut self, rev: u64, command: &Bytes) -> Result<(), Halt> {
         let Ok((command, head)) = Command::decode(command) else { return Ok(()) };
         self.time_ms = self.time_ms.max(head.time_ms.unwrap_or(0));
-        let writes = LoggedWrites::new(command.op, rev, self.time_ms, self.core.feature_level);
+        let level = self.core.feature_level;
+        let clock = ClockReading { cluster_ms: self.time_ms, clock_ms: head.time_ms.unwrap_or(self.time_ms) };
+        let writes = LoggedWrites::new(command.op, rev, clock.present_ms_at(level), level);
 
         let mut ordinals = BTreeMap::<CollectionId, u32>::new();
         for Target { collection, address, evidence } in self.targets(rev, &writes)? {

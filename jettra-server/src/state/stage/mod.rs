@@ -21,8 +21,8 @@ use bytes::Bytes;
 use smallvec::SmallVec;
 
 use super::model::{
-    DigestCheck, Envelope, Halt, InsertPosition, META_APPLIED, Meta, RedoWriter, ReplacedVersion, Roles, Saves,
-    ScrubTrackers, Stats, StatsMap,
+    ClockReading, DigestCheck, Envelope, Halt, InsertPosition, META_APPLIED, Meta, RedoWriter, ReplacedVersion, Roles,
+    Saves, ScrubTrackers, Stats, StatsMap,
 };
 use super::versions::Versions;
 use super::view::{Core, View};
@@ -66,6 +66,8 @@ pub struct Stage<'a> {
     pub meta: Meta,
     /// This entry's revision.
     pub rev: u64,
+    /// The leader's clock at the proposal of this entry, if it is a command.
+    pub clock_ms: Option<u64>,
     /// The roles of the user who sent this entry, unless that is an administrator or the cluster itself.
     pub caller: Option<Arc<Roles>>,
     /// The value model of a database that this entry creates implicitly.
@@ -164,6 +166,7 @@ impl<'a> Stage<'a> {
             touched: BTreeSet::new(),
             meta: view.meta.clone(),
             rev: view.rev(),
+            clock_ms: None,
             caller: None,
             default_model: ValueModel::Json,
             bypasses_validation: false,
@@ -209,6 +212,7 @@ impl<'a> Stage<'a> {
         self.meta.index = Some(index);
         self.meta.position = SmallVec::from_slice(position);
         self.rev = self.meta.base + index;
+        self.clock_ms = None;
         let floor = (self.rev + 1).saturating_sub(self.core.settings.max_change_revisions);
         let by_bytes = self.meta.changes.floor(self.change_bytes());
         let floor = match &mut self.meta.window {
@@ -336,6 +340,16 @@ impl<'a> Stage<'a> {
     /// Cluster time.
     pub fn now_ms(&self) -> u64 {
         self.meta.time_ms
+    }
+
+    /// The clock of this entry, with cluster time.
+    pub fn clock(&self) -> ClockReading {
+        ClockReading { cluster_ms: self.now_ms(), clock_ms: self.clock_ms.unwrap_or(self.now_ms()) }
+    }
+
+    /// The time by which records expire and updates are dated. Unlike cluster time, it follows a correction of the clocks.
+    pub fn present_ms(&self) -> u64 {
+        self.clock().present_ms_at(self.core.feature_level)
     }
 
     pub fn get(&self, key: &[u8]) -> Result<Option<Bytes>, Halt> {

@@ -65,7 +65,7 @@ impl Stage<'_> {
             self.advance_front(queue.order, entry);
             let Some(state) = self.live(queue.records, &record)? else { continue };
             let keep = if !too_many {
-                !has_expired(&state, self.now_ms())
+                !has_expired(&state, self.present_ms())
             } else if self.core.feature_level >= feature::SESSION_EVICTION {
                 // By revision, because cluster time stands still after a clock was ahead. A retry in an evicted session
                 // would be applied twice, so one that is in use goes only in the last step.

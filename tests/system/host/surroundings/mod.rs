@@ -6,8 +6,10 @@
 //! - `open_files`: no more files can be opened when the log needs a new one
 //! - `lost_disk`: a first node without its data begins no second cluster
 //! - `clock`: one wrong clock ends nothing
+//! - `corrected_clocks`: all clocks were wrong, and cluster time stays ahead
 
 mod clock;
+mod corrected_clocks;
 mod full_disk;
 mod lost_disk;
 mod open_files;

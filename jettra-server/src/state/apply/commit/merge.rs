@@ -98,7 +98,7 @@ fn updated(
         let new = update.apply(model.value(&body), stage.core.feature_level, &stage.budget)?;
         // Each statement had to pass the validator, but the write shows it only the last version.
         if let Some(stored) = options.filter(|_| updates.len() > 1) {
-            stored.options.validate(Some(&body[..]), &new, stage.now_ms(), &stage.budget)?;
+            stored.options.validate(Some(&body[..]), &new, stage.present_ms(), &stage.budget)?;
         }
         body = new;
     }

@@ -63,7 +63,7 @@ fn evaluate_within(stage: &mut Stage<'_>, command: &Modify, budget: &StepBudget)
     let collection = stage.core.catalog.collection(command.db.as_str(), command.col.as_str());
     let found = Search { program: &program, collection }.find(stage)?;
 
-    let time = UpdateTime::at(stage.now_ms(), stage.rev, stage.core.feature_level);
+    let time = UpdateTime::at(stage.present_ms(), stage.rev, stage.core.feature_level);
     let action = match &found {
         Some((id, old)) => program.change(id, old, time)?,
         None => program.upserted(time)?.map(Action::Save),
