@@ -18,6 +18,7 @@ mod body_fields;
 mod cluster_feed;
 mod conn;
 mod expected_cluster;
+mod fingerprint;
 mod header_names;
 mod meter;
 mod middleware;

@@ -11,9 +11,9 @@ use axum::http::{HeaderMap, Method};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
-use sha2::{Digest, Sha256};
 use smol_str::SmolStr;
 
+use super::fingerprint::Fingerprint;
 use crate::auth::{Origin, Principal};
 use crate::cluster::{AssumedModels, Call};
 use crate::document::names::shown;
@@ -274,9 +274,11 @@ impl Request {
         match (key, session) {
             (None, None) => Ok(None),
             (Some(_), Some(_)) => Err(Error::bad_request("send Idempotency-Key or Jettra-Session, not both")),
-            (Some(key), None) if (1..=128).contains(&key.chars().count()) => {
-                Ok(Some(RequestKey::Key { principal: principal(), key: key.to_owned(), hash: self.hash() }))
-            }
+            (Some(key), None) if (1..=128).contains(&key.chars().count()) => Ok(Some(RequestKey::Key {
+                principal: principal(),
+                key: key.to_owned(),
+                hash: self.fingerprint().for_key(),
+            })),
             (Some(_), None) => Err(Error::bad_request("Idempotency-Key: must be 1 to 128 characters long")),
             (None, Some(text)) => {
                 let wrong = || {
@@ -298,29 +300,20 @@ impl Request {
                     session: id.to_owned(),
                     sequence: n.parse().map_err(|_| wrong())?,
                     acked: acked.parse().map_err(|_| wrong())?,
+                    hash: self.fingerprint().for_session(),
                 }))
             }
         }
     }
 
-    /// The fingerprint of the request: its method, path, parameters, preconditions and body. It is stored with the
-    /// idempotency key, so its bytes must never change.
-    fn hash(&self) -> String {
-        // The map yields the parameters sorted by name, which the fingerprint depends on.
-        let parameters: Vec<_> =
-            self.query.values.iter().filter(|(k, _)| !["timeout", "forward", "here"].contains(&k.as_str())).collect();
-
-        let mut hasher = Sha256::new();
-        for part in [self.method.as_str(), &self.path, &format!("{parameters:?}")] {
-            hasher.update((part.len() as u64).to_be_bytes());
-            hasher.update(part.as_bytes());
+    fn fingerprint(&self) -> Fingerprint<'_> {
+        Fingerprint {
+            method: self.method.as_str(),
+            path: &self.path,
+            parameters: self.query.values.iter().map(|(name, value)| (name.as_str(), value.as_str())).collect(),
+            headers: &self.headers,
+            body: &self.body,
         }
-        for name in ["if-match", "if-none-match"] {
-            hasher.update(self.headers.get(name).map_or(b"-".as_slice(), |v| v.as_bytes()));
-            hasher.update([0]);
-        }
-        hasher.update(&self.body);
-        crate::sys::random::to_hex(&hasher.finalize()[..16])
     }
 
     /// A header's value.

@@ -66,6 +66,8 @@ impl Session {
             session: self.id.to_string(),
             sequence: self.number + 1,
             acked: self.number,
+            // As in MongoDB, the number alone identifies the write.
+            hash: String::new(),
         }
     }
 }

@@ -19,6 +19,7 @@ use crate::document::steps::StepBudget;
 use crate::document::update::{Update, UpdateTime};
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{CollectionFault, Error, KeyRejection, Result};
+use crate::feature;
 use crate::state::{Action, DeferredUpdate, Halt, InsertPosition, Pin, RequestKey, State, Write, WriteResult};
 
 /// What a request reads and writes in a transaction, on one thread.
@@ -83,15 +84,22 @@ impl Session {
         key: Option<&RequestKey>,
         work: impl FnOnce() -> Result<(u64, Vec<WriteResult>)>,
     ) -> Result<(u64, Vec<WriteResult>)> {
+        let is_numbered = matches!(key, Some(RequestKey::Session { .. }));
+        let has_hashes = self.state.feature_level() >= feature::SESSION_HASHES;
         let (key, hash) = match key {
             None => return work(),
             // What else was answered meanwhile changes with each try.
-            Some(RequestKey::Session { session, sequence, .. }) => (format!("{sequence} {session}"), ""),
+            Some(RequestKey::Session { session, sequence, hash, .. }) => {
+                (format!("{sequence} {session}"), if has_hashes { &hash[..] } else { "" })
+            }
             Some(RequestKey::Key { key, hash, .. }) => (format!("- {key}"), &hash[..]),
             Some(RequestKey::Step { key, .. }) => (format!("- {key}"), ""),
         };
         match self.work.lock().answer(&key) {
-            Some((before, answer)) if before == hash => return Ok(answer),
+            Some((before, _)) if is_numbered && RequestKey::is_other_request(&before, hash) => {
+                return Err(KeyRejection::reused_number());
+            }
+            Some((before, answer)) if is_numbered || before == hash => return Ok(answer),
             Some(_) => return Err(KeyRejection::reused()),
             None => {}
         }

@@ -28,6 +28,7 @@ mod relay;
 mod requests;
 mod rules;
 mod serializability;
+mod session_numbers;
 mod settings;
 mod size_limits;
 mod sql_by_id;

@@ -72,6 +72,7 @@ impl JobWriter {
             session: self.session.clone(),
             sequence: self.sequence,
             acked: self.sequence - 1,
+            hash: String::new(),
         });
         let command = Command { request: Some(key), op };
         let cluster = self.cluster.clone();

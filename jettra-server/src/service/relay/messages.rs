@@ -93,8 +93,20 @@ impl Caller {
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum IdempotencyKey {
-    Key { principal: String, key: String, hash: String },
-    Session { principal: String, session: String, sequence: u64, acked: u64 },
+    Key {
+        principal: String,
+        key: String,
+        hash: String,
+    },
+    Session {
+        principal: String,
+        session: String,
+        sequence: u64,
+        acked: u64,
+        /// Releases before 0.5 neither send nor read this field.
+        #[serde(default, skip_serializing_if = "String::is_empty")]
+        hash: String,
+    },
 }
 
 impl From<RequestKey> for IdempotencyKey {
@@ -102,8 +114,8 @@ impl From<RequestKey> for IdempotencyKey {
         match key {
             RequestKey::Key { principal, key, hash } => Self::Key { principal, key, hash },
             RequestKey::Step { principal, key, .. } => Self::Key { principal, key, hash: String::new() },
-            RequestKey::Session { principal, session, sequence, acked } => {
-                Self::Session { principal, session, sequence, acked }
+            RequestKey::Session { principal, session, sequence, acked, hash } => {
+                Self::Session { principal, session, sequence, acked, hash }
             }
         }
     }
@@ -113,8 +125,8 @@ impl From<IdempotencyKey> for RequestKey {
     fn from(key: IdempotencyKey) -> Self {
         match key {
             IdempotencyKey::Key { principal, key, hash } => Self::Key { principal, key, hash },
-            IdempotencyKey::Session { principal, session, sequence, acked } => {
-                Self::Session { principal, session, sequence, acked }
+            IdempotencyKey::Session { principal, session, sequence, acked, hash } => {
+                Self::Session { principal, session, sequence, acked, hash }
             }
         }
     }

@@ -48,31 +48,57 @@ struct SessionDoc {
 #[derive(Serialize, Deserialize)]
 struct Numbered {
     sequence: u64,
+    /// The hash of the request, from [`feature::SESSION_HASHES`] on.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    hash: String,
     outcome: Box<RawValue>,
+}
+
+/// The hash of a request whose outcome has its own record.
+#[derive(Clone, Copy)]
+enum RequestHash<'a> {
+    OfKey(&'a str),
+    OfStep(&'a str),
+}
+
+impl RequestHash<'_> {
+    /// Rejects a request other than the one that has stored `first`.
+    fn check(self, first: &str) -> Result<(), Error> {
+        match self {
+            Self::OfKey(hash) if hash != first => Err(KeyRejection::reused()),
+            Self::OfStep(hash) if RequestKey::is_other_request(first, hash) => Err(KeyRejection::reused_number()),
+            Self::OfKey(_) | Self::OfStep(_) => Ok(()),
+        }
+    }
 }
 
 /// Runs `op` and stores its outcome, or returns the stored outcome of an earlier attempt.
 pub(super) fn once(stage: &mut Stage<'_>, request: &RequestKey, head: &Head, op: &Op) -> Result<Outcome, Halt> {
     let users = &stage.core.users;
+    let has_hashes = stage.core.feature_level >= feature::SESSION_HASHES;
     match request {
         RequestKey::Key { principal, key, hash } => match record_id(users, principal, key) {
-            Ok(id) => by_key(stage, id, hash, head, op),
+            Ok(id) => by_key(stage, id, RequestHash::OfKey(hash), head, op),
             Err(error) => Ok(Outcome::of(stage.rev, Err(error))),
         },
-        RequestKey::Session { principal, session, sequence, acked } => match record_id(users, principal, session) {
-            Ok(id) => by_session(stage, id, (*sequence, *acked), head, op),
+        RequestKey::Session { principal, session, sequence, acked, hash } => match record_id(users, principal, session)
+        {
+            Ok(id) => by_session(stage, id, (*sequence, *acked), if has_hashes { hash } else { "" }, head, op),
             Err(error) => Ok(Outcome::of(stage.rev, Err(error))),
         },
-        RequestKey::Step { principal, session, sequence, acked, key } => {
+        RequestKey::Step { principal, session, sequence, acked, hash, key } => {
             match (record_id(users, principal, session), record_id(users, principal, key)) {
-                (Ok(session), Ok(id)) => by_step(stage, (session, id), (*sequence, *acked), head, op),
+                (Ok(session), Ok(id)) => {
+                    by_step(stage, (session, id), (*sequence, *acked), if has_hashes { hash } else { "" }, head, op)
+                }
                 (Err(error), _) | (_, Err(error)) => Ok(Outcome::of(stage.rev, Err(error))),
             }
         }
     }
 }
 
-/// The stored outcome of a request, or its rejection if its session has acknowledged it. `live` reads a record.
+/// The stored outcome of a request, or its rejection if its session has acknowledged its number or used it for
+/// another request. `live` reads a record.
 pub(in crate::state) fn outcome_of(
     request: &RequestKey,
     (users, settings): (&Users, &Settings),
@@ -84,29 +110,36 @@ pub(in crate::state) fn outcome_of(
         let record = live(collection, &id)?.filter(|record| !has_expired(record, ttl_ms, now_ms));
         Ok(record.and_then(|record| Some((record.rev, record.body()?.clone()))))
     };
-    let of_key = |principal: &str, key: &str, hash: &str| {
-        let record = read(system::REQUESTS, principal, key, settings.request_ms)?;
-        let doc = record.map(|(_, body)| system::parse::<RequestDoc>(&body, "a request's record")).transpose()?;
-        doc.filter(|doc| doc.hash == hash).map(|doc| replay(&doc.outcome)).transpose()
+    let of_key = |principal: &str, key: &str, hash: RequestHash<'_>| -> Result<Option<Outcome>, Halt> {
+        let Some((rev, body)) = read(system::REQUESTS, principal, key, settings.request_ms)? else { return Ok(None) };
+        let doc: RequestDoc = system::parse(&body, "a request's record")?;
+        match (hash.check(&doc.hash), hash) {
+            (Ok(()), _) => replay(&doc.outcome).map(Some),
+            (Err(reused), RequestHash::OfStep(_)) => Ok(Some(Outcome::of(rev, Err(reused)))),
+            // The fence of a transaction takes its key, and then there is no commit.
+            (Err(_), RequestHash::OfKey(_)) => Ok(None),
+        }
     };
-    let (principal, session, sequence, step) = match request {
-        RequestKey::Key { principal, key, hash } => return of_key(principal, key, hash),
-        RequestKey::Session { principal, session, sequence, .. } => (principal, session, *sequence, None),
-        RequestKey::Step { principal, session, sequence, key, .. } => (principal, session, *sequence, Some(key)),
+    let (principal, session, sequence, hash, step) = match request {
+        RequestKey::Key { principal, key, hash } => return of_key(principal, key, RequestHash::OfKey(hash)),
+        RequestKey::Session { principal, session, sequence, hash, .. } => (principal, session, *sequence, hash, None),
+        RequestKey::Step { principal, session, sequence, hash, key, .. } => {
+            (principal, session, *sequence, hash, Some(key))
+        }
     };
     if let Some((rev, body)) = read(system::SESSIONS, principal, session, settings.session_ms)? {
         let doc: SessionDoc = system::parse(&body, "a session's record")?;
-        if let Err(superseded) = doc.check(sequence, 0) {
-            return Ok(Some(Outcome::of(rev, Err(superseded))));
+        if let Err(rejection) = doc.check(sequence, 0).and_then(|()| doc.check_reuse(sequence, hash)) {
+            return Ok(Some(Outcome::of(rev, Err(rejection))));
         }
         if let Some(known) = doc.outcomes.iter().find(|known| step.is_none() && known.sequence == sequence) {
             return replay(&known.outcome).map(Some);
         }
     }
-    step.map_or(Ok(None), |key| of_key(principal, key, ""))
+    step.map_or(Ok(None), |key| of_key(principal, key, RequestHash::OfStep(hash)))
 }
 
-fn by_key(stage: &mut Stage<'_>, id: String, hash: &str, head: &Head, op: &Op) -> Result<Outcome, Halt> {
+fn by_key(stage: &mut Stage<'_>, id: String, hash: RequestHash<'_>, head: &Head, op: &Op) -> Result<Outcome, Halt> {
     let settings = &stage.core.settings;
     let ttl_ms = settings.request_ms;
     let queue = Queue {
@@ -125,16 +158,17 @@ fn by_key(stage: &mut Stage<'_>, id: String, hash: &str, head: &Head, op: &Op) -
     });
     if let Some(record) = known.filter(|record| !has_expired(record, ttl_ms, stage.present_ms())) {
         let doc: RequestDoc = system::parse(record.body().map_or(&[], |body| body), "a request's record")?;
-        if doc.hash == hash {
-            return replay(&doc.outcome);
-        }
-        return Ok(Outcome::of(stage.rev, Err(KeyRejection::reused())));
+        return match hash.check(&doc.hash) {
+            Ok(()) => replay(&doc.outcome),
+            Err(reused) => Ok(Outcome::of(stage.rev, Err(reused))),
+        };
     }
     // Credentials are checked only here, so a retry receives its stored outcome even after a revocation.
     let (outcome, is_decided) = run_for(stage, head, op)?;
     if !is_decided {
         return Ok(outcome);
     }
+    let (RequestHash::OfKey(hash) | RequestHash::OfStep(hash)) = hash;
     let doc = RequestDoc { id, hash: hash.to_owned(), outcome: raw(&outcome)? };
     stage.save(queue.records, &doc.id, body(&doc)?)?;
     if is_new {
@@ -148,6 +182,7 @@ fn by_session(
     stage: &mut Stage<'_>,
     id: String,
     (sequence, acked): (u64, u64),
+    hash: &str,
     head: &Head,
     op: &Op,
 ) -> Result<Outcome, Halt> {
@@ -155,6 +190,9 @@ fn by_session(
         Ok(doc) => doc,
         Err(deferred) => return Ok(Outcome::of(stage.rev, Err(deferred))),
     };
+    if let Err(reused) = doc.check_reuse(sequence, hash) {
+        return Ok(Outcome::of(stage.rev, Err(reused)));
+    }
     if let Ok(at) = doc.outcomes.binary_search_by_key(&sequence, |known| known.sequence) {
         return replay(&doc.outcomes[at].outcome);
     }
@@ -180,7 +218,7 @@ fn by_session(
         return Ok(outcome);
     }
     let at = doc.outcomes.partition_point(|known| known.sequence < sequence);
-    doc.outcomes.insert(at, Numbered { sequence, outcome: raw(&outcome)? });
+    doc.outcomes.insert(at, Numbered { sequence, hash: hash.to_owned(), outcome: raw(&outcome)? });
     doc.save(stage)?;
     Ok(outcome)
 }
@@ -189,6 +227,7 @@ fn by_step(
     stage: &mut Stage<'_>,
     (session, id): (String, String),
     (sequence, acked): (u64, u64),
+    hash: &str,
     head: &Head,
     op: &Op,
 ) -> Result<Outcome, Halt> {
@@ -196,7 +235,11 @@ fn by_step(
         Ok(doc) => doc,
         Err(error) => return Ok(Outcome::of(stage.rev, Err(error))),
     };
-    let outcome = by_key(stage, id, "", head, op)?;
+    if let Err(reused) = doc.check_reuse(sequence, hash) {
+        return Ok(Outcome::of(stage.rev, Err(reused)));
+    }
+
+    let outcome = by_key(stage, id, RequestHash::OfStep(hash), head, op)?;
     // The first operation of the request may have failed before it reached the log.
     if acked > doc.acked {
         doc.acknowledge(acked);
@@ -225,6 +268,14 @@ impl SessionDoc {
     fn check(&self, sequence: u64, acked: u64) -> Result<(), Error> {
         let acked = self.acked.max(acked);
         if sequence <= acked { Err(KeyRejection::superseded(sequence, acked)) } else { Ok(()) }
+    }
+
+    /// Rejects a number that has the outcome of another request.
+    fn check_reuse(&self, sequence: u64, hash: &str) -> Result<(), Error> {
+        match self.outcomes.iter().find(|known| known.sequence == sequence) {
+            Some(first) if RequestKey::is_other_request(&first.hash, hash) => Err(KeyRejection::reused_number()),
+            _ => Ok(()),
+        }
     }
 
     fn acknowledge(&mut self, acked: u64) {

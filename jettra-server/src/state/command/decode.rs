@@ -295,9 +295,10 @@ fn request_key(record: &Record<'_>) -> Result<RequestKey> {
     Ok(match record.optional_text("session")? {
         Some(session) => {
             let (sequence, acked) = (record.number("sequence")?, record.number("acked")?);
+            let hash = record.optional_text("hash")?.unwrap_or_default();
             match record.optional_text("key")? {
-                Some(key) => RequestKey::Step { principal, session, sequence, acked, key },
-                None => RequestKey::Session { principal, session, sequence, acked },
+                Some(key) => RequestKey::Step { principal, session, sequence, acked, hash, key },
+                None => RequestKey::Session { principal, session, sequence, acked, hash },
             }
         }
         None => RequestKey::Key {

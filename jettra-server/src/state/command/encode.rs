@@ -151,12 +151,15 @@ fn request_key(request: &RequestKey, object: &mut Object<'_>) {
             object.text("key", key);
             object.text("hash", hash);
         }
-        RequestKey::Session { principal, session, sequence, acked }
-        | RequestKey::Step { principal, session, sequence, acked, .. } => {
+        RequestKey::Session { principal, session, sequence, acked, hash }
+        | RequestKey::Step { principal, session, sequence, acked, hash, .. } => {
             object.text("principal", principal);
             object.text("session", session);
             object.number("sequence", *sequence);
             object.number("acked", *acked);
+            if !hash.is_empty() {
+                object.text("hash", hash);
+            }
         }
     }
     if let RequestKey::Step { key, .. } = request {

@@ -125,6 +125,9 @@ pub enum RequestKey {
         sequence: u64,
         /// The client has the answers of all requests up to this number.
         acked: u64,
+        /// A hash of the request, or empty if it has none. `apply` ignores it below
+        /// [`crate::feature::SESSION_HASHES`], as older releases do.
+        hash: String,
     },
     /// A further command of a session's request. Its result is stored under its own key, and it is rejected once the
     /// session has acknowledged the request. In the log from [`crate::feature::SESSION_STEPS`] on.
@@ -137,12 +140,20 @@ pub enum RequestKey {
         sequence: u64,
         /// The highest number that the request acknowledges.
         acked: u64,
+        /// As in [`Self::Session`].
+        hash: String,
         /// The key of this command.
         key: String,
     },
 }
 
 impl RequestKey {
+    /// Whether two uses of a session's number are different requests. A use without a hash counts as a retry, because
+    /// it may have preceded an upgrade.
+    pub fn is_other_request(first_hash: &str, hash: &str) -> bool {
+        !first_hash.is_empty() && !hash.is_empty() && first_hash != hash
+    }
+
     /// The key of a further command of the same request. Every attempt must give that command the same `label`, and every
     /// release must derive the same key from it.
     #[must_use]
@@ -151,11 +162,16 @@ impl RequestKey {
         let derived = |base: &str| format!("{}\u{1f}{label}", blake3::hash(base.as_bytes()));
         match self {
             Self::Key { principal, key, hash } => Self::Key { principal, key: derived(&key), hash },
-            Self::Session { principal, session, sequence, acked } => {
-                Self::Step { key: derived(&format!("{session}\u{1f}{sequence}")), principal, session, sequence, acked }
-            }
-            Self::Step { principal, session, sequence, acked, key } => {
-                Self::Step { key: derived(&key), principal, session, sequence, acked }
+            Self::Session { principal, session, sequence, acked, hash } => Self::Step {
+                key: derived(&format!("{session}\u{1f}{sequence}")),
+                principal,
+                session,
+                sequence,
+                acked,
+                hash,
+            },
+            Self::Step { principal, session, sequence, acked, hash, key } => {
+                Self::Step { key: derived(&key), principal, session, sequence, acked, hash }
             }
         }
     }

@@ -17,6 +17,13 @@ impl KeyRejection {
         Error::conflict(message).with_key_rejection(Self::Reused)
     }
 
+    /// The error for [`Self::Reused`] in a session.
+    pub fn reused_number() -> Error {
+        let message = "this Idempotency-Key or Jettra-Session number came with another request before; use a new number \
+                       for each request";
+        Error::conflict(message).with_key_rejection(Self::Reused)
+    }
+
     /// The error for [`Self::SessionFull`].
     pub fn session_full(limit: usize) -> Error {
         let message =
@@ -36,6 +43,7 @@ mod tests {
         for (error, expected) in [
             (KeyRejection::superseded(3, 12), Some(KeyRejection::Superseded)),
             (KeyRejection::reused(), Some(KeyRejection::Reused)),
+            (KeyRejection::reused_number(), Some(KeyRejection::Reused)),
             (KeyRejection::session_full(8), Some(KeyRejection::SessionFull)),
             (Error::bad_request("request 3 is not JSON"), None),
         ] {

@@ -74,7 +74,13 @@ fn observed_commit() -> Op {
 /// One command of each kind, in the order of the golden file.
 fn commands() -> Vec<Command> {
     let key = RequestKey::Key { principal: "ann".into(), key: "order-7".into(), hash: "c0ffee".into() };
-    let session = RequestKey::Session { principal: "ann".into(), session: "s1".into(), sequence: 9, acked: 7 };
+    let session = RequestKey::Session {
+        principal: "ann".into(),
+        session: "s1".into(),
+        sequence: 9,
+        acked: 7,
+        hash: String::new(),
+    };
     let version = Version { time_ms: 1_699_999_999_000, rev: 12 };
     let db = || DatabaseName::parse("shop").unwrap();
     let node = || NodeName::parse("node2").unwrap();
@@ -417,8 +423,14 @@ fn collection_commands_keep_their_encoding() {
 
 #[test]
 fn models_and_the_step_of_a_session_keep_their_encoding() {
-    let request =
-        RequestKey::Step { principal: "ann".into(), session: "s".into(), sequence: 2, acked: 1, key: "k".into() };
+    let request = RequestKey::Step {
+        principal: "ann".into(),
+        session: "s".into(),
+        sequence: 2,
+        acked: 1,
+        key: "k".into(),
+        hash: String::new(),
+    };
     let op = Op::CreateCollection { db: "shop".parse().unwrap(), name: "c".parse().unwrap() };
     let command = Command { request: Some(request), op };
     let mut models = super::Models { default: ValueModel::Bson, ..super::Models::default() };

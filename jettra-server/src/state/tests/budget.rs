@@ -42,7 +42,13 @@ fn workload(level: u64) -> Vec<Bytes> {
     let request = |n: u64| match n % 3 {
         0 => None,
         1 => Some(RequestKey::Key { principal: "u".into(), key: n.to_string(), hash: String::new() }),
-        _ => Some(RequestKey::Session { principal: "u".into(), session: "s".into(), sequence: n, acked: 0 }),
+        _ => Some(RequestKey::Session {
+            principal: "u".into(),
+            session: "s".into(),
+            sequence: n,
+            acked: 0,
+            hash: String::new(),
+        }),
     };
     ops.into_iter().zip(0..).map(|(op, n)| Command { request: request(n), op }.encode(1_700_000_000_000 + n)).collect()
 }

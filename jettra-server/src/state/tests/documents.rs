@@ -78,8 +78,13 @@ fn system_documents_retain_versions_only_for_pins() {
     let mut replica = Replica::new();
     let mut pins = Vec::new();
     for sequence in 1..=200 {
-        let request =
-            RequestKey::Session { principal: String::new(), session: "s".into(), sequence, acked: sequence - 1 };
+        let request = RequestKey::Session {
+            principal: String::new(),
+            session: "s".into(),
+            sequence,
+            acked: sequence - 1,
+            hash: String::new(),
+        };
         let op = Op::Write(write("db", "c", save(&sequence.to_string(), "{}")));
         replica.apply(&Command { request: Some(request), op }).result.unwrap();
         if sequence % 50 == 0 {

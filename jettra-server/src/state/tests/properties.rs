@@ -106,6 +106,7 @@ fn command(model: &Model, step: &Step) -> Command {
             session: (*session).into(),
             sequence: *sequence,
             acked: *acked,
+            hash: String::new(),
         }),
         _ => None,
     };

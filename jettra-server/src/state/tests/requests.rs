@@ -90,7 +90,8 @@ fn a_session_that_acknowledges_nothing_is_bounded_in_bytes() {
     replica.run(Op::RaiseFeatureLevel { level: crate::feature::LEVEL }).unwrap();
     let command = |sequence, acked| {
         let writes = (0..10_000).map(|n| write("db", "c", delete(&format!("{n:0200}"))));
-        let request = RequestKey::Session { principal: "ann".into(), session: "s".into(), sequence, acked };
+        let request =
+            RequestKey::Session { principal: "ann".into(), session: "s".into(), sequence, acked, hash: String::new() };
         Command { request: Some(request), op: Op::Batch(writes.collect()) }
     };
     let full = (1..100).find(|n| replica.apply(&command(*n, 0)).result.is_err()).unwrap();
@@ -102,7 +103,13 @@ fn a_session_that_acknowledges_nothing_is_bounded_in_bytes() {
 fn a_session_costs_one_record() {
     let mut replica = Replica::new();
     let command = |sequence, acked| Command {
-        request: Some(RequestKey::Session { principal: "ann".into(), session: "s".into(), sequence, acked }),
+        request: Some(RequestKey::Session {
+            principal: "ann".into(),
+            session: "s".into(),
+            sequence,
+            acked,
+            hash: String::new(),
+        }),
         op: Op::Write(write("db", "c", save(&format!("d{sequence}"), "{}"))),
     };
     let first = replica.apply(&command(1, 0));

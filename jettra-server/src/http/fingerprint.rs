@@ -1,0 +1,119 @@
+//! The hashes that tell a retry from another request with the same key or session number.
+//!
+//! They are stored, and nodes of different releases compare them, so their bytes must never change.
+
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+
+use axum::http::HeaderMap;
+use serde_json::value::RawValue;
+use sha2::{Digest, Sha256};
+
+use crate::sys::random::to_hex;
+
+/// The parameters that may differ between the attempts of a request.
+const ATTEMPT_PARAMETERS: [&str; 3] = ["timeout", "forward", "here"];
+/// In a session, these may differ too. A client library may derive them from the responses to other requests.
+const READ_PARAMETERS: [&str; 3] = ["consistency", "min_index", "max_lag"];
+
+/// The parts of a request that identify it.
+pub(super) struct Fingerprint<'a> {
+    pub method: &'a str,
+    pub path: &'a str,
+    /// Sorted by name.
+    pub parameters: Vec<(&'a str, &'a str)>,
+    pub headers: &'a HeaderMap,
+    pub body: &'a [u8],
+}
+
+impl Fingerprint<'_> {
+    /// The hash for an `Idempotency-Key`.
+    pub fn for_key(self) -> String {
+        let mut hasher = Sha256::new();
+        self.write_head(|bytes| hasher.update(bytes));
+        hasher.update(self.body);
+        to_hex(&hasher.finalize()[..16])
+    }
+
+    /// The hash for a `Jettra-Session`. It is cheaper and shorter, because a client library numbers every write.
+    pub fn for_session(mut self) -> String {
+        self.parameters.retain(|(name, _)| !READ_PARAMETERS.contains(name));
+
+        let mut hasher = blake3::Hasher::new();
+        self.write_head(|bytes| {
+            hasher.update(bytes);
+        });
+        hasher.update(&self.body_without_password());
+        to_hex(&hasher.finalize().as_bytes()[..8])
+    }
+
+    fn write_head(&self, mut write: impl FnMut(&[u8])) {
+        debug_assert!(self.parameters.is_sorted());
+        let parameters: Vec<_> =
+            self.parameters.iter().filter(|(name, _)| !ATTEMPT_PARAMETERS.contains(name)).collect();
+
+        for part in [self.method, self.path, &format!("{parameters:?}")] {
+            write(&(part.len() as u64).to_be_bytes());
+            write(part.as_bytes());
+        }
+        for name in ["if-match", "if-none-match"] {
+            write(self.headers.get(name).map_or(b"-".as_slice(), |value| value.as_bytes()));
+            write(&[0]);
+        }
+    }
+
+    /// A fast hash of a password in the log would be much easier to guess from than the user's password hash.
+    fn body_without_password(&self) -> Cow<'_, [u8]> {
+        match self.path {
+            "/api/users" => {
+                // The route rejects any other body.
+                let mut fields: BTreeMap<String, &RawValue> = serde_json::from_slice(self.body).unwrap_or_default();
+                fields.remove("password");
+                serde_json::to_vec(&fields).unwrap_or_default().into()
+            }
+            "/api/command" => {
+                let start = std::str::from_utf8(self.body).ok().and_then(start_of_password);
+                Cow::Borrowed(&self.body[..start.unwrap_or(self.body.len())])
+            }
+            _ => Cow::Borrowed(self.body),
+        }
+    }
+}
+
+/// A position before the password, if the text may be a statement that sets one.
+fn start_of_password(text: &str) -> Option<usize> {
+    if let Some(call) = text.find("changeUserPassword") {
+        return text[call..].find(',').map(|comma| call + comma);
+    }
+    if text.contains("createUser") || text.contains("updateUser") { text.find("pwd") } else { None }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hash(path: &str, body: &str) -> String {
+        let headers = &HeaderMap::new();
+        Fingerprint { method: "POST", path, parameters: vec![("db", "d")], headers, body: body.as_bytes() }
+            .for_session()
+    }
+
+    #[test]
+    fn the_stored_hash_of_a_numbered_request_does_not_change() {
+        let input = b"\0\0\0\0\0\0\0\x04POST\0\0\0\0\0\0\0\x08/api/doc\0\0\0\0\0\0\0\x0d[(\"db\", \"d\")]-\0-\0{}";
+        assert_eq!(hash("/api/doc", "{}"), blake3::hash(input).to_string()[..16]);
+    }
+
+    #[test]
+    fn the_hash_of_a_numbered_request_covers_the_user_but_not_the_password() {
+        for (path, body) in [
+            ("/api/users", r#"{"password":"secret","username":"ada"}"#),
+            ("/api/command", r#"{"command":"db.createUser({user: 'ada', pwd: 'secret'})"}"#),
+            ("/api/command", r#"{"command":"db.runCommand({updateUser: 'ada', pwd: 'secret'})"}"#),
+            ("/api/command", r#"{"command":"db.changeUserPassword('ada', 'secret')"}"#),
+        ] {
+            assert_eq!(hash(path, body), hash(path, &body.replace("secret", "other")), "{body}");
+            assert_ne!(hash(path, body), hash(path, &body.replace("ada", "bob")), "{body}");
+        }
+    }
+}
