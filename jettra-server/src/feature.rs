@@ -227,6 +227,8 @@ pub const DUPLICATE_ELEMENTS: u64 = 10;
 pub const CONFLICT_MESSAGES: u64 = 9;
 /// From this level on, a commit validates the values and queries that were observed, and carries update operators.
 pub const OBSERVED_READS: u64 = 10;
+/// From this level on, a commit validates the definitions of views, validators and indexes that decided its responses.
+pub const DEFINITION_READS: u64 = 11;
 /// From this level on, a view may use `$setWindowFields`, `$fill`, `$densify`, `$median` and `$percentile`.
 /// `apply` evaluates the last two.
 pub const WINDOWS: u64 = 10;

@@ -6,6 +6,7 @@ use super::index::IndexDefinition;
 use super::index_contents::Contents;
 use super::index_key::{self, KeyVersion};
 use super::multikey::Multikey;
+use super::path_set::PathSet;
 use super::sort::SortPart;
 use super::special_index::Layout;
 use super::steps::{Shape, StepBudget};
@@ -37,6 +38,30 @@ impl IndexDefinition {
             Some(Layout::Wildcard(index)) => index.has_same_subtrees(old, new, ""),
             Some(Layout::Geo(_) | Layout::Hashed(_) | Layout::Vector(_)) | None => true,
         }
+    }
+
+    /// Whether it rejects a document for a key that another document has.
+    pub(crate) fn rejects_duplicates(&self) -> bool {
+        self.unique || self.prepares_unique
+    }
+
+    /// Whether it rejects duplicate keys or invalid geometry.
+    pub(crate) fn is_enforced(&self) -> bool {
+        self.rejects_duplicates() || matches!(self.layout(), Some(Layout::Geo(_)))
+    }
+
+    /// The parts of a document that can affect its keys.
+    pub(crate) fn input_paths(&self) -> PathSet {
+        if matches!(self.layout(), Some(Layout::Text(_) | Layout::Wildcard(_))) {
+            return PathSet::All;
+        }
+
+        let mut paths = PathSet::Nothing;
+        self.input_parts().for_each(|part| paths.add_path(&part.path));
+        if let Some(filter) = &self.filter {
+            paths.add_test(&filter.test);
+        }
+        paths
     }
 
     fn fits_any_document(&self, document: Value<'_>) -> bool {

@@ -176,6 +176,9 @@ pub trait Source: Send + Sync {
         Box::new(std::iter::empty())
     }
 
+    /// The result of a query depends on which indexes exist, and on their definitions.
+    fn depend_on_indexes(&self) {}
+
     /// A plan relies on no further path of `index` being multikey. Without that assumption it would read `otherwise`.
     fn assume_single_key(&self, _index: u64, _otherwise: &[(Vec<u8>, Option<Vec<u8>>)]) {}
 

@@ -71,7 +71,7 @@ pub use command::{
     Access, Action, By, CollectionAction, Command, Condition, Edit, Extension, HistoryOp, Image, IndexBy, IndexChange,
     Models, Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Write, stamp,
 };
-pub use command::{DeferredUpdate, Head, ObservedQuery, ObservedValues, ScanPosition, StatementContext};
+pub use command::{DeferredUpdate, Definition, Head, ObservedQuery, ObservedValues, ScanPosition, StatementContext};
 pub use feed::{Scope, Subscription, Unread};
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;

@@ -17,6 +17,7 @@
 mod deferred;
 mod entries;
 mod id;
+mod key_reads;
 mod memory;
 mod observer;
 mod own_document;

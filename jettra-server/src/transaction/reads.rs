@@ -12,7 +12,7 @@ use super::writes::{Documents, Place};
 use crate::document::path_set::PathSet;
 use crate::document::{Value, ValueModel};
 use crate::error::{Error, Result};
-use crate::state::{ObservedQuery, ObservedValues, Range, Reads, Seen};
+use crate::state::{CollectionView, Definition, ObservedQuery, ObservedValues, Range, Reads, Seen};
 
 /// The revisions and ranges that a transaction may read.
 pub const READS: usize = 100_000;
@@ -66,6 +66,7 @@ pub(super) struct ReadSet {
 #[derive(Debug, Default)]
 struct Usage {
     reads: usize,
+    definitions: usize,
     read_bytes: usize,
     observations: usize,
     observed_bytes: usize,
@@ -81,6 +82,8 @@ struct CollectionReads {
     reads: BTreeSet<Read>,
     /// Whether [`Read::COLLECTION`] has replaced all other reads, because they were too many.
     is_escalated: bool,
+    /// The digests of the definitions that were used. [`Read::COLLECTION`] does not cover them.
+    definitions: BTreeSet<(Definition, String)>,
     /// By id. A document whose revision was read needs no entry.
     observations: BTreeMap<String, Observation>,
     /// The distinct path sets, which the observations share.
@@ -118,8 +121,8 @@ impl ReadSet {
 
     /// Its approximate memory.
     pub fn memory(&self) -> usize {
-        let Usage { reads, read_bytes, observations, observed_bytes, base_bytes, .. } = self.usage;
-        (reads + observations) * ENTRY_BYTES + read_bytes + observed_bytes + base_bytes
+        let Usage { reads, definitions, read_bytes, observations, observed_bytes, base_bytes, .. } = self.usage;
+        (reads + definitions + observations) * ENTRY_BYTES + read_bytes + observed_bytes + base_bytes
     }
 
     /// # Errors
@@ -140,7 +143,7 @@ impl ReadSet {
 
 impl Usage {
     fn check(&self) -> Result<()> {
-        if self.reads <= READS && self.read_bytes <= READ_BYTES {
+        if self.reads <= READS && self.definitions <= READS && self.read_bytes <= READ_BYTES {
             return Ok(());
         }
         let message = format!(
@@ -216,6 +219,18 @@ impl Recorder<'_> {
         self.read(Read::COLLECTION)?;
         self.collection.is_escalated = true;
         Ok(())
+    }
+
+    /// Records the digest of a part of the collection's definition. If the read set is full, the commit fails.
+    pub fn read_definition(&mut self, part: Definition, digest: String) {
+        self.usage.definitions += usize::from(self.collection.definitions.insert((part, digest)));
+    }
+
+    /// Records a part of the definition in the snapshot, unless the commit already validates that part.
+    pub fn use_definition(&mut self, part: Definition, snapshot: &CollectionView) {
+        if !self.collection.definitions.iter().any(|(known, _)| *known == part) {
+            self.read_definition(part, part.digest(snapshot.options(), snapshot.indexes()));
+        }
     }
 
     /// Makes any write to the collection a conflict. If the read set is full, the commit fails.
@@ -332,6 +347,7 @@ impl From<CollectionReads> for Seen {
     fn from(collection: CollectionReads) -> Seen {
         let queries = collection.queries.into_iter().collect();
         let mut seen = Seen { mark: collection.mark, queries, model: collection.model, ..Seen::default() };
+        seen.definitions = collection.definitions.into_iter().collect();
         for read in collection.reads {
             match read {
                 Read::Document(id, rev) => seen.documents.push((id, rev)),

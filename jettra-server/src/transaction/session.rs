@@ -13,6 +13,7 @@ use super::work::Work;
 use super::writes::{Place, WriteKind};
 use crate::document::extended::id::for_client;
 use crate::document::names::shown_in;
+use crate::document::options::CollectionOptions;
 use crate::document::path_set::PathSet;
 use crate::document::sort::NaturalOrder;
 use crate::document::steps::StepBudget;
@@ -20,7 +21,10 @@ use crate::document::update::{Update, UpdateTime};
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{CollectionFault, Error, KeyRejection, Result};
 use crate::feature;
-use crate::state::{Action, DeferredUpdate, Halt, InsertPosition, Pin, RequestKey, State, Write, WriteResult};
+use crate::state::{
+    Action, CollectionView, DeferredUpdate, Definition, Halt, InsertPosition, Pin, RequestKey, State, Write,
+    WriteResult,
+};
 
 /// What a request reads and writes in a transaction, on one thread.
 pub struct Session {
@@ -71,8 +75,16 @@ impl Session {
         if !place.0.is_system() {
             let rev = found.as_ref().map_or(0, |(rev, _)| *rev);
             self.work.lock().record(place, || view.mark(), |reads| reads.read(Read::Document(id.to_owned(), rev)))?;
+            self.use_definition(place, &view, Definition::Reading);
         }
         Ok(found)
+    }
+
+    /// Makes a change of this part of a collection's definition a conflict.
+    pub(super) fn use_definition(&self, place: &Place, snapshot: &CollectionView, part: Definition) {
+        if self.state.feature_level() >= feature::DEFINITION_READS {
+            self.work.lock().record(place, || snapshot.mark(), |reads| reads.use_definition(part, snapshot));
+        }
     }
 
     /// Does what is asked for with `key` once: asked again, the same is answered. It says how many documents it was about.
@@ -132,7 +144,11 @@ impl Session {
         });
         let written = written.collect::<Result<Vec<_>>>().and_then(|results| {
             let checks_statements = self.work.lock().options.checks_statements;
-            if checks_statements { self.check_unique(writes).map(|()| results) } else { Ok(results) }
+            if checks_statements {
+                self.check_unique(writes).and_then(|()| self.record_key_checks(before)).map(|()| results)
+            } else {
+                Ok(results)
+            }
         });
 
         if written.is_err() {
@@ -170,7 +186,30 @@ impl Session {
     /// Rejects a write that the options of its collection do not allow. `new` is `None` for a delete.
     fn check_options(&self, place: &Place, id: &str, new: Option<&[u8]>) -> Result<()> {
         let (db, col) = place;
+        let snapshot = || self.state.collection_at(db, col.as_str(), &self.pin);
+
+        // The commit may see only the last version of a document, so it cannot repeat the check of an earlier one.
+        let replaces_own = self.work.lock().writes.document(place, id).flatten().is_some();
+        if replaces_own {
+            self.use_definition(place, &snapshot(), Definition::Writing);
+        }
+
+        // Nor does it see a rejected write.
         let Some(options) = self.state.collection_options(db, col.as_str()) else { return Ok(()) };
+        let result = self.enforce(&options, place, id, new);
+        if result.is_err() && self.state.feature_level() >= feature::DEFINITION_READS {
+            let digest = Definition::Writing.digest(Some(&options), &[]);
+            self.work.lock().record(
+                place,
+                || snapshot().mark(),
+                |reads| reads.read_definition(Definition::Writing, digest),
+            );
+        }
+        result
+    }
+
+    fn enforce(&self, options: &CollectionOptions, place: &Place, id: &str, new: Option<&[u8]>) -> Result<()> {
+        let col = &place.1;
         options.check_stored(col.as_str())?;
         if options.cap.is_some() {
             return Err(CollectionFault::NotInTransaction

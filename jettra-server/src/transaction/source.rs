@@ -25,7 +25,7 @@ use crate::error::Result;
 use crate::feature;
 use crate::query::source::{Entry, Found, Index, Items, Observable, Source};
 use crate::query::{Database, Held, Pinned};
-use crate::state::{InsertPosition, VectorReader};
+use crate::state::{Definition, InsertPosition, VectorReader};
 use crate::storage::Order;
 use crate::sys::random::to_hex;
 
@@ -50,7 +50,7 @@ impl Session {
                 contents: Contents::UNKNOWN,
                 ..index.clone()
             };
-            Arc::new(Within {
+            let source = Within {
                 indexes: stored.indexes().iter().map(index).collect(),
                 own: written.get(&place).cloned().unwrap_or_default(),
                 noting: Arc::new(Noting { work: work.clone(), place, mark }),
@@ -59,7 +59,9 @@ impl Session {
                 earlier_entries: Arc::default(),
                 is_recorded: true,
                 feature_level: state.feature_level(),
-            })
+            };
+            source.use_definition(Definition::Reading);
+            Arc::new(source)
         })
     }
 }
@@ -104,6 +106,12 @@ impl Noting {
 impl Within {
     pub fn without_records(&self) -> Within {
         Within { is_recorded: false, ..self.clone() }
+    }
+
+    fn use_definition(&self, part: Definition) {
+        if self.feature_level >= feature::DEFINITION_READS {
+            self.noting.record(|reads| reads.use_definition(part, self.stored.view()));
+        }
     }
 
     /// A scan of stored items. `range` returns the part up to an item, or all of it.
@@ -217,6 +225,10 @@ impl Source for Within {
         for (from, to) in otherwise {
             self.noting.note(Read::Keys(index, (to_hex(from), to.as_deref().map(to_hex)))).ok();
         }
+    }
+
+    fn depend_on_indexes(&self) {
+        self.use_definition(Definition::Indexes);
     }
 
     fn count(&self) -> u64 {

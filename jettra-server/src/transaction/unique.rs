@@ -1,19 +1,15 @@
-//! Checks the writes of a transaction against unique and geospatial indexes. The commit checks them again.
+//! Checks the writes of a transaction against unique and geospatial indexes. The commit checks the final documents
+//! again, and `key_reads` covers the earlier ones.
 
 use super::entries::EntryOrder;
 use super::session::Session;
 use super::writes::Place;
 use crate::document::duplicate_key::unique_violation;
-use crate::document::special_index::Layout;
 use crate::error::Result;
 use crate::query::Pinned;
 use crate::query::source::{Entry, Index, Source};
 use crate::state::Write;
 use crate::storage::Order;
-
-fn rejects_duplicates(index: &Index) -> bool {
-    index.definition.unique || index.definition.prepares_unique
-}
 
 impl Session {
     /// Fails if a document of a finished statement has a duplicate key or invalid geometry. No read is recorded.
@@ -21,11 +17,7 @@ impl Session {
         for run in writes.chunk_by(|a, b| a.db == b.db && a.col == b.col) {
             let (place, model) = ((run[0].db.clone(), run[0].col.clone()), self.model(&run[0].db));
             let stored = Pinned::new(self.state.collection_at(&place.0, place.1.as_str(), &self.pin), model);
-            let is_enforced = |index: &&Index| {
-                index.is_ready
-                    && (rejects_duplicates(index) || matches!(index.definition.layout(), Some(Layout::Geo(_))))
-            };
-            for index in stored.indexes().iter().filter(is_enforced) {
+            for index in stored.indexes().iter().filter(|index| index.is_ready && index.definition.is_enforced()) {
                 run.iter()
                     .try_for_each(|write| self.check_keys((&place, &stored), index, write.action.id().as_str()))?;
             }
@@ -36,7 +28,7 @@ impl Session {
     fn check_keys(&self, collection: (&Place, &Pinned), index: &Index, id: &str) -> Result<()> {
         let Some(body) = self.work.lock().writes.document(collection.0, id).flatten() else { return Ok(()) };
         let mut keys = index.definition.keys_of(&body)?;
-        if !rejects_duplicates(index) {
+        if !index.definition.rejects_duplicates() {
             return Ok(());
         }
 

@@ -51,6 +51,8 @@ pub(super) struct Work {
     /// The steps that `apply` needs for the deferred updates.
     pub deferred_steps: u64,
     pub reads: ReadSet,
+    /// The unique indexes whose inputs a write has changed, with the id of its document while it is the only such write.
+    pub key_changes: HashMap<u64, Option<String>>,
     /// Its estimated memory, without index entries.
     pub memory: Charge,
     /// What it is committed with.

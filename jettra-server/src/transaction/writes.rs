@@ -54,6 +54,15 @@ struct Logged {
     kind: WriteKind,
 }
 
+/// The effect of one write. A body of `None` is a deletion.
+pub(super) struct Transition {
+    pub place: Place,
+    pub id: String,
+    /// The result of the transaction's previous write of this document, if any.
+    pub previous: Option<Option<Bytes>>,
+    pub body: Option<Bytes>,
+}
+
 /// How a write is committed.
 #[derive(Debug)]
 pub(super) struct WriteKind {
@@ -189,6 +198,23 @@ impl Writes {
             *change += i64::from(write.document.is_some()) - i64::from(existed);
         }
         *change
+    }
+
+    /// The writes after the first `count`.
+    pub fn transitions(&self, count: usize) -> Vec<Transition> {
+        let body = |document: &Option<OwnDocument>| document.as_ref().map(|document| document.body.clone());
+        let transition = |write: &Logged| Transition {
+            place: write.place.clone(),
+            id: write.id.clone(),
+            previous: write.previous.as_ref().map(body),
+            body: body(&write.document),
+        };
+        self.log[count..].iter().map(transition).collect()
+    }
+
+    /// The number of documents that were written to a collection.
+    pub fn count_in(&self, place: &Place) -> usize {
+        self.documents.get(place).map_or(0, |documents| documents.len())
     }
 
     /// The collection and the id of each write, and whether it has a deferred update.

@@ -10,6 +10,7 @@ mod collections;
 mod commands;
 mod connections;
 mod dates;
+mod definition_reads;
 mod describe;
 mod documents;
 mod import_export;

@@ -12,6 +12,7 @@
 //! - `dumps`: the commands and database names of a whole-server restore
 //! - `users`: the user commands; `roles`: roles on both ports; `counters`, `monitoring`: statistics
 //! - `validation`: the concurrent writes that a transaction tolerates
+//! - `released_keys`: unique keys that a transaction holds only between its statements
 //! - `leases`: transactions under contention
 //! - `type_loss`: typed values in `json` databases
 //! - `bulk_writes`: statements that share log entries; `single_updates`: contended updates of one document
@@ -53,6 +54,7 @@ mod names;
 mod operands;
 mod oplog;
 mod parsing;
+mod released_keys;
 mod replica_set;
 mod roles;
 mod sessions;

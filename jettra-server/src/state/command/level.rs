@@ -45,6 +45,7 @@ impl Op {
                 feature::TRANSACTIONS,
                 of_writes(writes),
                 needed_if(reads.iter().any(|read| read.seen.has_observations()), feature::OBSERVED_READS),
+                needed_if(reads.iter().any(|read| !read.seen.definitions.is_empty()), feature::DEFINITION_READS),
             ]),
             Op::Load { db: _, col: _, documents } => {
                 feature::BULK.max(highest(documents.iter().map(|document| of_id(&document.id))))

@@ -16,6 +16,7 @@
 mod collection;
 mod decode;
 mod deferred;
+mod definition;
 mod encode;
 mod history;
 mod level;
@@ -44,6 +45,7 @@ use crate::error::Error;
 pub use collection::{CollectionAction, IndexChange};
 pub use decode::CommandError;
 pub use deferred::{DeferredUpdate, StatementContext};
+pub use definition::Definition;
 pub use encode::stamp;
 pub use history::HistoryOp;
 pub use models::Models;

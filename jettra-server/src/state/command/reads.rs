@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{ObservedQuery, ObservedValues};
+use super::{Definition, ObservedQuery, ObservedValues};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 
 /// The read set of one collection, with its names.
@@ -43,6 +43,9 @@ pub struct Seen {
     /// The number of documents, if they were counted.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub count: Option<u64>,
+    /// The parts of the collection's definition that were used, with their digests.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub definitions: Vec<(Definition, String)>,
 }
 
 impl Seen {

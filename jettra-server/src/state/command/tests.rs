@@ -444,6 +444,18 @@ fn models_and_the_step_of_a_session_keep_their_encoding() {
     assert_eq!(Command::decode(&written).unwrap(), (command, Head { models, ..Head::default() }));
 }
 
+#[test]
+fn the_hash_of_a_session_and_the_definitions_of_a_commit_keep_their_encoding() {
+    let line = concat!(
+        r#"{"v":1,"op":"commit","request":{"principal":"ann","session":"s","sequence":2,"acked":1,"hash":"c0ffee"},"#,
+        r#""since":7,"reads":[{"db":"shop","col":"c","seen":{"mark":"0","definitions":"#,
+        r#"[["reading",""],["writing","01"],["enforced_indexes","02"],["indexes","03"]]}}],"ops":[]}"#
+    );
+    let (command, head) = Command::decode(&Bytes::from(line)).unwrap();
+    assert_eq!(command.encode_with(&head), line);
+    assert_eq!(command.op.feature_level(), crate::feature::DEFINITION_READS);
+}
+
 fn audit_entry() -> Audit {
     Audit {
         user: "ann".into(),

@@ -89,6 +89,9 @@ pub(in crate::query) fn start(
     scan: &Scan,
     budget: &Budget,
 ) -> Result<(Items<Found>, Choice)> {
+    if scan.hint.is_some() || scan.bounds.is_some() || scan.has_index_keys || scan.filter.has_search() {
+        source.depend_on_indexes();
+    }
     if let Some(observer) = observed::observer(&**source, scan) {
         return observed::start(observer, scan, budget);
     }

@@ -3,12 +3,14 @@
 //! - every document that was read has the same revision, or the same values at the paths that were used (`documents`);
 //! - no other document has begun to match a query (`queries`) or entered a scanned range (`phantoms`), which the change
 //!   log since the snapshot shows (`changes`). A document that has left a result fails the first check;
+//! - the views, validators and indexes that decided a response are unchanged (`definitions`);
 //! - every deferred update succeeds on the current version of its document, and changes it (`merge`).
 //!
 //! The decision uses only replicated state: current versions, digests and retained changes.
 
 mod changes;
 mod conflict;
+mod definitions;
 mod documents;
 mod merge;
 mod phantoms;
@@ -33,6 +35,7 @@ pub(super) fn commit(
     if !planted::has(Bug::SkipRanges) {
         phantoms::check(stage, since, reads)?;
     }
+    definitions::check(stage, reads)?;
 
     merge::write(stage, since, writes)?;
     Ok(Answer::Done { changed: true })
