@@ -97,6 +97,7 @@ pub(super) fn defaults() -> Config {
         strict_string_conversions: false,
         sql_exact_arithmetic: false,
         mongo_defer_unique_checks: false,
+        mongo_vector_scores: false,
         mongo_list_system_names: false,
         heartbeat: timings.heartbeat,
         election_min: timings.election_min,
@@ -170,6 +171,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         mongo_defer_unique_checks: values
             .switch(keys::MONGO_DEFER_UNIQUE_CHECKS)?
             .unwrap_or(default.mongo_defer_unique_checks),
+        mongo_vector_scores: values.switch(keys::MONGO_VECTOR_SCORES)?.unwrap_or(default.mongo_vector_scores),
         mongo_list_system_names: values
             .switch(keys::MONGO_LIST_SYSTEM_NAMES)?
             .unwrap_or(default.mongo_list_system_names),

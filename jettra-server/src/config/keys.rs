@@ -148,6 +148,8 @@ keys! {
         "SQL computes with exact decimals in bson databases too, as in 0.2.0; set it on all nodes [default: false]";
     MONGO_DEFER_UNIQUE_CHECKS = "MongoDeferUniqueChecks", "JETTRA_MONGO_DEFER_UNIQUE_CHECKS", Some("mongo-defer-unique-checks"), Kind::Switch,
         "Check a driver's transaction for duplicate keys at commit, as in 0.2.0; set it on all nodes [default: false]";
+    MONGO_VECTOR_SCORES = "MongoVectorScores", "JETTRA_MONGO_VECTOR_SCORES", Some("mongo-vector-scores"), Kind::Switch,
+        "Compute vectorSearchScore with MongoDB's formulas; set it on all nodes [default: false]";
     MONGO_LIST_SYSTEM_NAMES = "MongoListSystemNames", "JETTRA_MONGO_LIST_SYSTEM_NAMES", Some("mongo-list-system-names"), Kind::Switch,
         "List admin, config, local and system.views for drivers, as MongoDB does; set it on all nodes [default: false]";
     LOG_FORMAT = "LogFormat", "JETTRA_LOG_FORMAT", Some("log-format"), Kind::Text,

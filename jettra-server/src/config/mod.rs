@@ -157,6 +157,8 @@ pub struct Config {
     pub sql_exact_arithmetic: bool,
     /// Whether unique indexes are checked at the commit of a driver's transaction instead of at each statement.
     pub mongo_defer_unique_checks: bool,
+    /// Whether `vectorSearchScore` follows MongoDB's formulas.
+    pub mongo_vector_scores: bool,
     /// Whether a driver's lists include `admin`, `config`, `local` and `system.views` without naming them.
     pub mongo_list_system_names: bool,
     /// How log lines look.

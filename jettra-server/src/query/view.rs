@@ -16,7 +16,7 @@ use super::views::{Reporter, WithViews};
 use crate::document::index_contents::Contents;
 use crate::document::options::CollectionOptions;
 use crate::document::sort::NaturalOrder;
-use crate::document::vector::VectorField;
+use crate::document::vector::{Scoring, VectorField};
 use crate::document::{DatabaseName, Notations, ValueModel};
 use crate::error::{Error, Result};
 use crate::state::{CappedOrder, CollectionView, Doc, Halt, InsertPosition, Pin, State, VectorReader};
@@ -196,6 +196,7 @@ pub struct Database {
     open: OpenCollection,
     reporter: Option<Arc<Reporter>>,
     notations: Notations,
+    scoring: Scoring,
     sources: Mutex<BTreeMap<String, Arc<dyn Source>>>,
     model: ValueModel,
 }
@@ -206,6 +207,7 @@ impl Database {
         Database {
             open: Box::new(open),
             reporter: None,
+            scoring: Scoring::Native,
             notations: Notations::Common,
             sources: Mutex::default(),
             model,
@@ -227,6 +229,12 @@ impl Database {
     #[must_use]
     pub fn with_reporter(self, reporter: Option<Arc<Reporter>>) -> Self {
         Database { reporter, ..self }
+    }
+
+    /// Sets the formulas for the scores of vector searches.
+    #[must_use]
+    pub fn with_scoring(self, scoring: Scoring) -> Self {
+        Database { scoring, ..self }
     }
 
     /// Adds a collection that is computed when a query reads it, unless one of that name is stored.
@@ -266,7 +274,10 @@ impl Database {
     pub(super) fn executor_on(self: &Arc<Self>, stored: Arc<dyn Collections>, budget: Budget) -> Executor {
         let database = self.clone();
         let options_of = Arc::new(move |name: &str| database.source(name).options().cloned());
-        Executor::new(Arc::new(WithViews::new(stored, options_of, self.reporter.clone(), self.notations)), budget)
+        Executor::new(
+            Arc::new(WithViews::new(stored, options_of, self.reporter.clone(), self.notations, self.scoring)),
+            budget,
+        )
     }
 
     pub fn is_view(&self, name: &str) -> bool {

@@ -16,7 +16,7 @@ use crate::document::index_fault::IndexFault;
 use crate::document::options::{CollectionOptions, ViewDefinition};
 use crate::document::path::Path;
 use crate::document::path_set::PathSet;
-use crate::document::vector::VectorField;
+use crate::document::vector::{Scoring, VectorField};
 use crate::document::{Collation, Filter, Notations, ParseMode, Sort, ValueModel};
 use crate::error::{CollectionFault, Error, Result, ValueFault};
 
@@ -37,6 +37,7 @@ pub(super) struct WithViews {
     /// A join scans a view many times.
     parsed: Arc<Mutex<HashMap<Arc<str>, Pipeline>>>,
     reporter: Option<Arc<Reporter>>,
+    scoring: Scoring,
     time: OnceLock<CommandTime>,
     notations: Notations,
     depth: usize,
@@ -48,8 +49,18 @@ impl WithViews {
         options_of: Arc<OptionsOf>,
         reporter: Option<Arc<Reporter>>,
         notations: Notations,
+        scoring: Scoring,
     ) -> Self {
-        WithViews { stored, options_of, parsed: Arc::default(), reporter, time: OnceLock::new(), notations, depth: 0 }
+        WithViews {
+            stored,
+            options_of,
+            parsed: Arc::default(),
+            reporter,
+            scoring,
+            time: OnceLock::new(),
+            notations,
+            depth: 0,
+        }
     }
 
     fn is_view(&self, name: &str) -> bool {
@@ -76,6 +87,9 @@ impl Collections for WithViews {
     fn scan(&self, scan: &Scan, budget: &Budget) -> Result<Items<Found>> {
         let options = (self.options_of)(&scan.collection);
         let Some(view) = options.as_ref().and_then(|options| options.view.as_ref()) else {
+            if scan.scoring != self.scoring && scan.filter.vector_query().is_some() {
+                return self.stored.scan(&Scan { scoring: self.scoring, ..scan.clone() }, budget);
+            }
             return self.stored.scan(scan, budget);
         };
         if self.depth == MAX_VIEW_DEPTH {

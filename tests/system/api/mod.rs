@@ -38,6 +38,7 @@ mod statements;
 mod transactions;
 mod type_loss;
 mod validation;
+mod vector_scores;
 mod watch;
 mod windows;
 mod wrong_input;

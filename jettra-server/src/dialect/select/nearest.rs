@@ -6,7 +6,7 @@ use super::{Order, Select};
 use crate::dialect::scalar::Scalar;
 use crate::document::filter::{Filter, SearchForm};
 use crate::document::path::Path;
-use crate::document::vector::{self, Ranking, Similarity, VectorQuery};
+use crate::document::vector::{self, ElementType, Ranking, Similarity, VectorQuery};
 use crate::error::{Error, Result};
 use crate::query::exec::Executor;
 use crate::query::logical::Scan;
@@ -48,6 +48,7 @@ impl Select {
             index,
             path: distance.path.clone(),
             vector: distance.vector,
+            element_type: ElementType::Float,
             ranking: Ranking::Distance,
             condition: self.condition.as_ref().filter(|_| !is_filtered).map(|condition| condition.lower(self.model)),
         };

@@ -1,18 +1,20 @@
 //! Vectors and their distances. `apply` computes none of this.
 //!
 //! - `read`: arrays and BSON binary vectors as numbers
-//! - `similarity`: distances and scores
+//! - `similarity`: distances and scores; `score`: the formulas of MongoDB
 //! - `query`: a search for the nearest vectors
 
 mod query;
 mod read;
+mod score;
 mod similarity;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod tests;
 
 pub use self::query::{Ranking, VectorQuery};
-pub use self::read::{Defect, read};
+pub use self::read::{Defect, ElementType, read};
+pub use self::score::Scoring;
 pub use self::similarity::Similarity;
 use super::path::Path;
 use super::value::Value;

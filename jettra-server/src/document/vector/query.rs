@@ -1,6 +1,6 @@
 //! A search for the nearest vectors. The scan that runs it has its filter and its limit.
 
-use super::Similarity;
+use super::{ElementType, Similarity};
 use crate::document::expression::Expression;
 use crate::document::path::Path;
 
@@ -10,6 +10,8 @@ pub struct VectorQuery {
     pub index: String,
     pub path: Path,
     pub vector: Vec<f64>,
+    /// The type in which the query gave `vector`.
+    pub element_type: ElementType,
     pub ranking: Ranking,
     /// SQL's `WHERE`, if the filter of the scan matches more documents than that.
     pub condition: Option<Expression>,

@@ -11,6 +11,30 @@ const INT8: u8 = 0x03;
 const FLOAT32: u8 = 0x27;
 const PACKED_BIT: u8 = 0x10;
 
+/// The type of a vector's components. The numbers of an array count as floats.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ElementType {
+    Float,
+    Int8,
+    Bit,
+}
+
+impl ElementType {
+    /// The type of a value that [`read`] accepts.
+    pub fn of(vector: Value<'_>) -> ElementType {
+        let mut bytes = Vec::new();
+        if let Some((binary, _)) = StoredBinary::read(vector.bytes()) {
+            binary.decode(&mut bytes);
+        }
+
+        match bytes[..] {
+            [INT8, ..] => ElementType::Int8,
+            [PACKED_BIT, ..] => ElementType::Bit,
+            _ => ElementType::Float,
+        }
+    }
+}
+
 /// The reason that a value cannot be compared. It is displayed after the name of the value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Defect {

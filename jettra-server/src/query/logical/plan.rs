@@ -27,6 +27,7 @@ use crate::document::metadata::{self, MetaSet};
 use crate::document::path::Path;
 use crate::document::path_set::PathSet;
 use crate::document::reshape::{Shape, replace_root};
+use crate::document::vector::Scoring;
 use crate::document::{Collate, Collation, Filter, Sort, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::cursor::Cursor;
@@ -78,6 +79,8 @@ pub struct Scan {
     pub bounds: Option<Arc<KeyBounds>>,
     /// The time for the views that the query reads; by default that of its first scan.
     pub time: Option<CommandTime>,
+    /// The formulas for the scores of a vector search.
+    pub scoring: Scoring,
 }
 
 /// `min` and `max` of a find: JSON objects with a value for each path of an index.
@@ -201,6 +204,7 @@ impl Scan {
             has_index_keys: false,
             bounds: None,
             time: None,
+            scoring: Scoring::Native,
         }
     }
 

@@ -8,7 +8,7 @@ use crate::document::filter::{Filter, Place, SearchForm, quoted};
 use crate::document::names::shown;
 use crate::document::path::Path;
 use crate::document::value::{Kind, Value};
-use crate::document::vector::{self, Ranking, VectorQuery};
+use crate::document::vector::{self, ElementType, Ranking, VectorQuery};
 use crate::error::Result;
 
 pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
@@ -19,13 +19,10 @@ pub(super) fn parse(json: Value<'_>, at: &Place) -> Result<Vec<Operator>> {
     let required =
         |name: &str| given(name).ok_or_else(|| at.error(format!("$vectorSearch requires the option {name}")));
 
-    let query = VectorQuery {
-        index: required("index")?.text().into_owned(),
-        path: Path::parse(&required("path")?.text(), at.model)?,
-        vector: query_vector(required("queryVector")?, &at.below("queryVector"))?,
-        ranking: Ranking::Score,
-        condition: None,
-    };
+    let index = required("index")?.text().into_owned();
+    let path = Path::parse(&required("path")?.text(), at.model)?;
+    let (vector, element_type) = query_vector(required("queryVector")?, &at.below("queryVector"))?;
+    let query = VectorQuery { index, path, vector, element_type, ranking: Ranking::Score, condition: None };
     let limit = required("limit")?.integer().and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
 
     let filter = given("filter").map_or(Ok(Filter::all(at.model)), |filter| Filter::parse_beside(&filter, at))?;
@@ -53,16 +50,19 @@ fn check_option(name: &str, value: Value<'_>, at: &Place) -> Result<()> {
 }
 
 /// A variable of `let` arrives as an expression, and has no value yet when its `$lookup` is parsed.
-fn query_vector(json: Value<'_>, at: &Place) -> Result<Vec<f64>> {
+fn query_vector(json: Value<'_>, at: &Place) -> Result<(Vec<f64>, ElementType)> {
     let mut components = Vec::new();
-    let Err(mut defect) = vector::read(json, &mut components) else { return Ok(components) };
+    let Err(mut defect) = vector::read(json, &mut components) else { return Ok((components, ElementType::of(json))) };
 
     let expression = Expression::parse(json, at)?;
     if at.has_placeholders {
-        return Ok(Vec::new());
+        return Ok((Vec::new(), ElementType::Float));
     }
     if let Some(value) = expression.evaluate(b"{}")? {
-        let Err(remaining) = vector::read(at.model.value(&value), &mut components) else { return Ok(components) };
+        let value = at.model.value(&value);
+        let Err(remaining) = vector::read(value, &mut components) else {
+            return Ok((components, ElementType::of(value)));
+        };
         defect = remaining;
     }
     Err(at.error(format!("queryVector {defect}")))

@@ -11,6 +11,7 @@ use tokio::sync::oneshot;
 
 use super::rows::{QueryResult, ReadPosition};
 use crate::document::ValueModel;
+use crate::document::vector::Scoring;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -182,6 +183,7 @@ async fn admit_and_run(
     let has_space = disk_check(service);
     let reporter = super::statistics::reporter(service, context, &namespace.0);
     let notations = service.notations();
+    let scoring = if service.config.mongo_vector_scores { Scoring::MongoDb } else { Scoring::Native };
 
     let quota = service.quotas.queries.acquire(&context.principal, 1, admission_time()).await?;
     let job = move |sink: &mut Sink<Head>| {
@@ -200,7 +202,7 @@ async fn admit_and_run(
         };
         let view = open(&state, namespace, &overlay, (at, pin), session.as_ref(), model).and_then(|(database, pin)| {
             let actual = database.model();
-            let database = Arc::new(database.with_reporter(reporter).with_notations(notations));
+            let database = Arc::new(database.with_reporter(reporter).with_notations(notations).with_scoring(scoring));
             if model.is_some_and(|expected| expected != actual) {
                 return Err(actual.mismatch(db.as_str()));
             }

@@ -108,8 +108,10 @@ fn fetch(reader: &Reader, neighbor: Neighbor, similarity: Similarity) -> Result<
     reader.fetch(&mut hit)?;
     let mut body = hit.body.ok_or_else(|| Error::internal("a ranked document is missing from its snapshot"))?;
 
-    if reader.scan.has_metadata {
-        let score = float_json(similarity.score(neighbor.distance), reader.source.model());
+    if reader.scan.has_metadata
+        && let Some(query) = reader.scan.filter.vector_query()
+    {
+        let score = float_json(reader.scan.scoring.score(query, similarity, neighbor.distance), reader.source.model());
         let mut values = Vec::new();
         let mut object = ObjectWriter::new(&mut values);
         object.key(Meta::VectorScore.name()).extend(score);
