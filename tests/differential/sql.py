@@ -45,6 +45,8 @@ DIFFERENCES = {
     "remainder": Difference("x % 2", "x - 2 * CAST(x / 2 AS INTEGER)"),
     "cast-to-integer": Difference("CAST(x AS INTEGER)", "ROUND(x)"),
     "like-case": Difference("s LIKE 'ab%'", "s GLOB 'ab*'"),
+    "like-number": Difference("a LIKE '5%'", "a <> a"),
+    "like-backslash": Difference(r"s LIKE 'A\b'", "s = 'Ab'"),
     "substring-start": Difference("SUBSTR(s, -1, 1)", "SUBSTR(s, 1, 0)"),
     "unicode-case": Difference("UPPER(s || 'é')", "UPPER(s) || 'É'"),
     "number-to-text": Difference("ROUND(x) || ''", "CAST(ROUND(x) AS INTEGER) || ''"),

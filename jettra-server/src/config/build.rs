@@ -95,6 +95,7 @@ pub(super) fn defaults() -> Config {
         trusted_proxies: Vec::new(),
         metrics_public: false,
         strict_string_conversions: false,
+        sql_case_guard: true,
         sql_exact_arithmetic: false,
         mongo_defer_unique_checks: false,
         mongo_vector_scores: false,
@@ -167,6 +168,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         strict_string_conversions: values
             .switch(keys::STRICT_STRING_CONVERSIONS)?
             .unwrap_or(default.strict_string_conversions),
+        sql_case_guard: values.switch(keys::SQL_CASE_GUARD)?.unwrap_or(default.sql_case_guard),
         sql_exact_arithmetic: values.switch(keys::SQL_EXACT_ARITHMETIC)?.unwrap_or(default.sql_exact_arithmetic),
         mongo_defer_unique_checks: values
             .switch(keys::MONGO_DEFER_UNIQUE_CHECKS)?

@@ -144,6 +144,8 @@ keys! {
         "Free disk space in bytes below which writes fail with `storage_full` [default: 268435456]";
     STRICT_STRING_CONVERSIONS = "StrictStringConversions", "JETTRA_STRICT_STRING_CONVERSIONS", Some("strict-string-conversions"), Kind::Switch,
         "Convert only the dates and numbers in strings that 0.3.0 accepted; set it on all nodes [default: false]";
+    SQL_CASE_GUARD = "SqlCaseGuard", "JETTRA_SQL_CASE_GUARD", Some("sql-case-guard"), Kind::Switch,
+        "Reject an SQL write that reads a field which is stored only in another case; set it on all nodes [default: true]";
     SQL_EXACT_ARITHMETIC = "SqlExactArithmetic", "JETTRA_SQL_EXACT_ARITHMETIC", Some("sql-exact-arithmetic"), Kind::Switch,
         "SQL computes with exact decimals in bson databases too, as in 0.2.0; set it on all nodes [default: false]";
     MONGO_DEFER_UNIQUE_CHECKS = "MongoDeferUniqueChecks", "JETTRA_MONGO_DEFER_UNIQUE_CHECKS", Some("mongo-defer-unique-checks"), Kind::Switch,

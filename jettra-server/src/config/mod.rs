@@ -153,6 +153,8 @@ pub struct Config {
     pub disk_reserve_bytes: u64,
     /// Whether conversions accept only the dates and numbers in strings that release 0.3.0 did.
     pub strict_string_conversions: bool,
+    /// Whether an SQL write is rejected if it reads a field that is stored only in another case.
+    pub sql_case_guard: bool,
     /// Whether SQL computes with exact decimals in `bson` databases too.
     pub sql_exact_arithmetic: bool,
     /// Whether unique indexes are checked at the commit of a driver's transaction instead of at each statement.

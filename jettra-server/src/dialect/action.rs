@@ -3,8 +3,31 @@
 use std::time::Duration;
 
 use super::command::Indexes;
+use super::diagnostics::{AliasCandidate, AliasDecisions, CaseGuard, References};
 use super::operation::Statement;
 use crate::document::{CollectionName, ValueModel};
+
+/// A parsed statement, and the facts from which its warnings follow.
+pub struct Parsed {
+    pub value: Action,
+    /// Whether the text has an ObjectId, a UUID or a date that a `json` database stores as a string.
+    pub loses_types: bool,
+    pub references: References,
+}
+
+impl Parsed {
+    /// Gives an SQL `UPDATE` or `DELETE` its [`CaseGuard`].
+    pub fn guard_case(&mut self) {
+        let Action::Operation(statement, _) = &mut self.value else { return };
+        let write = match &mut **statement {
+            Statement::Returning(write, _) => &mut **write,
+            other => other,
+        };
+        if let Statement::Modify { collection, modification } = write {
+            modification.condition.case_guard = CaseGuard::new(&self.references, collection);
+        }
+    }
+}
 
 /// The work that a statement requests.
 pub enum Action {
@@ -14,6 +37,8 @@ pub enum Action {
     Constant(Vec<u8>),
     /// The statement has a hint, and must be parsed again with the indexes of this collection in its [`Catalog`].
     NeedsIndexes(CollectionName),
+    /// The statement must be parsed again with decisions about these names in its [`Catalog`].
+    NeedsAliases(Vec<AliasCandidate>),
 }
 
 impl From<Statement> for Action {
@@ -46,4 +71,6 @@ pub struct Catalog<'a> {
     /// The name of the statement's database.
     pub database: &'a str,
     pub indexes: Option<&'a Indexes>,
+    /// The decisions so far; `None` if the caller cannot make any.
+    pub aliases: Option<&'a AliasDecisions>,
 }

@@ -4,18 +4,17 @@
 //! records the word. Before the statement runs, the documents are checked, and the statement is rejected if they show
 //! that the other reading was probably meant.
 
+use super::diagnostics::sampled_spelling;
 use super::scalar::Scalar;
 use super::text::Place;
 use crate::document::filter::{Condition, Filter, Operand, Test};
+use crate::document::names::shown;
 use crate::document::path::Path;
 use crate::error::Result;
+use crate::query::exec::Executor;
 
 /// Documents examined for a [`Usage::QuotedOperand`]. The check must not turn an indexed query into a full scan.
 const MAX_SAMPLE: usize = 10_000;
-
-/// Tells whether a document matches the filter. With a limit, only that many documents from the start of the
-/// collection are examined.
-pub type Exists<'a> = &'a dyn Fn(&Filter, Option<usize>) -> Result<bool>;
 
 /// A word that has two readings.
 #[derive(Debug, Clone)]
@@ -42,7 +41,8 @@ pub(super) enum Usage {
 
 impl Ambiguity {
     /// Fails if the documents contradict the chosen reading. `scope` matches the documents that the statement can affect.
-    pub fn check(&self, collection: &str, scope: &Filter, exists: Exists<'_>) -> Result<()> {
+    pub fn check(&self, collection: &str, scope: &Filter, executor: &Executor) -> Result<()> {
+        let exists = |filter: &Filter, sample| executor.exists(collection, filter, sample);
         let word = &self.word;
         let has_field = Filter::new(Test::At(word.clone(), Condition::Exists(true)), scope.model());
         let within_scope =
@@ -72,7 +72,9 @@ impl Ambiguity {
                  `{word}` for the field"
             ),
             Usage::BareOperand(_) | Usage::BareValue => {
-                format!("no document in {collection} has a field {word}: write '{word}' if it is text")
+                let stored = sampled_spelling(word, collection, scope, executor)?;
+let hint = stored.map(|stored| format!("; did you mean the field {}?", shown(&stored))).unwrap_or_default();
+format!("no document in {collection} has a field {word}: write '{word}' if it is text{hint}")
             }
             Usage::Alias => format!(
                 "{word} is a column alias, and no document in {collection} has such a field: an alias is visible only in \

@@ -5,6 +5,7 @@
 //!   `parameters`: what stands for `?` in all of them; `conversions`: the typed values in shell text
 //! - `command`: the arguments of MongoDB's commands, for shell text and for drivers
 //! - `action`, `operation`, `change`: what they all become; `ambiguity`: words whose meaning depends on the documents
+//! - `diagnostics`: SQL that probably misreads a name or an operand
 //! - `select`: turns a `SELECT` into a plan, `scalar`: its expressions
 //!
 //! Pure: what a statement reads comes through the query engine, and what it writes is done by
@@ -15,6 +16,7 @@ mod ambiguity;
 mod change;
 pub mod command;
 mod conversions;
+pub mod diagnostics;
 mod jql;
 mod mongo;
 mod operation;
@@ -30,7 +32,7 @@ mod text;
 
 use serde_json::value::RawValue;
 
-pub use action::{Action, Catalog, DatabaseCommand, Settings};
+pub use action::{Action, Catalog, DatabaseCommand, Parsed, Settings};
 pub use change::Change;
 pub use operation::{
     BulkOperation, BulkOperations, CollectionChange, Condition, Find, Index, IndexChoice, Modification, Operation,
@@ -40,6 +42,7 @@ pub use select::Select;
 
 use crate::document::{DatabaseName, Notations, Value, ValueModel, json};
 use crate::error::{Error, Result};
+use diagnostics::References;
 use parameters::Dollars;
 use sql::Way;
 use text::{Place, Reader};
@@ -117,7 +120,7 @@ pub fn parse_in(
     parameters: &[Box<RawValue>],
     environment: Environment,
     catalog: Catalog<'_>,
-) -> Result<Converted<Action>> {
+) -> Result<Parsed> {
     let mut parsed = parse_in_model(text, parameters, environment, catalog)?;
     if let Action::Command(command) = &mut parsed.value
         && environment.model.is_json()
@@ -137,7 +140,7 @@ fn parse_in_model(
     parameters: &[Box<RawValue>],
     environment: Environment,
     catalog: Catalog<'_>,
-) -> Result<Converted<Action>> {
+) -> Result<Parsed> {
     let Environment { now_ms, model, .. } = environment;
     if text.len() > LONGEST {
         return Err(Error::too_large(format!("the command has {} bytes; the limit is {LONGEST}", text.len())));
@@ -157,16 +160,17 @@ fn parse_in_model(
         return Ok(converted(action, &mongosh));
     }
 
+    let parse_sql = |way| sql::parse(text, &parameters, way, environment, catalog.aliases);
     let statement = match &*first {
         "AGGREGATE" => jql::aggregate(&mut mongosh, now_ms),
-        "FIND" => sql::parse(text, &parameters, Way::Find, environment),
+        "FIND" => return parse_sql(Way::Find),
         "INSERT" => match jql::insert(&mut mongosh, now_ms)? {
             Some(statement) => Ok(statement),
-            None => sql::parse(text, &parameters, Way::Sql, environment),
+            None => return parse_sql(Way::Sql),
         },
-        "SELECT" | "REPLACE" | "UPDATE" | "DELETE" | "EXPLAIN" => sql::parse(text, &parameters, Way::Sql, environment),
+        "SELECT" | "REPLACE" | "UPDATE" | "DELETE" | "EXPLAIN" => return parse_sql(Way::Sql),
         "CREATE" | "DROP" => match &*reader.word().to_ascii_uppercase() {
-            "INDEX" | "UNIQUE" => sql::parse(text, &parameters, Way::Sql, environment),
+            "INDEX" | "UNIQUE" => return parse_sql(Way::Sql),
             what => Err(start.error(match &*first {
                 "CREATE" => format!("CREATE {what} is not supported; a collection is created by its first document"),
                 _ => format!("DROP {what} is not supported; use db.c.drop() for a collection"),
@@ -179,10 +183,10 @@ fn parse_in_model(
     Ok(converted(statement.into(), &mongosh))
 }
 
-fn converted(action: Action, reader: &Reader<'_>) -> Converted<Action> {
+fn converted(action: Action, reader: &Reader<'_>) -> Parsed {
     let stores_types =
         matches!(&action, Action::Operation(statement, _) if statement.writes() && reader.conversions.are_in_data());
-    Converted { value: action, loses_types: reader.model.is_json() && stores_types }
+    Parsed { value: action, loses_types: reader.model.is_json() && stores_types, references: References::default() }
 }
 
 /// Parses one value in mongosh text, such as `{_id: ObjectId("…")}`, and returns its Extended JSON.

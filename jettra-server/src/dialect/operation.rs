@@ -5,8 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::ambiguity::{Ambiguity, Exists};
+use super::ambiguity::Ambiguity;
 use super::change::Change;
+use super::diagnostics::CaseGuard;
 use super::scalar::{Scalar, superset};
 use super::select::{Select, Subqueries};
 use crate::document::compose::ObjectWriter;
@@ -244,7 +245,7 @@ impl Modification {
         if !collation.is_simple() {
             condition.to_mut().collate(&collation);
         }
-        condition.check_names(collection, &|filter, sample| executor.exists(collection.as_str(), filter, sample))?;
+        condition.check_names(collection, executor)?;
         Ok(condition)
     }
 
@@ -319,6 +320,8 @@ pub struct Condition {
     lowered: Option<Box<Expression>>,
     pub(super) ambiguities: Vec<Ambiguity>,
     pub(super) subqueries: Subqueries,
+    /// Checks the documents that the statement changes.
+    pub case_guard: CaseGuard,
     /// The name of the index to search, if it can serve the filter.
     pub hint: Option<String>,
     /// The collation of the whole statement; `None` for the collection's default.
@@ -369,9 +372,9 @@ impl Condition {
     /// Checks the ambiguous words of the statement against the documents of its collection.
     ///
     /// # Errors
-    /// `bad_request` if a word was probably meant differently, and the errors of `exists`.
-    pub fn check_names(&self, collection: &CollectionName, exists: Exists<'_>) -> Result<()> {
-        self.ambiguities.iter().try_for_each(|word| word.check(collection.as_str(), &self.filter, exists))
+    /// `bad_request` if a word was probably meant differently, and the errors of a scan.
+    pub fn check_names(&self, collection: &CollectionName, executor: &Executor) -> Result<()> {
+        self.ambiguities.iter().try_for_each(|word| word.check(collection.as_str(), &self.filter, executor))
     }
 
     /// All documents that are meant pass it; maybe others, too. It is there for the sake of indexes, and, in an upsert,
@@ -426,6 +429,7 @@ impl From<Filter> for Condition {
             lowered: None,
             ambiguities: Vec::new(),
             subqueries: Subqueries::default(),
+            case_guard: CaseGuard::default(),
             collation: None,
             hint: None,
         }

@@ -35,6 +35,7 @@ mod rpc;
 mod span;
 mod sse;
 mod upload;
+mod warning_header;
 
 pub use self::app::App;
 pub use self::conn::server::serve;

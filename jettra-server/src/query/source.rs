@@ -149,6 +149,11 @@ pub trait Source: Send + Sync {
         None
     }
 
+    /// Like [`Source::unrecorded`], but with the transaction's own writes.
+    fn unobserved(&self) -> Option<Arc<dyn Source>> {
+        None
+    }
+
     /// The collection, if a transaction records the results of its scans.
     fn observable(&self) -> Option<&dyn Observable> {
         None

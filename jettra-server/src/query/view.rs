@@ -264,6 +264,21 @@ impl Database {
         self.sources.lock().entry(collection.to_owned()).or_insert_with(|| (self.open)(collection)).clone()
     }
 
+    /// The same documents, for reads that a transaction does not validate at its commit.
+    pub fn unobserved(self: &Arc<Self>) -> Arc<Database> {
+        let database = self.clone();
+        let open = move |name: &str| {
+            let source = database.source(name);
+            source.unobserved().unwrap_or(source)
+        };
+        Arc::new(Database {
+            open: Box::new(open),
+            reporter: self.reporter.clone(),
+            sources: Mutex::default(),
+            ..**self
+        })
+    }
+
     /// Runs plans on these collections.
     pub fn executor(self: &Arc<Self>, budget: Budget) -> Executor {
         let database = self.clone();

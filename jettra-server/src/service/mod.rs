@@ -70,6 +70,7 @@ pub mod search_indexes;
 pub mod sessions;
 mod shared;
 mod snapshots;
+mod sql_names;
 pub mod statements;
 pub mod statistics_source;
 pub mod stream;

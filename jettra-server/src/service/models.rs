@@ -141,7 +141,7 @@ impl Service {
         open.and_then(|transaction| transaction.value_model(db)).or_else(|| self.cluster.state().ok()?.value_model(db))
     }
 
-    fn brief_wait(&self, context: &Context) -> Duration {
+    pub(super) fn brief_wait(&self, context: &Context) -> Duration {
         self.config.election_min.min(context.call.left() / 2)
     }
 

@@ -19,6 +19,7 @@ use super::response_budget::ResponseBudget;
 use super::restore_progress::Restores;
 use super::sessions::SessionOwner;
 use super::snapshots::Snapshots;
+use super::sql_names::cache::EvidenceCache;
 use super::statistics_source::StatisticsSource;
 use super::stream::{self, Limits, Output, Sink, StreamError};
 use crate::auth::Auth;
@@ -61,6 +62,8 @@ pub struct Service {
     pub(super) transactions: Transactions,
     pub(super) attempts: Attempts,
     pub(super) cursors: Registry<Cursor>,
+    /// The evidence for warnings about SQL names.
+    pub(super) name_evidence: EvidenceCache,
     /// The memory of queries and cursors.
     pub(super) query_memory: Arc<Pool>,
     /// One permit per running import.
@@ -125,6 +128,7 @@ impl Service {
             transactions: Transactions::default(),
             attempts: Attempts::default(),
             cursors: Registry::default(),
+            name_evidence: EvidenceCache::default(),
             query_memory,
             imports: Arc::new(Semaphore::new(limits::IMPORTS)),
             change_readers: Arc::new(Semaphore::new(limits::CHANGE_READERS)),

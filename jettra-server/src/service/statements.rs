@@ -1,12 +1,12 @@
 //! Executes a statement in SQL, JQL or mongosh syntax.
 
 use std::borrow::Cow;
+use std::pin::pin;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
-use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
 use super::context::Context;
@@ -14,31 +14,35 @@ pub use super::execute::WriteSummary;
 use super::execute::{Delivery, Outcome, execute};
 use super::parsing::ParseCost;
 use super::query::rows::{QueryResult, ReadPosition};
-use super::relay::{self, Operation, Owner};
+use super::relay::{self, Operation, Owner, RelayedStatement};
 use super::shared::Service;
+use super::sql_names::aliases;
+use super::sql_names::warnings::NameCheck;
 use super::stream::Output;
 use super::{access, indexes};
-use crate::dialect::command::Indexes;
-use crate::dialect::{self, Action, Catalog, Converted, DatabaseCommand, Environment, Settings, Statement};
+use crate::dialect::diagnostics::AliasDecisions;
+use crate::dialect::{self, Action, Catalog, Converted, DatabaseCommand, Environment, Parsed, Settings, Statement};
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 
-/// The result of a statement. `R` holds the bytes of a read.
-#[derive(Debug, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum StatementResult<R> {
+/// The result of a statement.
+pub enum StatementResult {
     /// A JSON array.
-    Rows(QueryResult<R>),
+    Rows(QueryResult<Output>),
     /// One JSON value: a document, `null`, or a query plan.
-    Value(QueryResult<R>),
+    Value(QueryResult<Output>),
     Count(QueryResult<u64>),
     Write(WriteSummary),
 }
 
 /// The outcome of [`run`].
 pub enum Execution {
-    Done(Converted<StatementResult<Output>>),
+    Done {
+        result: Converted<StatementResult>,
+        /// The names and operands that the statement probably misreads.
+        warnings: Vec<String>,
+    },
     /// The statement is a database command, which the caller must run.
     Delegated(DatabaseCommand),
 }
@@ -52,7 +56,7 @@ struct Source {
 }
 
 impl Source {
-    fn parse(&self, service: &Service, model: ValueModel, indexes: Option<&Indexes>) -> Result<Converted<Action>> {
+    fn parse(&self, service: &Service, model: ValueModel, catalog: Catalog<'_>) -> Result<Parsed> {
         let has_exact_arithmetic = service.config.sql_exact_arithmetic;
         let environment = Environment {
             now_ms: service.cluster.time_ms(),
@@ -60,8 +64,29 @@ impl Source {
             has_exact_arithmetic,
             notations: service.notations(),
         };
-        let catalog = Catalog { database: self.db.as_str(), indexes };
+        let catalog = Catalog { database: self.db.as_str(), ..catalog };
         self.cost.run(|| dialect::parse_in(&self.text, &self.parameters, environment, catalog))
+    }
+
+    /// Parses the statement, and again with each fact that the parser requests. The parser limits its requests.
+    async fn resolve(&self, service: &Service, context: &Context, model: ValueModel) -> Result<Parsed> {
+        let mut hinted = None;
+        let mut decisions = AliasDecisions::new();
+        loop {
+            let catalog = Catalog { indexes: hinted.as_ref(), aliases: Some(&decisions), ..Catalog::default() };
+            let parsed = self.parse(service, model, catalog)?;
+            match parsed.value {
+                Action::NeedsIndexes(collection) if hinted.is_none() => {
+                    let namespace = (self.db.clone(), collection);
+                    hinted = Some(indexes::for_hints(service, context, &namespace).boxed().await?);
+                }
+                Action::NeedsAliases(candidates) => {
+                    debug_assert!(candidates.iter().any(|candidate| !decisions.contains_key(candidate)));
+                    decisions.extend(aliases::decide(service, context, &self.db, model, candidates).boxed().await?);
+                }
+                _ => return Ok(parsed),
+            }
+        }
     }
 }
 
@@ -83,26 +108,36 @@ pub async fn run(
 
     let model = service.model(context, &source.db).await.unwrap_or(ValueModel::Json);
     let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
-    let mut parsed = source.parse(service, model, None)?;
-    if let Action::NeedsIndexes(collection) = &parsed.value {
-        let namespace = (source.db.clone(), collection.clone());
-        let indexes = indexes::for_hints(service, context, &namespace).boxed().await?;
-        parsed = source.parse(service, model, Some(&indexes))?;
+    let mut parsed = source.resolve(service, context, model).await?;
+    if service.config.sql_case_guard {
+        parsed.guard_case();
     }
 
-    let value = match parsed.value {
+    let (value, warnings) = match parsed.value {
         Action::Operation(statement, settings) => {
             let context = with_settings(context, written_database(&statement, &source.db), settings);
-            let outcome = execute(service, &context, (source.db, model), *statement, Delivery::of_batch_size(batch));
-            outcome.await.and_then(result_of).map_err(|error| name_time_limit(error, settings.time_limit))?
+            let check = NameCheck { service, context: &context, db: &source.db, model, references: &parsed.references };
+            let writes = statement.writes();
+            let execution = pin!(execute(
+                service,
+                &context,
+                (source.db.clone(), model),
+                *statement,
+                Delivery::of_batch_size(batch)
+            ));
+
+            let checked = check.around(writes, execution).await;
+            let (outcome, warnings) = checked.map_err(|error| name_time_limit(error, settings.time_limit))?;
+            (result_of(outcome).map_err(|error| name_time_limit(error, settings.time_limit))?, warnings)
         }
         Action::Constant(json) => {
-            StatementResult::Value(QueryResult { value: Output::Complete(json.into()), position: None, next: None })
+            let constant = QueryResult { value: Output::Complete(json.into()), position: None, next: None };
+            (StatementResult::Value(constant), Vec::new())
         }
         Action::Command(command) => return Ok(Execution::Delegated(command)),
-        Action::NeedsIndexes(_) => return Err(Error::internal("a hint was not resolved")),
+        Action::NeedsIndexes(_) | Action::NeedsAliases(_) => return Err(Error::internal("a name was not resolved")),
     };
-    Ok(Execution::Done(Converted { value, loses_types: parsed.loses_types }))
+    Ok(Execution::Done { result: Converted { value, loses_types: parsed.loses_types }, warnings })
 }
 
 /// A pipeline may write to another database than its own.
@@ -137,24 +172,31 @@ async fn run_on_owner(service: &Service, context: &Context, owner: &Owner, sourc
     // The owner's response has no field for conversions or commands. The owner reports any error.
     let model = service.cluster.state()?.value_model(&source.db).unwrap_or(ValueModel::Json);
     let permit = service.parse_budget.admit(source.cost, context.call.left()).await?;
-    let loses_types = match source.parse(service, model, None) {
-        Ok(Converted { value: Action::Command(command), .. }) => return Ok(Execution::Delegated(command)),
+    let loses_types = match source.parse(service, model, Catalog::default()) {
+        Ok(Parsed { value: Action::Command(command), .. }) => return Ok(Execution::Delegated(command)),
         parsed => parsed.is_ok_and(|parsed| parsed.loses_types),
     };
     drop(permit);
 
-    let operation =
-        Operation::Statement { db: source.db.to_string(), text: source.text, parameters: source.parameters };
-    let value = match owner.call::<StatementResult<Box<RawValue>>>(service, context, operation).await? {
-        StatementResult::Rows(rows) => StatementResult::Rows(rows.map(relay::output_of)),
-        StatementResult::Value(value) => StatementResult::Value(value.map(relay::output_of)),
-        StatementResult::Count(count) => StatementResult::Count(count),
-        StatementResult::Write(summary) => StatementResult::Write(summary),
+    let operation = Operation::Statement {
+        db: source.db.to_string(),
+        text: source.text,
+        parameters: source.parameters,
+        accepts_warnings: true,
     };
-    Ok(Execution::Done(Converted { value, loses_types }))
+    let mut response = owner.call::<RelayedStatement>(service, context, operation).await?;
+    let warnings = std::mem::take(&mut response.warnings);
+    let value = match response {
+        RelayedStatement { rows: Some(rows), .. } => StatementResult::Rows(rows.map(relay::output_of)),
+        RelayedStatement { value: Some(value), .. } => StatementResult::Value(value.map(relay::output_of)),
+        RelayedStatement { count: Some(count), .. } => StatementResult::Count(count),
+        RelayedStatement { write: Some(summary), .. } => StatementResult::Write(summary),
+        _ => return Err(Outcome::unexpected()),
+    };
+    Ok(Execution::Done { result: Converted { value, loses_types }, warnings })
 }
 
-fn result_of(outcome: Outcome) -> Result<StatementResult<Output>> {
+fn result_of(outcome: Outcome) -> Result<StatementResult> {
     Ok(match outcome {
         Outcome::Rows(rows) => StatementResult::Rows(rows),
         Outcome::Value(value) => StatementResult::Value(value),

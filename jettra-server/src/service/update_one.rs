@@ -1,6 +1,9 @@
 //! Sends an update of a single document to the log as one command, which `apply` evaluates.
 
+use futures_util::FutureExt as _;
+
 use super::modify_command::ModifyBuilder;
+use super::sql_names::guard;
 use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{Context, Service};
 use crate::document::{Collate, CollectionName, DatabaseName};
@@ -17,6 +20,11 @@ pub(super) async fn run(
     spec: &mut UpdateSpec,
 ) -> Result<Option<UpdateResult>> {
     let Some(command) = prepare(service, context, namespace, spec)? else { return Ok(None) };
+
+    let case_guard = &spec.modification.condition.case_guard;
+    if !case_guard.is_satisfied() && guard::may_reject(service, context, case_guard, &command).boxed().await? {
+        return Ok(None);
+    }
 
     let result = propose(service, context, spec, command).await?;
     spec.is_declined = result.is_none();

@@ -200,6 +200,10 @@ impl Source for Within {
         Some(self.stored.clone())
     }
 
+    fn unobserved(&self) -> Option<Arc<dyn Source>> {
+        Some(Arc::new(self.without_records()))
+    }
+
     fn vectors(&self, field: &VectorField) -> Option<VectorReader> {
         if self.is_recorded { None } else { self.stored.vectors(field) }
     }

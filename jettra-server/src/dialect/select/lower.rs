@@ -27,9 +27,7 @@ impl Select {
             return Ok(select.lower(Plan { input, pipeline: Pipeline::empty(self.model) }, Some(&[])));
         };
         for word in &select.ambiguities {
-            word.check(&scan.collection, &scan.filter, &|filter, sample| {
-                executor.exists(&scan.collection, filter, sample)
-            })?;
+            word.check(&scan.collection, &scan.filter, executor)?;
         }
         let paths = scan.sort.parts.clone();
         let is_ordered = !paths.is_empty() && executor.access(&scan.collection, &scan.filter, &scan.sort)?.is_ordered;

@@ -7,6 +7,7 @@ use std::collections::HashMap;
 
 use sqlparser::ast::{Expr, Ident, ObjectName, ObjectNamePart};
 
+use super::record::Record;
 use super::syntax;
 use crate::dialect::ambiguity::{Ambiguity, Usage};
 use crate::dialect::parameters::Parameters;
@@ -44,6 +45,9 @@ pub(super) struct Binder<'a> {
     /// What is being read.
     pub clause: Clause,
     depth: usize,
+    /// The depth at which the current `SELECT` begins.
+    scope_depth: usize,
+    pub record: Record<'a>,
     /// Expressions seen so far.
     pub seen: usize,
     /// How many names without quotes were bound.
@@ -65,7 +69,7 @@ pub(super) struct Binder<'a> {
     /// Inside a subquery, the fields that are named without a collection.
     unqualified: Vec<(Path, Place)>,
     /// The last place that is known.
-    here: Place,
+    pub here: Place,
     pub model: ValueModel,
     /// Whether numbers are computed as exact decimals although the model is `bson`.
     pub is_exact: bool,
@@ -111,7 +115,7 @@ impl Clause {
         matches!(self, Clause::List | Clause::Having | Clause::Window | Clause::Qualify | Clause::OrderBy)
     }
 
-    fn sees_columns(self) -> bool {
+    pub fn sees_columns(self) -> bool {
         matches!(self, Clause::GroupBy | Clause::Having | Clause::Qualify | Clause::OrderBy)
     }
 }
@@ -130,6 +134,8 @@ impl<'a> Binder<'a> {
             named_windows: HashMap::new(),
             clause: Clause::Where,
             depth: 0,
+            scope_depth: 0,
+            record: Record::default(),
             seen: 0,
             plain_names: 0,
             grouped: Vec::new(),
@@ -152,6 +158,8 @@ impl<'a> Binder<'a> {
             parameters: std::mem::replace(&mut self.parameters, Parameters::new(&[])),
             outer: self.sources.iter().chain(&self.outer).cloned().collect(),
             depth: self.depth,
+            scope_depth: self.depth,
+            record: std::mem::take(&mut self.record),
             subquery_count: self.subquery_count,
             here: self.here,
             is_exact: self.is_exact,
@@ -160,6 +168,7 @@ impl<'a> Binder<'a> {
         let result = inside(&mut inner);
         (self.parameters, self.subquery_count) = (inner.parameters, inner.subquery_count);
         self.seen += inner.seen;
+        self.record = inner.record;
         Ok((result?, inner.unqualified))
     }
 
@@ -208,6 +217,11 @@ impl<'a> Binder<'a> {
         result
     }
 
+    /// The nesting of the current expression in its clause, from 1.
+    pub fn depth_in_scope(&self) -> usize {
+        self.depth - self.scope_depth
+    }
+
     /// Does something for another clause.
     pub fn within<T>(&mut self, clause: Clause, inside: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
         let outer = std::mem::replace(&mut self.clause, clause);
@@ -230,7 +244,9 @@ impl<'a> Binder<'a> {
         match &name.0[..] {
             [ObjectNamePart::Identifier(name)] => {
                 self.at(name);
-                self.placed(CollectionName::parse(&name.value))
+                let collection = self.placed(CollectionName::parse(&name.value))?;
+                self.record.references.collections.insert(collection.clone());
+                Ok(collection)
             }
             _ => {
                 Err(self
@@ -271,9 +287,10 @@ impl<'a> Binder<'a> {
             if self.is_jql && name.quote_style == Some('"') {
                 return Ok(Scalar::text(&name.value));
             }
-            if let Some(column) = self.column(&name.value)
+            if let Some(column) = self.column(&name.value).or_else(|| self.column_in_other_case(&name.value))
                 && let Some(scalar) = self.copy(column)?
             {
+                self.record_column(&name.value, &scalar);
                 return Ok(scalar);
             }
             if self.is_hidden_alias(&name.value) {
@@ -288,6 +305,7 @@ impl<'a> Binder<'a> {
         if !self.outer.is_empty() && inner.len() == names.len() && !path.is_id() && is_new() {
             self.unqualified.push((path.clone(), self.here));
         }
+        self.record_read(names, place, &path);
         Ok(Scalar::Field { place, path })
     }
 

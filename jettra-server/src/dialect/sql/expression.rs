@@ -20,7 +20,10 @@ impl Binder<'_> {
             expression = inside;
         }
 
-        Ok(match self.deeper(|binder| binder.unnested(expression))? {
+        let scalar = self.deeper(|binder| binder.unnested(expression))?;
+        self.record_operands(&scalar);
+
+        Ok(match scalar {
             Scalar::Call(function, operands) if self.is_exact && function.is_numeric() => {
                 let keeps_types = matches!(self.clause, Clause::Set | Clause::Constant);
                 Scalar::Call(Function::Exact { function: Box::new(function), keeps_types }, operands)

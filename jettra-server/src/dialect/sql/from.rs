@@ -76,6 +76,7 @@ impl Binder<'_> {
             return Err(self.error(format!("two collections are called {name}: give one another name with AS")));
         }
         self.sources.push(Named { name, collection });
+        self.record.references.is_search = true;
         Ok(())
     }
 

@@ -9,6 +9,7 @@ mod expression;
 mod from;
 mod index;
 mod list;
+mod record;
 mod select;
 mod subquery;
 mod syntax;
@@ -19,10 +20,12 @@ mod write;
 
 use sqlparser::ast::{DescribeAlias, Statement as Tree};
 
-use super::Environment;
+use super::diagnostics::AliasDecisions;
 use super::operation::Statement;
+use super::{Action, Environment, Parsed};
 use crate::error::Result;
 use binder::Binder;
+use record::Record;
 
 #[cfg(test)]
 pub(super) use call::{AGGREGATES, WINDOW_FUNCTIONS};
@@ -32,13 +35,35 @@ pub(super) use syntax::Way;
 ///
 /// # Errors
 /// `bad_request`, with line and column; what is legal SQL but not served is named.
-pub(super) fn parse(text: &str, parameters: &[Vec<u8>], way: Way, environment: Environment) -> Result<Statement> {
+pub(super) fn parse(
+    text: &str,
+    parameters: &[Vec<u8>],
+    way: Way,
+    environment: Environment,
+    aliases: Option<&AliasDecisions>,
+) -> Result<Parsed> {
     let Environment { now_ms, model, has_exact_arithmetic, .. } = environment;
     let tree = syntax::parse(text, way)?;
     let mut binder = Binder::new(text, parameters, way == Way::Find, now_ms, model);
     binder.is_exact = has_exact_arithmetic && model.is_bson();
+    binder.record.decisions = aliases;
+    let bound = bind(&mut binder, &tree, way);
 
-    let statement = match &tree {
+    let Record { references, undecided, .. } = binder.record;
+    let value = match bound {
+        // Even an error may be the result of a provisional reading.
+        _ if !undecided.is_empty() => Action::NeedsAliases(undecided.into_iter().collect()),
+        // `SELECT COUNT(*) AS Team … GROUP BY team` must also run while the collection is empty.
+        Err(error) if aliases.is_some_and(|decisions| !decisions.is_empty()) => {
+            return parse(text, parameters, way, environment, None).map_err(|_| error);
+        }
+        bound => bound?.into(),
+    };
+    Ok(Parsed { value, loses_types: false, references })
+}
+
+fn bind(binder: &mut Binder<'_>, tree: &Tree, way: Way) -> Result<Statement> {
+    let statement = match tree {
         Tree::Query(query) => Statement::Select(Box::new(binder.select(query, way)?)),
         Tree::Explain { describe_alias, analyze, verbose, query_plan, estimate, statement, format, options } => {
             let is_plain = *describe_alias == DescribeAlias::Explain

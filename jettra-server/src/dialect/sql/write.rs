@@ -8,6 +8,7 @@ use sqlparser::ast::{
 use super::binder::{Binder, Clause, Named};
 use crate::dialect::ambiguity::Usage;
 use crate::dialect::change::Change;
+use crate::dialect::diagnostics::Role;
 use crate::dialect::operation::{Condition, Returning, Statement};
 use crate::dialect::scalar::{Scalar, superset};
 use crate::document::json::push_string;
@@ -84,15 +85,18 @@ impl Binder<'_> {
         }
         self.check_length("names", columns.len())?;
         let mut form = Form(Vec::new());
+        let mut paths = Vec::with_capacity(columns.len());
         for (n, column) in columns.iter().enumerate() {
             let names = self.names(column)?;
             let path = self.path(&names)?;
             if !form.add(&mut path.names(), n) {
                 return Err(self.error(format!("{path} is listed twice, or overlaps another path")));
             }
+            paths.push(path);
         }
         let documents = values.iter().map(|row| self.row(row, columns.len(), &form)).collect::<Result<_>>()?;
         self.sources.push(Named { name: collection.to_string(), collection: collection.clone() });
+        paths.iter().for_each(|path| self.record_field(0, path, Role::Assigned));
         let statement = if is_replacing {
             Statement::Replace { collection, documents }
         } else {
@@ -225,6 +229,7 @@ impl Binder<'_> {
                     self.folded_scalar(value)?
                 }
             };
+            self.record_field(0, &path, Role::Assigned);
             all.push((path, value));
         }
         self.placed(Change::assigning(all, self.model))

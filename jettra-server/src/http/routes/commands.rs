@@ -17,6 +17,7 @@ use crate::http::request::required;
 use crate::http::request_bodies::{CommandRequest, ParseRequest};
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
+use crate::http::warning_header;
 use crate::mongo;
 use crate::service::access::READ;
 use crate::service::bulk_write::BulkSummary;
@@ -35,7 +36,7 @@ async fn parse(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = request.query.database()?;
     let ParseRequest { text, query } = request.json()?;
     let json = statements::parse_value(&app.service, &request.context, &db, &text, query).await?;
-    Ok(with_warning(Response::raw_json(json.value.into()), json.loses_types))
+    Ok(with_warning(Response::raw_json(json.value.into()), json.loses_types, &[]))
 }
 
 async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
@@ -43,8 +44,8 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
     let CommandRequest { command, params } = request.json()?;
     let text = required(command, "command")?;
     let batch = cursors::batch_size(request)?;
-    let result = match statements::run(&app.service, &request.context, db, text, params.0, batch).await? {
-        Execution::Done(result) => result,
+    let (result, warnings) = match statements::run(&app.service, &request.context, db, text, params.0, batch).await? {
+        Execution::Done { result, warnings } => (result, warnings),
         Execution::Delegated(command) => return database_command(app, request, &command).boxed().await,
     };
 
@@ -58,7 +59,7 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
             Ok(index.into_iter().fold(Response::json(&body)?, Response::index))
         }
     }?;
-    Ok(with_warning(response, result.loses_types))
+    Ok(with_warning(response, result.loses_types, &warnings))
 }
 
 async fn database_command(app: &App, request: &Request, command: &DatabaseCommand) -> Result<Response> {
@@ -72,8 +73,9 @@ async fn database_command(app: &App, request: &Request, command: &DatabaseComman
 }
 
 /// The warning is a header, because the body may be a document.
-fn with_warning(mut response: Response, loses_types: bool) -> Response {
-    response.headers.extend(loses_types.then(|| ("x-jettra-warning", type_loss::WARNING.to_owned())));
+fn with_warning(mut response: Response, loses_types: bool, others: &[String]) -> Response {
+    let warnings = loses_types.then_some(type_loss::WARNING).into_iter().chain(others.iter().map(String::as_str));
+    response.headers.extend(warning_header::encode(warnings).map(|header| ("x-jettra-warning", header)));
     response
 }
 

@@ -184,6 +184,9 @@ pub enum Operation {
         db: String,
         text: String,
         parameters: Vec<Box<RawValue>>,
+        /// Whether the response may have warnings. Releases before 0.5.0 neither send nor read this field.
+        #[serde(default)]
+        accepts_warnings: bool,
     },
     Commit,
     Rollback,

@@ -8,9 +8,11 @@ mod collect;
 mod messages;
 mod owner;
 pub mod server;
+mod statement;
 
 pub use self::collect::Collector;
 pub use self::messages::{Caller, Request};
 pub(super) use self::messages::{Operation, RelayedDocument, bytes_of, output_of};
 pub(super) use self::owner::owner;
 pub use self::owner::{Owner, call_member, is_supported};
+pub(super) use self::statement::RelayedStatement;

@@ -6,6 +6,7 @@ use serde_json::value::RawValue;
 
 use super::collect::Collector;
 use super::messages::{Caller, Operation, RelayedDocument, Request, bytes_of, json_of};
+use super::statement::RelayedStatement;
 use crate::auth::Principal;
 use crate::cluster::Call;
 use crate::document::{CollectionName, DatabaseName, DocumentId};
@@ -82,19 +83,25 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
                     .await?;
             encode(&collect(service, plan, collector).await?)
         }
-        Operation::Statement { db, text, parameters } => {
+        Operation::Statement { db, text, parameters, accepts_warnings } => {
             let db = DatabaseName::parse(&db)?;
             let execution = statements::run(service, context, db, text, parameters, None).await?;
             // Only a node of an earlier release relays a database command in this way.
-            let Execution::Done(result) = execution else {
+            let Execution::Done { result, warnings } = execution else {
                 return Err(Error::bad_request("send this statement to the node that began the transaction"));
             };
-            encode(&match result.value {
-                StatementResult::Rows(rows) => StatementResult::Rows(collect(service, rows, collector).await?),
-                StatementResult::Value(value) => StatementResult::Value(collect(service, value, collector).await?),
-                StatementResult::Count(count) => StatementResult::Count(count),
-                StatementResult::Write(summary) => StatementResult::Write(summary),
-            })
+
+            let mut response = RelayedStatement::default();
+            match result.value {
+                StatementResult::Rows(rows) => response.rows = Some(collect(service, rows, collector).await?),
+                StatementResult::Value(value) => response.value = Some(collect(service, value, collector).await?),
+                StatementResult::Count(count) => response.count = Some(count),
+                StatementResult::Write(summary) => response.write = Some(summary),
+            }
+            if accepts_warnings {
+                response.warnings = warnings;
+            }
+            encode(&response)
         }
         Operation::Commit => encode(&transactions::commit(service, context, &transaction).await?),
         Operation::Rollback => encode(&transactions::rollback(service, context, &transaction).await?),

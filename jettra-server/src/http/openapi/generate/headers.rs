@@ -57,7 +57,7 @@ const RESPONSE: [(&str, &str, &str); 17] = [
     (
         "X-Jettra-Warning",
         "string",
-        "Typed values that become strings, or CSV columns that an import would not restore.",
+        "Names or operands that SQL probably misreads, typed values that become strings, or CSV columns that an import would not restore.",
     ),
     ("Content-Disposition", "string", "`attachment`, with a file name."),
     ("Content-Range", "string", "The returned byte range and the file size."),

@@ -1,0 +1,23 @@
+//! The response to a relayed statement.
+
+use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
+
+use crate::service::execute::WriteSummary;
+use crate::service::query::QueryResult;
+
+/// Exactly one result is present. Releases before 0.5.0 decode this as an enum, so they must get no other member.
+#[derive(Default, Serialize, Deserialize)]
+pub struct RelayedStatement {
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub rows: Option<QueryResult<Box<RawValue>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub value: Option<QueryResult<Box<RawValue>>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub count: Option<QueryResult<u64>>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub write: Option<WriteSummary>,
+    /// Empty unless the request accepts warnings.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
+}

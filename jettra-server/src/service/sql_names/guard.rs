@@ -1,0 +1,53 @@
+//! The [`CaseGuard`] of a write by id. `apply` evaluates such a write, and does not know the guard.
+
+use bytes::Bytes;
+
+use crate::cluster::Consistency;
+use crate::dialect::diagnostics::CaseGuard;
+use crate::document::DocumentId;
+use crate::error::Result;
+use crate::service::context::Context;
+use crate::service::shared::Service;
+use crate::state::{Access, Modify};
+
+/// Whether the guard may reject the command. If so, this node must evaluate the statement.
+pub async fn may_reject(service: &Service, context: &Context, guard: &CaseGuard, command: &Modify) -> Result<bool> {
+    let ids = match &command.access {
+        Access::Id(id) => vec![id],
+        Access::EitherId(first, second) => vec![first, second],
+        _ => return Ok(true),
+    };
+    // An invalid id matches no document.
+    let ids: Vec<DocumentId> = ids.into_iter().filter_map(|id| DocumentId::parse(id).ok()).collect();
+
+    // A document with all the fields confirms their spelling, so a correct statement needs no round trip.
+    let mut guard = guard.clone();
+    let state = service.cluster.state()?;
+    let read_at = state.applied().rev;
+    let mut documents = read(service, command, ids.clone()).await?;
+    documents.iter().for_each(|document| guard.accept_fields_of(command.model.value(document)));
+    if guard.is_satisfied() {
+        return Ok(false);
+    }
+
+    // A follower may not have the document or the field yet. A leader with a lease does not wait here.
+    service.cluster.ready_to_read(&context.call, Consistency::Lease, None).await?;
+    if service.cluster.state()?.applied().rev != read_at {
+        documents = read(service, command, ids).await?;
+        documents.iter().for_each(|document| guard.accept_fields_of(command.model.value(document)));
+    }
+    Ok(documents.iter().any(|document| guard.suspects(command.model.value(document))))
+}
+
+async fn read(service: &Service, command: &Modify, ids: Vec<DocumentId>) -> Result<Vec<Bytes>> {
+    let db = command.db.clone();
+    let col = command.col.clone();
+    let documents = service.read_state(move |state| {
+        let mut bodies = Vec::new();
+        for id in &ids {
+            bodies.extend(state.get(&db, &col, id)?.map(|document| document.body));
+        }
+        Ok(bodies)
+    });
+    documents.await
+}

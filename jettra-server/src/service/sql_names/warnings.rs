@@ -1,0 +1,197 @@
+//! Collects the warnings of an SQL statement. They are advice: a failure to compute them never fails the statement.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Instant;
+
+use futures_util::FutureExt as _;
+
+use super::cache::Version;
+use super::sample::{self, Findings};
+use crate::cluster::Consistency;
+use crate::dialect::diagnostics::{Evidence, Probe, References};
+use crate::document::{CollectionName, DatabaseName, ValueModel};
+use crate::error::Result;
+use crate::query::Database;
+use crate::service::context::Context;
+use crate::service::shared::{Service, blocking};
+use crate::service::{access, system_views, transactions};
+use crate::state::{Pin, State};
+
+/// The warnings of one statement.
+const MAX_WARNINGS: usize = 8;
+
+/// The check of one statement.
+pub struct NameCheck<'a> {
+    pub service: &'a Service,
+    pub context: &'a Context,
+    pub db: &'a DatabaseName,
+    pub model: ValueModel,
+    pub references: &'a References,
+}
+
+/// The facts about a statement's names.
+#[derive(Default)]
+struct Observations {
+    missing: Vec<CollectionName>,
+    evidence: BTreeMap<Probe, Evidence>,
+}
+
+impl NameCheck<'_> {
+    /// Runs the statement's `execution`, and returns its result with the warnings.
+    pub async fn around<T>(
+        &self,
+        writes: bool,
+        execution: impl Future<Output = Result<T>>,
+    ) -> Result<(T, Vec<String>)> {
+        // Warnings name stored fields, and some roles may insert or create indexes without reading.
+        if self.references.is_empty()
+            || self.db.is_system()
+            || access::check_read(&self.context.principal, self.db).is_err()
+        {
+            return Ok((execution.await?, Vec::new()));
+        }
+
+        // A write changes the evidence, and a streamed result occupies its transaction until it has been sent.
+        if writes || self.context.transaction.is_some() {
+            let warnings = self.before_execution().boxed().await.unwrap_or_default();
+            return Ok((execution.await?, warnings));
+        }
+
+        // After the read, this node is as current as the caller requires.
+        let result = execution.await?;
+        let observed = self.observe(None).boxed().await;
+        Ok((result, observed.and_then(|observed| self.warnings(&observed)).unwrap_or_default()))
+    }
+
+    /// This node may be behind, and its state lacks a transaction's writes. Only a doubtful statement pays for more.
+    async fn before_execution(&self) -> Result<Vec<String>> {
+        let observed = self.observe(None).await?;
+        let warnings = self.warnings(&observed)?;
+
+        if self.context.transaction.is_some() {
+            if warnings.is_empty() && observed.evidence.values().all(|evidence| evidence.is_found) {
+                return Ok(warnings);
+            }
+            return self.warnings(&self.observe_transaction().await?);
+        }
+
+        let has_empty_source =
+            self.references.is_search && observed.evidence.values().any(|evidence| evidence.examined == 0);
+        if warnings.is_empty() && observed.missing.is_empty() && !has_empty_source {
+            return Ok(warnings);
+        }
+        let barrier = self.service.cluster.ready_to_read(&self.context.call, Consistency::Lease, None);
+        match tokio::time::timeout(self.service.brief_wait(self.context), barrier).await {
+            Ok(Ok(_)) => self.warnings(&self.observe(None).await?),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    fn warnings(&self, observed: &Observations) -> Result<Vec<String>> {
+        let mut warnings = Vec::new();
+        if !observed.missing.is_empty() {
+            let existing = self.service.cluster.state()?.list_collections(self.db);
+            let missing = observed.missing.iter().take(MAX_WARNINGS);
+            warnings.extend(missing.filter_map(|name| self.references.collection_warning(self.db, name, &existing)));
+        }
+
+        warnings.extend(self.references.field_warnings(&observed.evidence));
+        warnings.truncate(MAX_WARNINGS);
+        Ok(warnings)
+    }
+
+    /// Observes the stored documents at `snapshot`, or else the newest ones. With cached evidence it does not wait.
+    async fn observe(&self, snapshot: Option<&Pin>) -> Result<Observations> {
+        let state = self.service.cluster.state()?;
+        let catalog = snapshot.cloned().unwrap_or_else(|| state.approximate_pin());
+        let now = Instant::now();
+
+        let mut observed = Observations::default();
+        observed.evidence.extend(self.references.probes().map(|probe| (probe, Evidence::default())));
+        for name in &self.references.collections {
+            let Some(version) = version_of(&state, self.db, name, &catalog) else {
+                // These collections are computed, or appear with their first document.
+                if !name.is_reserved() && name.as_str() != system_views::NAME {
+                    observed.missing.push(name.clone());
+                }
+                continue;
+            };
+
+            let mut uncached = Findings::new();
+            for (probe, evidence) in observed.evidence.iter_mut().filter(|(probe, _)| probe.collection == *name) {
+                match self.service.name_evidence.get(&version, probe, now) {
+                    Some(cached) => *evidence = cached,
+                    None => uncached.push((probe.clone(), Evidence::default())),
+                }
+            }
+            if !uncached.is_empty() {
+                observed.evidence.extend(self.sample(name.clone(), snapshot.cloned(), uncached).await?);
+            }
+        }
+        Ok(observed)
+    }
+
+    /// Runs probes on a collection or a view, and caches their evidence.
+    async fn sample(&self, name: CollectionName, snapshot: Option<Pin>, mut findings: Findings) -> Result<Findings> {
+        let state = self.service.cluster.state()?;
+        let memory = self.service.query_memory.clone();
+        let db = self.db.clone();
+        let model = self.model;
+        let notations = self.service.notations();
+
+        let sampled = blocking(move || {
+            let pin = snapshot.unwrap_or_else(|| state.pin());
+            let version = version_of(&state, &db, &name, &pin);
+            let model = state.value_model_at(&db, &pin).unwrap_or(model);
+            let database = Arc::new(Database::at(state, db, pin, model).with_notations(notations));
+            if database.is_view(name.as_str()) {
+                sample::of_view(&database, name.as_str(), &memory, &mut findings);
+            } else {
+                sample::of_collection(&*database.source(name.as_str()), &mut findings)?;
+            }
+            Ok((version, findings))
+        });
+        let (version, findings) = sampled.await?;
+
+        if let Some(version) = version {
+            for (probe, evidence) in findings.iter().cloned() {
+                self.service.name_evidence.insert(&version, probe, evidence, Instant::now());
+            }
+        }
+        Ok(findings)
+    }
+
+    /// Observes the snapshot of the transaction and its own writes, without adding to its reads.
+    async fn observe_transaction(&self) -> Result<Observations> {
+        let Some(entered) = transactions::enter(self.service, self.context).await? else {
+            return self.observe(None).await;
+        };
+        let mut observed = self.observe(Some(&entered.pin)).await?;
+
+        let session = entered.session();
+        let database = Arc::new(session.database(self.db.clone(), self.model)).unobserved();
+        for name in &self.references.collections {
+            let source = database.source(name.as_str());
+            if source.uncommitted_ids().next().is_none() {
+                continue;
+            }
+            observed.missing.retain(|missing| missing != name);
+
+            let probes = observed.evidence.iter().filter(|(probe, _)| probe.collection == *name);
+            let mut findings: Findings = probes.map(|(probe, evidence)| (probe.clone(), evidence.clone())).collect();
+            let sampled = blocking(move || sample::of_own_writes(&*source, &mut findings).map(|()| findings));
+            observed.evidence.extend(sampled.await?);
+        }
+        Ok(observed)
+    }
+}
+
+/// `None` if the collection does not exist.
+fn version_of(state: &State, db: &DatabaseName, name: &CollectionName, pin: &Pin) -> Option<Version> {
+    let collection = state.collection_at(db, name.as_str(), pin);
+    // Any write may change the rows of a view.
+    let is_view = collection.options().is_some_and(|options| options.view.is_some());
+    let mark = if is_view { pin.rev().to_string() } else { collection.mark() };
+    Some(Version { collection: collection.id()?, mark })
+}

@@ -1,0 +1,48 @@
+//! A column alias in another case.
+
+use serde_json::json;
+
+use super::{DATABASES, begin, load_large, sql, start, warning};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alias_in_another_case_gives_the_rows_of_its_own_spelling() {
+    let node = start().await;
+    for db in DATABASES {
+        for statement in [
+            "SELECT id, pay * 2 AS Total FROM staff ORDER BY total DESC LIMIT 1",
+            "SELECT id, pay AS Total FROM staff ORDER BY -total",
+            "SELECT DISTINCT team AS Total FROM staff ORDER BY total DESC",
+            "SELECT team + 1 AS Total, COUNT(*) AS N FROM staff GROUP BY total ORDER BY n",
+            "SELECT team, SUM(pay) AS Total FROM staff GROUP BY team HAVING total > 20",
+            "SELECT id, SUM(pay) OVER (ORDER BY id) AS Total FROM staff QUALIFY total > 10",
+            "SELECT s.pay AS Total FROM staff s JOIN teams t ON t.id = s.team ORDER BY total DESC",
+            "SELECT id FROM staff WHERE pay IN (SELECT pay AS Total FROM staff ORDER BY total DESC LIMIT 1)",
+        ] {
+            let expected = sql(&node, db, &statement.replace("total", "Total").replace("BY n", "BY N")).await.ok();
+            let response = sql(&node, db, statement).await;
+            assert_eq!((response.ok(), warning(&response)), (expected, String::new()), "{statement}");
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn one_document_with_the_field_keeps_its_meaning() {
+    let node = start().await;
+    for db in DATABASES {
+        load_large(&node, db, "total").await;
+        let response = sql(&node, db, "SELECT n AS Total FROM large ORDER BY total DESC LIMIT 1").await;
+        assert_eq!(response.ok(), json!([{ "Total": 500 }]));
+        assert!(warning(&response).contains("not as the alias"));
+
+        // As an alias, this name would be an error.
+        let groups = sql(&node, db, "SELECT COUNT(*) AS Team FROM staff GROUP BY team ORDER BY 1").await;
+        assert_eq!(groups.ok(), json!([{ "Team": 1 }, { "Team": 2 }]));
+        assert_eq!(sql(&node, db, "SELECT COUNT(*) AS Team FROM empty GROUP BY team").await.ok(), json!([]));
+
+        let within = format!("{db}&tx={}", begin(&node).await);
+        sql(&node, &within, "UPDATE staff SET total = 1 WHERE id = 3").await.ok();
+        let top = "SELECT pay AS Total FROM staff ORDER BY total DESC LIMIT 1";
+        assert_eq!(sql(&node, &within, top).await.ok()[0]["Total"], 20);
+        assert_eq!(sql(&node, db, top).await.ok()[0]["Total"], 30);
+    }
+}
