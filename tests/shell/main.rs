@@ -27,6 +27,7 @@ mod reference;
 mod replay;
 mod routes;
 mod script;
+mod sql_names;
 mod statements;
 mod streaming;
 mod terminal;

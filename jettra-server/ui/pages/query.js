@@ -158,8 +158,9 @@ export function queryPage(main, { route }) {
       const answer = await (isExplained ? explain : run)(asked, { signal: mine.signal });
       clearTimeout(showing);
       show(asked, answer, performance.now() - began);
-      if (answer.warning) result.prepend(h("p", { class: "callout warn", id: "query-warning", role: "status" }, answer.warning));
-      noteMissing(asked);
+      const warnings = (answer.warning?.split(" | ") ?? []).map((text) => h("p", { class: "callout warn" }, text));
+      if (warnings.length) result.prepend(h("div", { id: "query-warning", role: "status" }, warnings));
+      noteMissing(asked, warnings);
     } catch (error) {
       clearTimeout(showing);
       if (mine.signal.aborted) fill(result, h("p", { class: "callout" }, "Stopped."));
@@ -185,11 +186,16 @@ export function queryPage(main, { route }) {
 
   const calledBy = (asked) => (asked.kind === "filter" || asked.kind === "pipeline" ? [asked.col] : [...new Set(collectionsOf(asked.text).values())]);
 
-  async function noteMissing(asked) {
+  async function noteMissing(asked, warnings) {
     if (/^\s*INSERT\b|\.\s*(?:drop|insert\w*)\s*\(/i.test(codeOf(asked.text))) return;
     const shown = result.firstChild;
     // A collection that a transaction creates is not listed before the commit.
     const notices = await missingNotices(asked.db, calledBy(asked), !asked.here.tx);
+    // A notice replaces the node's warning about the same collection.
+    for (const warning of warnings) {
+      const name = /^collection "(.+?)" /.exec(warning.textContent)?.[1];
+      if (name && notices.some((notice) => notice.startsWith(`Collection ${name} does`))) warning.remove();
+    }
     if (result.firstChild === shown) result.prepend(...notices.map((notice) => h("p", { class: "callout warn", role: "status" }, notice)));
   }
 

@@ -11,6 +11,7 @@ mod data;
 mod import;
 mod query;
 mod roles;
+mod sql_names;
 mod storage;
 mod traffic;
 mod type_loss;

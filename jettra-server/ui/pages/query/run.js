@@ -41,7 +41,7 @@ export async function run(asked, { signal, after, limit = PAGE }) {
   const told = JSON.parse(answer.text);
   // The reply of a helper, such as db.stats().
   if (answer.text[0] === "{" && !told.plan && told.message === undefined) return { ...answer, rows: [answer.text] };
-  return told?.plan ? { plan: answer.text } : { message: told?.message ?? answer.text, count: told?.count, warning: answer.warning };
+  return told?.plan ? { plan: answer.text, warning: answer.warning } : { message: told?.message ?? answer.text, count: told?.count, warning: answer.warning };
 }
 
 export async function explain(asked, { signal }) {
@@ -54,7 +54,8 @@ export async function explain(asked, { signal }) {
   const command = explained(text, kind);
   if (!command) throw new ApiError("bad_request", "This statement cannot be explained. Use a filter, a pipeline, FIND, or a query, update or delete in SQL or mongosh syntax.");
   try {
-    return { plan: (await api.request("POST", "/api/command", { query: { db, ...here }, body: { command }, signal })).text };
+    const answer = await api.request("POST", "/api/command", { query: { db, ...here }, body: { command }, signal });
+    return { plan: answer.text, warning: answer.warning };
   } catch (error) {
     // What explains it stands on a line of its own.
     if (error.details?.line > 1) error.details.line -= 1;

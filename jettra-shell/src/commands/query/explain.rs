@@ -1,5 +1,6 @@
 //! `explain <col> [filter] […]`, `explain SELECT …`
 
+use jettra_client::CommandOutput;
 use jettra_client::wire::{Candidate, Explanation, PlanReport};
 use serde_json::{Value, json};
 
@@ -24,10 +25,13 @@ pub const COMMAND: Command = Command {
 /// Explains what `find` would do with the same words, or a text of a query language.
 pub async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let database = shell.database()?;
+    let mut warning = None;
     let (explanation, collections) = match arguments {
         // No collection has such a name.
         [query] if query.contains(char::is_whitespace) || query.contains('(') => {
-            (of_text(shell, database, query).await?, inspect::collections(query))
+            let output = of_text(shell, database, query).await?;
+            warning = output.warning().map(str::to_owned);
+            (output.parse::<PlanReport>()?, inspect::collections(query))
         }
         _ => {
             let query = Query::read(arguments, COMMAND.usage)?;
@@ -36,11 +40,11 @@ pub async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failur
             (explained.map_err(|error| Failure::in_text(error, &query.filter))?, vec![query.collection.to_owned()])
         }
     };
-    shell.note_missing(&collections, false).await;
+    shell.note_warnings(warning.as_deref(), &collections, false).await;
     Ok(report(&explanation))
 }
 
-async fn of_text(shell: &Shell, database: &str, query: &str) -> Result<PlanReport, Failure> {
+async fn of_text(shell: &Shell, database: &str, query: &str) -> Result<CommandOutput, Failure> {
     let text = match inspect::first_word(query).as_str() {
         "db" if inspect::methods(query).contains(&"explain") => query.to_owned(),
         // Appended to a comment, `.explain()` would be ignored and the query would run.
@@ -48,7 +52,7 @@ async fn of_text(shell: &Shell, database: &str, query: &str) -> Result<PlanRepor
         _ => format!("EXPLAIN {query}"),
     };
     let output = shell.client.command_with(database, &text, &[], &shell.reading()).await;
-    Ok(output.map_err(|error| Failure::in_text(error, &text))?.parse()?)
+    output.map_err(|error| Failure::in_text(error, &text))
 }
 
 /// An explanation for people: the plan as a tree, figures, the indexes, what would help.

@@ -9,3 +9,4 @@ pub mod find;
 pub mod it;
 mod missing_collection;
 pub mod sql;
+mod warnings;

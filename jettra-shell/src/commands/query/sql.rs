@@ -10,7 +10,7 @@ use crate::commands::documents;
 use crate::commands::users::create_user::new_password;
 use crate::failure::Failure;
 use crate::language::{self, inspect};
-use crate::output::{Report, RowKind, note};
+use crate::output::{Report, RowKind};
 use crate::shell::Shell;
 use crate::text::{self, counted};
 
@@ -42,17 +42,19 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let (text, passwords) = with_prompted_passwords(query)?;
     let output = shell.client.stream_command(database, &text, &passwords, &shell.reading()).await;
     let output = output.map_err(|error| with_line_hint(Failure::in_text(error, query), query))?;
-    if let Some(warning) = output.warning() {
-        note(warning);
-    }
 
     let is_empty = match &output {
         StatementOutput::Rows(rows) => rows.buffered().is_empty(),
         StatementOutput::Value(value) => matches!(value.as_str().trim(), "null" | "0"),
     };
     let collections = inspect::collections(query);
-    shell.note_missing(&collections, is_empty).await;
-    shell.advise_on_fields(&collections, || language::fields(query)).await;
+    let warning = output.warning();
+    shell.note_warnings(warning, &collections, is_empty).await;
+
+    // The node's warning about a field replaces the shell's advice.
+    let is_reported = |field: &str| warning.is_some_and(|warning| warning.contains(&format!("a field {field:?}, and")));
+    let fields = || language::fields(query).into_iter().filter(|field| !is_reported(field)).collect();
+    shell.advise_on_fields(&collections, fields).await;
 
     let output = match output {
         StatementOutput::Rows(rows) => return shell.list(rows, row_kind(query, &methods)).await,
