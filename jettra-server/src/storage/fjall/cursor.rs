@@ -33,6 +33,8 @@ fn precedes(key: &[u8], other: &[u8], is_ascending: bool) -> bool {
 struct Cursor<'a> {
     /// The current table and those that remain.
     tables: &'a [Table],
+    /// The number of runs that were added to the merge before this one.
+    rank: usize,
     end: Bound<&'a [u8]>,
     is_ascending: bool,
     caching: Caching,
@@ -47,6 +49,7 @@ impl<'a> Cursor<'a> {
     /// A cursor on the first entry from `start` to `end`, if there is one.
     fn seek(
         tables: &'a [Table],
+        rank: usize,
         start: Bound<&[u8]>,
         end: Bound<&'a [u8]>,
         is_ascending: bool,
@@ -54,7 +57,7 @@ impl<'a> Cursor<'a> {
     ) -> Result<Option<Self>> {
         let entries = Vec::with_capacity(GROUP_ENTRIES);
         let key = Vec::with_capacity(KEY_BYTES);
-        let mut cursor = Cursor { tables, end, is_ascending, caching, path: Vec::new(), entries, key };
+        let mut cursor = Cursor { tables, rank, end, is_ascending, caching, path: Vec::new(), entries, key };
 
         let is_wanted = |key: &[u8]| is_within(key, start, !is_ascending);
         cursor.descend(|block| block.search(|key| is_wanted(key) != is_ascending))?;
@@ -163,6 +166,7 @@ pub(super) struct MergedCursor<'a> {
     cursors: Vec<Cursor<'a>>,
     caching: Caching,
     is_ascending: bool,
+    is_misordered: bool,
 }
 
 impl<'a> MergedCursor<'a> {
@@ -173,7 +177,8 @@ impl<'a> MergedCursor<'a> {
         order: Order,
         caching: Caching,
     ) -> Result<Self> {
-        let mut merged = MergedCursor { cursors: Vec::new(), caching, is_ascending: order == Order::Ascending };
+        let is_ascending = order == Order::Ascending;
+        let mut merged = MergedCursor { cursors: Vec::new(), caching, is_ascending, is_misordered: false };
         for run in runs {
             merged.add(run, from, to)?;
         }
@@ -185,10 +190,17 @@ impl<'a> MergedCursor<'a> {
         let tables = overlapping(run, from, to);
         if !tables.is_empty() {
             let [start, end] = if self.is_ascending { [from, to] } else { [to, from] };
-            self.cursors.extend(Cursor::seek(tables, start, end, self.is_ascending, self.caching)?);
+            let rank = self.cursors.len();
+            self.cursors.extend(Cursor::seek(tables, rank, start, end, self.is_ascending, self.caching)?);
             self.sort_last();
         }
         Ok(())
+    }
+
+    /// Whether a key so far had a higher sequence number in a later run. If the runs were added newest first, a get
+    /// and a scan can then return different versions.
+    pub fn is_misordered(&self) -> bool {
+        self.is_misordered
     }
 
     /// Appends the next key to `keys`, and returns its newest version.
@@ -199,9 +211,16 @@ impl<'a> MergedCursor<'a> {
         keys.extend_from_slice(&first.key);
 
         let mut newest = first.version();
+        let mut newest_rank = first.rank;
         self.advance()?;
         while let Some(other) = self.cursors.last().filter(|cursor| cursor.key[..] == keys[start..]) {
-            newest = std::cmp::max_by_key(other.version(), newest, |version| version.seqno);
+            let version = other.version();
+            let by_seqno = version.seqno.cmp(&newest.seqno);
+            self.is_misordered |= by_seqno.is_ne() && by_seqno == other.rank.cmp(&newest_rank);
+            if by_seqno.is_gt() {
+                newest = version;
+                newest_rank = other.rank;
+            }
             newest.hides_older = true;
             self.advance()?;
         }

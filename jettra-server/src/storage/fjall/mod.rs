@@ -154,6 +154,12 @@ impl FjallEngine {
                 all_keys.truncate(start);
             }
 
+            // The scrub reads every record this way, so it checks the order of versions without further I/O.
+            if matches!(caching, Caching::Uncached) && cursor.is_misordered() {
+                let what = "an older version of a key is stored above a newer one";
+                return Err(std::io::Error::new(std::io::ErrorKind::InvalidData, what).into());
+            }
+
             if skipped >= MANY_TOMBSTONES.max(chunk.len()) {
                 skipped_ends.sort_unstable();
                 self.deleted.lock().add(skipped_ends.into(), true);

@@ -170,6 +170,34 @@ fn deleted_data_and_its_tombstones_leave_the_disk() {
 }
 
 #[test]
+fn overlapping_tables_never_reach_a_manifest() {
+    let dir = tempfile::tempdir().unwrap();
+    let engine = with_runs(dir.path(), 2);
+    let error = engine.tree.edit(|levels, _| levels[0] = vec![levels[0].concat()]).unwrap_err();
+    assert!(error.what.contains("would overlap"), "{error}");
+    assert_eq!(engine.tree.edit(|_, _| {}), Err(error));
+
+    drop(engine);
+    let engine = open(dir.path());
+    assert_eq!(engine.backlog().runs, 2);
+    assert_eq!(engine.get(&[5]).unwrap().unwrap()[0], 1);
+}
+
+#[test]
+fn the_scan_of_a_scrub_finds_an_older_version_above_a_newer_one() {
+    for (level, order) in [(1, Order::Ascending), (6, Order::Descending)] {
+        let dir = tempfile::tempdir().unwrap();
+        let engine = with_runs(dir.path(), 3);
+        let scan = || engine.chunk_uncached(Unbounded, Unbounded, order, ALL);
+        assert_eq!(scan().unwrap().len(), 100);
+
+        engine.tree.edit(|levels, _| levels[level] = vec![levels[0].remove(0)]).unwrap();
+        assert_eq!(engine.get(&[5]).unwrap().unwrap()[0], 1, "a get returns the stale version");
+        assert_eq!(scan().err().map(|error| error.kind), Some(crate::sys::fatal::Kind::Damage));
+    }
+}
+
+#[test]
 fn reads_do_not_wait_for_a_manifest_to_be_written() {
     let dir = tempfile::tempdir().unwrap();
     let engine = with_runs(dir.path(), 2);

@@ -118,7 +118,12 @@ impl Tree {
         let mut levels = before.levels.clone();
         change(&mut levels, edits.reserved.as_ref());
         levels.iter_mut().for_each(|level| level.retain(|run| !run.is_empty()));
-        debug_assert!(tables::is_well_formed(&levels));
+        if !tables::is_well_formed(&levels) {
+            // Reads would miss keys for good. The manifest in use is intact, so a restart loses nothing.
+            let what = "tables of one level would overlap, which is a bug in this program; the stored data is intact: \
+                        start the node again";
+            return Err(edits.failure.insert(StorageError::new(&self.path, what)).clone());
+        }
 
         let run_entries = |run: &Run| run.iter().map(Table::entry).collect();
         let entries = levels.iter().map(|level| level.iter().map(run_entries).collect()).collect();
