@@ -94,6 +94,10 @@ impl Environment {
             "LogRetainBytes": self.log_retain_bytes(), "DiskReserveBytes": reserve * MIB, "BackupDir": "backups",
             "CacheBytes": CACHE_BYTES,
         });
+        // The smallest buffer gives many tables and levels, so that faults meet compactions.
+        if matches!(self, Self::Local | Self::Zones | Self::Regions) {
+            settings["WriteBufferBytes"] = MIB.into();
+        }
         if self == Self::Local {
             let longest = u64::try_from(election.as_millis()).unwrap();
             settings["HeartbeatMs"] = 50.into();

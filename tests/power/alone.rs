@@ -15,7 +15,7 @@ use crate::told::{Clients, Story, Told, known};
 use crate::tree::Op;
 
 /// How long a sync takes on the recorded disk: long enough that an answer before its end is seen.
-const SYNC: Duration = Duration::from_millis(2);
+pub const SYNC: Duration = Duration::from_millis(2);
 /// More than a file of the log holds.
 const ROTATION_MIB: usize = 9;
 /// Operations from the making or removal of a file of the log until all of that is on disk, about.
@@ -24,7 +24,7 @@ const AROUND: usize = 10;
 /// What was done and what was told.
 pub struct Run {
     pub recording: Arc<[Op]>,
-    story: Vec<Told>,
+    pub story: Vec<Told>,
 }
 
 /// What is recorded.
@@ -68,7 +68,7 @@ pub async fn record_with(seed: &Seed, plan: Plan, prepare: impl Fn(&mut Node)) -
 }
 
 /// With bounds so small that the log is purged all the time.
-fn settings(data: &std::path::Path) -> serde_json::Value {
+pub fn settings(data: &std::path::Path) -> serde_json::Value {
     json!({ "DataDir": data, "LogRetainEntries": 10, "LogRetainBytes": 1 << 20 })
 }
 
@@ -97,7 +97,7 @@ impl Run {
             let found = opened.document(&known.last.id)?;
             known.compare(found.as_ref().map(|(rev, text)| (*rev, &text[..])))?;
         }
-        Ok(())
+        opened.verify().map_err(|why| why.replace(&dir.path().display().to_string(), ""))
     }
 
     /// The same as the program sees it.

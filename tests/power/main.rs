@@ -17,6 +17,7 @@
 //! - `cuts`: the states of a recording, one after the other
 //! - `open`: what is left of a node, opened in this process
 //! - `alone`: one node
+//! - `compaction`: one node with tiny tables, also under I/O errors
 //! - `trio`: three nodes that lose their power together
 //! - `images`: three nodes on block devices that are copied while they work
 //! - `planted`: bugs that were put in on purpose are found
@@ -32,6 +33,7 @@ mod peer;
 mod seed;
 
 mod alone;
+mod compaction;
 mod cuts;
 mod images;
 mod layer;

@@ -38,6 +38,15 @@ pub enum Lies {
     All,
 }
 
+/// One failure of a write, sync, creation, rename or removal. The operation has no effect.
+pub struct Fault {
+    /// Only files and directories whose path contains this are affected.
+    pub path_part: &'static str,
+    /// The number of their operations that succeed first.
+    pub successes: usize,
+    pub error: Errno,
+}
+
 /// A mounted file system and its recording. Unmounted when it is dropped: end what works in it before.
 pub struct Disk {
     shared: Arc<Mutex<Shared>>,
@@ -50,6 +59,8 @@ struct Shared {
     tree: Tree,
     recording: Vec<Op>,
     lies: Lies,
+    fault: Option<Fault>,
+    injected_errors: usize,
     next_ino: Ino,
     /// What open directories showed when they were opened.
     listings: std::collections::BTreeMap<u64, Vec<(Ino, bool, OsString)>>,
@@ -80,6 +91,8 @@ impl Disk {
             tree: Tree::new(),
             recording: Vec::new(),
             lies: Lies::None,
+            fault: None,
+            injected_errors: 0,
             next_ino: ROOT + 1,
             listings: std::collections::BTreeMap::new(),
             next_listing: 0,
@@ -113,6 +126,19 @@ impl Disk {
     /// From now on it lies so.
     pub fn lie(&self, lies: Lies) {
         self.shared.lock().unwrap().lies = lies;
+    }
+
+    /// Does nothing while an earlier fault is pending.
+    pub fn plan_fault(&self, fault: Fault) {
+        self.shared.lock().unwrap().fault.get_or_insert(fault);
+    }
+
+    pub fn cancel_fault(&self) {
+        self.shared.lock().unwrap().fault = None;
+    }
+
+    pub fn injected_errors(&self) -> usize {
+        self.shared.lock().unwrap().injected_errors
     }
 
     /// What was done up to now.
@@ -190,6 +216,19 @@ fn flusher(shared: Arc<Mutex<Shared>>, takes: Duration) -> Sender<Sync> {
 }
 
 impl Shared {
+    /// Fails if the planned fault is due at this operation on `ino`.
+    fn admit(&mut self, ino: Ino) -> Result<(), Errno> {
+        let Some(fault) = self.fault.take_if(|fault| self.tree.path_of(ino).contains(fault.path_part)) else {
+            return Ok(());
+        };
+        if fault.successes > 0 {
+            self.fault = Some(Fault { successes: fault.successes - 1, ..fault });
+            return Ok(());
+        }
+        self.injected_errors += 1;
+        Err(fault.error)
+    }
+
     /// Does it and writes it down.
     fn record(&mut self, op: Op) {
         self.tree.apply(&op);
@@ -200,6 +239,7 @@ impl Shared {
         if self.tree.look_up(dir, name).is_some() {
             return Err(Errno::EEXIST);
         }
+        self.admit(dir)?;
         let ino = self.next_ino;
         self.next_ino += 1;
         self.record(Op::Create { dir, name: name.to_owned(), ino, is_dir, mode: mode & 0o7777 });
@@ -211,6 +251,7 @@ impl Shared {
         if self.tree.entries(ino).is_some_and(|entries| !entries.is_empty()) {
             return Err(Errno::ENOTEMPTY);
         }
+        self.admit(dir)?;
         self.record(Op::Remove { dir, name: name.to_owned(), ino });
         Ok(())
     }
@@ -228,6 +269,7 @@ impl Shared {
         if flags.intersects(RenameFlags::RENAME_EXCHANGE | RenameFlags::RENAME_WHITEOUT) {
             return Err(Errno::EINVAL);
         }
+        self.admit(ino)?;
         self.record(Op::Rename { from: (from.0, from.1.to_owned()), to: (to.0, to.1.to_owned()), ino });
         Ok(())
     }
@@ -265,6 +307,9 @@ impl Served {
     }
 
     fn sync(&self, ino: Ino, is_dir: bool, reply: ReplyEmpty) {
+        if let Err(e) = self.shared().admit(ino) {
+            return reply.error(e);
+        }
         let asked = self.shared().recording.len();
         self.flusher.send(Sync { ino, is_dir, asked, reply }).unwrap();
     }
@@ -399,6 +444,9 @@ impl Filesystem for Served {
         _: Option<LockOwner>,
         reply: ReplyWrite,
     ) {
+        if let Err(e) = self.shared().admit(ino.0) {
+            return reply.error(e);
+        }
         self.shared().record(Op::Write { ino: ino.0, at: offset, data: data.into() });
         reply.written(u32::try_from(data.len()).unwrap());
     }

@@ -60,6 +60,12 @@ pub fn open(data: &Path) -> Result<Opened, String> {
 }
 
 impl Opened {
+    /// Verifies the files, and compares every collection with its digest.
+    pub fn verify(&self) -> Result<(), String> {
+        let Some(state) = &self.state else { return Ok(()) };
+        state.verify().map(drop).map_err(|e| e.to_string())
+    }
+
     /// A document's revision and text.
     pub fn document(&self, id: &str) -> Result<Option<(u64, String)>, String> {
         let Some(state) = &self.state else { return Ok(None) };

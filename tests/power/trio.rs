@@ -52,6 +52,7 @@ fn config(place: usize, data: &Path) -> Value {
     config["DataDir"] = data.join(name(place)).display().to_string().into();
     config["LogRetainEntries"] = 10.into();
     config["LogRetainBytes"] = (1 << 20).into();
+    config["WriteBufferBytes"] = (1 << 20).into();
     config
 }
 
