@@ -12,6 +12,7 @@
 //! - [`Remains`]: the readable records of a corrupt store
 //! - [`Throttle`]: slows writes while compaction is behind
 //! - `direct`: reads that bypass the page cache; `cold`: detects reads that wait for the disk
+//! - `probe`: where unit tests inject faults and bugs
 //! - `open`, `format`: which engine a directory was made with, and its store
 //!
 //! # What a store promises
@@ -36,6 +37,7 @@ pub mod keys;
 pub mod memory;
 mod open;
 mod parallel;
+mod probe;
 pub mod records;
 mod salvage;
 mod scan;

@@ -21,6 +21,7 @@ use parking_lot::{Mutex, RwLock};
 use super::batch::{Batch, Write};
 use super::cold::{ColdReads, MAX_OBSERVED_PAIRS};
 use super::parallel::Cores;
+use super::probe::{Probe, TreeBug};
 use super::scan::{Scan, as_slice};
 use super::{
     Backlog, ChunkLimit, Engine, FileCheck, Garbage, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Throttle,
@@ -61,6 +62,7 @@ pub struct Store {
     pub cores: Cores,
     /// See [`Options::vector_cache_bytes`](super::Options::vector_cache_bytes).
     pub vector_cache_bytes: usize,
+    pub(super) probe: Probe,
     engine: Box<dyn Engine>,
     cold_reads: ColdReads,
     buffer: RwLock<Buffer>,
@@ -103,6 +105,7 @@ impl Store {
         Store {
             cores: Cores::default(),
             vector_cache_bytes: 0,
+            probe: Probe::default(),
             engine,
             cold_reads: ColdReads::default(),
             buffer: RwLock::default(),
@@ -220,7 +223,9 @@ impl Store {
         }
 
         // After a crash, the log must not be replayed from before the drop.
-        self.durable_point()?;
+        if !self.probe.has(TreeBug::DropFilesBeforeCheckpoint) {
+            self.durable_point()?;
+        }
         self.keep(self.engine.drop_files_under(prefixes))
     }
 

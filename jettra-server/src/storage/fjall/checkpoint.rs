@@ -17,6 +17,7 @@ use super::tables::{self, Levels, Tables};
 use super::tree::{Reservation, Tree};
 use super::writer::RunWriter;
 use crate::storage::batch::Write;
+use crate::storage::probe::{Point, TreeBug};
 use crate::storage::{Batch, Order, Result, keys};
 
 /// Level 0 is compressed only in a store of at least this many tables. In a smaller one, CPU time is the scarcer resource.
@@ -51,12 +52,14 @@ pub(super) fn write(tree: &Tree, batch: &Batch, must_compress: bool) -> Result<(
         Ok((appended.finish()?, others.finish()?))
     })?;
 
+    tree.reach(Point::InstallCheckpoint)?;
     tree.edit(|levels, reserved| {
         debug_assert!(
             levels.iter().flatten().flatten().all(|table| table.get_highest_seqno() < seqno),
             "a newer version has the higher sequence number"
         );
 
+        let reserved = reserved.filter(|_| !tree.folder.probe.has(TreeBug::IgnoreReservation));
         let mut unplaced = Run::new();
         for table in appended {
             match deepest_free_level(levels, reserved, &table) {

@@ -26,6 +26,7 @@ use xxhash_rust::xxh3::xxh3_128;
 
 use super::failure::guarded;
 use super::policy::LEVELS;
+use crate::storage::probe::{Point, Probe};
 use crate::storage::{Result, StorageError, mark_path};
 use crate::sys::checksummed;
 use crate::sys::fd_limit::patiently;
@@ -81,7 +82,7 @@ impl Manifest {
     }
 
     /// Writes a manifest that lists `entries`, and puts it in use. Returns when both steps are on disk.
-    pub fn replace(&mut self, entries: &Entries) -> io::Result<()> {
+    pub fn replace(&mut self, entries: &Entries, probe: &Probe) -> io::Result<()> {
         let tables = encode(entries)?;
         let mut archive = sfa::Writer::from_writer(Cursor::new(Vec::new()));
         for (name, content) in &self.sections {
@@ -91,9 +92,12 @@ impl Manifest {
         let bytes = archive.into_inner().map_err(|e| io::Error::other(format!("{e:?}")))?.into_inner();
 
         let next = self.number + 1;
+        probe.reach(Point::WriteManifest)?;
         crate::sys::files::write(&self.dir.join(format!("v{next}")), &bytes)?;
         let pointer = [&next.to_le_bytes()[..], &xxh3_128(&bytes).to_le_bytes(), &[0]].concat();
+        probe.reach(Point::SwitchManifest)?;
         crate::sys::files::write(&self.dir.join("current"), &pointer)?;
+        probe.reach(Point::SyncManifest)?;
 
         // If this fails, the next start removes the file.
         fs::remove_file(self.dir.join(format!("v{}", self.number))).ok();

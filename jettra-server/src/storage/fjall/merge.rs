@@ -16,6 +16,7 @@ use super::table::Table;
 use super::tables::{self, Tables};
 use super::tree::{Reservation, Tree};
 use super::writer::RunWriter;
+use crate::storage::probe::TreeBug;
 use crate::storage::{Order, Result, as_slice, keys};
 
 /// A step takes the size of at most this many tables from level 0.
@@ -198,7 +199,10 @@ impl<'a> Plan<'a> {
 
         let rewritten: HashSet<u64> = self.targets.iter().map(|table| table.id()).collect();
         let mut kept = self.target_run().iter().filter(|table| !rewritten.contains(&table.id())).peekable();
-        let older: Vec<&Run> = self.tables.levels[self.target_level + 1..].iter().flatten().collect();
+        let mut older: Vec<&Run> = self.tables.levels[self.target_level + 1..].iter().flatten().collect();
+        if tree.folder.probe.has(TreeBug::DropTombstoneEarly) {
+            older.clear();
+        }
 
         let mut writer = RunWriter::for_compaction(tree);
         let mut rests = tree.pace.rests();

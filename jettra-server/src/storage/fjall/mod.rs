@@ -49,6 +49,9 @@ mod scale_tests;
 #[allow(clippy::unwrap_used)]
 mod space_tests;
 mod split;
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod stress;
 mod survey;
 mod table;
 mod tables;
@@ -75,6 +78,7 @@ use self::policy::TableSizes;
 use self::table::{Caching, Table};
 use self::tombstones::DeletedRanges;
 use self::tree::Tree;
+use super::probe::Point;
 use super::{
     Backlog, Batch, ChunkLimit, Engine, FileCheck, Garbage, MANY_TOMBSTONES, Order, Pair, Result, StorageError,
     Urgency, is_empty_range, keys,
@@ -268,7 +272,7 @@ impl Engine for FjallEngine {
         let has_advanced = rest.as_ref() != Some(&range);
         let mut deleted = self.deleted.lock();
         rest.into_iter().for_each(|rest| deleted.add(rest, is_scanned));
-        deleted.note_step(began);
+        deleted.note_step(self.tree.folder.probe.elapsed(began));
         Ok(has_advanced)
     }
 
@@ -277,10 +281,12 @@ impl Engine for FjallEngine {
     }
 
     fn write(&self, batch: &Batch) -> Result<()> {
+        self.tree.reach(Point::BeginCheckpoint)?;
         fd_limit::wait_for(FILES_A_WRITE).map_err(|e| StorageError::io(self.path(), &e))?;
         self.compactor.limit_runs()?;
         checkpoint::write(&self.tree, batch, self.compresses_writes.load(Ordering::Relaxed))?;
 
+        self.tree.reach(Point::MarkCheckpoint)?;
         let version = self.tree.tables().version;
         let marking = Instant::now();
         manifest::mark(self.path(), version)?;

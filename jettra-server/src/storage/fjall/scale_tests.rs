@@ -1,21 +1,16 @@
 //! Trees with many levels and tables, which tiny tables produce from little data.
 
-use std::collections::BTreeMap;
 use std::ops::Bound::Unbounded;
 use std::path::Path;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use bytes::Bytes;
-use lsm_tree::compaction::Leveled;
-use lsm_tree::{AbstractTree as _, SeqNo};
-use proptest::prelude::*;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::FjallEngine;
 use super::policy::{LAST_LEVEL, TableSizes};
-use super::tests::{ALL, open_with_library, release_all, table_files};
+use super::tests::{ALL, table_files};
 use super::tree::Tree;
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, Engine as _, Order};
@@ -172,123 +167,6 @@ fn removing_garbage_keeps_the_cache_of_other_tables() {
     let cached_bytes = engine.tree.folder.cache.lock().size();
     assert_eq!(engine.get(&key(1, 7)).unwrap(), Some(value(7)));
     assert_eq!(engine.tree.folder.cache.lock().size(), cached_bytes);
-}
-
-#[test]
-fn reads_are_complete_beside_checkpoints_merges_and_rewrites() {
-    let dir = tempfile::tempdir().unwrap();
-    let engine = start(dir.path(), TABLE_BYTES);
-    let count = AtomicU64::new(0);
-    let is_done = AtomicBool::new(false);
-
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
-            for n in (0..).take_while(|_| !is_done.load(Ordering::Acquire)) {
-                let Some(id) = hash(n).checked_rem(count.load(Ordering::Acquire)) else { continue };
-                assert_eq!(engine.get(&key(1, id)).unwrap(), Some(value(id)));
-                if n % 100 == 0 {
-                    engine.erase_deleted(&key(1, id), &key(1, id + 50)).unwrap();
-                }
-            }
-        });
-
-        let _done = crate::sys::supervise::DropGuard::new(|| is_done.store(true, Ordering::Release));
-        for end in (40..=4_000).step_by(40) {
-            insert(&engine, 1, (end - 40..end).chain((0..8).map(|n| hash(end + n) % end)));
-            count.store(end, Ordering::Release);
-        }
-    });
-
-    drop(engine);
-    assert_eq!(open(dir.path(), TABLE_BYTES).chunk(Unbounded, Unbounded, Order::Ascending, ALL).unwrap().len(), 8_001);
-}
-
-#[derive(Debug, Clone)]
-enum Action {
-    /// Writes or deletes every `step`th id.
-    Write {
-        collection: u64,
-        from: u64,
-        count: usize,
-        step: usize,
-        deletes: bool,
-    },
-    Merge {
-        level: usize,
-    },
-    Settle,
-    Erase {
-        collection: u64,
-    },
-    ReleaseSpace,
-    /// Reads and compacts the store as 0.3.0 would, and opens it again.
-    Downgrade,
-}
-
-fn action() -> impl Strategy<Value = Action> {
-    let write = (0..2_u64, 0..600_u64, 1..120_usize, 1..6_usize, prop::bool::weighted(0.3));
-    prop_oneof![
-        10 => write.prop_map(|(collection, from, count, step, deletes)| Action::Write { collection, from, count, step, deletes }),
-        3 => Just(Action::Merge { level: 0 }),
-        5 => (3..LAST_LEVEL).prop_map(|level| Action::Merge { level }),
-        1 => Just(Action::Settle),
-        1 => (0..2_u64).prop_map(|collection| Action::Erase { collection }),
-        1 => Just(Action::ReleaseSpace),
-        1 => Just(Action::Downgrade),
-    ]
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(8)))]
-
-    #[test]
-    fn many_levels_hold_what_was_written_also_for_older_releases(actions in prop::collection::vec(action(), 30..60)) {
-        let dir = tempfile::tempdir().unwrap();
-        let mut engine = open(dir.path(), TABLE_BYTES / 2);
-        let mut model = BTreeMap::new();
-
-        for (number, action) in (0..).zip(actions) {
-            match action {
-                Action::Write { collection, from, count, step, deletes } => {
-                    let mut batch = Batch::default();
-                    for id in (from..).step_by(step).take(count) {
-                        let value = (!deletes).then(|| value(number * 10_000 + id));
-                        match value.clone() {
-                            Some(value) => batch.put(key(collection, id), value),
-                            None => batch.delete(key(collection, id)),
-                        }
-                        model.insert(Bytes::from(key(collection, id)), value);
-                    }
-                    engine.write(&batch).unwrap();
-                }
-                Action::Merge { level } => drop(engine.compactor.merge(level, u64::MAX).unwrap()),
-                Action::Settle => while engine.compactor.merge_next(true).unwrap() {},
-                Action::Erase { collection } => {
-                    engine.erase_deleted(&key(collection, 200), &key(collection, 500)).unwrap();
-                }
-                Action::ReleaseSpace => release_all(&engine),
-                Action::Downgrade => {
-                    // The library can move tables into an empty level, but one of its debug assertions forbids that.
-                    let has_gap = !engine.tree.shape().level_bytes[1..].is_sorted_by_key(|bytes| *bytes > 0);
-                    let table_bytes = if has_gap { 16 << 20 } else { TABLE_BYTES };
-                    drop(engine);
-                    let tree = open_with_library(dir.path()).unwrap();
-                    let strategy = Leveled::default().with_table_target_size(table_bytes).with_l0_threshold(2);
-                    (0..3).for_each(|_| tree.compact(Arc::new(strategy.clone()), SeqNo::MAX).unwrap());
-                    for (key, value) in &model {
-                        prop_assert!(tree.get(key, SeqNo::MAX).unwrap().as_deref() == value.as_deref());
-                    }
-                    drop(tree);
-                    engine = open(dir.path(), TABLE_BYTES / 2);
-                }
-            }
-
-            let live: Vec<_> = model.iter().filter_map(|(key, value)| Some((key.clone(), value.clone()?))).collect();
-            prop_assert!(engine.chunk(Unbounded, Unbounded, Order::Ascending, ALL).unwrap() == live);
-            prop_assert!(model.iter().all(|(key, value)| engine.get(key).unwrap() == *value));
-            prop_assert_eq!(table_files(dir.path()), engine.tree.tables().runs().flatten().count());
-        }
-    }
 }
 
 /// Prints the costs that depend on the number of tables. See docs/performance.md.

@@ -83,8 +83,9 @@ impl Survey {
             Err(error) if error.is_shortage() => tracing::debug!(why = %error.what, "tables were not sampled"),
             Err(error) => return Err(error),
         }
-        pass.worked += began.elapsed();
-        pass.next_step = Instant::now() + began.elapsed() * STEP_REST;
+        let took = tree.folder.probe.elapsed(began);
+        pass.worked += took;
+        pass.next_step = Instant::now() + took * STEP_REST;
 
         // A pass of another urgency may have begun before the checkpoint whose garbage the caller wants to free.
         let is_recent = urgency == Urgency::Idle || (pass.urgency == urgency && !self.is_outdated);

@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use super::block::Block;
 use super::manifest::{self, TableEntry};
 use super::pinning::{PinBudget, PinnedBlocks};
+use crate::storage::probe::{Point, Probe};
 use crate::sys::fd_limit;
 
 /// Bytes that are read, verified and cached together. Scans and merges pay per block, and a single read per byte.
@@ -37,6 +38,7 @@ pub(super) struct TableFolder {
     /// The cache of the tables that are opened from now on.
     pub cache: Mutex<Arc<Cache>>,
     descriptors: Arc<DescriptorTable>,
+    pub probe: Probe,
 }
 
 impl TableFolder {
@@ -46,6 +48,7 @@ impl TableFolder {
             pins: PinBudget::new(),
             cache: Mutex::new(Arc::new(Cache::with_capacity_bytes(cache_bytes))),
             descriptors: Arc::new(DescriptorTable::new(fd_limit::table_files(fd_limit::limit()))),
+            probe: Probe::default(),
         })
     }
 
@@ -98,6 +101,7 @@ impl TableFile {
         pinned: Option<&PinnedBlocks>,
     ) -> lsm_tree::Result<lsm_tree::Table> {
         debug_assert_eq!(entry.id, self.id);
+        self.folder.probe.reach(Point::OpenTable)?;
         let path = self.path();
         manifest::check_section_count(&mut File::open(&path)?)?;
 
@@ -181,6 +185,7 @@ impl Table {
 
     /// Reads and verifies a block at this depth. An uncached read still takes an index block from the cache.
     pub fn block(&self, handle: BlockHandle, depth: usize, caching: Caching) -> lsm_tree::Result<Block> {
+        self.file().folder.probe.reach(Point::ReadBlock)?;
         let is_cached = matches!(caching, Caching::Cached);
         let is_index = depth < self.index_levels();
         if (is_cached || is_index)

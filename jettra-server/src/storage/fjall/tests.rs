@@ -1,13 +1,11 @@
 //! Compactions, rewrites and the limit on runs, on real files.
 
-use std::collections::BTreeMap;
-use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::ops::Bound::{Excluded, Unbounded};
 use std::path::Path;
 use std::time::Duration;
 
 use bytes::Bytes;
 use lsm_tree::AbstractTree as _;
-use proptest::prelude::*;
 
 use super::FjallEngine;
 use super::failure::guarded;
@@ -206,77 +204,6 @@ fn reads_do_not_wait_for_a_manifest_to_be_written() {
     assert_eq!(engine.get(&[5]).unwrap().unwrap()[0], 1);
     assert_eq!(engine.chunk(Unbounded, Unbounded, Order::Descending, ALL).unwrap().len(), 100);
     assert!(engine.bytes_to_merge() > 0);
-}
-
-#[derive(Debug, Clone)]
-enum Action {
-    /// Writes or deletes every `step`th key of a range.
-    Write {
-        from: u8,
-        count: u8,
-        step: usize,
-        deletes: bool,
-    },
-    Merge,
-    MergeSmallRuns,
-    ReleaseSpace,
-    Reopen,
-}
-
-fn action() -> impl Strategy<Value = Action> {
-    let write = (0..100u8, 1..100u8, 1..3usize, any::<bool>());
-    prop_oneof![
-        8 => write.prop_map(|(from, count, step, deletes)| Action::Write { from, count, step, deletes }),
-        1 => Just(Action::Merge),
-        1 => Just(Action::MergeSmallRuns),
-        3 => Just(Action::ReleaseSpace),
-        1 => Just(Action::Reopen),
-    ]
-}
-
-proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(12)))]
-
-    #[test]
-    fn no_kind_of_compaction_changes_what_is_read(actions in prop::collection::vec(action(), 10..40)) {
-        let dir = tempfile::tempdir().unwrap();
-        let (mut engine, mut model) = (open(dir.path()), BTreeMap::new());
-        // Long keys, so that tables of tombstones are large enough to be rewritten.
-        let key = |n: u8| Bytes::from(vec![n; 2_000]);
-        for (number, action) in actions.into_iter().enumerate() {
-            match action {
-                Action::Write { from, count, step, deletes } => {
-                    let mut batch = Batch::default();
-                    for key in (from..from + count).step_by(step).map(key) {
-                        let value = Bytes::from(vec![number as u8; 2_000]);
-                        if deletes {
-                            batch.delete(key.to_vec());
-                            model.remove(&key);
-                        } else {
-                            batch.put(&key, value.clone());
-                            model.insert(key, value);
-                        }
-                    }
-                    engine.write(&batch).unwrap();
-                }
-                Action::Merge => drop(engine.compactor.merge(0, u64::MAX).unwrap()),
-                Action::MergeSmallRuns => drop(engine.compactor.merge_small_runs(true).unwrap()),
-                Action::ReleaseSpace => release_all(&engine),
-                Action::Reopen => {
-                    drop(engine);
-                    engine = open(dir.path());
-                }
-            }
-            let expected: Vec<_> = model.clone().into_iter().collect();
-            prop_assert!(engine.chunk(Unbounded, Unbounded, Order::Ascending, ALL).unwrap() == expected);
-            let (from, to) = (key(40), key(120));
-            let expected: Vec<_> = expected.into_iter().rev().filter(|(key, _)| *key > from && *key <= to).collect();
-            prop_assert!(engine.chunk(Excluded(&from), Included(&to), Order::Descending, ALL).unwrap() == expected);
-            for key in (0..200).map(key) {
-                prop_assert!(engine.get(&key).unwrap().as_ref() == model.get(&key));
-            }
-        }
-    }
 }
 
 #[test]

@@ -77,8 +77,8 @@ impl DeletedRanges {
         self.ranges.remove(scanned.or(is_quiet.then_some(0))?)
     }
 
-    pub fn note_step(&mut self, began: Instant) {
-        self.last_step = Some((Instant::now(), began.elapsed()));
+    pub fn note_step(&mut self, took: Duration) {
+        self.last_step = Some((Instant::now(), took));
     }
 }
 

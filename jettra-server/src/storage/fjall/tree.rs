@@ -15,6 +15,7 @@ use super::policy::{Shape, TableSizes};
 use super::run::Run;
 use super::table::{Table, TableFile, TableFolder};
 use super::tables::{self, Levels, Tables};
+use crate::storage::probe::Point;
 use crate::storage::{Backlog, Result, StorageError};
 
 /// The cache starts at this size and grows with the data. Blocks of history and of replaced tables would fill any size.
@@ -102,6 +103,11 @@ impl Tree {
         retrying(&self.path, doing, || read(&self.tables()))
     }
 
+    /// Reports `point` to the probe of a unit test.
+    pub fn reach(&self, point: Point) -> Result<()> {
+        self.folder.probe.reach(point).map_err(|e| StorageError::io(&self.path, &e))
+    }
+
     /// The tables do not change while the result is held.
     pub fn lock_edits(&self) -> MutexGuard<'_, Edits> {
         self.edits.lock()
@@ -109,6 +115,7 @@ impl Tree {
 
     /// Changes the list of tables, atomically and durably. Tables that stay keep their cached blocks.
     pub fn edit(&self, change: impl FnOnce(&mut Levels, Option<&Reservation>)) -> Result<()> {
+        self.reach(Point::Edit)?;
         let mut edits = self.edits.lock();
         edits.failure.clone().map_or(Ok(()), Err)?;
 
@@ -127,7 +134,7 @@ impl Tree {
 
         let run_entries = |run: &Run| run.iter().map(Table::entry).collect();
         let entries = levels.iter().map(|level| level.iter().map(run_entries).collect()).collect();
-        if let Err(e) = edits.manifest.replace(&entries) {
+        if let Err(e) = edits.manifest.replace(&entries, &self.folder.probe) {
             let error = StorageError::io(&self.folder.dir, &e);
             if !edits.manifest.is_current() {
                 // Either manifest may survive a crash, so the files of both stay.

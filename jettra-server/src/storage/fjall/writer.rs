@@ -12,6 +12,7 @@ use super::pace::SpaceGuard;
 use super::run::Run;
 use super::table::{BLOCK_BYTES, Table, TableFile};
 use super::tree::Tree;
+use crate::storage::probe::Point;
 
 /// The bytes of items between two checks of a file's length.
 const MEASURE_BYTES: u64 = 128 << 10;
@@ -78,6 +79,7 @@ impl<'a> RunWriter<'a> {
             Some(table) => table,
             None => self.current.insert(self.create()?),
         };
+        self.tree.folder.probe.reach(Point::WriteItem)?;
         table.writer.write(item)?;
         table.item_bytes += bytes as u64;
         if table.item_bytes - table.measured_at < MEASURE_BYTES.min(self.table_bytes) {
@@ -97,6 +99,7 @@ impl<'a> RunWriter<'a> {
     }
 
     fn create(&self) -> lsm_tree::Result<Unfinished> {
+        self.tree.folder.probe.reach(Point::CreateTable)?;
         let id = self.tree.next_table_id.fetch_add(1, Ordering::Relaxed);
         let file = TableFile::new(&self.tree.folder, id);
 
@@ -113,6 +116,7 @@ impl<'a> RunWriter<'a> {
     /// Syncs the current table, if there is one. The next item begins another.
     pub fn end_table(&mut self) -> lsm_tree::Result<()> {
         let Some(Unfinished { writer, file, .. }) = self.current.take() else { return Ok(()) };
+        self.tree.folder.probe.reach(Point::SyncTable)?;
         let Some((id, checksum)) = writer.finish()? else { return Ok(()) };
 
         let table = Table::open(file, TableEntry { id, checksum: checksum.into_u128(), global_seqno: self.seqno })?;
