@@ -166,12 +166,11 @@ impl Response {
         self
     }
 
-    /// The same with the header `X-Jettra-Warning`, if there is a warning. Clients read only ASCII there.
+    /// The same with the header `X-Jettra-Warning`, if there are warnings.
     #[must_use]
-    pub fn warning(self, warning: Option<&str>) -> Self {
-        let Some(warning) = warning else { return self };
-        let escape = |c: char| if matches!(c, ' '..='~') { c.to_string() } else { c.escape_unicode().to_string() };
-        self.header("x-jettra-warning", warning.chars().map(escape).collect::<String>())
+    pub fn warning<'a>(mut self, warnings: impl IntoIterator<Item = &'a str>) -> Self {
+        self.headers.extend(super::warning_header::encode(warnings.into_iter()).map(|text| ("x-jettra-warning", text)));
+        self
     }
 
     /// The response on a connection, counted among the answers under way where there is a `room` for it.

@@ -1,4 +1,4 @@
-//! The value of `X-Jettra-Warning` for a statement.
+//! The value of `X-Jettra-Warning`.
 
 /// Proxies commonly limit all headers of a response to 4 KiB.
 const MAX_BYTES: usize = 2 << 10;

@@ -17,7 +17,6 @@ use crate::http::request::required;
 use crate::http::request_bodies::{CommandRequest, ParseRequest};
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
-use crate::http::warning_header;
 use crate::mongo;
 use crate::service::access::READ;
 use crate::service::bulk_write::BulkSummary;
@@ -73,10 +72,9 @@ async fn database_command(app: &App, request: &Request, command: &DatabaseComman
 }
 
 /// The warning is a header, because the body may be a document.
-fn with_warning(mut response: Response, loses_types: bool, others: &[String]) -> Response {
+fn with_warning(response: Response, loses_types: bool, others: &[String]) -> Response {
     let warnings = loses_types.then_some(type_loss::WARNING).into_iter().chain(others.iter().map(String::as_str));
-    response.headers.extend(warning_header::encode(warnings).map(|header| ("x-jettra-warning", header)));
-    response
+    response.warning(warnings)
 }
 
 /// The response body of a write, and the log index that it reflects. JettraDBVM's clients read only `message`.
