@@ -72,6 +72,27 @@ pub async fn create(service: &Service, context: &Context, (db, name): Namespace,
     catalog::change(service, context, Op::Collection { db, name, action }).await
 }
 
+/// Checks the names and the options as [`create`] does in an empty database of `model`. Changes nothing.
+pub fn validate(
+    service: &Service,
+    context: &Context,
+    (db, name): Namespace,
+    model: ValueModel,
+    text: &[u8],
+) -> Result<()> {
+    access::check_schema_change(&context.principal, &db, &name)?;
+    db.check_creatable_in(model)?;
+    name.check_creatable_in(model)?;
+
+    let level = options_level(&service.cluster.state()?);
+    let json = compact_object(text, model)?;
+    off_runtime(|| {
+        let options = CollectionOptions::parse(model.value(&json), level)?;
+        check_view(name.as_str(), &options, &|_| None)?;
+        check_view_level(&options, level)
+    })
+}
+
 /// The result of [`alter`].
 pub struct Altered {
     /// The log index of the change.
@@ -175,12 +196,17 @@ async fn prepare(
     access::check_schema_change(&context.principal, db, name)?;
     service.wait_until_readable(context).await?;
     let model = service.local_model(context, db).unwrap_or_else(|| context.call.models.default_model());
+    let json = compact_object(text, model)?;
+    Ok((service.cluster.state()?, model, json))
+}
+
+fn compact_object(text: &[u8], model: ValueModel) -> Result<Vec<u8>> {
     let json =
         json::compact(text, model).map_err(|error| Error::bad_request(format!("the options are not JSON: {error}")))?;
     if !model.value(&json).is_object() {
         return Err(Error::bad_request(format!("the options are an object, not {}", quoted(json))));
     }
-    Ok((service.cluster.state()?, model, json.into_owned()))
+    Ok(json.into_owned())
 }
 
 /// The level for new options. A cluster that is too old for any options rejects the command, and names the level.

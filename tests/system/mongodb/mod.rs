@@ -49,6 +49,7 @@ mod limits;
 mod listings;
 mod login;
 mod long_ids;
+mod migration_checks;
 mod monitoring;
 mod names;
 mod operands;

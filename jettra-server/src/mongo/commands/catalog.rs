@@ -39,7 +39,15 @@ pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let has_effect = |name: &&str| {
         !is_view || !matches!(*name, "capped" | "size" | "max" | "validator" | "validationLevel" | "validationAction")
     };
-    let json = selected(request, NAMES.into_iter().filter(has_effect), request.ensure_database(&db).await?)?;
+    let names = NAMES.into_iter().filter(has_effect);
+    if request.fields.is_set("validateOnly")? {
+        let model = request.model(&db).await;
+        let json = selected(request, names, model)?;
+        options::validate(request.service, &request.context, (db, name), model, &json)?;
+        return Ok(Reply::empty());
+    }
+
+    let json = selected(request, names, request.ensure_database(&db).await?)?;
     options::create(request.service, &request.context, (db, name), &json).await.map(done)
 }
 

@@ -3,11 +3,13 @@
 use serde_json::{Value, json};
 
 use crate::document::ValueModel;
+use crate::document::names::STANDARD_COLLECTIONS;
 use crate::error::{Error, Result};
 use crate::mongo::failure::{Cause, fail, unsupported};
 use crate::mongo::frame::MAX_DOCUMENTS;
 use crate::mongo::recent_sessions::SESSION_MINUTES;
 use crate::mongo::request::{Reply, Request, long};
+use crate::service::admin;
 use crate::sys::clock::now_ms;
 
 /// The protocol of MongoDB 7.0. Drivers choose their commands by it, so it does not follow `MongoVersion`.
@@ -88,13 +90,30 @@ pub async fn get_parameter(request: &Request<'_>) -> Result<Reply> {
     let series = request.service.config.mongo_version.series();
     let parameters = [("featureCompatibilityVersion", json!({ "version": series })), ("authSchemaVersion", json!(5))];
 
-    let wanted: Value =
+    let mut wanted: Value =
         parameters.into_iter().filter(|(name, _)| wants_all || request.fields.get(name).is_some()).collect();
+    if request.fields.get("catalogLimits").is_some() {
+        wanted["catalogLimits"] = catalog_limits(request).await?;
+    }
     if wanted == json!({}) {
-        let message = "no option found to get: the parameters are featureCompatibilityVersion and authSchemaVersion";
+        let message = "no option found to get: the parameters are catalogLimits, featureCompatibilityVersion and authSchemaVersion";
         return Err(fail(Cause::INVALID_OPTIONS, message));
     }
     Reply::of(&wanted)
+}
+
+/// Lets `jettra-shell migrate` check that a copy fits before it writes anything.
+async fn catalog_limits(request: &Request<'_>) -> Result<Value> {
+    let (settings, _) = admin::settings(request.service, &request.context).await?;
+    let state = request.service.cluster.state()?;
+    Ok(json!({
+        "databases": state.database_count(),
+        "maxDatabases": settings.max_databases,
+        "collections": state.collection_count(),
+        "maxCollections": settings.max_collections,
+        "reservedCollectionsPerDatabase": STANDARD_COLLECTIONS.len(),
+        "maxDocumentBytes": settings.max_document_bytes,
+    }))
 }
 
 pub async fn get_log(request: &Request<'_>) -> Result<Reply> {

@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use bson::RawBsonRef;
+use bson::{RawBsonRef, RawDocument};
+use jettra_client::wire::ErrorCode;
 use serde_json::{Value, json};
 
 use crate::dialect::command::{INDEX_OPTIONS, collation, named_index, parse_index};
@@ -106,7 +107,29 @@ fn definition(fields: &Fields<'_>, model: ValueModel, default: &Collation) -> Re
     if index.expire_after_seconds.is_some() && index.keys.0.len() > 1 {
         return Err(fail(Cause::CANNOT_CREATE_INDEX, "an index with expireAfterSeconds must have exactly one key"));
     }
-    index.definition(model)?.map(|definition| definition.settled()).transpose()
+    match index.definition(model) {
+        // The name is reserved. Clients would retry a write conflict.
+        Err(error) if error.code() == ErrorCode::Conflict => Err(cannot_create(error)),
+        parsed => parsed?.map(|definition| definition.settled()).transpose(),
+    }
+}
+
+/// The secondary indexes among the specifications of `createIndexes`.
+fn definitions(
+    request: &Request<'_>,
+    specifications: &[&RawDocument],
+    model: ValueModel,
+    default: &Collation,
+) -> Result<Vec<IndexDefinition>> {
+    let ignores_unknown = request.fields.is_set("ignoreUnknownIndexOptions")?;
+    let mut parsed = Vec::new();
+    for specification in specifications {
+        let specification = super::dumps::upgrade_index(specification, ignores_unknown)?;
+        let fields = Fields::of(&specification)?;
+        check_options(&fields, ignores_unknown)?;
+        parsed.extend(definition(&fields, model, default)?);
+    }
+    Ok(parsed)
 }
 
 /// The indexes that exist or are being built. As in Atlas, only the search index commands see vector indexes.
@@ -127,23 +150,21 @@ pub(super) async fn existing(
 pub async fn create(request: &Request<'_>) -> Result<Reply> {
     let namespace = request.namespace()?;
     access::check_schema_change(&request.context.principal, &namespace.0, &namespace.1)?;
-    let (specifications, model) = (request.documents("indexes")?, request.ensure_database(&namespace.0).await?);
+    let specifications = request.documents("indexes")?;
+    if request.fields.is_set("validateOnly")? {
+        let model = request.model(&namespace.0).await;
+        let default = request.service.cluster.state()?.collation(&namespace.0, namespace.1.as_str());
+        return definitions(request, &specifications, model, &default).map(|_| Reply::empty());
+    }
+
+    let model = request.ensure_database(&namespace.0).await?;
     let before = existing(request.service, &request.context, &namespace).await?;
     let default = request.service.cluster.state()?.collation(&namespace.0, namespace.1.as_str());
-    let wanted = specifications
-        .into_iter()
-        .map(|index| {
-            let index = super::dumps::upgrade_index(index, request.fields.is_set("ignoreUnknownIndexOptions")?)?;
-            let fields = Fields::of(&index)?;
-            check_options(&fields, request.fields.is_set("ignoreUnknownIndexOptions")?)?;
-            definition(&fields, model, &default)
-        })
-        .collect::<Result<Vec<_>>>()?;
+    let wanted = definitions(request, &specifications, model, &default)?;
     let is_new = !request.service.cluster.state()?.has_collection(&namespace.0, &namespace.1);
     let mut context = request.context.clone();
     let deadline = context.work_deadline.unwrap_or(context.call.deadline);
-    let wanted =
-        wanted.into_iter().flatten().map(|index| reconcile(index.with_default_collation(default.clone())?, &before));
+    let wanted = wanted.into_iter().map(|index| reconcile(index.with_default_collation(default.clone())?, &before));
     let mut wanted = wanted.collect::<Result<Vec<_>>>()?;
     // An index stays once it is built, because another client may have been told that it exists. Conflicts with
     // existing indexes are therefore found first.

@@ -123,7 +123,8 @@ commands! {
     "killAllSessions", Other, sessions::kill_all, [], "The same for the sessions of the listed users; `[]` selects all users";
     "create", Other, catalog::create,
         ["capped", "size", "max", "validator", "validationLevel", "validationAction", "viewOn", "pipeline", "collation",
-         "changeStreamPreAndPostImages", "idIndex", "autoIndexId", "insertionOrder"], "";
+         "changeStreamPreAndPostImages", "idIndex", "autoIndexId", "insertionOrder", "validateOnly"],
+        "`validateOnly`, only in JettraDB, checks the name and the options, and creates nothing";
     "setDefaultInsertionOrder", Other, catalog::set_default_insertion_order, [],
         "Only in JettraDB. `true`, `false` or `null` sets the [default](collections.md#insertion-order) of the database";
     "collMod", Other, catalog::alter,
@@ -140,8 +141,8 @@ commands! {
     "dropDatabase", Other, catalog::drop_database, [], "";
     "listCollections", Other, catalog::list_collections, ["filter", "nameOnly", "authorizedCollections", "cursor"], "";
     "listDatabases", Other, catalog::list_databases, ["filter", "nameOnly", "authorizedDatabases"], "";
-    "createIndexes", Other, indexes::create, ["indexes", "commitQuorum", "ignoreUnknownIndexOptions", "collectionUUID"],
-        "Starts the builds in order. If the documents violate one index, the others may remain";
+    "createIndexes", Other, indexes::create, ["indexes", "commitQuorum", "ignoreUnknownIndexOptions", "collectionUUID", "validateOnly"],
+        "Starts the builds in order. If the documents violate one index, the others may remain. `validateOnly`, only in JettraDB, checks each definition without the documents or other indexes, and creates nothing";
     "dropIndexes", Other, indexes::drop, ["index", "collectionUUID"], "";
     "listIndexes", Other, indexes::list, ["cursor", "includeBuildUUIDs", "includeIndexBuildInfo"], "";
     "createSearchIndexes", Other, search_indexes::create, ["indexes"],
@@ -153,8 +154,8 @@ commands! {
     "_mergeAuthzCollections", Other, dumps::merge_users, ["tempUsersCollection", "tempRolesCollection", "drop", "db"],
         "For `mongorestore`. It changes no user, and fails unless the collections are empty";
     "dbHash", Other, dumps::db_hash, ["collections"], "Equals MongoDB's for the same data. Each collection is read at its own revision";
-    "dbStats", Other, statistics::database, ["scale", "freeStorage"], "Sizes are those of the stored JSON";
-    "collStats", Other, statistics::collection, ["scale", "verbose"], "";
+    "dbStats", Other, statistics::database, ["scale", "freeStorage"], "Sizes are those of the stored JSON. `insertionOrder` is the database's own default, if it has one";
+    "collStats", Other, statistics::collection, ["scale", "verbose"], "`retention` has the collection's own limits on its history";
     "dataSize", Other, statistics::data_size, ["estimate", "keyPattern"], "For a whole collection";
     "validate", Other, validate::validate,
         ["full", "background", "scandata", "metadata", "checkBSONConformance", "repair"],
@@ -197,7 +198,8 @@ commands! {
     "getDefaultRWConcern", Other, diagnostics::default_concerns, ["inMemory"], "";
     "hostInfo", Other, diagnostics::host_info, [], "The name, CPUs, memory and operating system";
     "getDiagnosticData", Other, diagnostics::diagnostic_data, [], "The current `serverStatus` and `replSetGetStatus`";
-    "getParameter", Other, handshake::get_parameter, ["featureCompatibilityVersion", "authSchemaVersion"], "";
+    "getParameter", Other, handshake::get_parameter, ["featureCompatibilityVersion", "authSchemaVersion", "catalogLimits"],
+        "`catalogLimits`, only in JettraDB, has the numbers of databases and collections with their limits. It needs `clusterMonitor`, and `*` omits it";
     "getLog", Other, handshake::get_log, [], "Only `startupWarnings`, of which there are none";
 }
 

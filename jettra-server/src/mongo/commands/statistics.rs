@@ -34,7 +34,7 @@ pub async fn database(request: &Request<'_>) -> Result<Reply> {
     let sum = |of: fn(&CollectionSize) -> u64| collections.iter().map(of).sum::<u64>();
     let (documents, bytes, index_bytes) = (sum(|one| one.documents), sum(|one| one.bytes), sum(index_bytes));
     let history_bytes = sum(|one| one.history_bytes);
-    Reply::of(&json!({
+    let mut stats = json!({
         "db": db.as_str(),
         "collections": collections.len(),
         "views": views.len(),
@@ -49,7 +49,11 @@ pub async fn database(request: &Request<'_>) -> Result<Reply> {
         "scaleFactor": scale,
         "fsUsedSize": (machine.disk_used / scale) as f64,
         "fsTotalSize": (machine.disk_total / scale) as f64,
-    }))
+    });
+    if let Some(is_on) = state.default_insertion_order(&db) {
+        stats["insertionOrder"] = is_on.into();
+    }
+    Reply::of(&stats)
 }
 
 /// Documents are stored in the order of `_id`, so that index takes no space of its own.
@@ -96,7 +100,10 @@ async fn describe_or_empty(request: &Request<'_>, namespace: Namespace) -> Resul
 }
 
 pub async fn collection(request: &Request<'_>) -> Result<Reply> {
-    Reply::of(&describe_or_empty(request, request.namespace()?).await?)
+    let (db, col) = request.namespace()?;
+    let mut stats = describe_or_empty(request, (db.clone(), col.clone())).await?;
+    stats["retention"] = json!(request.service.cluster.state()?.collection_retention(&db, col.as_str()));
+    Reply::of(&stats)
 }
 
 pub async fn data_size(request: &Request<'_>) -> Result<Reply> {

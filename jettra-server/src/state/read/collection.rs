@@ -90,6 +90,23 @@ impl State {
         self.view().core.catalog.database(db.as_str())?.insertion_order
     }
 
+    /// The limits on a collection's history that it does not take from the cluster settings.
+    pub(crate) fn collection_retention(&self, db: &DatabaseName, col: &str) -> Retention {
+        let view = self.view();
+        let collection = view.core.catalog.collection(db.as_str(), col);
+        collection.map(|id| view.core.policies.of(id).own).unwrap_or_default()
+    }
+
+    /// The number of databases that count towards `maxDatabases`.
+    pub(crate) fn database_count(&self) -> usize {
+        self.view().core.catalog.database_count()
+    }
+
+    /// The number of collections that count towards `maxCollections`.
+    pub(crate) fn collection_count(&self) -> usize {
+        self.view().core.catalog.collection_count()
+    }
+
     /// The default collation of a collection.
     pub(crate) fn collation(&self, db: &DatabaseName, col: &str) -> Collation {
         self.view().core.catalog.collation(db.as_str(), col)
