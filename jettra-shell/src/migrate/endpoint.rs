@@ -55,7 +55,7 @@ pub struct Endpoint<'a> {
 impl<'a> Endpoint<'a> {
     /// A wrong password fails at once, and a wrong address after [`MAX_FIRST_CONTACT`].
     pub async fn connect(uri: &str, side: &'static str, screen: &'a Screen) -> Result<Self> {
-        let options = uri::client_options(uri, side).await.map_err(|error| error.about(side))?;
+        let options = uri::client_options(uri, side, screen).await.map_err(|error| error.about(side))?;
         let seeds: Vec<String> = options.hosts.iter().map(ToString::to_string).collect();
         let failed = |error| {
             let error = Error::from(error).about(format!("cannot connect to the {side} at {}", seeds.join(",")));

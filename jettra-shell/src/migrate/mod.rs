@@ -22,7 +22,7 @@
 //! | `feed`, `journal` | the source's changes with their backlog; the progress that is stored in the target |
 //! | `context` | both deployments and the options |
 //! | `changes`, `scan`, `write`, `catalog` | change streams, reads, writes and listings |
-//! | `endpoint`, `uri` | connections and retries |
+//! | `endpoint`, `uri`, `uri_options` | connections and retries |
 //! | `scope`, `document`, `screen`, `error` | the selected namespaces, raw BSON, terminal output, errors |
 
 mod apply;
@@ -46,6 +46,7 @@ mod screen;
 mod search_indexes;
 mod start;
 mod uri;
+mod uri_options;
 mod verify;
 mod write;
 

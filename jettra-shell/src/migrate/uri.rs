@@ -6,14 +6,19 @@ use std::time::Duration;
 use mongodb::options::{AuthMechanism, ClientOptions, ConnectionString};
 
 use super::error::{Error, Result};
+use super::screen::Screen;
+use super::uri_options::{Adapted, adapt};
 
 /// A cursor waits this long for its own server before it is reopened on another one.
 const SELECTION_TIMEOUT: Duration = Duration::from_secs(5);
 const ENCODING_HINT: &str = "percent-encode the characters @ : / ? # [ ] % in the user name, password and options";
 
 /// Resolves a connection string, and prompts for a missing password.
-pub async fn client_options(uri: &str, side: &str) -> Result<ClientOptions> {
-    let mut options = ClientOptions::parse(parse(uri)?).await?;
+pub async fn client_options(uri: &str, side: &str, screen: &Screen) -> Result<ClientOptions> {
+    let (parsed, warnings) = parse(uri)?;
+    warnings.iter().for_each(|warning| screen.say("warning", format!("{side}: {warning}")));
+
+    let mut options = ClientOptions::parse(parsed).await?;
     options.app_name.get_or_insert_with(|| "jettra-shell migrate".to_owned());
     options.server_selection_timeout.get_or_insert(SELECTION_TIMEOUT);
 
@@ -34,7 +39,8 @@ pub async fn client_options(uri: &str, side: &str) -> Result<ClientOptions> {
     Ok(options)
 }
 
-fn parse(uri: &str) -> Result<ConnectionString> {
+/// Also returns warnings about the options that it ignores.
+fn parse(uri: &str) -> Result<(ConnectionString, Vec<String>)> {
     let Some((scheme @ ("mongodb" | "mongodb+srv"), rest)) = uri.split_once("://") else {
         return Err(Error::usage("expected mongodb://… or mongodb+srv://…; for JettraDB, use its MongoPort"));
     };
@@ -46,16 +52,19 @@ fn parse(uri: &str) -> Result<ConnectionString> {
         return Err(invalid(ENCODING_HINT));
     }
 
-    ConnectionString::parse(uri).map_err(|_| {
-        let (hosts, options) = address.split_once('?').unwrap_or((address, ""));
+    let (base, query) = uri.split_once('?').unwrap_or((uri, ""));
+    let Adapted { query, warnings } = adapt(query)?;
+    let parsed = ConnectionString::parse(format!("{base}?{query}")).map_err(|_| {
+        let hosts = address.split('?').next().unwrap_or_default();
         if ConnectionString::parse(format!("{scheme}://{hosts}")).is_err() {
             return invalid("expected mongodb://[user[:password]@]host[:port][,…]/[database][?options]");
         }
-        match ConnectionString::parse(format!("{scheme}://user:password@{hosts}?{options}")) {
+        match ConnectionString::parse(format!("{scheme}://user:password@{hosts}?{query}")) {
             Ok(_) => invalid(ENCODING_HINT),
-            Err(error) => Error::usage(error.kind.to_string()),
+            Err(error) => Error::usage(error.kind.to_string()).with_hint("correct or remove the option"),
         }
-    })
+    })?;
+    Ok((parsed, warnings))
 }
 
 #[cfg(test)]
