@@ -81,9 +81,14 @@ impl<'a> Changes<'a> {
         Changes { endpoint, scope, resume, cursor: None, progress: None }
     }
 
+    /// Opens a stream that starts now.
+    pub async fn first_batch(endpoint: &Endpoint<'_>, scope: &Scope) -> Result<Batch> {
+        Changes::new(endpoint, scope, Document::new()).next().await
+    }
+
     /// The options for a stream of all changes that later reads may lack. Fails if no stream can be opened.
     pub async fn start(endpoint: &Endpoint<'_>, scope: &Scope) -> Result<Document> {
-        let batch = Changes::new(endpoint, scope, Document::new()).next().await?;
+        let batch = Changes::first_batch(endpoint, scope).await?;
         match endpoint.product {
             Product::JettraDb => Ok(batch.resume),
             // MongoDB's first token is one tick in the future, so it would claim a write that has not happened yet.

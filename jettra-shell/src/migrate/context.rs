@@ -27,6 +27,13 @@ impl<'a> Context<'a> {
         let target = Endpoint::connect(target, "target", screen).await?;
         screen.say("target", &target.description);
         check_distinct(&source, &target, options.overwrite)?;
+        match source.require_primary().await {
+            // The check gives no verdict on a copy, so it may spare the primary.
+            Err(error) if options.check && !error.is_transient() => {
+                screen.say("warning", error.about("only --check works on this connection"));
+            }
+            result => result?,
+        }
 
         let mut scope = Scope {
             databases: options.databases.iter().cloned().collect(),

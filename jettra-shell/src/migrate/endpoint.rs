@@ -8,7 +8,7 @@ use futures_util::{FutureExt, TryStreamExt};
 use mongodb::Client;
 use mongodb::bson::{Bson, Document, RawDocumentBuf, Timestamp, doc, rawdoc};
 
-use super::document::number;
+use super::document::{flag, number};
 use super::error::{Error, Kind, Result};
 use super::screen::Screen;
 use super::uri;
@@ -42,6 +42,8 @@ pub struct Endpoint<'a> {
     /// Different shards can store the same `_id`.
     pub is_sharded: bool,
     pub max_document_bytes: usize,
+    /// The options have `directConnection`, so the driver uses one server in whichever role it has.
+    is_direct: bool,
     /// Set once the server has responded that it does not support search indexes.
     pub lacks_search: Cell<bool>,
     has_warned: Cell<bool>,
@@ -64,6 +66,7 @@ impl<'a> Endpoint<'a> {
                 _ => error.with_hint("check the port and the options tls, tlsCAFile and replicaSet"),
             }
         };
+        let is_direct = options.direct_connection == Some(true);
         let client = Client::with_options(options).map_err(failed)?;
         let admin = client.database("admin");
         let ask = async |name: &str| match tokio::time::timeout(MAX_ATTEMPT, admin.run_command(doc! { name: 1 })).await
@@ -106,6 +109,7 @@ impl<'a> Endpoint<'a> {
             identities,
             is_sharded: product == Product::MongoDb && !hello.contains_key("setName"),
             max_document_bytes: number(&hello, "maxBsonObjectSize") as usize,
+            is_direct,
             side,
             screen,
             observed: Cell::new(None),
@@ -154,8 +158,36 @@ impl<'a> Endpoint<'a> {
         self.retry(async || Ok(db.run_cursor_command(command.clone()).await?.try_collect().await?)).await
     }
 
+    /// Fails if requests reach a member of MongoDB that may lack acknowledged writes. Waits for an election to end.
+    pub async fn require_primary(&self) -> Result<()> {
+        // Every node of JettraDB serves linearizable reads.
+        if self.product == Product::JettraDb {
+            return Ok(());
+        }
+
+        let mut first_reply = None;
+        let attempt = async || {
+            let hello = self.client.database("admin").run_command(doc! { "isMaster": 1 }).await?;
+            if flag(&hello, "ismaster") {
+                return Ok(());
+            }
+
+            let problem = "this member is not the primary, so it may lack acknowledged writes";
+            let primary = hello.get_str("primary").ok().filter(|primary| hello.get_str("me").ok() != Some(primary));
+            let waited = first_reply.get_or_insert_with(Instant::now).elapsed();
+            if !self.is_direct || (primary.is_none() && waited < MAX_FIRST_CONTACT) {
+                return Err(Error::unreachable(problem));
+            }
+            let primary = primary.unwrap_or("the primary");
+            Err(Error::new(problem).with_hint(format!("connect to {primary}, or remove directConnection")))
+        };
+        self.retry(attempt).await
+    }
+
     /// The time of the latest write. Later reads include that write.
     pub async fn operation_time(&self) -> Result<Timestamp> {
+        // The role can change at any time. A member that was the primary a moment ago has all earlier writes.
+        self.require_primary().await?;
         let time = self.run("admin", doc! { "ping": 1 }).await?.get_timestamp("operationTime")?;
         self.observe(time);
         Ok(time)

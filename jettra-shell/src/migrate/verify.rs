@@ -16,6 +16,7 @@ use super::changes::{Changes, Event};
 use super::compare::{self, Comparison, Difference, DifferenceKind};
 use super::context::Context;
 use super::document::Id;
+use super::endpoint::Product;
 use super::error::{Error, Result, code, ignoring};
 use super::journal::Stage;
 use super::mirror::{Mirror, Suspects};
@@ -50,6 +51,11 @@ impl Tally {
 
 /// `--verify`.
 pub async fn read_only(context: &Context<'_>) -> Result<()> {
+    if context.source.product == Product::MongoDb {
+        // Reads then wait for the writes that only the primary has so far.
+        context.source.operation_time().await?;
+    }
+
     let originals = super::check::source_catalog(context).await?;
     let copies = catalog::read(&context.target, &context.scope).await?;
     let size = catalog::total_size(&context.source, originals.keys()).await?;

@@ -136,7 +136,7 @@ async fn is_json(endpoint: &Endpoint<'_>, db: &str) -> bool {
 async fn stream_problems(context: &Context<'_>) -> Result<Vec<String>> {
     let mut problems = Vec::new();
     for endpoint in [&context.source, &context.target].into_iter().filter(|side| side.product != Product::Standalone) {
-        let Err(mut error) = Changes::start(endpoint, &context.scope).await else { continue };
+        let Err(mut error) = Changes::first_batch(endpoint, &context.scope).await else { continue };
         if context.scope.databases.len() != 1 {
             error = error.with_hint("move one --db at a time, which needs no stream of the whole deployment");
         }
