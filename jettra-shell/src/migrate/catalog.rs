@@ -54,6 +54,10 @@ impl Definition {
         self.indexes.iter().any(|index| index.contains_key("expireAfterSeconds"))
     }
 
+    pub fn index(&self, name: &str) -> Option<&Document> {
+        self.indexes.iter().find(|index| index_name(index) == name)
+    }
+
     pub fn unique_indexes(&self) -> impl Iterator<Item = &Document> {
         self.indexes.iter().filter(|index| flag(index, "unique"))
     }

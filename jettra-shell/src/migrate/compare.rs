@@ -1,14 +1,13 @@
-//! Compares the documents and the definitions of both sides.
+//! Compares the documents of both sides.
 
 use std::collections::HashMap;
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
 
-use mongodb::bson::{Document, RawDocument};
+use mongodb::bson::RawDocument;
 
-use super::catalog::{Definition, index_name};
 use super::context::Context;
-use super::document::{Id, flag, is_identical};
+use super::document::{Id, is_identical};
 use super::error::Result;
 use super::scan::{Order, Scan, documents, lookup, total_bytes};
 use super::scope::Namespace;
@@ -130,22 +129,6 @@ pub async fn by_id(context: &Context<'_>, namespace: &Namespace, mut ids: &[Id])
         ids = &ids[copies.len()..];
     }
     Ok(differences)
-}
-
-/// Describes the first option or index that the target lacks. Servers normalize their values, so those may differ.
-pub fn definitions(original: &Definition, copy: Option<&Definition>) -> Option<String> {
-    let Some(copy) = copy else { return Some("is missing in the target".to_owned()) };
-    let has = |side: &Definition, name| side.options.get_document(name).is_ok_and(|value| !value.is_empty());
-    if original.options.get("viewOn") != copy.options.get("viewOn")
-        || original.is_capped() != copy.is_capped()
-        || ["validator", "collation"].into_iter().any(|name| has(original, name) != has(copy, name))
-    {
-        return Some("has other options in the target".to_owned());
-    }
-
-    let is_same = |a: &Document, b: &Document| index_name(a) == index_name(b) && flag(a, "unique") == flag(b, "unique");
-    let missing = original.indexes.iter().find(|index| !copy.indexes.iter().any(|other| is_same(index, other)))?;
-    Some(format!("lacks the index {} in the target", index_name(missing)))
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
 use mongodb::bson::doc;
 use tokio_util::sync::CancellationToken;
 
+use super::compare_definitions::warn_about_additions;
 use super::context::Context;
 use super::error::{Error, Result};
 use super::journal::{Journal, Records};
@@ -46,6 +47,8 @@ pub async fn guide(context: &Context<'_>, verifier: &mut Verifier<'_>) -> Result
 async fn approach(context: &Context<'_>, verifier: &mut Verifier<'_>) -> Result<Duration> {
     loop {
         verifier.synchronize().await?;
+        // The writers must not be stopped for a difference that exists already.
+        verifier.compare_definitions().boxed_local().await?;
         let applied = verifier.mirror.applied;
         let lag = follow(context, verifier).await?;
 
@@ -125,13 +128,16 @@ async fn drain(context: &Context<'_>, verifier: &mut Verifier<'_>) -> Result<Opt
     for _ in 0..MAX_DRAIN_ROUNDS {
         verifier.mirror.last_written = None;
         let quiet = tokio::time::sleep(if context.is_live() { QUIET_PERIOD } else { Duration::ZERO });
-        verifier.compare_definitions().await?;
+        verifier.compare_counts().await?;
+        let copies = verifier.compare_definitions().boxed_local().await?;
         quiet.await;
 
         verifier.mirror.retry_builds();
         verifier.synchronize().await?;
         if verifier.mirror.last_written.is_none() {
             if verifier.mirror.is_complete() {
+                let records = &verifier.mirror.records;
+                warn_about_additions(context, &copies, |namespace| Some(&records.get(namespace)?.definition));
                 return Ok(None);
             }
             verifier.mirror.drop_blocking_indexes().await?;

@@ -30,11 +30,17 @@ impl Id {
 
 impl fmt::Display for Id {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = Bson::try_from(RawBson::from(self.value())).map_or("(invalid)".to_owned(), |id| id.to_string());
-        match text.char_indices().nth(MAX_SHOWN_CHARACTERS) {
-            Some((end, _)) => write!(f, "_id {}…", &text[..end]),
-            None => write!(f, "_id {text}"),
-        }
+        let text = Bson::try_from(RawBson::from(self.value())).map_or("(invalid)".to_owned(), |id| shown(&id));
+        write!(f, "_id {text}")
+    }
+}
+
+/// A value for a message, shortened if it is long.
+pub fn shown(value: &Bson) -> String {
+    let text = value.to_string();
+    match text.char_indices().nth(MAX_SHOWN_CHARACTERS) {
+        Some((end, _)) => format!("{}…", &text[..end]),
+        None => text,
     }
 }
 
@@ -48,13 +54,19 @@ pub fn number(document: &Document, name: &str) -> u64 {
         Some(Bson::Int32(value)) => u64::try_from(*value).unwrap_or(0),
         Some(Bson::Int64(value)) => u64::try_from(*value).unwrap_or(0),
         Some(Bson::Double(value)) => *value as u64,
+        Some(Bson::Decimal128(value)) => value.to_string().parse::<f64>().map_or(0, |value| value as u64),
         _ => 0,
     }
 }
 
 /// Whether an option is set. Old drivers stored flags as numbers.
 pub fn flag(document: &Document, name: &str) -> bool {
-    document.get_bool(name).unwrap_or_else(|_| number(document, name) > 0)
+    match document.get(name) {
+        Some(Bson::Boolean(is_set)) => *is_set,
+        Some(Bson::Int32(..0) | Bson::Int64(..0)) => true,
+        Some(Bson::Double(value)) => *value != 0.0,
+        _ => number(document, name) > 0,
+    }
 }
 
 /// The documents in an array field, which may be missing.
@@ -67,6 +79,15 @@ pub fn documents_in<'a>(document: &'a Document, name: &str) -> impl Iterator<Ite
 /// Only details of the encoding may differ: the payload of a NaN, and the keys of array elements.
 pub fn is_identical(left: &RawDocument, right: &RawDocument) -> bool {
     left.as_bytes() == right.as_bytes() || all_pairs(left, right, |a, b| a.0 == b.0 && is_same_value(a.1, b.1))
+}
+
+/// [`is_identical`] for decoded values. Unlike `==`, it respects the order of fields, as in the keys of a sort.
+pub fn is_same(left: Option<&Bson>, right: Option<&Bson>) -> bool {
+    match [left, right].map(|value| value.cloned().map(RawBson::try_from)) {
+        [Some(Ok(left)), Some(Ok(right))] => is_same_value(left.as_raw_bson_ref(), right.as_raw_bson_ref()),
+        [None, None] => true,
+        _ => false,
+    }
 }
 
 fn is_same_value(left: RawBsonRef<'_>, right: RawBsonRef<'_>) -> bool {

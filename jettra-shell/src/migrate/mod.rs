@@ -15,10 +15,12 @@
 //! | module | contents |
 //! |---|---|
 //! | `start`, `cutover` | the first and the last phase |
-//! | `verify`, `compare` | verification under writes; the comparison of both sides |
+//! | `verify` | verification under writes |
 //! | `mirror` | keeps the target's collections, indexes and documents up to date |
-//! | `copy`, `apply`, `schema` | write a whole collection, changed documents, and definitions |
 //! | `check` | finds everything that cannot move |
+//! | `compare`, `compare_definitions` | the comparison of both sides |
+//! | `copy`, `apply`, `schema` | write a whole collection, changed documents, and definitions |
+//! | `canonical` | one form for equivalent definitions |
 //! | `feed`, `journal` | the source's changes with their backlog; the progress that is stored in the target |
 //! | `context` | both deployments and the options |
 //! | `changes`, `scan`, `write`, `catalog` | change streams, reads, writes and listings |
@@ -26,10 +28,12 @@
 //! | `scope`, `document`, `screen`, `error` | the selected namespaces, raw BSON, terminal output, errors |
 
 mod apply;
+mod canonical;
 mod catalog;
 mod changes;
 mod check;
 mod compare;
+mod compare_definitions;
 mod context;
 mod copy;
 mod cutover;

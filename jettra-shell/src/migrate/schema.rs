@@ -5,14 +5,15 @@
 
 use mongodb::bson::{Bson, Document, doc};
 
+use super::canonical;
 use super::catalog::{self, Definition, index_name, without};
-use super::document::{flag, number};
+use super::document::{flag, is_same, number};
 use super::error::{Result, code, ignoring};
 use super::scope::Namespace;
 use super::search_indexes::is_search_index;
 use super::write::Target;
 
-const MAX_CAPPED_BYTES: i64 = 1 << 50;
+pub const MAX_CAPPED_BYTES: i64 = 1 << 50;
 /// The wait for an index build. The build continues, and the request is repeated.
 const BUILD_WAIT_MS: i32 = 300_000;
 /// A change of any other option needs a new copy.
@@ -47,19 +48,10 @@ pub async fn drop_collection(target: &Target<'_>, namespace: &Namespace) -> Resu
     ignoring(code::NAMESPACE_NOT_FOUND, target.run(&namespace.db, doc! { "drop": &namespace.name }).await).map(drop)
 }
 
-/// Unlike `==`, this respects the order of fields, which matters in the keys of an index or a sort.
-fn is_same(left: &Document, right: &Document) -> bool {
-    left.to_vec().ok() == right.to_vec().ok()
-}
-
 /// The members of a replica set may list the same options in different orders.
 fn has_same_options(left: &Document, right: &Document, ignored: &[&str]) -> bool {
-    let sorted = |options| {
-        let mut fields: Vec<_> = without(options, ignored).into_iter().collect();
-        fields.sort_by(|a, b| a.0.cmp(&b.0));
-        Document::from_iter(fields)
-    };
-    is_same(&sorted(left), &sorted(right))
+    let mut names = left.keys().chain(right.keys()).filter(|name| !ignored.contains(&name.as_str()));
+    names.all(|name| is_same(left.get(name), right.get(name)))
 }
 
 pub fn is_unchanged(old: &Definition, new: &Definition) -> bool {
@@ -75,13 +67,8 @@ pub fn is_alterable(old: &Definition, new: &Definition) -> bool {
 /// Applies changed options, and drops the indexes that were dropped or changed.
 pub async fn alter(target: &Target<'_>, namespace: &Namespace, old: &Definition, new: &Definition) -> Result<()> {
     debug_assert!(is_alterable(old, new));
-    let defaults = doc! {
-        "validator": {},
-        "validationLevel": "strict",
-        "validationAction": "error",
-        "changeStreamPreAndPostImages": { "enabled": false },
-    };
-    let changed = defaults.into_iter().filter(|(name, _)| old.options.get(name) != new.options.get(name));
+    let defaults = canonical::default_options();
+    let changed = defaults.into_iter().filter(|(name, _)| !is_same(old.options.get(name), new.options.get(name)));
     let changes: Document =
         changed.map(|(name, default)| (name.clone(), new.options.get(name).cloned().unwrap_or(default))).collect();
     if !changes.is_empty() {
@@ -126,14 +113,7 @@ pub async fn build_indexes(target: &Target<'_>, namespace: &Namespace, definitio
 
 fn specification(index: &Document) -> Document {
     let mut index = without(index, &["expireAfterSeconds"]);
-    // MongoDB reads only the sign of a direction, and old versions accepted any value.
-    for (_, direction) in index.get_document_mut("key").into_iter().flat_map(Document::iter_mut) {
-        match direction {
-            Bson::String(_) => {}
-            Bson::Int32(..0) | Bson::Int64(..0) | Bson::Double(..0.0) => *direction = Bson::Int32(-1),
-            _ => *direction = Bson::Int32(1),
-        }
-    }
+    index.insert("key", canonical::keys(&index));
 
     // An index that is listed without a collation must not inherit that of its collection.
     if !index.contains_key("collation") {

@@ -11,14 +11,15 @@ use std::time::{Duration, Instant};
 use futures_util::FutureExt;
 
 use super::apply::ChangeSet;
-use super::catalog;
+use super::catalog::{self, Catalog};
 use super::changes::{Changes, Event};
 use super::compare::{self, Comparison, Difference, DifferenceKind};
+use super::compare_definitions::{self, Progress, warn_about_additions};
 use super::context::Context;
 use super::document::Id;
 use super::endpoint::Product;
 use super::error::{Error, Result, code, ignoring};
-use super::journal::Stage;
+use super::journal::{Saved, Stage};
 use super::mirror::{Mirror, Suspects};
 use super::scope::Namespace;
 use super::screen::{Meter, Screen, counted};
@@ -61,12 +62,16 @@ pub async fn read_only(context: &Context<'_>) -> Result<()> {
     let size = catalog::total_size(&context.source, originals.keys()).await?;
     let meter = Meter::new(context.screen, "verify", size.bytes);
 
+    let unfinished = ignoring(code::UNAUTHORIZED, Saved::find(context).await)?.flatten();
+    let progress = if unfinished.is_some() { Progress::Indexed } else { Progress::CutOver };
+
     let mut tally = Tally::default();
     for (namespace, original) in &originals {
-        if let Some(difference) = compare::definitions(original, copies.get(namespace)) {
+        let copy = copies.get(namespace);
+        for difference in compare_definitions::differences(context, namespace, original, copy, progress).await? {
             tally.add(context.screen, namespace, difference);
         }
-        if original.is_view() || !copies.contains_key(namespace) {
+        if original.is_view() || copy.is_none() {
             continue;
         }
 
@@ -77,6 +82,10 @@ pub async fn read_only(context: &Context<'_>) -> Result<()> {
     }
 
     meter.finish("compared");
+    warn_about_additions(context, &copies, |namespace| originals.get(namespace));
+    if unfinished.is_some() {
+        context.screen.say("warning", "the migration is unfinished: only its cutover enables TTLs and capped limits");
+    }
     tally.expect_none("writes and TTL indexes on either side also cause differences")?;
     context.screen.say("done", "the copies are identical");
     Ok(())
@@ -118,24 +127,38 @@ impl<'a> Verifier<'a> {
         self.conclude()
     }
 
-    /// Checks the parts of the target that change streams do not cover.
-    pub async fn compare_definitions(&mut self) -> Result<()> {
+    /// Checks the parts of the target that change streams do not cover. Returns the target's catalog.
+    pub async fn compare_definitions(&mut self) -> Result<Catalog> {
         let context = self.context;
         let copies = catalog::read(&context.target, &context.scope).await?;
         let mut differing = Vec::new();
-        for (namespace, record) in self.mirror.records.iter_mut().filter(|(_, record)| record.is_indexed) {
-            if let Some(difference) = compare::definitions(&record.definition, copies.get(namespace)) {
-                self.tally.add(context.screen, namespace, difference);
+        for (namespace, record) in self.mirror.records.iter().filter(|(_, record)| record.stage == Stage::Copied) {
+            let progress = if record.is_indexed { Progress::Indexed } else { Progress::Copied };
+            let copy = copies.get(namespace);
+            let found =
+                compare_definitions::differences(context, namespace, &record.definition, copy, progress).await?;
+
+            found.iter().for_each(|difference| self.tally.add(context.screen, namespace, difference));
+            if !found.is_empty() {
                 differing.push(namespace.clone());
-            } else if record.definition.is_capped() || !context.is_live() {
-                let original = catalog::size(&context.source, namespace).await?;
-                record.is_verified &= original.documents == catalog::size(&context.target, namespace).await?.documents;
             }
         }
 
         self.conclude()?;
         for namespace in differing {
             self.mirror.discard(&namespace).await?;
+        }
+        Ok(copies)
+    }
+
+    /// Schedules another pass over the collections that have lost or gained documents without an event.
+    pub async fn compare_counts(&mut self) -> Result<()> {
+        let context = self.context;
+        for (namespace, record) in &mut self.mirror.records {
+            if record.definition.is_capped() || !context.is_live() {
+                let original = catalog::size(&context.source, namespace).await?;
+                record.is_verified &= original.documents == catalog::size(&context.target, namespace).await?.documents;
+            }
         }
         Ok(())
     }

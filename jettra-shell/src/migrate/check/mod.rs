@@ -11,6 +11,7 @@ use mongodb::bson::{Bson, doc};
 use self::documents::{Fault, Limits};
 use super::catalog::{self, Catalog, Definition};
 use super::changes::Changes;
+use super::compare_definitions::warn_about_addition;
 use super::context::Context;
 use super::document::Id;
 use super::endpoint::{Endpoint, Product};
@@ -58,10 +59,15 @@ pub async fn run(context: &Context<'_>, saved: Option<&Saved>, depth: Depth) -> 
     }
 
     let existing = catalog::read(&context.target, &context.scope).await?;
+    let is_own = |namespace: &Namespace| saved.is_some_and(|saved| saved.records.contains_key(namespace));
+    for namespace in existing.keys().filter(|namespace| !catalog.contains_key(namespace) && !is_own(namespace)) {
+        warn_about_addition(context, namespace);
+    }
+
     let meter = Meter::new(screen, "check", catalog::total_size(&context.source, catalog.keys()).await?.bytes);
     for (namespace, definition) in &catalog {
         let mut problems = definitions::problems(&context.target, namespace, definition).await?;
-        if existing.contains_key(namespace) && !saved.is_some_and(|saved| saved.records.contains_key(namespace)) {
+        if existing.contains_key(namespace) && !is_own(namespace) {
             if context.options.overwrite {
                 screen.say("warning", format!("{namespace} will be replaced in the target"));
             } else {
