@@ -151,7 +151,7 @@ async fn drain(context: &Context<'_>, verifier: &mut Verifier<'_>) -> Result<Opt
 /// Enables expiry and eviction in the target, and removes the journal.
 pub async fn finish(context: &Context<'_>, journal: &Journal<'_>, records: &Records) -> Result<()> {
     let target = &context.target;
-    journal.update_header(|header| header.is_cut_over = true).await?;
+    journal.update_header(|header| header.may_have_deleted = true).await?;
     let collections: Vec<_> = records.keys().filter(|name| !records[name].definition.is_view()).collect();
     let size = catalog::total_size(target, collections.iter().copied()).await?;
 

@@ -35,8 +35,10 @@ pub struct Header {
     pub databases: BTreeSet<String>,
     pub insertion_order: bool,
     pub checkpoint: Checkpoint,
-    /// Everything was verified. The applications may be using the target, so no document is written any more.
-    pub is_cut_over: bool,
+    /// A cutover has begun to enable expiry and eviction, so the target may have deleted documents. This is no
+    /// verdict on the copy: the source stays in use until a run succeeds.
+    #[serde(rename = "is_cut_over")]
+    pub may_have_deleted: bool,
 }
 
 /// The position up to which the source's changes are applied.

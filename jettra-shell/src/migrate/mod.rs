@@ -95,15 +95,10 @@ async fn migrate(options: &MigrateOptions, screen: &Screen) -> Result<()> {
 
     let saved = start::prepare(context, saved).boxed_local().await?;
     let journal = &Journal::claim(context, &saved).await?;
-    let records = if saved.header.is_cut_over {
-        saved.records
-    } else {
-        let mut mirror = Mirror::open(context, journal, saved).await?;
-        mirror.synchronize().boxed_local().await?;
+    let mut mirror = Mirror::open(context, journal, saved).boxed_local().await?;
+    mirror.synchronize().boxed_local().await?;
 
-        let mut verifier = Verifier::start(mirror).await?;
-        cutover::guide(context, &mut verifier).boxed_local().await?;
-        verifier.mirror.records
-    };
-    cutover::finish(context, journal, &records).boxed_local().await
+    let mut verifier = Verifier::start(mirror).await?;
+    cutover::guide(context, &mut verifier).boxed_local().await?;
+    cutover::finish(context, journal, &verifier.mirror.records).boxed_local().await
 }

@@ -139,6 +139,25 @@ pub async fn enable_deletion(target: &Target<'_>, namespace: &Namespace, definit
     Ok(())
 }
 
+/// Reverts [`enable_deletion`]. An index cannot lose its expiry, so it is dropped and must be built again.
+pub async fn disable_deletion(
+    target: &Target<'_>,
+    namespace: &Namespace,
+    original: &Definition,
+    copy: &Definition,
+) -> Result<()> {
+    if original.is_capped() && copy.is_capped() {
+        return modify(target, namespace, doc! { "cappedSize": MAX_CAPPED_BYTES, "cappedMax": 0 }).await;
+    }
+
+    for index in copy.indexes.iter().filter(|index| index.contains_key("expireAfterSeconds")) {
+        if original.index(index_name(index)).is_some() {
+            drop_index(target, namespace, index).await?;
+        }
+    }
+    Ok(())
+}
+
 async fn modify(target: &Target<'_>, namespace: &Namespace, changes: Document) -> Result<()> {
     let mut command = doc! { "collMod": &namespace.name };
     command.extend(changes);

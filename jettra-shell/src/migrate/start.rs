@@ -13,10 +13,6 @@ use super::journal::{Checkpoint, Header, Journal, Saved, Stage};
 /// Returns the state to continue from. Nothing is written unless the check passes.
 pub async fn prepare(context: &Context<'_>, saved: Option<Saved>) -> Result<Saved> {
     match saved {
-        Some(saved) if saved.header.is_cut_over => {
-            context.screen.say("resume", "the copy was already verified; completing the cutover");
-            Ok(saved)
-        }
         Some(saved) if !context.options.restart => resume(context, saved).await,
         earlier => start(context, earlier).await,
     }
@@ -52,7 +48,7 @@ async fn start(context: &Context<'_>, earlier: Option<Saved>) -> Result<Saved> {
         databases: context.scope.databases.clone(),
         insertion_order,
         checkpoint,
-        is_cut_over: false,
+        may_have_deleted: false,
     });
 
     // The old copies are discarded before the new position is saved, because they lack the changes in between.

@@ -274,12 +274,18 @@ impl<'a> Verifier<'a> {
         // Before version 5.0, MongoDB has no events for evictions. A standalone server has none for expiry either.
         let deletes_silently =
             record.definition.is_capped() || (record.definition.has_expiry() && !self.context.is_live());
+        let target_has_deleted =
+            self.mirror.may_have_deleted && (record.definition.is_capped() || record.definition.has_expiry());
 
         let mut outdated = Vec::new();
         let mut breaks_order = false;
         let mut reported = HashSet::new();
         for difference in differences.into_iter().filter(|difference| reported.insert(difference.id.clone())) {
-            let is_expected = deletes_silently && difference.kind == DifferenceKind::Extra;
+            let is_expected = match difference.kind {
+                DifferenceKind::Extra => deletes_silently,
+                DifferenceKind::Missing => target_has_deleted,
+                DifferenceKind::Changed => false,
+            };
             if !is_expected {
                 self.tally.add(self.context.screen, namespace, &difference);
             }

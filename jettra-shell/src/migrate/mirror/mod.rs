@@ -9,12 +9,12 @@ use futures_util::FutureExt;
 
 pub use self::follow::Suspects;
 use super::context::Context;
-use super::copy;
 use super::document::Id;
 use super::error::Result;
 use super::feed::{Feed, spool_during};
 use super::journal::{Journal, Records, Saved, Stage};
 use super::scope::Namespace;
+use super::{catalog, copy, schema};
 
 pub struct Mirror<'a> {
     pub context: &'a Context<'a>,
@@ -23,6 +23,8 @@ pub struct Mirror<'a> {
     pub applied: u64,
     /// The collection of the last change, unless that may have been an expiry. The cutover resets it.
     pub last_written: Option<Namespace>,
+    /// An interrupted cutover may have let the target expire or evict documents.
+    pub may_have_deleted: bool,
     journal: &'a Journal<'a>,
     feed: Option<Feed<'a>>,
     /// Documents that wait for a unique key. They are written again with each batch.
@@ -32,11 +34,20 @@ pub struct Mirror<'a> {
 
 impl<'a> Mirror<'a> {
     pub async fn open(context: &'a Context<'a>, journal: &'a Journal<'a>, saved: Saved) -> Result<Self> {
+        if saved.header.may_have_deleted {
+            for (namespace, copy) in catalog::read(&context.target, &context.scope).await? {
+                if let Some(record) = saved.records.get(&namespace) {
+                    schema::disable_deletion(&context.target, &namespace, &record.definition, &copy).await?;
+                }
+            }
+        }
+
         Ok(Mirror {
             context,
             records: saved.records,
             applied: 0,
             last_written: None,
+            may_have_deleted: saved.header.may_have_deleted,
             journal,
             feed: Feed::open(context, journal, &saved.header.checkpoint).await?,
             deferred: saved.header.checkpoint.deferred,
