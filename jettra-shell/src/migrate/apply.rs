@@ -56,13 +56,22 @@ impl ChangeSet {
 }
 
 /// Returns the deferred documents. The collections are written concurrently, so that they share the target's commits.
-pub async fn run(context: &Context<'_>, work: &[(&Record, ChangeSet)]) -> Result<Vec<(Namespace, Id)>> {
+pub async fn run(context: &Context<'_>, work: &[(&Record, &ChangeSet)]) -> Result<Vec<(Namespace, Id)>> {
     let readers = &Semaphore::new(1);
     let writes = stream::iter(work).map(|(record, set)| async move {
-        let deferred = collection(context, record, set, readers).await?;
-        Ok(deferred.into_iter().map(|id| (record.namespace.clone(), id)).collect::<Vec<_>>())
+        match collection(context, record, set, readers).await {
+            Err(error) if !error.is_rejection() => Err(error),
+            result => Ok((&record.namespace, result)),
+        }
     });
-    writes.buffer_unordered(CONCURRENCY).try_concat().await
+
+    // A rejection must not cancel the other requests, because they could still take effect after a retry.
+    let results: Vec<_> = writes.buffer_unordered(CONCURRENCY).try_collect().await?;
+    let mut deferred = Vec::new();
+    for (namespace, ids) in results {
+        deferred.extend(ids?.into_iter().map(|id| (namespace.clone(), id)));
+    }
+    Ok(deferred)
 }
 
 async fn collection(context: &Context<'_>, record: &Record, set: &ChangeSet, readers: &Semaphore) -> Result<Vec<Id>> {

@@ -134,13 +134,10 @@ async fn drain(context: &Context<'_>, verifier: &mut Verifier<'_>) -> Result<Opt
 
         verifier.mirror.retry_builds();
         verifier.synchronize().await?;
-        if verifier.mirror.last_written.is_none() {
-            if verifier.mirror.is_complete() {
-                let records = &verifier.mirror.records;
-                warn_about_additions(context, &copies, |namespace| Some(&records.get(namespace)?.definition));
-                return Ok(None);
-            }
-            verifier.mirror.drop_blocking_indexes().await?;
+        if verifier.mirror.last_written.is_none() && verifier.mirror.is_complete() {
+            let records = &verifier.mirror.records;
+            warn_about_additions(context, &copies, |namespace| Some(&records.get(namespace)?.definition));
+            return Ok(None);
         }
     }
 

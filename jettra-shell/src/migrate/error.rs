@@ -16,6 +16,8 @@ pub mod code {
     pub const NAMESPACE_EXISTS: i32 = 48;
     pub const MAX_TIME_EXPIRED: i32 = 50;
     pub const IMMUTABLE_FIELD: i32 = 66;
+    pub const INDEX_OPTIONS_CONFLICT: i32 = 85;
+    pub const INDEX_KEYS_CONFLICT: i32 = 86;
     pub const STREAM_FATAL: i32 = 280;
     pub const HISTORY_LOST: i32 = 286;
     pub const DUPLICATE_KEY: i32 = 11_000;
@@ -44,25 +46,27 @@ pub enum Kind {
 pub struct Error {
     pub kind: Kind,
     message: String,
+    /// The values that made an index build fail, by path.
+    pub duplicate_key: Option<Box<Document>>,
 }
 
 impl Error {
     pub fn new(message: impl Into<String>) -> Error {
-        Error { kind: Kind::Other, message: message.into() }
+        Error { kind: Kind::Other, message: message.into(), duplicate_key: None }
     }
 
     pub fn usage(message: impl Into<String>) -> Error {
-        Error { kind: Kind::Usage, message: message.into() }
+        Error { kind: Kind::Usage, ..Error::new(message) }
     }
 
     pub fn unreachable(message: impl Into<String>) -> Error {
-        Error { kind: Kind::Unreachable, message: message.into() }
+        Error { kind: Kind::Unreachable, ..Error::new(message) }
     }
 
     /// Converts an element of `writeErrors`.
     pub fn of_write(error: &Document) -> Error {
         let message = error.get_str("errmsg").unwrap_or("the write failed").to_owned();
-        Error { kind: Kind::Rejected(error.get_i32("code").unwrap_or(0)), message }
+        Error { kind: Kind::Rejected(error.get_i32("code").unwrap_or(0)), ..Error::new(message) }
     }
 
     /// Prefixes the message with the operation or the object that failed.
@@ -87,6 +91,11 @@ impl Error {
             }
             Kind::Usage | Kind::Other => false,
         }
+    }
+
+    /// Whether a server has refused the request, and would refuse it again.
+    pub fn is_rejection(&self) -> bool {
+        matches!(self.kind, Kind::Rejected(_)) && !self.is_transient()
     }
 
     pub fn exit_code(&self) -> u8 {
@@ -116,12 +125,14 @@ impl Display for Error {
 impl From<mongodb::error::Error> for Error {
     fn from(error: mongodb::error::Error) -> Error {
         match &*error.kind {
-            ErrorKind::Command(error) => {
+            ErrorKind::Command(failure) => {
                 // MongoDB quotes the whole command, with its session and its signature.
-                let message = error.message.split(" to execute command {").next().unwrap_or_default();
-                Error { kind: Kind::Rejected(error.code), message: message.to_owned() }
+                let message = failure.message.split(" to execute command {").next().unwrap_or_default();
+                let key = error.server_response().and_then(|reply| reply.get_document("keyValue").ok());
+                let duplicate_key = key.and_then(|key| Document::try_from(key).ok()).map(Box::new);
+                Error { kind: Kind::Rejected(failure.code), message: message.to_owned(), duplicate_key }
             }
-            ErrorKind::Authentication { message, .. } => Error { kind: Kind::Login, message: message.clone() },
+            ErrorKind::Authentication { message, .. } => Error { kind: Kind::Login, ..Error::new(message) },
             ErrorKind::ServerSelection { message, .. } => {
                 // The message describes the whole topology. Only its first error is of use.
                 let cause = message.split_once("Error: Kind: ").and_then(|(_, rest)| rest.split(", labels").next());

@@ -68,6 +68,9 @@ pub struct Record {
     /// Index builds that met a duplicate key since the last successful one.
     #[serde(skip)]
     pub failed_builds: u32,
+    /// Whether documents were written since the last failed build.
+    #[serde(skip)]
+    pub is_changed: bool,
     /// Whether this process has compared all documents.
     #[serde(skip)]
     pub is_verified: bool,
@@ -95,6 +98,7 @@ impl Record {
             keeps_order: false,
             is_indexed: false,
             failed_builds: 0,
+            is_changed: false,
             is_verified: false,
         }
     }

@@ -75,12 +75,15 @@ pub async fn alter(target: &Target<'_>, namespace: &Namespace, old: &Definition,
         modify(target, namespace, changes).await?;
     }
 
-    for index in &old.indexes {
-        if !new.indexes.iter().any(|other| has_same_options(index, other, &["expireAfterSeconds"])) {
-            drop_index(target, namespace, index).await?;
-        }
+    for index in old.indexes.iter().filter(|index| !has_index(new, index)) {
+        drop_index(target, namespace, index).await?;
     }
     Ok(())
+}
+
+/// The expiry does not count, because the target has none yet.
+pub fn has_index(definition: &Definition, index: &Document) -> bool {
+    definition.indexes.iter().any(|other| has_same_options(index, other, &["expireAfterSeconds"]))
 }
 
 pub async fn drop_index(target: &Target<'_>, namespace: &Namespace, index: &Document) -> Result<()> {

@@ -1,23 +1,13 @@
 //! Follows the source's collections, options and indexes. They are polled, because most versions of MongoDB do not
 //! report their changes.
 
-use std::time::Instant;
-
 use super::Mirror;
 use crate::migrate::catalog::{self, Definition};
-use crate::migrate::error::{Error, Result, code};
-use crate::migrate::feed::spool_during;
-use crate::migrate::journal::{Record, Stage};
+use crate::migrate::context::Context;
+use crate::migrate::error::{Error, Result};
+use crate::migrate::journal::{Journal, Record, Stage};
 use crate::migrate::scope::Namespace;
-use crate::migrate::screen::{counted, seconds};
 use crate::migrate::{check, schema};
-
-/// After this many failures, a unique index waits until the writers have stopped.
-const MAX_FAILED_BUILDS: u32 = 5;
-
-pub fn needs_build(record: &Record) -> bool {
-    record.stage == Stage::Copied && !record.is_indexed && record.failed_builds < MAX_FAILED_BUILDS
-}
 
 impl Mirror<'_> {
     pub(super) async fn update_definitions(&mut self) -> Result<()> {
@@ -44,12 +34,7 @@ impl Mirror<'_> {
             self.last_written = Some(namespace.clone());
             match record {
                 Some(record) if schema::is_alterable(&record.definition, &definition) => {
-                    context.screen.say("schema", format!("the options or indexes of {namespace} have changed"));
-                    schema::alter(&context.target, &namespace, &record.definition, &definition).await?;
-                    record.definition = definition;
-                    record.is_indexed = false;
-                    record.failed_builds = 0;
-                    self.journal.save(record).await?;
+                    alter(context, self.journal, record, definition).await?;
                 }
                 _ => self.create(namespace, definition).await?,
             }
@@ -77,62 +62,33 @@ impl Mirror<'_> {
         Ok(())
     }
 
-    pub(super) async fn build_indexes(&mut self) -> Result<()> {
+    /// Drops the indexes that the source no longer has, and returns their collections. A document can arrive before
+    /// the next poll, so this precedes any error that an index of the target may have caused.
+    pub(super) async fn drop_outdated_indexes(&mut self) -> Result<Vec<Namespace>> {
         let context = self.context;
-        let started = Instant::now();
-        let mut built = 0;
-        let build_all = async {
-            for record in self.records.values_mut().filter(|record| needs_build(record)) {
-                let namespace = &record.namespace;
-                let mut result = Ok(());
-                if !record.definition.indexes.is_empty() {
-                    context.screen.status("index", format!("building the indexes of {namespace}"));
-                    result = schema::build_indexes(&context.target, namespace, &record.definition).await;
-                }
+        let mut catalog = catalog::read(&context.source, &context.scope).await?;
+        self.journal.check_owner().await?;
 
-                match result {
-                    Ok(()) => {
-                        record.is_indexed = true;
-                        record.failed_builds = 0;
-                        built += record.definition.indexes.len() as u64;
-                    }
-                    Err(error) if error.has_code(code::DUPLICATE_KEY) => {
-                        record.failed_builds += 1;
-                        if record.failed_builds == MAX_FAILED_BUILDS {
-                            context.screen.say("warning", error.with_hint("the build is repeated at the cutover"));
-                        }
-                    }
-                    Err(error) => {
-                        return Err(error.about(format!("cannot index {namespace}")).with_hint("see --exclude-index"));
-                    }
-                }
+        let mut changed = Vec::new();
+        for (namespace, record) in self.records.iter_mut().filter(|(_, record)| record.stage != Stage::Pending) {
+            let current = catalog.remove(namespace).unwrap_or_default();
+            let mut remaining = record.definition.clone();
+            remaining.indexes.retain(|index| schema::has_index(&current, index));
+            if remaining.indexes.len() < record.definition.indexes.len() {
+                alter(context, self.journal, record, remaining).await?;
+                self.last_written = Some(namespace.clone());
+                changed.push(namespace.clone());
             }
-            Ok(())
-        };
-        spool_during(&mut self.feed, build_all).await?;
-
-        if built > 0 {
-            context.screen.say("index", format!("built {} in {}", counted(built, "index"), seconds(started.elapsed())));
         }
-        Ok(())
+        Ok(changed)
     }
+}
 
-    /// Gives each postponed index build another attempt.
-    pub fn retry_builds(&mut self) {
-        for record in self.records.values_mut() {
-            record.failed_builds = record.failed_builds.min(MAX_FAILED_BUILDS - 1);
-        }
-    }
-
-    /// Drops the unique indexes that deferred documents wait for. The next synchronization builds them again.
-    pub async fn drop_blocking_indexes(&mut self) -> Result<()> {
-        let is_blocked = |record: &Record| self.deferred.iter().any(|(namespace, _)| *namespace == record.namespace);
-        for record in self.records.values_mut().filter(|record| is_blocked(record)) {
-            for index in record.definition.unique_indexes() {
-                schema::drop_index(&self.context.target, &record.namespace, index).await?;
-            }
-            record.is_indexed = false;
-        }
-        Ok(())
-    }
+async fn alter(context: &Context<'_>, journal: &Journal<'_>, record: &mut Record, new: Definition) -> Result<()> {
+    context.screen.say("schema", format!("the options or indexes of {} have changed", record.namespace));
+    schema::alter(&context.target, &record.namespace, &record.definition, &new).await?;
+    record.definition = new;
+    record.is_indexed = false;
+    record.failed_builds = 0;
+    journal.save(record).await
 }

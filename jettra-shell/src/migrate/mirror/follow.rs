@@ -18,6 +18,8 @@ use crate::migrate::screen::counted;
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(1);
 /// With more deferred documents, rebuilding their unique indexes is cheaper than retrying them.
 const MAX_DEFERRED: usize = 1_000;
+/// Each attempt reads the documents again, and may meet another change of the indexes.
+const MAX_WRITE_ATTEMPTS: u32 = 4;
 /// The status shows a catch-up only if it is at least this far behind, because other phases catch up all the time.
 const MIN_SHOWN_LAG_SECONDS: u64 = 3;
 
@@ -64,7 +66,7 @@ impl Mirror<'_> {
         let mut work = Vec::new();
         for (namespace, set) in self.group(events).await? {
             // The copy of any other collection starts later, so it includes these changes.
-            let Some(record) = self.records.get(&namespace).filter(|record| record.stage != Stage::Pending) else {
+            let Some(record) = self.records.get_mut(&namespace).filter(|record| record.stage != Stage::Pending) else {
                 continue;
             };
             debug_assert!(record.stage == Stage::Copied);
@@ -76,15 +78,32 @@ impl Mirror<'_> {
             if let Some(differences) = suspects.get_mut(&namespace) {
                 differences.retain(|difference| !set.contains(&difference.id));
             }
-            work.push((record, set));
+            record.is_changed = true;
+            work.push((namespace, set));
         }
         suspects.retain(|namespace, _| self.is_copied(namespace));
 
-        self.deferred = apply::run(self.context, &work).await?;
+        self.deferred = self.write(&work).await?;
         if self.deferred.len() > MAX_DEFERRED {
             self.drop_blocking_indexes().await?;
         }
         Ok(())
+    }
+
+    /// Returns the deferred documents.
+    async fn write(&mut self, sets: &[(Namespace, ChangeSet)]) -> Result<Vec<(Namespace, Id)>> {
+        let mut attempts = 0;
+        loop {
+            attempts += 1;
+            let work: Vec<_> = sets.iter().map(|(namespace, set)| (&self.records[namespace], set)).collect();
+            match apply::run(self.context, &work).await {
+                // Even if every index is current, the document may be from a time when the source lacked one.
+                Err(error) if error.is_rejection() && attempts < MAX_WRITE_ATTEMPTS => {
+                    self.drop_outdated_indexes().boxed_local().await?;
+                }
+                result => return result,
+            }
+        }
     }
 
     /// Groups the deferred and the changed documents by collection, and discards the collections that were replaced.

@@ -1,7 +1,10 @@
 //! Keeps the target up to date with the source: `definitions` follows its catalog, and `follow` its documents.
+//! `indexes` builds the indexes, and `duplicates` tells it when to give up.
 
 mod definitions;
+mod duplicates;
 mod follow;
+mod indexes;
 
 use std::time::Instant;
 
@@ -66,6 +69,7 @@ impl<'a> Mirror<'a> {
 
         // A copy is not a snapshot, so it may violate a unique index until it has caught up.
         self.catch_up(&mut Suspects::new()).await?;
+        self.settle_deferred().boxed_local().await?;
         self.build_indexes().boxed_local().await
     }
 
@@ -73,7 +77,7 @@ impl<'a> Mirror<'a> {
     pub fn is_ready(&self) -> bool {
         self.records
             .values()
-            .all(|record| record.stage == Stage::Copied && record.is_verified && !definitions::needs_build(record))
+            .all(|record| record.stage == Stage::Copied && record.is_verified && !indexes::needs_build(record))
     }
 
     /// Whether the target has every document and every index.
