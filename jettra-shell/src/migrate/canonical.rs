@@ -10,7 +10,7 @@ use super::search_indexes::is_search_index;
 /// MongoDB lists a capped collection without a limit on its documents with this limit.
 const UNLIMITED_DOCUMENTS: u64 = i32::MAX as u64;
 /// Every integer up to this one is a double.
-const MAX_EXACT_INTEGER: f64 = (1_u64 << 53) as f64;
+pub const MAX_EXACT_INTEGER: f64 = (1_u64 << 53) as f64;
 
 /// The defaults of the options that `collMod` changes under the same names.
 pub fn default_options() -> Document {

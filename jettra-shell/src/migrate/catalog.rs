@@ -73,7 +73,7 @@ pub fn without(document: &Document, names: &[&str]) -> Document {
 
 pub async fn read(endpoint: &Endpoint<'_>, scope: &Scope) -> Result<Catalog> {
     let mut listed = Vec::new();
-    for db in databases(endpoint, scope).await? {
+    for db in databases(endpoint).await?.into_iter().filter(|db| scope.has_database(db)) {
         for entry in endpoint.list(&db, doc! { "listCollections": 1 }).await? {
             let options = without(entry.get_document("options")?, &STORAGE_OPTIONS);
             listed.push((Namespace::new(&db, entry.get_str("name")?), Definition { options, indexes: Vec::new() }));
@@ -94,10 +94,11 @@ pub async fn read(endpoint: &Endpoint<'_>, scope: &Scope) -> Result<Catalog> {
     stream::iter(listed).map(add_indexes).buffer_unordered(CONCURRENCY).try_collect().await
 }
 
-async fn databases(endpoint: &Endpoint<'_>, scope: &Scope) -> Result<Vec<String>> {
+/// All databases that the user can see.
+pub async fn databases(endpoint: &Endpoint<'_>) -> Result<Vec<String>> {
     let reply = endpoint.run("admin", doc! { "listDatabases": 1, "nameOnly": true }).await?;
     let names = documents_in(&reply, "databases").filter_map(|db| db.get_str("name").ok());
-    Ok(names.filter(|db| scope.has_database(db)).map(str::to_owned).collect())
+    Ok(names.map(str::to_owned).collect())
 }
 
 async fn indexes(endpoint: &Endpoint<'_>, namespace: &Namespace) -> Result<Vec<Document>> {

@@ -138,12 +138,8 @@ async fn rewritten_filter(context: &Context<'_>, namespace: &Namespace, owner: &
     let mut filter = owner.get_document(name).cloned().unwrap_or_default();
     for _ in 0..MAX_REWRITES {
         let command = doc! { "explain": { "find": &missing, "filter": &filter, "collation": &collation } };
-        let reply = match context.target.run(&namespace.db, command).await {
-            Ok(reply) => reply,
-            Err(error) if error.is_transient() => return Err(error),
-            // The target cannot have a filter that it rejects.
-            Err(_) => break,
-        };
+        // The target cannot have a filter that it rejects.
+        let Some(reply) = context.target.try_run(&namespace.db, command).await? else { break };
 
         let rewritten = reply.get_document("queryPlanner")?.get_document("parsedQuery")?;
         if *rewritten == filter {

@@ -21,6 +21,11 @@ impl Id {
         Ok(Id(binary(rawdoc! { "_id": value }.into_bytes())))
     }
 
+    /// In bytes.
+    pub fn size(&self) -> usize {
+        self.0.bytes.len()
+    }
+
     pub fn value(&self) -> RawBsonRef<'_> {
         let value = RawDocument::from_bytes(&self.0.bytes).and_then(|document| document.get("_id")).ok().flatten();
         debug_assert!(value.is_some());

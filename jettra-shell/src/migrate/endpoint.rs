@@ -152,6 +152,14 @@ impl<'a> Endpoint<'a> {
         self.retry(async || Ok(self.client.database(db).run_command(command.clone()).await?)).await
     }
 
+    /// `None` if the server rejects the command, for example because of its version or the user's roles.
+    pub async fn try_run(&self, db: &str, command: Document) -> Result<Option<Document>> {
+        match self.run(db, command).await {
+            Err(error) if error.is_rejection() => Ok(None),
+            result => result.map(Some),
+        }
+    }
+
     /// Returns all results of a command whose cursor is known to be short.
     pub async fn list(&self, db: &str, command: Document) -> Result<Vec<Document>> {
         let db = self.client.database(db);

@@ -114,7 +114,8 @@ pub async fn build_indexes(target: &Target<'_>, namespace: &Namespace, definitio
     Ok(())
 }
 
-fn specification(index: &Document) -> Document {
+/// An index as `createIndexes` takes it, without its expiry.
+pub fn specification(index: &Document) -> Document {
     let mut index = without(index, &["expireAfterSeconds"]);
     index.insert("key", canonical::keys(&index));
 

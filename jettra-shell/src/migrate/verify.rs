@@ -13,6 +13,7 @@ use futures_util::FutureExt;
 use super::apply::ChangeSet;
 use super::catalog::{self, Catalog};
 use super::changes::{Changes, Event};
+use super::check;
 use super::compare::{self, Comparison, Difference, DifferenceKind};
 use super::compare_definitions::{self, Progress, warn_about_additions};
 use super::context::Context;
@@ -57,7 +58,8 @@ pub async fn read_only(context: &Context<'_>) -> Result<()> {
         context.source.operation_time().await?;
     }
 
-    let originals = super::check::source_catalog(context).await?;
+    let originals = check::source_catalog(context).await?;
+    check::omissions::list(context, &originals).boxed_local().await?;
     let copies = catalog::read(&context.target, &context.scope).await?;
     let size = catalog::total_size(&context.source, originals.keys()).await?;
     let meter = Meter::new(context.screen, "verify", size.bytes);

@@ -1,16 +1,21 @@
-//! Checks names, options and indexes. The target itself judges filters, pipelines and collations, in queries.
+//! Checks names, options and indexes. The target has the last word, through `validateOnly`.
+//!
+//! The rules here and the queries come first. They list all problems of a definition instead of one, and they also
+//! work with a target before release 0.5.0.
 
 use mongodb::bson::oid::ObjectId;
 use mongodb::bson::{Bson, Document, doc};
 
 use crate::migrate::catalog::{Definition, index_name};
 use crate::migrate::endpoint::Endpoint;
-use crate::migrate::error::{Result, code};
+use crate::migrate::error::{Result, code, ignoring};
+use crate::migrate::schema;
 use crate::migrate::scope::{JOURNAL_DATABASE, Namespace};
 use crate::migrate::search_indexes::{self, is_search_index};
 
 const RESERVED_NAMES: [&str; 3] = ["_engine", "_info", "_rules"];
 const MAX_OPTION_BYTES: usize = 256 << 10;
+const MAX_INDEXES: usize = 64;
 const MAX_INDEX_KEYS: usize = 16;
 const MAX_INDEX_NAME: usize = 360;
 const INDEX_TYPES: [&str; 4] = ["text", "2d", "2dsphere", "hashed"];
@@ -57,6 +62,16 @@ pub async fn problems(target: &Endpoint<'_>, namespace: &Namespace, definition: 
     let mut problems = option_problems(namespace, options);
     problems.extend(probe(target, &namespace.db, doc! { "count": &namespace.name, "limit": 1 }).await?);
     problems.extend(query_problems(target, options).await?);
+    if problems.is_empty() {
+        let mut command = doc! { "create": &namespace.name };
+        command.extend(options.clone());
+        problems.extend(validate(target, &namespace.db, command).await?);
+    }
+    // A default collation needs an index of its own for the ids.
+    let max_indexes = MAX_INDEXES - usize::from(options.contains_key("collation"));
+    if definition.indexes.len() > max_indexes {
+        problems.push(format!("more than {max_indexes} indexes are not supported, including vector indexes"));
+    }
 
     for index in &definition.indexes {
         let mut found = if is_search_index(index) { search_indexes::problems(index) } else { index_problems(index) };
@@ -68,6 +83,9 @@ pub async fn problems(target: &Endpoint<'_>, namespace: &Namespace, definition: 
             found.push("a capped collection cannot have a TTL index".to_owned());
         }
         found.extend(query_problems(target, index).await?);
+        if found.is_empty() && !is_search_index(index) {
+            found.extend(validate_index(target, index).await?);
+        }
         problems.extend(found.into_iter().map(|problem| format!("index {}: {problem}", index_name(index))));
     }
     Ok(problems)
@@ -100,6 +118,9 @@ fn index_problems(index: &Document) -> Vec<String> {
 
     if keys.len() > MAX_INDEX_KEYS {
         problems.push(format!("more than {MAX_INDEX_KEYS} keys are not supported"));
+    }
+    if index_name(index) == "_id" {
+        problems.push("the name is reserved".to_owned());
     }
     if index_name(index).chars().count() > MAX_INDEX_NAME {
         problems.push(format!("the name exceeds {MAX_INDEX_NAME} characters"));
@@ -141,6 +162,24 @@ fn mentions(value: &Bson, word: &str) -> bool {
         Bson::String(text) => text == word && word.starts_with("$$"),
         _ => false,
     }
+}
+
+async fn validate_index(target: &Endpoint<'_>, index: &Document) -> Result<Option<String>> {
+    // Otherwise the target would first see the expiry at the cutover.
+    let mut specification = schema::specification(index);
+    if let Some(seconds) = index.get("expireAfterSeconds") {
+        specification.insert("expireAfterSeconds", seconds);
+    }
+    let command = doc! { "createIndexes": ObjectId::new().to_hex(), "indexes": [specification] };
+    validate(target, JOURNAL_DATABASE, command).await
+}
+
+/// Returns the reason for which the target would reject a command. An older target rejects the argument by name.
+async fn validate(target: &Endpoint<'_>, db: &str, mut command: Document) -> Result<Option<String>> {
+    command.insert("validateOnly", true);
+    // A user who can only read may still run the check.
+    let problem = ignoring(code::UNAUTHORIZED, probe(target, db, command).await)?.flatten();
+    Ok(problem.filter(|problem| !problem.contains("validateOnly")))
 }
 
 /// Returns the reason for which the target rejects a query.

@@ -37,6 +37,7 @@ const RESERVED_FIELDS: [&str; 16] = [
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Fault<'a> {
     TooLarge,
+    AboveSetting,
     TooDeep,
     LongId,
     DuplicateId,
@@ -44,12 +45,17 @@ pub enum Fault<'a> {
     DuplicateField,
     Malformed,
     ManyEntries { index: &'a str },
+    EqualKey { index: &'a str },
 }
 
 impl fmt::Display for Fault<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Fault::TooLarge => write!(f, "a size above MaxBodyBytes, or above {} MiB as JSON", MAX_TEXT_BYTES >> 20),
+            Fault::AboveSetting => write!(f, "a size above the cluster setting maxDocumentBytes"),
+            Fault::EqualKey { index } => {
+                write!(f, "a duplicate in the unique index {index}, where a double equals a decimal with its digits")
+            }
             Fault::TooDeep => write!(f, "more than {MAX_DEPTH} levels of nesting"),
             Fault::LongId => write!(f, "an _id that is too long"),
             Fault::DuplicateId => write!(f, "an _id that another shard also has"),
@@ -69,6 +75,8 @@ struct IndexedPath<'a> {
 /// The limits for the documents of one collection.
 pub struct Limits<'a> {
     max_bytes: usize,
+    /// The setting `maxDocumentBytes`. A document exceeds it only if it does both as BSON and as JSON.
+    pub max_stored_bytes: usize,
     indexed: Vec<IndexedPath<'a>>,
 }
 
@@ -80,7 +88,7 @@ impl<'a> Limits<'a> {
                 indexed.push(IndexedPath { index: index_name(index), path: path.split('.').collect() });
             }
         }
-        Limits { max_bytes, indexed }
+        Limits { max_bytes, max_stored_bytes: usize::MAX, indexed }
     }
 
     pub fn faults(&self, document: &RawDocument) -> BTreeSet<Fault<'a>> {
@@ -92,8 +100,10 @@ impl<'a> Limits<'a> {
 
         let bytes = document.as_bytes().len();
         let is_large = bytes > LARGE_DOCUMENT_BYTES;
-        if bytes > self.max_bytes || (is_large && text_bytes(root) > MAX_TEXT_BYTES) {
+        if bytes > self.max_bytes || (is_large && text_bytes(root, 8) > MAX_TEXT_BYTES) {
             faults.insert(Fault::TooLarge);
+        } else if bytes > self.max_stored_bytes && text_bytes(root, 1) > self.max_stored_bytes {
+            faults.insert(Fault::AboveSetting);
         }
         let has_long_id = match document.get("_id") {
             Ok(Some(RawBsonRef::String(id))) => id.len() > MAX_STRING_ID_BYTES,
@@ -162,18 +172,20 @@ fn key_bytes(value: RawBsonRef<'_>) -> usize {
     }
 }
 
-/// Estimates the length of a value as JSON, in which most control characters take six bytes.
-fn text_bytes(value: RawBsonRef<'_>) -> usize {
+/// Estimates the length of a value as JSON, in which most control characters take six bytes. A value of a fixed
+/// size counts as `scalar_bytes`.
+fn text_bytes(value: RawBsonRef<'_>, scalar_bytes: usize) -> usize {
+    let nested = |value| text_bytes(value, scalar_bytes);
     match value {
         RawBsonRef::String(text) => {
             text.len() + 5 * text.bytes().filter(|byte| *byte < b' ' && !byte.is_ascii_whitespace()).count()
         }
         RawBsonRef::Binary(binary) => 40 + binary.bytes.len() * 4 / 3,
-        RawBsonRef::Array(array) => array.into_iter().flatten().map(text_bytes).sum(),
+        RawBsonRef::Array(array) => array.into_iter().flatten().map(nested).sum(),
         RawBsonRef::Document(fields) => {
-            fields.iter().flatten().map(|(name, value)| 4 + name.len() + text_bytes(value)).sum()
+            fields.iter().flatten().map(|(name, value)| 4 + name.len() + nested(value)).sum()
         }
-        _ => 8,
+        _ => scalar_bytes,
     }
 }
 

@@ -1,14 +1,20 @@
 //! Lists everything that cannot move. It only reads, on both sides.
 
+mod capacity;
 mod definitions;
 mod documents;
+pub mod omissions;
+mod unique_keys;
 mod users;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use futures_util::FutureExt;
 use mongodb::bson::{Bson, doc};
 
+use self::capacity::Capacity;
 use self::documents::{Fault, Limits};
+use self::unique_keys::UniqueKeys;
 use super::catalog::{self, Catalog, Definition};
 use super::changes::Changes;
 use super::compare_definitions::warn_about_addition;
@@ -39,6 +45,7 @@ pub async fn run(context: &Context<'_>, saved: Option<&Saved>, depth: Depth) -> 
     let catalog = source_catalog(context).await?;
     let databases: BTreeSet<&str> = catalog.keys().map(|namespace| namespace.db.as_str()).collect();
     screen.say("check", summary(&catalog, databases.len()));
+    omissions::list(context, &catalog).boxed_local().await?;
 
     let mut count = 0;
     let mut report = |subject: &str, problems: Vec<String>| {
@@ -64,6 +71,9 @@ pub async fn run(context: &Context<'_>, saved: Option<&Saved>, depth: Depth) -> 
         warn_about_addition(context, namespace);
     }
 
+    let capacity = Capacity::read(context).await?;
+    report("target", capacity.problems(context, &catalog, &existing, saved).await?);
+
     let meter = Meter::new(screen, "check", catalog::total_size(&context.source, catalog.keys()).await?.bytes);
     for (namespace, definition) in &catalog {
         let mut problems = definitions::problems(&context.target, namespace, definition).await?;
@@ -75,7 +85,7 @@ pub async fn run(context: &Context<'_>, saved: Option<&Saved>, depth: Depth) -> 
             }
         }
         if depth == Depth::Documents && !definition.is_view() && !definition.options.contains_key("timeseries") {
-            problems.extend(document_problems(context, namespace, definition, &meter).await?);
+            problems.extend(document_problems(context, namespace, definition, &capacity, &meter).boxed_local().await?);
         }
         report(&namespace.to_string(), problems);
     }
@@ -83,7 +93,7 @@ pub async fn run(context: &Context<'_>, saved: Option<&Saved>, depth: Depth) -> 
     if depth == Depth::Documents {
         meter.finish("read");
         users::list(context).await?;
-        warn(context).await?;
+        advise(context);
     }
     if count > 0 {
         return Err(Error::new(format!("found {}, and wrote nothing", counted(count, "problem"))).with_hint(HINT));
@@ -181,10 +191,21 @@ async fn document_problems(
     context: &Context<'_>,
     namespace: &Namespace,
     definition: &Definition,
+    capacity: &Capacity,
     meter: &Meter<'_>,
 ) -> Result<Vec<String>> {
-    let limits = Limits::new(definition, context.target.max_document_bytes);
+    let mut limits = Limits::new(definition, context.target.max_document_bytes);
+    limits.max_stored_bytes = capacity.max_document_bytes();
     let mut found = BTreeMap::<_, (u64, Vec<String>)>::new();
+    let mut record = |fault, id: Result<Id>| {
+        let (count, examples) = found.entry(fault).or_default();
+        *count += 1;
+        if examples.len() < MAX_EXAMPLES {
+            examples.push(id.map_or_else(|error| error.to_string(), |id| id.to_string()));
+        }
+    };
+
+    let mut keys = UniqueKeys::new(definition);
     let mut previous = None;
     let mut scan = Scan::new(&context.source, namespace, Order::Id { after: None }).await?;
     while let Some(batch) = scan.next().await.map_err(|error| error.about(namespace))? {
@@ -195,15 +216,16 @@ async fn document_problems(
                 faults.insert(Fault::DuplicateId);
             }
 
-            for fault in faults {
-                let (count, examples) = found.entry(fault).or_default();
-                *count += 1;
-                if examples.len() < MAX_EXAMPLES {
-                    examples.push(Id::of(document).map_or_else(|error| error.to_string(), |id| id.to_string()));
-                }
+            // A document with a fault may be too deep or too malformed to decode.
+            if faults.is_empty() && context.source.product != Product::JettraDb {
+                keys.add(document)?;
             }
+            faults.into_iter().for_each(|fault| record(fault, Id::of(document)));
         }
         meter.add(namespace, documents.len(), scan::total_bytes(&documents));
+    }
+    for (index, ids) in keys.collisions(&context.source, namespace).await? {
+        ids.into_iter().for_each(|id| record(Fault::EqualKey { index }, Ok(id)));
     }
 
     let lines = found.into_iter().map(|(fault, (count, examples))| {
@@ -213,17 +235,8 @@ async fn document_problems(
     Ok(lines.collect())
 }
 
-async fn warn(context: &Context<'_>) -> Result<()> {
+fn advise(context: &Context<'_>) {
     let screen = context.screen;
-    if context.scope.databases.is_empty() {
-        let command = doc! { "listCollections": 1, "nameOnly": true, "authorizedCollections": true };
-        let listed = ignoring(code::UNAUTHORIZED, context.source.list("admin", command).await)?;
-        let names = listed.iter().flatten().filter_map(|entry| entry.get_str("name").ok());
-        for name in names.filter(|name| !name.starts_with("system.")) {
-            screen.say("warning", format!("admin.{name} does not move, because its database is internal"));
-        }
-    }
-
     if !context.is_live() {
         screen.say("warning", "a standalone source has no change stream: stop its writers for the");
         screen.say("", "whole copy, or first convert it to a replica set of one member");
@@ -232,5 +245,4 @@ async fn warn(context: &Context<'_>) -> Result<()> {
         screen.say("order", "without a sort, MongoDB returns documents as inserted, JettraDB by _id;");
         screen.say("", "--insertion-order keeps MongoDB's order, at some cost for each write");
     }
-    Ok(())
 }

@@ -32,13 +32,9 @@ const BUILT_IN_ROLES: [&str; 17] = [
 pub async fn list(context: &Context<'_>) -> Result<()> {
     let product = context.source.product;
     let selector = if product == Product::JettraDb { bson!(1) } else { bson!({ "forAllDBs": true }) };
-    let reply = match context.source.run("admin", doc! { "usersInfo": selector }).await {
-        Ok(reply) => reply,
-        Err(error) if error.is_transient() => return Err(error),
-        Err(_) => {
-            context.screen.say("users", "users do not move, and this account of the source cannot list them");
-            return Ok(());
-        }
+    let Some(reply) = context.source.try_run("admin", doc! { "usersInfo": selector }).await? else {
+        context.screen.say("users", "users do not move, and this account of the source cannot list them");
+        return Ok(());
     };
 
     let existing = context.target.run("admin", doc! { "usersInfo": 1 }).await?;
@@ -48,10 +44,26 @@ pub async fn list(context: &Context<'_>) -> Result<()> {
         context.screen.say("users", "users do not move; before the cutover, run in mongosh on the target:");
     }
     for user in users {
-        script(user, product, &taken).iter().for_each(|line| context.screen.say("", line));
+        let detailed = with_restrictions(context, user).await?;
+        script(&detailed, product, &taken).iter().for_each(|line| context.screen.say("", line));
         taken.push(text(user, "user"));
     }
     Ok(())
+}
+
+/// MongoDB shows the restrictions only of a user who is requested by name.
+async fn with_restrictions(context: &Context<'_>, user: &Document) -> Result<Document> {
+    if context.source.product == Product::JettraDb {
+        return Ok(user.clone());
+    }
+
+    let name = doc! { "user": text(user, "user"), "db": text(user, "db") };
+    let command = doc! { "usersInfo": name, "showAuthenticationRestrictions": true };
+    let Some(reply) = context.source.try_run("admin", command).await? else {
+        context.screen.say("", format!("// {} may have authenticationRestrictions", json!(text(user, "user"))));
+        return Ok(user.clone());
+    };
+    Ok(documents_in(&reply, "users").next().unwrap_or(user).clone())
 }
 
 fn text<'a>(document: &'a Document, name: &str) -> &'a str {
@@ -72,6 +84,14 @@ fn script(user: &Document, source: Product, taken: &[&str]) -> Vec<String> {
     }
     if text(user, "db") == "$external" {
         lines.push(format!("// {name} needs a password: external authentication is not supported"));
+    }
+    for field in ["authenticationRestrictions", "inheritedAuthenticationRestrictions"] {
+        if let Some(limits) = user.get(field).filter(|limits| limits.as_array().is_some_and(|list| !list.is_empty())) {
+            lines.push(format!("// {name} loses the {field} {limits}: limit the addresses with a firewall"));
+        }
+    }
+    if user.get_document("customData").is_ok_and(|data| !data.is_empty()) {
+        lines.push(format!("// {name} loses the customData, which is not supported"));
     }
 
     let mut roles = Vec::new();
