@@ -121,7 +121,7 @@ impl Migration {
         migration
     }
 
-    fn output(&self) -> String {
+    pub fn output(&self) -> String {
         std::fs::read_to_string(self.log.path()).unwrap()
     }
 

@@ -4,6 +4,10 @@
 #[path = "../common/mod.rs"]
 mod common;
 
+mod check;
+mod connections;
+mod definitions;
 mod harness;
+mod interruptions;
 mod safety;
 mod transfer;

@@ -10,6 +10,7 @@ import signal
 
 import deployments
 import pymongo
+import verdicts
 import workload
 from replica_set import READER, secure_replica_set
 from tool import assert_identical, migration
@@ -143,7 +144,7 @@ def standalone(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> No
 
 
 def main() -> None:
-    scenarios = {scenario.__name__: scenario for scenario in (standalone, oplog, order, failures)}
+    scenarios = {scenario.__name__: scenario for scenario in (*verdicts.SCENARIOS, standalone, oplog, order, failures)}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--server", type=os.path.abspath, required=True)
     parser.add_argument("--shell", type=os.path.abspath, required=True, help="built with the feature migrate")
