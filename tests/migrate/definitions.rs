@@ -56,6 +56,10 @@ async fn every_option_of_an_index_is_compared() {
         (doc! {}, doc! { "hidden": true }),
         (doc! {}, doc! { "collation": { "locale": "en" } }),
         (doc! { "partialFilterExpression": { "b": 1 } }, doc! { "partialFilterExpression": { "b": 2 } }),
+        (
+            doc! { "partialFilterExpression": { "b": { "$in": ["x", "y"] } }, "collation": { "locale": "en" } },
+            doc! { "partialFilterExpression": { "b": { "$in": ["x", "Y"] } } },
+        ),
         (doc! { "key": { "a": "text" } }, doc! { "key": { "b": "text" } }),
         (doc! { "key": { "a": "text" } }, doc! { "default_language": "german" }),
         (doc! { "key": { "a": "2d" } }, doc! { "max": 500 }),

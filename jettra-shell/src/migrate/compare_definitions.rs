@@ -2,19 +2,16 @@
 
 use std::collections::BTreeSet;
 
-use mongodb::bson::oid::ObjectId;
-use mongodb::bson::{Bson, Document, doc};
+use mongodb::bson::Document;
 
 use super::canonical;
 use super::catalog::{Catalog, Definition, index_name};
+use super::compare_filters::are_equivalent;
 use super::context::Context;
 use super::document::{flag, is_same, number, shown};
 use super::error::Result;
 use super::schema::MAX_CAPPED_BYTES;
 use super::scope::Namespace;
-
-/// Each round removes a level of redundant `$and`, and a filter has at most this many levels.
-const MAX_REWRITES: usize = 32;
 
 /// How much of its definition a copy must have so far.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -116,36 +113,15 @@ async fn describe(
         if is_same(expected.get(name), found.get(name)) {
             continue;
         }
-        if matches!(name.as_str(), "validator" | "partialFilterExpression") {
-            let original = rewritten_filter(context, namespace, expected, name).await?;
-            let copy = rewritten_filter(context, namespace, found, name).await?;
-            if is_same(Some(&original), Some(&copy)) {
-                continue;
-            }
+        if matches!(name.as_str(), "validator" | "partialFilterExpression")
+            && let (Ok(original), Ok(copy)) = (expected.get_document(name), found.get_document(name))
+            && are_equivalent(&context.target, &namespace.db, original, copy, expected.get("collation")).await?
+        {
+            continue;
         }
 
         let value = |side: &Document| side.get(name).map_or("unset".to_owned(), shown);
         details.push(format!("{name} is {} instead of {}", value(found), value(expected)));
     }
     Ok((!details.is_empty()).then(|| details.join(", ")))
-}
-
-/// JettraDB lists the filter of an index in a form of its own, such as `{a: 1}` for `{a: {$eq: 1}}`. `explain` shows
-/// any filter in that form, so the rules need no copy here.
-async fn rewritten_filter(context: &Context<'_>, namespace: &Namespace, owner: &Document, name: &str) -> Result<Bson> {
-    let missing = ObjectId::new().to_hex();
-    let collation = owner.get_document("collation").cloned().unwrap_or_default();
-    let mut filter = owner.get_document(name).cloned().unwrap_or_default();
-    for _ in 0..MAX_REWRITES {
-        let command = doc! { "explain": { "find": &missing, "filter": &filter, "collation": &collation } };
-        // The target cannot have a filter that it rejects.
-        let Some(reply) = context.target.try_run(&namespace.db, command).await? else { break };
-
-        let rewritten = reply.get_document("queryPlanner")?.get_document("parsedQuery")?;
-        if *rewritten == filter {
-            break;
-        }
-        filter.clone_from(rewritten);
-    }
-    Ok(canonical::with_plain_numbers(&canonical::sorted(filter).into()))
 }

@@ -18,7 +18,7 @@
 //! | `verify` | verification under writes |
 //! | `mirror` | keeps the target's collections, indexes and documents up to date |
 //! | `check` | finds everything that cannot move |
-//! | `compare`, `compare_definitions` | the comparison of both sides |
+//! | `compare`, `compare_definitions`, `compare_filters` | the comparison of both sides |
 //! | `copy`, `apply`, `schema` | write a whole collection, changed documents, and definitions |
 //! | `canonical` | one form for equivalent definitions |
 //! | `feed`, `journal` | the source's changes with their backlog; the progress that is stored in the target |
@@ -34,6 +34,7 @@ mod changes;
 mod check;
 mod compare;
 mod compare_definitions;
+mod compare_filters;
 mod context;
 mod copy;
 mod cutover;

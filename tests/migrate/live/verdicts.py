@@ -26,6 +26,7 @@ FILTERS: list[dict[str, Any]] = [
     {"a": {"$exists": 1}, "b": {"$type": 2}},
     {"a": {"$type": ["number", "date"]}},
     {"a": {"$in": ["b", "A", "a", 3, 1.0, 1, None]}},
+    {"$or": [{"a": {"$in": ["x", "X"]}}, {"b": {"$in": [1]}}, {"c": {"$in": []}}]},
     {"a": {"$gt": DAY, "$lte": bson.MaxKey()}},
     {"a": {"y": bson.Int64(1), "x": PRICES}},
     {"$and": [{"$and": [{"a": {"$gt": 1}}]}, {"a": {"$lt": 5.0}}, {"b": float("nan")}]},
@@ -76,9 +77,8 @@ def secondary(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> Non
     target = stack.enter_context(Client(new.uri()))
 
     def primary() -> str:
-        source.admin.command("ping")
-        assert source.primary is not None
-        return old.uri(old.ports.index(source.primary[1]), READER) + "&directConnection=true"
+        port = int(source.admin.command("hello")["me"].rsplit(":", 1)[1])
+        return old.uri(old.ports.index(port), READER) + "&directConnection=true"
 
     source.shop.orders.insert_many([{} for _ in range(100)])
     first = primary()
@@ -93,7 +93,8 @@ def secondary(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> Non
             run.finish(code, "is not the primary")
             assert "were stopped" not in run.log.read_text()
 
-    with migration(arguments.shell, primary() + "&tlsAllowInvalidHostnames=true&authMechanism=DEFAULT", new.uri()) as run:
+    second = primary() + "&tlsAllowInvalidHostnames=true&authMechanism=DEFAULT"
+    with migration(arguments.shell, second, new.uri()) as run:
         run.finish(0, "150 documents", "tlsAllowInvalidHostnames is ignored")
     assert_identical(source, target)
 
@@ -149,7 +150,7 @@ def rules(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> None:
 
 
 def duplicates(arguments: argparse.Namespace, stack: contextlib.ExitStack) -> None:
-    """Writers are not stopped for a unique index that cannot be built, even if its duplicate appears after the check."""
+    """Writers are not stopped for a unique index that cannot be built, even if the check has passed."""
     source, _, migrate = pair(arguments, stack)
 
     def fails(name: str, padding: str, is_busy: bool) -> None:
