@@ -29,16 +29,35 @@ import servers
 from bson_values import show
 from mongo_statements import Statement
 from random_operations.commands import Commands
-from released_corrections import SINCE_0_2, SINCE_0_3, Case, Recognizer, recognized
-from released_rounds import GENERATED_ID, Client, CommandsOf02, Driver, Http, Mongosh, Round, Sql
+from released_changes import STRICT, VERSIONS, has_listed_results
+from released_corrections import (
+    SINCE_0_2,
+    SINCE_0_3,
+    SINCE_0_4,
+    Case,
+    Recognizer,
+    follows_latest_beyond_a_limit,
+    recognized,
+)
+from released_rounds import (
+    GENERATED_ID,
+    Client,
+    CommandsOf02,
+    CommandsOf03,
+    CommandsOf04,
+    Driver,
+    Http,
+    Mongosh,
+    Outcome,
+    Round,
+    Sql,
+)
 
 ROOT = Path(__file__).resolve().parents[2]
 TARGET = ROOT / os.environ.get("CARGO_TARGET_DIR", "target")
 STATEMENTS_PER_ROUND = 40
 MODELS = ("json", "bson")
 ROUNDS = {"sql": Sql, "mongosh": Mongosh, "http": Http, "driver": Driver}
-# Beyond these limits, the releases have no result to compare. The comparison with MongoDB covers such statements.
-LIFTED_LIMIT = r"\$(add|subtract) would give a date outside|r\.[xy] and r\.[xy] are both arrays"
 
 
 @dataclass
@@ -48,14 +67,15 @@ class Release:
     commands: type[Commands] = Commands
     # The settings with which this build gives the release's results.
     settings: dict[str, Any] = field(default_factory=dict)
-    successor: str | None = None
     # The release rejects valid statements with such text, so they are left out.
     omitted: tuple[str, ...] = ()
 
 
+# The oldest comes first.
 RELEASES = {
-    "0.2.0": Release("d274d63", SINCE_0_2, CommandsOf02, {"SqlExactArithmetic": True}, "0.3.0", omitted=("(- 0)",)),
-    "0.3.0": Release("2094c82a", SINCE_0_3),
+    "0.2.0": Release("d274d63", SINCE_0_2, CommandsOf02, {"SqlExactArithmetic": True}, omitted=("(- 0)",)),
+    "0.3.0": Release("2094c82a", SINCE_0_3, CommandsOf03, {STRICT: True}),
+    "0.4.0": Release("ae1c8a1e", SINCE_0_4, CommandsOf04),
 }
 
 
@@ -82,7 +102,7 @@ def released_server(commit: str) -> str:
 
 @contextlib.contextmanager
 def nodes(release: Release, server: str, settings: dict[str, Any]) -> Iterator[dict[str, list[Client]]]:
-    """Yields the clients of each value model: for the release, for this build, and for the release's successor."""
+    """Yields the clients of each value model: for the release, for this build, and for each later release."""
     clients: dict[str, list[Client]] = {model: [] for model in MODELS}
     with contextlib.ExitStack() as running:
 
@@ -94,12 +114,23 @@ def nodes(release: Release, server: str, settings: dict[str, Any]) -> Iterator[d
                 running.callback(clients[model][-1].db.client.close)
 
         # A node would close its idle connections during a build.
-        successor = release.successor and released_server(RELEASES[release.successor].commit)
+        commits = [one.commit for one in RELEASES.values()]
+        successors = [released_server(commit) for commit in commits[commits.index(release.commit) + 1 :]]
         start(released_server(release.commit), {}, uses_batches=False)
         start(server, release.settings | settings, uses_batches=True)
-        if successor:
+        for successor in successors:
             start(successor, {}, uses_batches=False)
         yield clients
+
+
+def case_of(kind: str, statement: Any, outcomes: list[Outcome]) -> Case:
+    """`outcomes` are in the order of the clients of `nodes`."""
+    old, new, *later = outcomes
+    case = Case(kind, vars(statement) if isinstance(statement, Statement) else statement, old, new)
+    if later:
+        case.successor = later[0]
+        case.latest = later[-1]
+    return case
 
 
 def run_round(
@@ -119,13 +150,13 @@ def run_round(
             continue
 
         outcomes = [round_.run(client, statement) for client in clients]
-        case = Case(kind, vars(statement) if isinstance(statement, Statement) else statement, *outcomes)
+        case = case_of(kind, statement, outcomes)
         if case.old == case.new:
             verdict = "same error" if case.old.code else "same result"
-        elif case.passes_limit(LIFTED_LIMIT) or case.had_false_duplicate():
-            verdict = "not compared"
+        elif follows_latest_beyond_a_limit(case):
+            verdict = "beyond a limit, as the latest release"
         else:
-            verdict = recognized(release.corrections, case) or "UNLISTED"
+            verdict = recognized(release.corrections | SINCE_0_4, case) or "UNLISTED"
         verdicts[verdict] += 1
         if verdict == "UNLISTED":
             print(f"{kind}: {round_.text(statement)}\n  released:   {case.old}\n  this build: {case.new}")
@@ -146,6 +177,11 @@ def compare(version: str, options: argparse.Namespace) -> bool:
     tally: dict[str, collections.Counter[str]] = collections.defaultdict(collections.Counter)
 
     with nodes(release, options.server, options.settings) as clients:
+        fixed = []
+        for old, new, *_ in clients.values():
+            fixed.append(version not in VERSIONS or has_listed_results(old, version, {}))
+            fixed.append(has_listed_results(new, "current", release.settings | options.settings))
+
         for left, (name, model) in zip(range(options.statements, 0, -STATEMENTS_PER_ROUND), kinds):
             kind = f"{name} {model}"
             round_ = ROUNDS[name](seeds.getrandbits(64), model, release.commands)
@@ -157,7 +193,7 @@ def compare(version: str, options: argparse.Namespace) -> bool:
     if 2 * total["same result"] < total.total():
         print("fewer than half of the statements gave the same result")
         return False
-    return not total["UNLISTED"]
+    return all(fixed) and not total["UNLISTED"]
 
 
 def main() -> int:

@@ -35,6 +35,8 @@ class Case:
     new: Outcome
     # The outcome on the release after the compared one, if there is one.
     successor: Outcome | None = None
+    # The outcome on the latest release, unless that is the compared one.
+    latest: Outcome | None = None
 
     def is_newly_accepted(self, message: str) -> bool:
         return not self.new.code and bool(re.search(message, self.old.message))
@@ -63,13 +65,16 @@ class Case:
 
 Recognizer = Callable[[Case], bool]
 
+# Beyond these limits, the releases before 0.4.0 have no result to compare.
+LIFTED_LIMIT = r"\$(add|subtract) would give a date outside|r\.[xy] and r\.[xy] are both arrays"
 
-def has_code(code: int, phrase: str) -> Recognizer:
-    """An error with this phrase has MongoDB's code instead of BadValue."""
+
+def has_code(code: int, phrase: str, old_code: int = 2) -> Recognizer:
+    """An error with this phrase has MongoDB's code instead of the old one, which by default is BadValue."""
 
     def recognizes(case: Case) -> bool:
         is_same_error = case.old.message == case.new.message and phrase in case.old.message
-        return case.old.code == "2" and is_same_error and case.new == replace(case.old, code=str(code))
+        return case.old.code == str(old_code) and is_same_error and case.new == replace(case.old, code=str(code))
 
     return recognizes
 
@@ -197,6 +202,25 @@ def pads_power(case: Case) -> bool:
     return "$pow" in show(case.statement) and case.differs_only_in(is_equal_decimal)
 
 
+def has_no_real_power(case: Case) -> bool:
+    """The release read a tiny decimal exponent as zero, so a negative base or NaN gave 1."""
+    change = ({"$numberDecimal": "1"}, {"$numberDecimal": "NaN"})
+    return bool(operands(case.statement, "$pow")) and case.differs_only_in(lambda *pair: pair == change)
+
+
+def rejects_a_clamped_date(case: Case) -> bool:
+    """A query of the release returned the least date for a sum below it."""
+    is_clamped = json.dumps({"$date": {"$numberLong": str(-(2**63))}}) in case.old.result
+    is_overflow = re.match(r"\$(add|subtract) would give a date outside", case.new.message)
+    return is_clamped and bool(is_overflow) and case.new == Outcome(code="2")
+
+
+# These apply to every release.
+SINCE_0_4: dict[str, Recognizer] = {
+    "a $rename into an array has MongoDB's code": has_code(2, "$rename at ", old_code=28),
+    "a tiny decimal exponent is not zero": has_no_real_power,
+    "a date sum does not clamp": rejects_a_clamped_date,
+}
 ERRORS: dict[str, Recognizer] = {
     "two changes of one element have MongoDB's code": has_code(40, "changes the same array element"),
     "a stage that an update cannot have has MongoDB's code": has_code(72, "an update pipeline supports only"),
@@ -227,3 +251,10 @@ SINCE_0_2: dict[str, Recognizer] = {
 
 def recognized(corrections: dict[str, Recognizer], case: Case) -> str | None:
     return next((name for name, recognizes in corrections.items() if recognizes(case)), None)
+
+
+def follows_latest_beyond_a_limit(case: Case) -> bool:
+    """The release fails at a limit that was lifted. This build must then agree with the latest release instead."""
+    if case.latest is None or not (case.passes_limit(LIFTED_LIMIT) or case.had_false_duplicate()):
+        return False
+    return case.new == case.latest or recognized(SINCE_0_4, replace(case, old=case.latest)) is not None

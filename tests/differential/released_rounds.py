@@ -224,6 +224,47 @@ class CommandsOf02(Commands):
                 return command
 
 
+class CommandsOf03(Commands):
+    """Adds conversions of strings in the notations that 0.4.0 began to accept, in queries and updates."""
+
+    DATES = ("03/04/2024", "13/04/2024", "3/4/24", "7.6.2024", "June 15th, 2024", "2024-06-15", "2024-06-15 12:30 EST")
+    NUMBERS = ("007", "+5", ".5", "5.", "-", "12", "1e400", "-0x1p3", "0." + "123456789" * 4)
+
+    def changed_expression(self) -> Any:
+        text = self.choice(self.DATES)
+        local = {"$dateFromString": {"dateString": text, "format": "%d/%m/%Y", "onError": None}}
+        target = self.choice(["int", "long", "double", "decimal"])
+        return self.choice([
+            {"$dateFromString": {"dateString": text, "onError": local}},
+            {"$convert": {"input": text, "to": "date", "onError": "invalid"}},
+            {"$convert": {"input": self.choice(self.NUMBERS), "to": target, "onError": "invalid"}},
+        ])
+
+    def command(self, data: Data) -> dict[str, Any]:
+        if not self.chance(0.08):
+            return super().command(data)
+
+        stages = [{"$set": {"v": self.changed_expression()}}]
+        if self.chance(0.5):
+            return {"aggregate": "c", "pipeline": stages, "cursor": {}}
+        return {"update": "c", "updates": [{"q": {}, "u": stages, "multi": self.chance(0.5)}]}
+
+
+class CommandsOf04(CommandsOf03):
+    """Also adds expressions that 0.4.0 corrected, and that no setting restores."""
+
+    def changed_expression(self) -> Any:
+        if self.chance(0.5):
+            return super().changed_expression()
+
+        function = self.choice(["$sin", "$tan", "$acos", "$atan", "$cosh", "$atanh"])
+        return self.choice([
+            self.choice(["$l.0", "$r.1.x", "$a.0"]),
+            {function: {"$toDecimal": self.choice(["0", "0.75", "-1", "1E-30", "12345.678"])}},
+            {"$indexOfCP": ["$s", "", self.randint(0, 3)]},
+        ])
+
+
 def canonical(value: Any) -> str:
     return json_util.dumps(value, json_options=json_util.CANONICAL_JSON_OPTIONS)
 

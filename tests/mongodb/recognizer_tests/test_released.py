@@ -5,13 +5,13 @@ import os
 from dataclasses import dataclass, field, replace
 
 import released
-from bson import DatetimeMS, Decimal128, Regex
+from bson import DatetimeMS, Decimal128, Int64, Regex
 from mongo_statements import translated
 from random_operations.commands import Data
 from random_operations.differences import evaluate, update
 from random_operations.recognizers.evaluation import aggregate
 from recording import RecordedCase
-from released_corrections import Case, recognized
+from released_corrections import Case, follows_latest_beyond_a_limit, recognized
 from released_rounds import Outcome
 from wrong_values import CODES, wrong_values
 
@@ -25,6 +25,9 @@ class Example:
 
 
 EXAMPLES = {
+    "a $rename into an array has MongoDB's code": Example(update({"$rename": {"a": "l.x"}}), [{"a": 1, "l": [1]}]),
+    "a tiny decimal exponent is not zero": Example(evaluate({"$pow": [-1, "$n"]}), [{"n": Decimal128("1E-6176")}]),
+    "a date sum does not clamp": Example(evaluate({"$add": ["$t", Int64(-(2**63))]}), [{"t": DatetimeMS(-1000)}]),
     "two changes of one element have MongoDB's code": Example(
         {"update": "c", "updates": [{"q": {"l": 1}, "u": {"$set": {"l.$": 2, "l.0": 3}}}]}, [{"l": [1]}]
     ),
@@ -104,7 +107,7 @@ class Released(RecordedCase):
             return [vars(round_.run(client, statement)) for client in self.clients[version][model]]
 
         outcomes = [Outcome(**fields) for fields in self.replay([version, vars(example)], run)]
-        return Case(example.kind, vars(statement) if is_text else statement, *outcomes)
+        return released.case_of(example.kind, statement, outcomes)
 
     def cases(self):
         for version, release in released.RELEASES.items():
@@ -123,3 +126,13 @@ class Released(RecordedCase):
                 if wrong not in (case.old, case.new):
                     with self.subTest(name, commit=release.commit):
                         self.assertIsNone(recognized(release.corrections, replace(case, new=wrong)), wrong)
+
+    def test_beyond_a_lifted_limit_only_the_outcome_of_the_latest_release_is_accepted(self) -> None:
+        failure = Outcome(code="2", message="$add would give a date outside the years 0 to 9999")
+        right = Outcome(json.dumps([{"v": {"$date": {"$numberLong": "253402300800000"}}}]))
+        case = Case("driver bson", evaluate({"$add": ["$t", 1]}), failure, right, latest=right)
+
+        self.assertTrue(follows_latest_beyond_a_limit(case))
+        self.assertFalse(follows_latest_beyond_a_limit(replace(case, latest=None)))
+        for wrong in wrong_outcomes(right):
+            self.assertEqual(follows_latest_beyond_a_limit(replace(case, new=wrong)), wrong == right, wrong)
