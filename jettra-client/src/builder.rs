@@ -45,6 +45,7 @@ impl Default for JettraClientBuilder {
                 attempt_timeout: Duration::from_secs(3),
                 max_response_bytes: 64 * 1024 * 1024,
                 discover: true,
+                configured_urls_only: false,
             },
         }
     }
@@ -107,8 +108,15 @@ impl JettraClientBuilder {
         self
     }
 
-    /// Sets whether the client uses the addresses that the cluster advertises, to reach the leader and to fail over to
-    /// any member. The default is true. With false, requests go only to the configured URLs.
+    /// Sets whether requests go only to the configured URLs, and never to an address that the cluster advertises. The
+    /// default is false.
+    pub fn configured_urls_only(mut self, is_restricted: bool) -> Self {
+        self.settings.configured_urls_only = is_restricted;
+        self
+    }
+
+    /// Sets whether the client periodically fetches the member list, to fail over to any member. The default is true.
+    /// The client follows the leader in either case; see [`configured_urls_only`](Self::configured_urls_only).
     pub fn discover(mut self, discover: bool) -> Self {
         self.settings.discover = discover;
         self

@@ -127,7 +127,7 @@ impl Inner {
     pub(crate) fn note_leader(&self, leader: &str) {
         let mut targets = self.targets();
         // The check of an older node is weaker, and saving a hop does not justify it.
-        let may_follow = self.settings.discover && targets.is_cluster_announced();
+        let may_follow = !self.settings.configured_urls_only && targets.is_cluster_announced();
         if may_follow || !leader.contains("://") || targets.is_given(leader) {
             targets.leads(leader);
         } else {
@@ -137,7 +137,7 @@ impl Inner {
 
     /// Records the advertised URLs of all members.
     pub(crate) fn note_members(&self, urls: &[String]) {
-        if self.settings.discover {
+        if !self.settings.configured_urls_only {
             self.targets().members(urls.iter().map(String::as_str));
         }
     }
@@ -146,7 +146,8 @@ impl Inner {
     pub(crate) fn discover(self: &Arc<Self>) {
         let mut targets = self.targets();
         let interval = if targets.has_sightings() { SIGHTING_INTERVAL } else { INTERVAL };
-        if !self.settings.discover || !targets.discovery_due(Instant::now(), interval) {
+        let is_enabled = self.settings.discover && !self.settings.configured_urls_only;
+        if !is_enabled || !targets.discovery_due(Instant::now(), interval) {
             return;
         }
         drop(targets);

@@ -10,6 +10,7 @@ pub(crate) struct Settings {
     pub(crate) attempt_timeout: Duration,
     pub(crate) max_response_bytes: usize,
     pub(crate) discover: bool,
+    pub(crate) configured_urls_only: bool,
 }
 
 /// Who the client is.

@@ -274,7 +274,7 @@ impl Shell {
 pub fn client(settings: &Settings, deadline: Duration) -> Result<JettraClient, Failure> {
     let mut builder =
         JettraClient::builder().urls(settings.url.split(',')).deadline(deadline).tls(settings.tls.clone());
-    builder = builder.discover(settings.allows_discovery && settings.discovery.unwrap_or(true));
+    builder = builder.configured_urls_only(!settings.allows_discovery || settings.discovery == Some(false));
     if let Some((user, password)) = &settings.credentials {
         builder = builder.credentials(user, password);
     }

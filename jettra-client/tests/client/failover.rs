@@ -71,7 +71,7 @@ async fn a_node_that_hangs_is_left_for_another() {
 #[tokio::test]
 async fn the_leader_is_followed_for_writes_and_reads_stay() {
     let cluster = FakeCluster::start(3).unwrap();
-    let client = cluster.node(1).client();
+    let client = client_of([cluster.node(1).url()]);
     let leader = client.get_node_leader().await.unwrap().unwrap();
     assert_eq!(leader.url, cluster.node(0).url());
 
@@ -88,7 +88,7 @@ async fn the_leader_is_followed_for_writes_and_reads_stay() {
 #[tokio::test]
 async fn a_node_that_does_not_lead_names_the_one_that_does() {
     let cluster = FakeCluster::start(2).unwrap();
-    let client = cluster.node(1).client();
+    let client = client_of([cluster.node(1).url()]);
     cluster.node(1).next(Mishap::LeaderIsAt(cluster.node(0).url()));
     client.save_document("shop", "users", r#"{"_id":"ada"}"#).await.unwrap();
     assert_eq!(number(&cluster.node(1).received()[0]), number(&cluster.node(0).received()[0]));
@@ -107,9 +107,9 @@ async fn a_named_leader_of_another_cluster_gets_nothing() {
 }
 
 #[tokio::test]
-async fn without_discovery_no_response_adds_an_address() {
+async fn with_configured_urls_only_no_response_adds_an_address() {
     let cluster = FakeCluster::start(2).unwrap();
-    let client = client_of([cluster.node(1).url()]);
+    let client = JettraClient::builder().url(cluster.node(1).url()).configured_urls_only(true).build().unwrap();
     client.get_node_leader().await.unwrap();
     client.get_cluster().await.unwrap();
     client.get_federated_servers().await.unwrap();
