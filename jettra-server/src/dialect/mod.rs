@@ -4,7 +4,7 @@
 //! - `jql`: the rest of JQL; `mongo`: shell text, with its `relaxed` JSON; `text`: places and words, which they share;
 //!   `parameters`: what stands for `?` in all of them; `conversions`: the typed values in shell text
 //! - `command`: the arguments of MongoDB's commands, for shell text and for drivers
-//! - `action`, `operation`, `change`: what they all become; `ambiguity`: words whose meaning depends on the documents
+//! - `action`, `operation`, `change`, `insert`: what they all become; `ambiguity`: words whose meaning depends on the documents
 //! - `diagnostics`: SQL that probably misreads a name or an operand
 //! - `select`: turns a `SELECT` into a plan, `scalar`: its expressions
 //!
@@ -17,6 +17,7 @@ mod change;
 pub mod command;
 mod conversions;
 pub mod diagnostics;
+mod insert;
 mod jql;
 mod mongo;
 mod operation;
@@ -34,6 +35,7 @@ use serde_json::value::RawValue;
 
 pub use action::{Action, Catalog, DatabaseCommand, Parsed, Settings};
 pub use change::Change;
+pub use insert::InsertSelect;
 pub use operation::{
     BulkOperation, BulkOperations, CollectionChange, Condition, Find, Index, IndexChoice, Modification, Operation,
     ParseCost, Returning, Statement,

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use super::ambiguity::Ambiguity;
 use super::change::Change;
 use super::diagnostics::CaseGuard;
+use super::insert::InsertSelect;
 use super::scalar::{Scalar, superset};
 use super::select::{Select, Subqueries};
 use crate::document::compose::ObjectWriter;
@@ -59,6 +60,8 @@ pub enum Operation<'a> {
         collection: CollectionName,
         documents: Vec<Vec<u8>>,
     },
+    /// Inserts or replaces a document for each row of a query.
+    InsertSelect(Box<InsertSelect>),
     /// An insert, replace, update or delete whose result is a row for each affected document.
     Returning(Box<Operation<'a>>, Returning),
     /// Changes or deletes the first matching document, or all of them.
@@ -196,6 +199,7 @@ impl Operation<'_> {
             | Operation::ListCollections(_) => false,
             Operation::Aggregate { pipeline, .. } => pipeline.target.is_some(),
             Operation::Insert { .. }
+            | Operation::InsertSelect(_)
             | Operation::Replace { .. }
             | Operation::Returning(..)
             | Operation::FindAndModify { .. }

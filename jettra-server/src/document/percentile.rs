@@ -1,4 +1,4 @@
-//! Exact percentiles by the nearest-rank method, shared by expressions, accumulators and windows.
+//! Exact percentiles, shared by expressions, accumulators and windows.
 
 use std::cmp::Ordering;
 use std::ops::Range;
@@ -22,6 +22,46 @@ pub enum Fractions {
     Median,
     /// The result is an array.
     List(Box<[f64]>),
+    Sql(Percentile),
+}
+
+/// `PERCENTILE_CONT` or `PERCENTILE_DISC`.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct Percentile {
+    pub fraction: f64,
+    pub is_continuous: bool,
+    pub is_descending: bool,
+}
+
+impl Percentile {
+    /// The positions in ascending order between which the result lies.
+    fn ranks(self, count: usize) -> [usize; 2] {
+        let last = count.saturating_sub(1);
+        let position = self.fraction * last as f64;
+        let ranks = match self.is_continuous {
+            true => [position.floor() as usize, position.ceil() as usize],
+            false => [nearest_rank(self.fraction, count); 2],
+        };
+        ranks.map(|rank| if self.is_descending { last - rank } else { rank })
+    }
+
+    fn interpolate(self, count: usize, from: Value<'_>, to: Value<'_>) -> Result<Vec<u8>> {
+        let model = from.model();
+        let from = Numeric::of(from)?;
+        let to = Numeric::of(to)?;
+
+        // Twelve places remove the binary error of a fraction such as 0.9.
+        let weight = ((self.fraction * (count - 1) as f64).fract() * 1e12).round() / 1e12;
+        let exact = || from.add(to.subtract(from).ok()?.multiply(Numeric::of_f64(weight, model)?).ok()?).ok();
+        let nearest = || Numeric::of_f64(from.to_f64() + (to.to_f64() - from.to_f64()) * weight, model);
+
+        let result = exact().or_else(nearest).map(Numeric::to_json);
+        result.ok_or_else(|| Error::bad_request("the percentile is out of the range of a 64-bit float"))
+    }
+}
+
+fn nearest_rank(fraction: f64, count: usize) -> usize {
+    ((fraction * count as f64).ceil() as usize).saturating_sub(1)
 }
 
 impl Fractions {
@@ -34,21 +74,37 @@ impl Fractions {
         }
     }
 
-    pub fn as_slice(&self) -> &[f64] {
-        match self {
-            Fractions::Median => &[0.5],
-            Fractions::List(fractions) => fractions,
-        }
-    }
-
-    /// The position of each percentile among `count` sorted numbers, from 0.
+    /// The positions of the numbers that the result needs, from 0, among `count` sorted numbers.
     pub fn ranks(&self, count: usize) -> impl ExactSizeIterator<Item = usize> {
-        self.as_slice().iter().map(move |p| ((p * count as f64).ceil() as usize).saturating_sub(1))
+        let needed = match self {
+            Fractions::List(fractions) => fractions.len(),
+            Fractions::Sql(percentile) if percentile.is_continuous => 2,
+            _ => 1,
+        };
+        (0..needed).map(move |n| match self {
+            Fractions::Median => nearest_rank(0.5, count),
+            Fractions::List(fractions) => nearest_rank(fractions[n], count),
+            Fractions::Sql(percentile) => percentile.ranks(count)[n],
+        })
     }
 
-    /// Writes the result from the number at each rank, or nulls if `selected` is empty. BSON numbers become doubles.
-    pub fn write<'v>(&self, selected: impl IntoIterator<Item = Value<'v>>, out: &mut Vec<u8>) -> Result<()> {
+    /// Writes the result from the number at each rank, or nulls if `selected` is empty. In a pipeline, BSON numbers become
+    /// doubles.
+    pub fn write<'v>(
+        &self,
+        count: usize,
+        selected: impl IntoIterator<Item = Value<'v>>,
+        out: &mut Vec<u8>,
+    ) -> Result<()> {
         let mut selected = selected.into_iter();
+        if let Fractions::Sql(percentile) = self {
+            match (selected.next(), selected.next()) {
+                (Some(from), Some(to)) if !from.equals(to) => out.extend(percentile.interpolate(count, from, to)?),
+                (value, _) => out.extend_from_slice(value.as_deref().unwrap_or(b"null")),
+            }
+            return Ok(());
+        }
+
         let mut write_next = |out: &mut Vec<u8>| match selected.next() {
             None => out.extend_from_slice(b"null"),
             Some(value) if value.model().is_json() => out.extend_from_slice(&value),
@@ -147,11 +203,12 @@ impl Sample {
     pub fn write(self, fractions: &Fractions, model: ValueModel, out: &mut Vec<u8>) -> Result<()> {
         let Sample { text, mut numbers } = self;
         if numbers.is_empty() {
-            return fractions.write([], out);
+            return fractions.write(0, [], out);
         }
 
         let compare = |a: &Observation, b: &Observation| a.compare(b, &text);
-        let ranks = fractions.ranks(numbers.len());
+        let count = numbers.len();
+        let ranks = fractions.ranks(count);
         let is_sorted = ranks.len() > MAX_SELECTIONS;
         if is_sorted {
             numbers.sort_unstable_by(compare);
@@ -163,6 +220,6 @@ impl Sample {
             }
             model.value(numbers[rank].json(&text))
         });
-        fractions.write(selected, out)
+        fractions.write(count, selected, out)
     }
 }

@@ -134,9 +134,15 @@ pub(crate) struct Deviation {
     count: u64,
     mean: f64,
     squares: f64,
+    /// Whether the result is the square of the standard deviation.
+    pub is_variance: bool,
 }
 
 impl Deviation {
+    pub fn new(is_variance: bool) -> Deviation {
+        Deviation { is_variance, ..Deviation::default() }
+    }
+
     pub fn add(&mut self, number: &[u8]) {
         let value = to_float(number);
         self.count += 1;
@@ -149,7 +155,8 @@ impl Deviation {
     pub fn result(&self, is_sample: bool, model: ValueModel) -> Result<Option<Numeric>> {
         let Some(count) = self.count.checked_sub(is_sample.into()).filter(|count| *count > 0) else { return Ok(None) };
         let overflow = || Error::bad_request("the standard deviation is out of the range of a 64-bit float");
-        Numeric::of_f64((self.squares / count as f64).sqrt(), model).ok_or_else(overflow).map(Some)
+        let variance = self.squares / count as f64;
+        Numeric::of_f64(if self.is_variance { variance } else { variance.sqrt() }, model).ok_or_else(overflow).map(Some)
     }
 }
 

@@ -36,6 +36,9 @@ pub struct Written {
     pub index: u64,
     /// The indexes that were created for new rules, as `collection.field`.
     pub created_indexes: Vec<String>,
+    /// Whether this is the result of an earlier attempt. It is not relayed.
+    #[serde(skip)]
+    pub is_replayed: bool,
 }
 
 impl Written {
@@ -130,13 +133,18 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
         rules::check_new(service, writes)?;
         let may_read = writes.iter().all(|write| context.principal.can(access::READ, write.db.as_str()));
         let (writes, index, key) = (writes.to_vec(), entered.pin.index().unwrap_or(0), context.key()?);
-        let (_, results) = blocking(move || {
+        let (results, is_replayed) = blocking(move || {
             let session = entered.session();
-            session.once(key.as_ref(), || Ok((0, session.write(&writes)?)))
+            let mut is_replayed = true;
+            let (_, results) = session.once(key.as_ref(), || {
+                is_replayed = false;
+                Ok((0, session.write(&writes)?))
+            })?;
+            Ok((results, is_replayed))
         })
         .await
         .map_err(|error| if may_read { error } else { without_key_holder(error) })?;
-        return Ok(Written { results, rev: 0, index, created_indexes: Vec::new() });
+        return Ok(Written { results, rev: 0, index, created_indexes: Vec::new(), is_replayed });
     }
     let created_indexes = rules::prepare_new(service, &context.call, writes).await?;
     let has_writes = !writes.is_empty();
@@ -144,7 +152,7 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
     let (rev, is_replayed) = (committed.outcome.rev, committed.outcome.replayed);
     match committed.outcome.into_result()? {
         Answer::Written(results) if is_replayed && has_writes && results.is_empty() => Err(unexpected_result(true)),
-        Answer::Written(results) => Ok(Written { results, rev, index: committed.index, created_indexes }),
+        Answer::Written(results) => Ok(Written { results, rev, index: committed.index, created_indexes, is_replayed }),
         _ => Err(unexpected_result(is_replayed)),
     }
 }

@@ -13,6 +13,8 @@ pub struct References {
     pub collections: BTreeSet<CollectionName>,
     /// Whether the statement searches its collections. Otherwise it creates a missing one.
     pub is_search: bool,
+    /// The collection of an `INSERT`, which is created even if the statement searches others.
+    pub(in crate::dialect) target: Option<CollectionName>,
     /// Each use of a field, with the place of its first occurrence.
     pub(in crate::dialect) fields: BTreeMap<FieldReference, Place>,
     /// Whether an operand of `LIKE` is a constant or a computed value that is never text.

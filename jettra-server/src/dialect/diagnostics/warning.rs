@@ -42,13 +42,14 @@ impl References {
     ) -> Option<String> {
         let existing = existing.iter().filter(|known| *known != name).map(|known| known.as_str());
         let other_case = existing.clone().find(|known| equals_ignoring_case(known, name.as_str()));
-        if other_case.is_none() && !self.is_search {
+        let is_search = self.is_search && self.target.as_ref() != Some(name);
+        if other_case.is_none() && !is_search {
             return None;
         }
 
         let nearest = || jettra_client::nearest(name.as_str(), existing.take(MAX_SUGGESTION_CANDIDATES));
         let suggestion = other_case.or_else(nearest).map(|known| format!("; did you mean {}?", shown(known)));
-        let problem = if self.is_search { "does not exist" } else { "did not exist" };
+        let problem = if is_search { "does not exist" } else { "did not exist" };
         Some(format!("collection {} {problem} in {db}{}", shown(name.as_str()), suggestion.unwrap_or_default()))
     }
 }

@@ -3,7 +3,9 @@
 use super::{Function, Scalar, Test};
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
-use crate::document::expression::sql::{CAST, Definition, LIKE, Parameter, Term, compare, logic, numbers};
+use crate::document::expression::sql::{
+    ARRAY, CAST, CHRONOLOGICAL, DATE_ARITHMETIC, Definition, LIKE, LISTING, Parameter, Term, compare, logic, numbers,
+};
 
 impl Scalar {
     /// The expression that computes it. A subquery that has not been replaced by its result fails when it is evaluated.
@@ -38,6 +40,10 @@ impl Function {
         match *self {
             Function::Arithmetic(ref operators) => (&numbers::ARITHMETIC, Parameter::Arithmetic(operators.clone())),
             Function::Exact { ref function, .. } => function.operator(),
+            Function::DateArithmetic(ref operators) => (&DATE_ARITHMETIC, Parameter::DateArithmetic(operators.clone())),
+            Function::Chronological => (&CHRONOLOGICAL, Parameter::None),
+            Function::Array => (&ARRAY, Parameter::None),
+            Function::Listing(ref listing) => (&LISTING, Parameter::Listing(listing.clone())),
             Function::Negated => (&numbers::NEGATE, Parameter::None),
             Function::Case => (&logic::CASE, Parameter::None),
             Function::Switch => (&logic::SWITCH, Parameter::None),
@@ -54,6 +60,7 @@ impl Test {
             Test::And => (&logic::AND, Parameter::None),
             Test::Or => (&logic::OR, Parameter::None),
             Test::Not => (&logic::NOT, Parameter::None),
+            Test::IsDistinct => (&logic::IS_DISTINCT, Parameter::None),
             Test::IsNull => (&logic::IS_NULL, Parameter::None),
             Test::Is(Some(true)) => (&logic::IS_TRUE, Parameter::None),
             Test::Is(Some(false)) => (&logic::IS_FALSE, Parameter::None),

@@ -14,7 +14,7 @@ mod tests;
 pub(super) use crate::document::expression::sql::{Arithmetic as Operator, Constants, FUNCTIONS, Like, Relation, Type};
 pub(super) use superset::superset;
 
-use crate::document::expression::sql::{Definition, similarity_of};
+use crate::document::expression::sql::{Definition, Listing, similarity_of};
 use crate::document::path::Path;
 use crate::document::table::Entry;
 use crate::document::vector::Similarity;
@@ -47,6 +47,14 @@ pub(super) enum Scalar {
 pub(super) enum Function {
     /// Operators from left to right, one less than operands.
     Arithmetic(Vec<Operator>),
+    /// Like `Arithmetic`, but the operands may also be times and intervals.
+    DateArithmetic(Vec<Operator>),
+    /// The operand as it is compared with a time or an interval. The binder inserts it.
+    Chronological,
+    /// The array of the operands, including NULL.
+    Array,
+    /// The result of `ARRAY_AGG` or `STRING_AGG`, from the collected entries.
+    Listing(Listing),
     Negated,
     /// Conditions, each followed by its result; then the result if none is true.
     Case,
@@ -73,8 +81,11 @@ impl Function {
     /// Whether it computes a number that depends on the value model.
     pub fn is_numeric(&self) -> bool {
         match self {
-            Function::Arithmetic(_) | Function::Negated => true,
-            Function::Named(function) => matches!(function.name, "ROUND" | "FLOOR" | "CEILING" | "ABS" | "JULIANDAY"),
+            Function::Arithmetic(_) | Function::DateArithmetic(_) | Function::Negated => true,
+            Function::Chronological | Function::Array | Function::Listing(_) => false,
+            Function::Named(function) => {
+                matches!(function.name, "ROUND" | "FLOOR" | "CEILING" | "ABS" | "TRUNC" | "MOD" | "DIV" | "JULIANDAY")
+            }
             Function::Cast { to, .. } => {
                 matches!(to, Type::Whole | Type::Long | Type::Number | Type::Double | Type::Decimal { .. })
             }
@@ -101,6 +112,8 @@ pub(super) enum Test {
     /// The first one, a text, fits the second one.
     Like(Like),
     IsNull,
+    /// The two differ, where NULL counts as a value.
+    IsDistinct,
     /// The one is known to be so, or, with `None`, to be unknown: `IS TRUE`, `IS FALSE`, `IS UNKNOWN`.
     Is(Option<bool>),
     /// The first one is so to an element of the second one, an array.

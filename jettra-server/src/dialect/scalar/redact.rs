@@ -6,10 +6,13 @@ impl Scalar {
     /// The fields and operators. `groups` has the text of each column after grouping and windows.
     pub fn redacted(&self, groups: &[String]) -> String {
         let operand = |operand: &Scalar| match operand {
-            Scalar::Test(Test::And | Test::Or, _) | Scalar::Call(Function::Arithmetic(_), _) => {
+            Scalar::Test(Test::And | Test::Or, _)
+            | Scalar::Call(Function::Arithmetic(_) | Function::DateArithmetic(_), _) => {
                 format!("({})", operand.redacted(groups))
             }
-            Scalar::Call(Function::Exact { function, .. }, _) if matches!(**function, Function::Arithmetic(_)) => {
+            Scalar::Call(Function::Exact { function, .. }, _)
+                if matches!(**function, Function::Arithmetic(_) | Function::DateArithmetic(_)) =>
+            {
                 format!("({})", operand.redacted(groups))
             }
             _ => operand.redacted(groups),
@@ -27,12 +30,13 @@ impl Scalar {
 
 fn call(function: &Function, operands: Vec<String>) -> String {
     let name = match function {
-        Function::Arithmetic(operators) => {
+        Function::Arithmetic(operators) | Function::DateArithmetic(operators) => {
             let signs = operators.iter().map(|operator| format!(" {} ", operator.symbol())).chain([String::new()]);
             return operands.into_iter().zip(signs).map(|(operand, sign)| operand + &sign).collect();
         }
         Function::Exact { function, .. } => return call(function, operands),
-        Function::AsId => return operands.concat(),
+        Function::AsId | Function::Chronological | Function::Listing(_) => return operands.concat(),
+        Function::Array => "ARRAY",
         Function::Negated => "-",
         Function::Case | Function::Switch => "CASE",
         Function::Named(entry) => entry.name,
@@ -57,6 +61,7 @@ fn predicate(test: &Test, mut operands: Vec<String>) -> String {
         Test::Between => format!("{first} BETWEEN {second} AND {}", operand(2)),
         Test::In(_) => format!("{first} IN (?)"),
         Test::Like(_) => format!("{first} LIKE {second}"),
+        Test::IsDistinct => format!("{first} IS DISTINCT FROM {second}"),
         Test::IsNull => format!("{first} IS NULL"),
         Test::Is(_) => format!("{first} IS ?"),
         Test::Subquery(_) if operands.is_empty() => "EXISTS (SELECT …)".to_owned(),

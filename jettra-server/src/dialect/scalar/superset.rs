@@ -5,8 +5,9 @@
 //! the elements of the last one. So what is true in SQL also passes `$eq`, `$in` and the comparisons, whose way
 //! includes SQL's; but not their negations, nor "it is null" below an array.
 
-use super::{Constants, Relation, Scalar, Test};
+use super::{Constants, Function, Relation, Scalar, Test};
 use crate::document::expression::sql::compare::typed_text;
+use crate::document::expression::sql::date_arithmetic::day_after;
 use crate::document::filter::{Comparison, Condition, Filter, Operand, Test as FilterTest};
 use crate::document::json::push_string;
 use crate::document::path::Path;
@@ -78,6 +79,17 @@ fn test(condition: &Scalar, at: usize, model: ValueModel) -> Option<FilterTest> 
             }
             Some(FilterTest::Any(branches))
         }
+        (Test::Compare(relation), [Scalar::Call(Function::Chronological, time), bound]) => {
+            days_around(field(time.first()?)?, *relation, bound.constant(model)?)
+        }
+        (Test::Compare(relation), [bound, Scalar::Call(Function::Chronological, time)]) => {
+            days_around(field(time.first()?)?, relation.turned(), bound.constant(model)?)
+        }
+        (Test::Between, [Scalar::Call(Function::Chronological, time), low, high]) => {
+            let path = field(time.first()?)?;
+            let bounds = [(Relation::GreaterOrEqual, low), (Relation::LessOrEqual, high)].into_iter();
+            conjunction(bounds.filter_map(|(relation, bound)| days_around(path, relation, bound.constant(model)?)))
+        }
         (Test::Compare(relation), [a, b]) => match (field(a), b.constant(model)) {
             (Some(path), Some(constant)) => Some(comparison(path, *relation, constant)),
             _ => Some(comparison(field(b)?, relation.turned(), a.constant(model)?)),
@@ -127,6 +139,25 @@ fn comparison(path: &Path, relation: Relation, constant: Value<'_>) -> FilterTes
         (Relation::Equal, Some(typed)) => here(Condition::In([Operand::new(constant), Operand::new(typed)].into())),
         (_, Some(typed)) => FilterTest::Any(vec![here(compared(relation, constant)), here(compared(relation, typed))]),
     }
+}
+
+/// The range of the text that may have a relation to a time. The text begins with its local date, which is at most a day
+/// from its date in UTC.
+fn days_around(path: &Path, relation: Relation, time: Value<'_>) -> Option<FilterTest> {
+    const FROM: (Relation, i64) = (Relation::GreaterOrEqual, -1);
+    const UNTIL: (Relation, i64) = (Relation::Less, 2);
+
+    let bounds: &[(Relation, i64)] = match relation {
+        _ if time.model().is_bson() => &[],
+        Relation::NotEqual => &[],
+        Relation::Equal => &[FROM, UNTIL],
+        Relation::Greater | Relation::GreaterOrEqual => &[FROM],
+        Relation::Less | Relation::LessOrEqual => &[UNTIL],
+    };
+    conjunction(bounds.iter().filter_map(|&(relation, days)| {
+        let date = day_after(time, days)?;
+        Some(comparison(path, relation, time.model().value(&date)))
+    }))
 }
 
 fn conjunction(tests: impl Iterator<Item = FilterTest>) -> Option<FilterTest> {

@@ -143,6 +143,6 @@ impl Order {
 
 impl Aggregate {
     pub(super) fn lower(&self, model: ValueModel) -> Accumulator {
-        Accumulator::sql(self.summary, self.of.lower(model), self.is_distinct, self.counts_truth)
+        Accumulator::sql(self.summary, self.of.lower(model), self.is_distinct, self.counts_truth).named(&self.column)
     }
 }

@@ -87,6 +87,15 @@ pub(super) struct Aggregate {
     pub is_distinct: bool,
     /// A computed truth value, as in `SUM(a > 1)`, counts as a number. A stored one does not.
     pub counts_truth: bool,
+    /// The name of an ungrouped column; empty for a call.
+    pub column: String,
+}
+
+impl Aggregate {
+    /// An ungrouped column, which must have one value in each group.
+    pub fn single(of: Scalar, name: &str) -> Aggregate {
+        Aggregate { summary: Summary::Single, of, is_distinct: false, counts_truth: false, column: name.to_owned() }
+    }
 }
 
 /// One term of `ORDER BY`.
@@ -101,6 +110,15 @@ impl Select {
     /// The collection after `FROM`; empty without one.
     pub fn collection(&self) -> &str {
         self.sources.first().map_or("", |source| source.collection.as_str())
+    }
+
+    /// The names of the columns; `None` if they depend on the documents.
+    pub fn columns(&self) -> Option<Vec<String>> {
+        let Output::Columns(columns) = &self.output else { return None };
+        columns
+            .iter()
+            .map(|column| if let Column::Named(name, _) = column { Some(name.clone()) } else { None })
+            .collect()
     }
 
     /// The indexes that would serve the scan and the joins.

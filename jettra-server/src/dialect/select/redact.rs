@@ -1,6 +1,6 @@
 //! A `SELECT` with `?` in place of each value.
 
-use super::{Analytic, Column, Order, Output, Select, Summary, WindowCall, WindowKeys};
+use super::{Analytic, Column, Order, Output, Select, WindowCall, WindowKeys};
 use crate::dialect::scalar::Scalar;
 use crate::query::logical::FrameBound;
 
@@ -13,7 +13,7 @@ impl Select {
             .groups
             .iter()
             .flat_map(|groups| &groups.aggregates)
-            .map(|aggregate| format!("{}({})", name(aggregate.summary), plain(&aggregate.of)));
+            .map(|aggregate| format!("{}({})", aggregate.summary.name(), plain(&aggregate.of)));
         let mut groups: Vec<_> = aggregates.chain(keys.clone()).collect();
 
         groups.resize(self.width_before_windows(), "*".to_owned());
@@ -83,14 +83,4 @@ fn window_call(call: &WindowCall, keys: &WindowKeys, columns: &[String]) -> Stri
     }
 
     format!("{}({argument}) OVER ({})", call.name, clauses.join(" "))
-}
-
-fn name(summary: Summary) -> &'static str {
-    match summary {
-        Summary::Count => "COUNT",
-        Summary::Sum | Summary::ExactSum => "SUM",
-        Summary::Average | Summary::ExactAverage => "AVG",
-        Summary::Least => "MIN",
-        Summary::Greatest => "MAX",
-    }
 }

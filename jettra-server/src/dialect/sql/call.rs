@@ -1,27 +1,21 @@
-//! Calls of functions and aggregates, and casts.
+//! Calls of functions, and casts.
 
 use jettra_client::nearest;
 use sqlparser::ast::{
-    CastKind, CeilFloorKind, CharacterLength, DataType, DateTimeField, DuplicateTreatment, ExactNumberInfo, Expr,
-    Function as Call, FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, ObjectNamePart,
-    TrimWhereField,
+    CastKind, CeilFloorKind, CharacterLength, DataType, DateTimeField, ExactNumberInfo, Expr, Function as Call,
+    FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, ObjectNamePart, TrimWhereField,
 };
 
-use super::binder::{Binder, Clause};
+use super::aggregate::{AGGREGATES, CallArguments, Form};
+use super::binder::Binder;
 use crate::dialect::scalar::{FUNCTIONS, Function, Scalar, Type};
-use crate::dialect::select::{Aggregate, Summary};
 use crate::document::date_literal;
-use crate::document::expression::sql::similarity_of;
+use crate::document::expression::sql::{REGEXP_LIKE, similarity_of};
 use crate::document::table::{self, Entry, entry};
 use crate::error::Result;
 
-pub(in crate::dialect) static AGGREGATES: &[Entry<Summary>] = &[
-    entry("COUNT", "`(*)`: the number of rows; `(value)`: the number of values that are not NULL", Summary::Count),
-    entry("SUM", "The sum of the numbers, or NULL if there are none", Summary::Sum),
-    entry("AVG", "The mean of the numbers", Summary::Average),
-    entry("MIN", "The least value", Summary::Least),
-    entry("MAX", "The greatest value", Summary::Greatest),
-];
+/// The regular expressions of one statement. Each retains its compiled form.
+const MAX_PATTERNS: usize = 32;
 
 /// A function that needs `OVER`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -70,9 +64,6 @@ const CONSTRUCTORS: [&str; 13] = [
     "Timestamp",
 ];
 
-/// The fields of `EXTRACT`. Each is also a function.
-const DATE_PARTS: [&str; 6] = ["YEAR", "MONTH", "DAY", "HOUR", "MINUTE", "SECOND"];
-
 impl Binder<'_> {
     /// What is called, in brackets or with words of its own.
     pub fn call(&mut self, expression: &Expr) -> Result<Scalar> {
@@ -107,12 +98,9 @@ impl Binder<'_> {
             Expr::Floor { expr, field: CeilFloorKind::DateTimeField(DateTimeField::NoDateTime) } => {
                 ("FLOOR", vec![expr])
             }
-            Expr::Extract { field, syntax: _, expr } => {
-                match DATE_PARTS.iter().find(|part| **part == field.to_string()) {
-                    Some(part) => (part, vec![expr]),
-                    None => return Err(self.unsupported(&format!("EXTRACT of {field}"), "use STRFTIME")),
-                }
-            }
+            Expr::Extract { field, syntax: _, expr } => return self.extract(field, expr),
+            Expr::Position { expr, r#in } => ("STRPOS", vec![&**r#in, &**expr]),
+            Expr::AtTimeZone { timestamp, time_zone } => ("TIMEZONE", vec![&**time_zone, &**timestamp]),
             _ => return Err(self.unsupported("this form of a function", "")),
         };
         let operands = operands.into_iter().map(|operand| self.scalar(operand)).collect::<Result<_>>()?;
@@ -137,9 +125,14 @@ impl Binder<'_> {
         self.at(name);
         let upper = name.value.to_ascii_uppercase();
         let aggregate = table::find(AGGREGATES, &upper);
+        let form = aggregate.map(|function| function.value);
         self.refuse(&[
             (filter.is_some() && aggregate.is_none(), "FILTER without an aggregate", ""),
-            (!within_group.is_empty(), "WITHIN GROUP", ""),
+            (
+                !within_group.is_empty() && !matches!(form, Some(Form::Percentile { .. })),
+                "WITHIN GROUP",
+                "only percentiles take it",
+            ),
             (null_treatment.is_some(), "NULLS in a function", "only aggregates skip NULL"),
             (*uses_odbc_syntax || *parameters != FunctionArguments::None, "this form of a function", ""),
         ])?;
@@ -149,13 +142,15 @@ impl Binder<'_> {
             FunctionArguments::None => return self.function(&upper, Vec::new()),
         };
         let FunctionArgumentList { duplicate_treatment, args, clauses } = list;
-        self.refuse(&[(!clauses.is_empty(), "a clause in a function", "")])?;
+        let takes_order = matches!(form, Some(Form::Array | Form::Text));
+        self.refuse(&[(!clauses.is_empty() && !takes_order, "a clause in a function", "")])?;
 
+        let arguments = CallArguments { list, within_group, filter: filter.as_deref() };
         if let Some(over) = over {
-            return self.window_call(&upper, list, filter.as_deref(), over);
+            return self.window_call(&upper, arguments, over);
         }
         if let Some(function) = aggregate {
-            return self.group_aggregate(function, list, filter.as_deref());
+            return self.group_aggregate(function, arguments);
         }
         if table::find(WINDOW_FUNCTIONS, &upper).is_some() {
             return Err(self.error(format!("{upper} is a window function: add OVER (ORDER BY …)")));
@@ -165,7 +160,7 @@ impl Binder<'_> {
         let expressions = args.iter().map(|arg| self.argument(&upper, arg)).collect::<Result<Vec<_>>>()?;
         let operands = self.beside(&expressions, false)?;
         self.at(name);
-        self.function(&upper, operands)
+        if upper == REGEXP_LIKE { self.pattern_match(operands) } else { self.function(&upper, operands) }
     }
 
     /// A call of a function of the library, by its name in uppercase.
@@ -175,6 +170,9 @@ impl Binder<'_> {
             let hint = suggestion(name, &known);
             return Err(self.error(format!("the function {name} is not supported; {hint}")));
         };
+        if name == "AGE" && operands.len() == 1 {
+            operands.insert(0, self.function("CURRENT_DATE", Vec::new())?);
+        }
         if !function.value.arity().contains(&operands.len()) {
             return Err(self.error(format!("{name} does not take {} values", operands.len())));
         }
@@ -201,59 +199,15 @@ impl Binder<'_> {
         }
     }
 
-    /// Binds the argument of an aggregate, over a group or a window, and its `FILTER`.
-    pub fn aggregate(
-        &mut self,
-        function: &Entry<Summary>,
-        list: &FunctionArgumentList,
-        filter: Option<&Expr>,
-    ) -> Result<Aggregate> {
-        let is_distinct = list.duplicate_treatment == Some(DuplicateTreatment::Distinct);
-        let summary = match function.value {
-            Summary::Sum if self.is_exact => Summary::ExactSum,
-            Summary::Average if self.is_exact => Summary::ExactAverage,
-            other => other,
-        };
-
-        let mut of = match &list.args[..] {
-            [FunctionArg::Unnamed(FunctionArgExpr::Wildcard)] if summary == Summary::Count && !is_distinct => {
-                Scalar::literal(b"true".to_vec())
-            }
-            [one] => self.scalar(self.argument(function.name, one)?)?,
-            _ => return Err(self.error(format!("{} takes one value", function.name))),
-        };
-
-        let counts_truth = !matches!(of, Scalar::Field { .. });
-        if let Some(condition) = filter {
-            of = Scalar::Call(Function::Case, vec![self.scalar(condition)?, of, Scalar::Literal(None)]);
+    /// A match of a text, a regular expression and optionally its options.
+    pub fn pattern_match(&mut self, operands: Vec<Scalar>) -> Result<Scalar> {
+        self.record.patterns += 1;
+        if self.record.patterns > MAX_PATTERNS {
+            return Err(
+                self.error(format!("the statement has more than {MAX_PATTERNS} regular expressions: join them with |"))
+            );
         }
-        Ok(Aggregate { summary, of, is_distinct, counts_truth })
-    }
-
-    /// An aggregate stands for its place in the group's row.
-    fn group_aggregate(
-        &mut self,
-        function: &Entry<Summary>,
-        list: &FunctionArgumentList,
-        filter: Option<&Expr>,
-    ) -> Result<Scalar> {
-        let name = function.name;
-        if !self.clause.takes_aggregates() {
-            return Err(self.error(match self.clause {
-                Clause::Where | Clause::On => {
-                    format!("{name} is not allowed in WHERE or ON, which apply before grouping; use HAVING")
-                }
-                Clause::Aggregate => format!("{name} cannot be nested in an aggregate"),
-                _ => format!("{name} is not allowed here: there are no groups"),
-            }));
-        }
-
-        let aggregate = self.within(Clause::Aggregate, |binder| binder.aggregate(function, list, filter))?;
-        let place = self.aggregates.iter().position(|known| *known == aggregate).unwrap_or_else(|| {
-            self.aggregates.push(aggregate);
-            self.aggregates.len() - 1
-        });
-        Ok(Scalar::Whole(place))
+        self.function(REGEXP_LIKE, operands)
     }
 
     /// The target of a cast, or the type of a typed constant.
@@ -261,8 +215,9 @@ impl Binder<'_> {
         let is_bson = self.model.is_bson();
         Ok(match data_type {
             DataType::BigInt(None) if is_bson => Type::Long,
-            DataType::Date if is_bson => Type::Date,
-            DataType::Timestamp(None, _) | DataType::Datetime(None) if is_bson => Type::Timestamp,
+            DataType::Date => Type::Date,
+            DataType::Timestamp(None, _) | DataType::Datetime(None) => Type::Timestamp,
+            DataType::Interval { fields: None, precision: None } => Type::Interval,
             DataType::Custom(..) if is_bson && data_type.to_string().eq_ignore_ascii_case("OBJECTID") => Type::ObjectId,
             DataType::Text | DataType::String(None) => Type::Text(None),
             DataType::Varchar(most)
@@ -278,6 +233,7 @@ impl Binder<'_> {
             DataType::Int(None)
             | DataType::Integer(None)
             | DataType::BigInt(None)
+            | DataType::SmallInt(None)
             | DataType::Signed
             | DataType::SignedInteger => Type::Whole,
             DataType::Numeric(info) | DataType::Decimal(info) | DataType::Dec(info) => match info {
@@ -288,6 +244,7 @@ impl Binder<'_> {
             DataType::Float(ExactNumberInfo::None)
             | DataType::Double(ExactNumberInfo::None)
             | DataType::DoublePrecision
+            | DataType::Float8
             | DataType::Real => {
                 if is_bson {
                     Type::Double
@@ -297,7 +254,7 @@ impl Binder<'_> {
             }
             DataType::Boolean | DataType::Bool => Type::Boolean,
             other => {
-                let typed = if is_bson { "BIGINT, DATE, TIMESTAMP, OBJECTID, " } else { "" };
+                let typed = if is_bson { "BIGINT, DATE, TIMESTAMP, OBJECTID, " } else { "DATE, TIMESTAMP, " };
                 return Err(self.error(format!(
                     "CAST to {other} is not supported; use TEXT, INTEGER, {typed}DECIMAL, DOUBLE and BOOLEAN"
                 )));

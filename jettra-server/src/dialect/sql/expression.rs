@@ -37,11 +37,15 @@ impl Binder<'_> {
             Expr::Identifier(name) => self.name(std::slice::from_ref(name)),
             Expr::CompoundIdentifier(names) => self.name(names),
             Expr::Value(value) => self.literal(value),
-            Expr::TypedString(typed) if self.model.is_bson() => {
+            Expr::TypedString(typed) => {
                 let text = self.literal(&typed.value)?;
-                let cast = Function::Cast { to: self.type_of(&typed.data_type)?, is_lenient: false };
-                self.folded(Scalar::Call(cast, vec![text]))
+                let to = self.type_of(&typed.data_type)?;
+                self.typed_constant(to, text)
             }
+            Expr::Interval(interval) => self.interval(interval),
+            Expr::Array(array) if array.named => self.array(&array.elem),
+            Expr::IsDistinctFrom(left, right) => self.distinct_from(left, right),
+            Expr::IsNotDistinctFrom(left, right) => self.distinct_from(left, right).map(not),
             Expr::BinaryOp { op, .. } => self.binary(expression, op),
             Expr::UnaryOp { op, expr } => self.unary(op, expr),
             Expr::IsNull(one) => self.test(Test::IsNull, one),
@@ -53,11 +57,7 @@ impl Binder<'_> {
             Expr::IsUnknown(one) => self.test(Test::Is(None), one),
             Expr::IsNotUnknown(one) => self.test(Test::Is(None), one).map(not),
             Expr::Between { expr, negated, low, high } => {
-                let one = self.scalar(expr)?;
-                let (low, high) = (self.against(low, &one)?, self.against(high, &one)?);
-                self.check_id_order(&one, &low)?;
-                self.check_id_order(&one, &high)?;
-                Ok(negated_if(*negated, Scalar::Test(Test::Between, vec![one, low, high])))
+                self.between(expr, low, high).map(|test| negated_if(*negated, test))
             }
             Expr::In { expr, target, negated, global: false } => {
                 self.among(expr, target).map(|test| negated_if(*negated, test))
@@ -86,6 +86,8 @@ impl Binder<'_> {
             Expr::Cast { .. }
             | Expr::Extract { .. }
             | Expr::Substring { .. }
+            | Expr::Position { .. }
+            | Expr::AtTimeZone { .. }
             | Expr::Trim { .. }
             | Expr::Ceil { .. }
             | Expr::Floor { .. }
@@ -96,6 +98,43 @@ impl Binder<'_> {
 
     fn test(&mut self, test: Test, operand: &Expr) -> Result<Scalar> {
         Ok(Scalar::Test(test, vec![self.scalar(operand)?]))
+    }
+
+    fn array(&mut self, elements: &[Expr]) -> Result<Scalar> {
+        Ok(Scalar::Call(Function::Array, self.beside(&elements.iter().collect::<Vec<_>>(), false)?))
+    }
+
+    fn distinct_from(&mut self, left: &Expr, right: &Expr) -> Result<Scalar> {
+        let mut equality = self.comparison(Relation::Equal, left, right)?;
+        Ok(Scalar::Test(Test::IsDistinct, equality.operands_mut().to_vec()))
+    }
+
+    fn between(&mut self, value: &Expr, low: &Expr, high: &Expr) -> Result<Scalar> {
+        let value = self.scalar(value)?;
+        let low = self.against(low, &value)?;
+        let high = self.against(high, &value)?;
+        self.check_id_order(&value, &low)?;
+        self.check_id_order(&value, &high)?;
+
+        let mut operands = vec![value, low, high];
+        self.align(&mut operands)?;
+        Ok(Scalar::Test(Test::Between, operands))
+    }
+
+    /// `~`, `~*`, `!~` and `!~*`.
+    fn pattern_operator(&mut self, operator: &BinaryOperator, text: &Expr, pattern: &Expr) -> Result<Scalar> {
+        // In PostgreSQL, a dot also matches a line break.
+        let (options, is_negated) = match operator {
+            BinaryOperator::PGRegexMatch => ("s", false),
+            BinaryOperator::PGRegexIMatch => ("is", false),
+            BinaryOperator::PGRegexNotMatch => ("s", true),
+            BinaryOperator::PGRegexNotIMatch => ("is", true),
+            _ => return Err(self.error(format!("the operator {operator} is not supported"))),
+        };
+
+        let text = self.scalar(text)?;
+        let pattern = self.against(pattern, &text)?;
+        Ok(negated_if(is_negated, self.pattern_match(vec![text, pattern, Scalar::text(options)])?))
     }
 
     /// A constant.
@@ -130,7 +169,12 @@ impl Binder<'_> {
                 self.see(Place::of(span.start));
                 self.number(&format!("-{digits}"))
             }
-            (UnaryOperator::Minus, _) => Ok(Scalar::Call(Function::Negated, vec![self.scalar(operand)?])),
+            (UnaryOperator::Minus, _) => Ok(match self.scalar(operand)? {
+                interval if self.is_temporal(&interval) => {
+                    self.arithmetic(vec![Operator::Multiply], vec![interval, Scalar::literal(b"-1".to_vec())])
+                }
+                number => Scalar::Call(Function::Negated, vec![number]),
+            }),
             (UnaryOperator::Plus, _) => self.scalar(operand),
             _ => Err(self.error(format!("the operator {operator} is not supported"))),
         }
@@ -153,10 +197,11 @@ impl Binder<'_> {
                 let operators = others.iter().filter_map(|(operator, _)| arithmetic(operator)).collect();
                 let operands = std::iter::once(first).chain(others.into_iter().map(|(_, operand)| operand));
                 let operands = operands.map(|operand| self.scalar(operand)).collect::<Result<_>>()?;
-                Ok(Scalar::Call(Function::Arithmetic(operators), operands))
+                Ok(self.arithmetic(operators, operands))
             }
             operator => match (relation(operator), expression) {
                 (Some(relation), Expr::BinaryOp { left, right, .. }) => self.comparison(relation, left, right),
+                (None, Expr::BinaryOp { left, right, .. }) => self.pattern_operator(operator, left, right),
                 _ => Err(self.error(format!("the operator {operator} is not supported"))),
             },
         }
@@ -168,18 +213,22 @@ impl Binder<'_> {
     }
 
     fn comparison(&mut self, relation: Relation, left: &Expr, right: &Expr) -> Result<Scalar> {
-        let (left, right) = if self.lone_quoted(left).is_some() && self.lone_quoted(right).is_none() {
+        let mut sides = if self.lone_quoted(left).is_some() && self.lone_quoted(right).is_none() {
             let right = self.scalar(right)?;
             if right.reads_row() {
                 // On the left, a double-quoted word is usually a name.
                 self.note(left, Usage::QuotedOperand);
             }
-            (self.against(left, &right)?, self.folded(right)?)
+            [self.against(left, &right)?, self.folded(right)?]
         } else {
-            let left = self.folded_scalar(left)?;
+            let left = self.scalar(left)?;
+            let left = self.folded(left)?;
             let right = self.against(right, &left)?;
-            (left, right)
+            [left, right]
         };
+        self.align(&mut sides)?;
+
+        let [left, right] = sides;
         if !matches!(relation, Relation::Equal | Relation::NotEqual) {
             self.check_id_order(&left, &right)?;
             self.check_id_order(&right, &left)?;
@@ -205,11 +254,12 @@ impl Binder<'_> {
     /// An expression, worked out already where no row is needed for it.
     pub fn folded_scalar(&mut self, expression: &Expr) -> Result<Scalar> {
         let scalar = self.scalar(expression)?;
-        self.folded(scalar)
+        self.placed(scalar.folded(self.model))
     }
 
+    /// Evaluates a constant operand. A time is left to [`Self::align`], since its value would look like any text.
     fn folded(&self, scalar: Scalar) -> Result<Scalar> {
-        self.placed(scalar.folded(self.model))
+        if self.is_temporal(&scalar) { Ok(scalar) } else { self.placed(scalar.folded(self.model)) }
     }
 
     /// What stands against `other`: a lone double-quoted word is text where the other one is a field.
@@ -225,7 +275,8 @@ impl Binder<'_> {
                 if let (Scalar::Field { path, .. }, Clause::Where) = (other, self.clause) {
                     self.note(expression, Usage::BareOperand(path.clone()));
                 }
-                self.folded_scalar(expression)
+                let scalar = self.scalar(expression)?;
+                self.folded(scalar)
             }
         }
     }
@@ -241,17 +292,16 @@ impl Binder<'_> {
                 return Err(self.unsupported("IN without a list", "use x = ANY(path)"));
             }
         };
-        let one = self.scalar(expression)?;
-        let is_field = matches!(one, Scalar::Field { .. });
-        let (mut constants, mut operands) = (Vec::new(), vec![one]);
+        let mut operands = vec![self.scalar(expression)?];
         for item in items {
-            let item = match operands.first() {
-                Some(one) => {
-                    let item = self.against(item, one)?;
-                    self.folded(as_id(item, one))?
-                }
-                None => continue,
-            };
+            operands.push(self.against(item, &operands[0])?);
+        }
+        self.align(&mut operands)?;
+
+        let is_field = matches!(operands[0], Scalar::Field { .. });
+        let mut constants = Vec::new();
+        for item in operands.split_off(1) {
+            let item = self.folded(as_id(item, &operands[0]))?;
             match (item.constant(self.model).and_then(typed_text), item) {
                 (None, Scalar::Literal(constant)) => constants.push(constant),
                 // Computed text is itself converted, and would then match other spellings of the same date.
@@ -280,7 +330,7 @@ impl Binder<'_> {
 
     fn case(&mut self, operand: Option<&Expr>, conditions: &[CaseWhen], otherwise: Option<&Expr>) -> Result<Scalar> {
         let before = self.plain_names;
-        let operand = operand.map(|operand| self.scalar(operand)).transpose()?;
+        let mut operand = operand.map(|operand| self.scalar(operand)).transpose()?;
         let mut operands = Vec::with_capacity(2 * conditions.len() + 2);
         for CaseWhen { condition, .. } in conditions {
             operands.push(match &operand {
@@ -288,6 +338,12 @@ impl Binder<'_> {
                 None => self.scalar(condition)?,
             });
         }
+        if let Some(compared) = operand.take() {
+            operands.push(compared);
+            self.align(&mut operands)?;
+            operand = operands.pop();
+        }
+
         let has_plain = self.plain_names > before;
         let results: Vec<&Expr> = conditions.iter().map(|when| &when.result).chain(otherwise).collect();
         for (place, result) in self.beside(&results, has_plain)?.into_iter().enumerate() {
@@ -308,13 +364,9 @@ impl Binder<'_> {
             Expr::AllOp { .. } => ("ALL", ""),
             Expr::AnyOp { .. } | Expr::Like { .. } | Expr::ILike { .. } => ("this form of ANY", "use x = ANY(path)"),
             Expr::SimilarTo { .. } => ("SIMILAR TO", "use LIKE"),
-            Expr::RLike { .. } => ("REGEXP", "use LIKE, or $regex in db.c.find()"),
-            Expr::IsDistinctFrom(..) | Expr::IsNotDistinctFrom(..) => ("DISTINCT FROM", "use = and IS NULL"),
-            Expr::Interval(_) => ("INTERVAL", "use DATETIME(x, '+1 day')"),
-            Expr::TypedString(_) => ("a typed constant", "dates are text: write '2026-01-31'"),
-            Expr::AtTimeZone { .. } => ("AT TIME ZONE", ""),
+            Expr::RLike { .. } => ("REGEXP", "use the operator ~"),
             Expr::Collate { .. } => ("COLLATE", "text compares by the default collation of the collection"),
-            Expr::Array(_) => ("ARRAY", "give the array as a parameter"),
+            Expr::Array(_) => ("a list in square brackets", "write ARRAY[1, 2]"),
             Expr::Tuple(_) => ("a list in brackets", "compare one by one"),
             Expr::CompoundFieldAccess { .. } | Expr::JsonAccess { .. } => {
                 ("a subscript", "places of arrays count from 0 in paths: lines.0.sku")
@@ -322,15 +374,11 @@ impl Binder<'_> {
             Expr::GroupingSets(_) | Expr::Cube(_) | Expr::Rollup(_) => {
                 ("this form of GROUP BY", "use one SELECT for each")
             }
-            Expr::Position { .. } => ("POSITION", "use LIKE"),
             Expr::Overlay { .. } => ("OVERLAY", ""),
             Expr::Convert { .. } => ("CONVERT", "use CAST"),
             Expr::MemberOf(_) => ("MEMBER OF", "use x = ANY(path)"),
             _ => ("this expression", ""),
         };
-        if let Expr::TypedString(typed) = expression {
-            self.see(Place::of(typed.value.span.start));
-        }
         self.unsupported(name, instead)
     }
 }

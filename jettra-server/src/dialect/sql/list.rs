@@ -67,7 +67,77 @@ impl Binder<'_> {
         Ok(Output::Columns(columns))
     }
 
-    /// Notes a `*`, which has nothing behind it.
+    fn add_column(&mut self, column: Known, columns: &mut Vec<Column>) -> Result<()> {
+        columns.push(Column::Named(column.name.clone(), column.scalar.clone()));
+        self.columns.push(column);
+        self.check_length("columns", columns.len())
+    }
+
+    /// `*`. A column of `USING` comes first and once, unless the result has a column for each document.
+    fn expand_all(&mut self, columns: &mut Vec<Column>) -> Result<()> {
+        let is_flat = self.flattens_stars || self.scope.sources.iter().all(|source| !source.shape.is_open());
+        let merged = if is_flat { self.scope.merged.clone() } else { Vec::new() };
+        for column in &merged {
+            self.add_column(
+                Known { name: column.name.clone(), is_renamed: false, scalar: column.value.clone() },
+                columns,
+            )?;
+        }
+
+        for place in 0..self.scope.sources.len() {
+            let omitted: Vec<&str> =
+                merged.iter().filter(|column| column.places.contains(&place)).map(|column| &*column.name).collect();
+            self.expand(place, &omitted, columns)?;
+        }
+        Ok(())
+    }
+
+    /// The columns of one source.
+    fn expand(&mut self, place: usize, omitted: &[&str], columns: &mut Vec<Column>) -> Result<()> {
+        let Named { name, shape, .. } = self.scope.sources[place].clone();
+        // A chain of tables can repeat a long list with each `*`.
+        self.count_copy(shape.columns.iter().map(|column| 8 * (size_of::<Scalar>() + column.name.len())).sum())?;
+
+        if !shape.is_open() {
+            for column in shape.columns.iter().filter(|column| !omitted.contains(&&*column.name)) {
+                let scalar = Scalar::Field { place, path: self.path_below(&column.key, &[])? };
+                self.add_column(Known { name: column.name.clone(), is_renamed: false, scalar }, columns)?;
+            }
+            return Ok(());
+        }
+
+        let document = Scalar::Whole(place);
+        if columns.iter().any(|column| matches!(column, Column::Members(known) if *known == document)) {
+            return Err(self.error(format!("the list has the * of {} twice", shown(&name))));
+        }
+        self.has_star = true;
+        let is_flat = self.flattens_stars || self.scope.sources.len() == 1;
+        columns.push(if is_flat { Column::Members(document) } else { Column::Named(name, document) });
+        Ok(())
+    }
+
+    fn shape_of(&self, columns: &[Column]) -> Shape {
+        let mut shape = Shape::default();
+        let mut inherited = Vec::new();
+        for column in columns {
+            match column {
+                Column::Named(name, value) => shape.columns.push(TableColumn {
+                    is_id: value.is_id(),
+                    ..TableColumn::new(name, self.is_temporal_output(value))
+                }),
+                Column::Members(Scalar::Whole(place)) => inherited.push(&self.scope.sources[*place].shape),
+                Column::Members(_) => {}
+            }
+        }
+
+        for source in inherited {
+            shape.columns.extend_from_slice(&source.columns);
+            shape.collections.extend_from_slice(&source.collections);
+        }
+        shape
+    }
+
+    /// Checks a `*`, which has nothing behind it.
     fn plain_star(&mut self, options: &WildcardAdditionalOptions) -> Result<()> {
         let WildcardAdditionalOptions {
             wildcard_token: _,

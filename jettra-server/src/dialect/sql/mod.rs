@@ -3,6 +3,7 @@
 //! The tree is that of `sqlparser`, which knows far more than is served here. So each structure of it is taken apart
 //! whole: a clause that a later version adds does not compile until somebody has decided about it.
 
+mod aggregate;
 mod binder;
 mod call;
 mod expression;
@@ -13,6 +14,7 @@ mod record;
 mod select;
 mod subquery;
 mod syntax;
+mod temporal;
 mod vector;
 mod window_call;
 mod window_definition;
@@ -27,9 +29,9 @@ use crate::error::Result;
 use binder::Binder;
 use record::Record;
 
-#[cfg(test)]
-pub(super) use call::{AGGREGATES, WINDOW_FUNCTIONS};
 pub(super) use syntax::Way;
+#[cfg(test)]
+pub(super) use {aggregate::AGGREGATES, call::WINDOW_FUNCTIONS};
 
 /// Reads one statement; `parameters` are compact JSON.
 ///
@@ -73,6 +75,7 @@ fn bind(binder: &mut Binder<'_>, tree: &Tree, way: Way) -> Result<Statement> {
             binder.refuse(&[(!is_plain, "this form of EXPLAIN", "use EXPLAIN SELECT …, which runs the query")])?;
             Statement::Explain(Box::new(match &**statement {
                 Tree::Query(query) => Statement::Select(Box::new(binder.select(query, way)?)),
+                Tree::Insert(insert) if write::has_query(insert) => binder.insert(insert)?,
                 Tree::Update(update) => binder.update(update)?,
                 Tree::Delete(delete) => binder.delete(delete)?,
                 _ => return Err(binder.unsupported("EXPLAIN of this statement", "explain a SELECT, UPDATE or DELETE")),

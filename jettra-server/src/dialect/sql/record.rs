@@ -17,8 +17,20 @@ use crate::document::value::Kind;
 const MAX_ALIAS_CANDIDATES: usize = 16;
 
 /// The functions that return a number, other than those of [`Function::is_numeric`].
-const INTEGER_FUNCTIONS: [&str; 10] =
-    ["LENGTH", "CHAR_LENGTH", "CHARACTER_LENGTH", "UNIXEPOCH", "YEAR", "MONTH", "DAY", "HOUR", "MINUTE", "SECOND"];
+const INTEGER_FUNCTIONS: [&str; 12] = [
+    "LENGTH",
+    "CHAR_LENGTH",
+    "CHARACTER_LENGTH",
+    "UNIXEPOCH",
+    "YEAR",
+    "MONTH",
+    "DAY",
+    "HOUR",
+    "MINUTE",
+    "SECOND",
+    "EXTRACT",
+    "DATE_PART",
+];
 
 /// The state that all scopes of a statement share.
 #[derive(Default)]
@@ -28,6 +40,10 @@ pub(super) struct Record<'a> {
     pub decisions: Option<&'a AliasDecisions>,
     /// Candidates that were bound as aliases provisionally.
     pub undecided: BTreeSet<AliasCandidate>,
+    /// Whether the statement is an `UPDATE` or a `DELETE`, which `apply` may evaluate.
+    pub is_modification: bool,
+    /// The number of regular expressions.
+    pub patterns: usize,
 }
 
 impl Binder<'_> {
@@ -160,6 +176,7 @@ impl Binder<'_> {
 
     fn is_never_text(&self, scalar: &Scalar) -> bool {
         match scalar {
+            _ if self.model.is_json() && self.is_temporal(scalar) => false,
             Scalar::Test(..) | Scalar::Call(Function::Exact { .. }, _) => true,
             Scalar::Call(Function::Named(function), _) if INTEGER_FUNCTIONS.contains(&function.name) => true,
             Scalar::Call(Function::Cast { to, .. }, _) => !matches!(to, Type::Text(_)),

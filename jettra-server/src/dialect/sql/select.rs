@@ -77,6 +77,11 @@ impl Binder<'_> {
         Ok(select)
     }
 
+    /// The query of an `INSERT`, in a scope of its own.
+    pub fn source_query(&mut self, query: &Query) -> Result<Select> {
+        Ok(self.nested(|binder| binder.select(query, Way::Sql))?.0)
+    }
+
     /// The clauses from `SELECT` to `QUALIFY`.
     fn clauses(&mut self, clauses: &Clauses, way: Way) -> Result<Select> {
         let Clauses {

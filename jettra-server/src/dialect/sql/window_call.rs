@@ -1,9 +1,10 @@
 //! Calls with `OVER`.
 
-use sqlparser::ast::{DuplicateTreatment, Expr, FunctionArgumentList, WindowType};
+use sqlparser::ast::{Expr, WindowType};
 
+use super::aggregate::{AGGREGATES, CallArguments, finished};
 use super::binder::{Binder, Clause};
-use super::call::{AGGREGATES, Builtin, WINDOW_FUNCTIONS, suggestion};
+use super::call::{Builtin, WINDOW_FUNCTIONS, suggestion};
 use crate::dialect::scalar::Scalar;
 use crate::dialect::select::{Analytic, Window, WindowCall, WindowKeys};
 use crate::document::table::{self, Entry};
@@ -14,30 +15,25 @@ const MAX_WINDOWS: usize = 32;
 
 impl Binder<'_> {
     /// Binds `name(arguments) FILTER (WHERE filter) OVER …`. The name is in uppercase.
-    pub fn window_call(
-        &mut self,
-        name: &str,
-        arguments: &FunctionArgumentList,
-        filter: Option<&Expr>,
-        over: &WindowType,
-    ) -> Result<Scalar> {
+    pub fn window_call(&mut self, name: &str, arguments: CallArguments<'_>, over: &WindowType) -> Result<Scalar> {
         self.check_window_allowed()?;
-        let is_distinct = arguments.duplicate_treatment == Some(DuplicateTreatment::Distinct);
-        self.refuse(&[(is_distinct, "DISTINCT in a window function", "use GROUP BY")])?;
+        self.refuse(&[(arguments.is_distinct(), "DISTINCT in a window function", "use GROUP BY")])?;
 
         self.within(Clause::Window, |binder| {
-            let (name, function) = if let Some(found) = table::find(AGGREGATES, name) {
-                (found.name, Analytic::Aggregate(binder.aggregate(found, arguments, filter)?))
+            let (name, function, listing) = if let Some(found) = table::find(AGGREGATES, name) {
+                let (aggregate, listing) = binder.aggregate(found, arguments)?;
+                (found.name, Analytic::Aggregate(aggregate), listing)
             } else {
                 let found = binder.find_builtin(name)?;
-                let arguments = arguments.args.iter().map(|argument| binder.argument(name, argument));
+                let arguments = arguments.list.args.iter().map(|argument| binder.argument(name, argument));
                 let arguments = arguments.collect::<Result<Vec<_>>>()?;
-                (found.name, binder.builtin(found, &arguments)?)
+                (found.name, binder.builtin(found, &arguments)?, None)
             };
 
             let definition = binder.over(over)?;
             let frame = definition.frame_or_default();
-            binder.add_window_call(definition.keys, WindowCall { name, function, frame })
+            let column = binder.add_window_call(definition.keys, WindowCall { name, function, frame })?;
+            Ok(finished(column, listing))
         })
     }
 

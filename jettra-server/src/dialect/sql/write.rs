@@ -9,9 +9,10 @@ use super::binder::{Binder, Clause, Named};
 use crate::dialect::ambiguity::Usage;
 use crate::dialect::change::Change;
 use crate::dialect::diagnostics::Role;
+use crate::dialect::insert::{Form, InsertSelect};
 use crate::dialect::operation::{Condition, Returning, Statement};
 use crate::dialect::scalar::{Scalar, superset};
-use crate::document::json::push_string;
+use crate::dialect::select::Select;
 use crate::document::names::{CollectionName, shown};
 use crate::document::path::Path;
 use crate::error::Result;
@@ -79,12 +80,35 @@ impl Binder<'_> {
             return Err(self.unsupported("this form of INSERT", "name a collection"));
         };
         let collection = self.collection(name)?;
-        let values = self.values(source.as_deref())?;
-        if columns.is_empty() {
-            return Err(self.error("INSERT requires column names: INSERT INTO c (a, b) VALUES (…)"));
-        }
+        self.record.references.target = Some(collection.clone());
+        let (form, paths) = self.form(columns)?;
+
+        let statement = match source.as_deref() {
+            Some(query) if has_query(insert) => {
+                let select = Box::new(self.inserted_query(query, paths.len())?);
+                let form = (!paths.is_empty()).then_some(form);
+                let insert = InsertSelect { collection: collection.clone(), select, is_replacing, form };
+                Statement::InsertSelect(Box::new(insert))
+            }
+            source => {
+                let documents = self.documents(source, paths.len(), &form)?;
+                let collection = collection.clone();
+                match is_replacing {
+                    true => Statement::Replace { collection, documents },
+                    false => Statement::Insert { collection, documents },
+                }
+            }
+        };
+
+        self.sources.push(Named { name: collection.to_string(), collection: collection.clone() });
+        paths.iter().for_each(|path| self.record_field(0, path, Role::Assigned));
+        self.returning(statement, returning.as_deref())
+    }
+
+    /// The list of names of an `INSERT`.
+    fn form(&mut self, columns: &[ObjectName]) -> Result<(Form, Vec<Path>)> {
         self.check_length("names", columns.len())?;
-        let mut form = Form(Vec::new());
+        let mut form = Form::default();
         let mut paths = Vec::with_capacity(columns.len());
         for (n, column) in columns.iter().enumerate() {
             let names = self.names(column)?;
@@ -94,15 +118,28 @@ impl Binder<'_> {
             }
             paths.push(path);
         }
-        let documents = values.iter().map(|row| self.row(row, columns.len(), &form)).collect::<Result<_>>()?;
-        self.sources.push(Named { name: collection.to_string(), collection: collection.clone() });
-        paths.iter().for_each(|path| self.record_field(0, path, Role::Assigned));
-        let statement = if is_replacing {
-            Statement::Replace { collection, documents }
-        } else {
-            Statement::Insert { collection, documents }
-        };
-        self.returning(statement, returning.as_deref())
+        Ok((form, paths))
+    }
+
+    /// The query of an `INSERT` with so many names.
+    fn inserted_query(&mut self, query: &Query, names: usize) -> Result<Select> {
+        let select = self.source_query(query)?;
+        match select.columns().map(|columns| columns.len()) {
+            _ if names == 0 => Ok(select),
+            Some(columns) if columns == names => Ok(select),
+            Some(columns) => Err(self.error(format!("the query has {columns} columns for {names} names"))),
+            None => {
+                Err(self.error("the fields of * have no fixed order: name the columns, or remove the list of names"))
+            }
+        }
+    }
+
+    fn documents(&mut self, source: Option<&Query>, names: usize, form: &Form) -> Result<Vec<Vec<u8>>> {
+        let rows = self.values(source)?;
+        if names == 0 {
+            return Err(self.error("INSERT requires column names: INSERT INTO c (a, b) VALUES (…)"));
+        }
+        rows.iter().map(|row| self.row(row, names, form)).collect()
     }
 
     /// Adds the list after `RETURNING`, if there is one.
@@ -129,7 +166,7 @@ impl Binder<'_> {
             pipe_operators,
         } = query;
         let SetExpr::Values(Values { explicit_row, value_keyword: _, rows }) = &**body else {
-            return Err(self.unsupported("INSERT … SELECT", "read first, then write, in a transaction"));
+            return Err(self.error("expected VALUES"));
         };
         let is_plain = with.is_none()
             && order_by.is_none()
@@ -277,6 +314,7 @@ impl Binder<'_> {
             "JOIN in a statement that writes",
             "read first, then write, in a transaction",
         )])?;
+        self.record.is_modification = true;
         self.source(relation)?;
         let source = self.sources.first().map(|source| source.collection.clone());
         source.ok_or_else(|| self.error("name a collection"))
@@ -308,53 +346,7 @@ impl Binder<'_> {
     }
 }
 
-/// Which value goes where in a document: nested names nest.
-struct Form(Vec<(String, Part)>);
-
-enum Part {
-    /// The value of this column.
-    Value(usize),
-    Object(Form),
-}
-
-impl Form {
-    /// Adds a column; false where something is there already.
-    fn add(&mut self, names: &mut dyn Iterator<Item = &str>, column: usize) -> bool {
-        let mut names = names.peekable();
-        let Some(name) = names.next() else { return false };
-        let place = self.0.iter().position(|(known, _)| known == name);
-        let is_last = names.peek().is_none();
-        match place.and_then(|place| self.0.get_mut(place)) {
-            Some((_, Part::Object(inside))) if !is_last => inside.add(&mut names, column),
-            Some(_) => false,
-            None if is_last => {
-                self.0.push((name.to_owned(), Part::Value(column)));
-                true
-            }
-            None => {
-                let mut inside = Form(Vec::new());
-                let is_added = inside.add(&mut names, column);
-                self.0.push((name.to_owned(), Part::Object(inside)));
-                is_added
-            }
-        }
-    }
-
-    fn write(&self, values: &[Option<Box<[u8]>>], out: &mut Vec<u8>) {
-        out.push(b'{');
-        for (n, (name, part)) in self.0.iter().enumerate() {
-            if n > 0 {
-                out.push(b',');
-            }
-            push_string(out, name);
-            out.push(b':');
-            match part {
-                Part::Value(column) => {
-                    out.extend_from_slice(values.get(*column).and_then(Option::as_deref).unwrap_or(b"null"))
-                }
-                Part::Object(inside) => inside.write(values, out),
-            }
-        }
-        out.push(b'}');
-    }
+/// Whether the rows of an `INSERT` come from a query instead of `VALUES`.
+pub(super) fn has_query(insert: &Insert) -> bool {
+    insert.source.as_ref().is_some_and(|query| !matches!(*query.body, SetExpr::Values(_)))
 }

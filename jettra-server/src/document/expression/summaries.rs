@@ -87,7 +87,7 @@ fn percentiles<'a>(args: Arguments<'a, '_>, fractions: &Fractions) -> Result<Eva
     let input = model.value(input.as_deref().unwrap_or(b"null"));
     let mut out = Vec::new();
     if input.kind() == Kind::Number {
-        fractions.write(std::iter::repeat(input), &mut out)?;
+        fractions.write(1, std::iter::repeat(input), &mut out)?;
         return owned(out);
     }
 

@@ -12,7 +12,7 @@ use crate::document::expression::{Evaluated, Expression};
 use crate::document::field_set::FieldSet;
 use crate::document::model::caused_by;
 use crate::document::numeric::Numeric;
-use crate::document::percentile::{self, Fractions, Sample};
+use crate::document::percentile::{self, Fractions, Percentile, Sample};
 use crate::document::place::{Place, quoted, unknown};
 use crate::document::reshape::placed;
 use crate::document::sort::Sort;
@@ -147,6 +147,8 @@ pub struct Accumulator {
     pub is_distinct: bool,
     counts_truth: bool,
     pub is_empty_sum_null: bool,
+    /// The column of a [`Summary::Single`], for its error.
+    column: Box<str>,
 }
 
 /// The `n` of an accumulator.
@@ -178,7 +180,7 @@ impl Count {
 }
 
 /// The aggregates of SQL.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Summary {
     Count,
     Sum,
@@ -189,6 +191,40 @@ pub enum Summary {
     ExactAverage,
     Least,
     Greatest,
+    /// The array of all values.
+    Array,
+    Deviation {
+        is_sample: bool,
+    },
+    Variance {
+        is_sample: bool,
+    },
+    Percentile(Percentile),
+    /// The value of an ungrouped column, which must be the same for all rows.
+    Single,
+}
+
+impl Summary {
+    /// Its name in the shape of a query.
+    pub fn name(self) -> &'static str {
+        match self {
+            Summary::Count => "COUNT",
+            Summary::Sum | Summary::ExactSum => "SUM",
+            Summary::Average | Summary::ExactAverage => "AVG",
+            Summary::Least => "MIN",
+            Summary::Greatest => "MAX",
+            Summary::Array => "ARRAY_AGG",
+            Summary::Deviation { .. } => "STDDEV",
+            Summary::Variance { .. } => "VARIANCE",
+            Summary::Percentile(_) => "PERCENTILE",
+            Summary::Single => "",
+        }
+    }
+
+    /// Whether the result is one of the inputs, of any type.
+    pub fn selects_input(self) -> bool {
+        matches!(self, Summary::Least | Summary::Greatest | Summary::Single)
+    }
 }
 
 /// The running state of an accumulator for one group.
@@ -197,6 +233,8 @@ pub enum State {
     Average(Sum),
     Count(u64),
     One(Choice, Option<Vec<u8>>),
+    /// The value that all rows have had.
+    Single(Option<Vec<u8>>),
     /// Values with commas between them.
     All(Vec<u8>),
     /// Distinct values with commas between them, and their sort keys.
@@ -294,6 +332,7 @@ impl Accumulator {
             is_distinct: false,
             counts_truth: false,
             is_empty_sum_null: false,
+            column: Box::default(),
         })
     }
 
@@ -307,20 +346,34 @@ impl Accumulator {
             Summary::ExactAverage => |_| State::Average(Sum::new(ValueModel::Json)),
             Summary::Least => |_| State::One(Choice::Least, None),
             Summary::Greatest => |_| State::One(Choice::Greatest, None),
+            Summary::Array => |_| State::All(Vec::new()),
+            Summary::Deviation { is_sample: true } => |_| State::Deviation(Deviation::new(false), true),
+            Summary::Deviation { is_sample: false } => |_| State::Deviation(Deviation::new(false), false),
+            Summary::Variance { is_sample: true } => |_| State::Deviation(Deviation::new(true), true),
+            Summary::Variance { is_sample: false } => |_| State::Deviation(Deviation::new(true), false),
+            Summary::Percentile(_) => percentiles,
+            Summary::Single => |_| State::Single(None),
         };
-        let counts_truth = counts_truth && !matches!(summary, Summary::Count | Summary::Least | Summary::Greatest);
+        let counts_truth = counts_truth && summary != Summary::Count && !summary.selects_input();
         let sort = Sort::by_id(expression.model());
         Accumulator {
             at: "".into(),
             start,
             expression,
             count: None,
-            fractions: Fractions::Median,
+            fractions: if let Summary::Percentile(one) = summary { Fractions::Sql(one) } else { Fractions::Median },
             sort,
             is_distinct,
             counts_truth,
             is_empty_sum_null: true,
+            column: "a column".into(),
         }
+    }
+
+    /// Names the column of a [`Summary::Single`].
+    #[must_use]
+    pub fn named(self, column: impl AsRef<str>) -> Accumulator {
+        Accumulator { column: column.as_ref().into(), ..self }
     }
 
     /// The names that [`Accumulator::parse`] accepts.
@@ -396,7 +449,7 @@ impl Accumulator {
     pub fn drain(&self, state: &mut State, input: &mut impl FnMut(&[u8], &[u8]) -> Result<()>) -> Result<()> {
         match &mut *state {
             State::Sum(_) | State::Average(_) | State::Count(_) | State::Deviation(..) => return Ok(()),
-            State::One(_, value) => value.iter().try_for_each(|value| input(&[], value))?,
+            State::One(_, value) | State::Single(value) => value.iter().try_for_each(|value| input(&[], value))?,
             State::All(values) | State::Set(values, _) => {
                 values.insert(0, b'[');
                 values.push(b']');
@@ -445,6 +498,7 @@ impl Accumulator {
             State::Deviation(deviation, _) => number.into_iter().for_each(|number| deviation.add(&number)),
             State::Percentiles(numbers) => return number.map_or(Ok(0), |number| numbers.add(number)),
             State::One(choice, kept) => return Ok(choice.choose(kept, value, self.expression.collation())),
+            State::Single(kept) => return self.add_single(kept, value),
             State::All(values) => return Ok(value.map_or(0, |value| append(values, &value))),
             State::Set(values, known) => {
                 let Some(value) = value else { return Ok(0) };
@@ -473,6 +527,20 @@ impl Accumulator {
         Ok(0)
     }
 
+    fn add_single(&self, kept: &mut Option<Vec<u8>>, value: Option<Value<'_>>) -> Result<usize> {
+        let model = self.expression.model();
+        let value = value.unwrap_or(model.value(b"null"));
+        let Some(first) = kept.as_deref() else { return Ok(kept.insert(value.to_vec()).len()) };
+
+        if first == value.bytes() || self.collation().compare(model.value(first), value).is_eq() {
+            return Ok(0);
+        }
+        let column = &self.column;
+        Err(Error::bad_request(format!(
+            "{column} has many values in a group: put it into GROUP BY, or into an aggregate such as MAX({column})"
+        )))
+    }
+
     /// Writes the result for a group.
     pub fn write(&self, state: State, out: &mut Vec<u8>) -> Result<()> {
         self.written(state, out).map_err(|error| placed(error, &self.at))
@@ -495,7 +563,7 @@ impl Accumulator {
             }
             State::Percentiles(numbers) => numbers.write(&self.fractions, self.expression.model(), out)?,
             State::Count(count) => out.extend_from_slice(count.to_string().as_bytes()),
-            State::One(_, value) => out.extend_from_slice(value.as_deref().unwrap_or(b"null")),
+            State::One(_, value) | State::Single(value) => out.extend_from_slice(value.as_deref().unwrap_or(b"null")),
             State::Merged(object, _) => out.extend(object.to_json()),
             State::All(values) | State::Set(values, _) => {
                 let mut array = ArrayWriter::new(out);

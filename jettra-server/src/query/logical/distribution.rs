@@ -38,7 +38,7 @@ impl Distribution {
     pub(super) fn write(self, fractions: &Fractions, model: ValueModel, out: &mut Vec<u8>) -> Result<()> {
         let (sorter, count) = match self {
             Distribution::Resident(sample) => return sample.write(fractions, model, out),
-            Distribution::External { count: 0, .. } => return fractions.write([], out),
+            Distribution::External { count: 0, .. } => return fractions.write(0, [], out),
             Distribution::External { sorter, count } => (sorter, count),
         };
 
@@ -51,6 +51,6 @@ impl Distribution {
             }
         }
 
-        fractions.write(fractions.ranks(count).map(|rank| model.value(&by_rank[&rank])), out)
+        fractions.write(count, fractions.ranks(count).map(|rank| model.value(&by_rank[&rank])), out)
     }
 }

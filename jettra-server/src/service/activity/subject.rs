@@ -52,6 +52,7 @@ impl Subject {
             Operation::Select(select) => Subject::Select(select.clone()),
             Operation::Explain(explained) => Subject::of_read(explained),
             // An explained write only searches.
+            Operation::InsertSelect(insert) => Subject::Select(insert.select.clone()),
             Operation::Returning(write, _) => Subject::of_read(write),
             Operation::Modify { collection, modification }
             | Operation::FindAndModify { collection, modification, .. } => {

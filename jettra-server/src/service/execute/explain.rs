@@ -28,6 +28,7 @@ pub(super) fn report(view: &View, statement: Statement) -> Result<Vec<u8>> {
         Operation::Count(scan) => query::explain(&view.database, &view.executor.budget, view.pin.rev(), |executor| {
             executor.scan(&Scan { demand: Demand::Count, ..scan })?.try_fold(0, |count, found| found.map(|_| count + 1))
         }),
+        Operation::InsertSelect(insert) => report(view, Operation::Select(insert.select)),
         Operation::Returning(statement, _) => report(view, *statement),
         Operation::Modify { collection, modification } | Operation::FindAndModify { collection, modification, .. } => {
             search(view, &collection, &modification)

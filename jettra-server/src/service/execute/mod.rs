@@ -1,6 +1,7 @@
 //! Executes an [`Operation`], whichever entry point has parsed it.
 
 mod explain;
+mod insert_select;
 mod outcome;
 mod read;
 mod write;

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
 
+use super::insert_select;
 use super::outcome::{Outcome, WriteSummary};
 use crate::dialect::{CollectionChange, Index, IndexChoice, Operation, Returning};
 use crate::document::ValueModel;
@@ -44,6 +45,12 @@ pub(super) async fn execute(
         }
         Operation::Replace { collection, documents } => {
             save(service, context, ((db, collection), model), documents, None, returning).await?
+        }
+        Operation::InsertSelect(insert) => {
+            let (written, rows) = insert_select::run(service, context, db, model, *insert, returning).boxed().await?;
+            let ids = written.results.into_iter().map(|result| result.id).collect();
+            let index = written.index;
+            (WriteSummary::Inserted { ids, rev: written.rev, index }, rows.map(|rows| Returned { rows, index }))
         }
         Operation::Modify { collection, modification } => {
             let spec = UpdateSpec { returning, ..UpdateSpec::new(service.parse_mode(model), *modification) };
@@ -86,10 +93,7 @@ async fn update(
     let mut result = update_many::run(service, context, namespace, spec).await?;
     let rows = match result.rows.take() {
         _ if !has_returning => None,
-        None if result.matched > 0 => {
-            let message = "an earlier attempt of this request was applied, and its RETURNING rows were not stored: read the documents";
-            return Err(Error::conflict(message).with("applied", true).with("count", result.matched));
-        }
+        None if result.matched > 0 => return Err(insert_select::rows_not_stored(result.matched)),
         rows => Some(Returned { rows: rows.unwrap_or_default(), index: result.index }),
     };
     Ok((if is_delete { WriteSummary::Deleted(result) } else { WriteSummary::Updated(result) }, rows))

@@ -2,6 +2,8 @@
 
 use std::borrow::Cow;
 
+use super::date_arithmetic::Time;
+use super::interval::Interval;
 use super::numbers::{as_decimal, decimal_literal, json_number, literal, rounded};
 use super::{Definition, Parameter, unprepared};
 use crate::document::date::{DAY, Moment};
@@ -34,7 +36,7 @@ pub(crate) enum Type {
         places: u8,
     },
     Boolean,
-    /// An int64. This type and the following ones exist only in `bson` databases.
+    /// An int64. This type, `Double` and `ObjectId` exist only in `bson` databases.
     Long,
     Double,
     /// A date at midnight UTC.
@@ -42,6 +44,7 @@ pub(crate) enum Type {
     /// A date with its time.
     Timestamp,
     ObjectId,
+    Interval,
 }
 
 impl Type {
@@ -83,6 +86,14 @@ impl Type {
                     return Ok(number);
                 }
                 Ok(numeric()?.rounded(0, Rounding::HalfUp).to_json())
+            }
+            Type::Interval => match Interval::of(value) {
+                Some(interval) => Ok(interval.to_json(model)),
+                None => Err(refused("valid interval such as '1 year 2 months' or '90 minutes'")),
+            },
+            Type::Date | Type::Timestamp if model.is_json() => {
+                let moment = Moment::parse_stored(value.text().trim()).ok_or_else(|| refused("date"))?;
+                Ok(if self == Type::Date { Time::day_of(moment).to_json(model) } else { moment.to_json(model) })
             }
             Type::Date | Type::Timestamp => {
                 let ms =

@@ -5,6 +5,7 @@
 use std::fmt::Write;
 
 use super::cast::text_of;
+use super::date_arithmetic::Time;
 use super::numbers::json_number;
 use super::operands::{Operands, Returned};
 use crate::document::compose;
@@ -55,16 +56,12 @@ pub(super) fn moment(args: &Operands<'_>, n: usize) -> Result<Option<Moment>> {
             _ => Decimal::of(text_of(args.value(n)).as_bytes()).ok(),
         };
         seconds.and_then(|seconds| milliseconds(seconds, SECOND)).and_then(Moment::of_ms)
-    } else if matches!(args.value(n).kind(), Kind::Date | Kind::ObjectId | Kind::Timestamp) {
-        bson_casts::date_ms(&args.value(n)).and_then(Moment::of_ms)
     } else if args.value(n).kind() == Kind::Number {
         return Err(
             args.error("takes a number only with the modifier 'unixepoch', as seconds: DATETIME(x, 'unixepoch')")
         );
     } else {
-        let text = args.text(n)?;
-        let time_of_day = || text.contains(':').then(|| Moment::parse_stored(&format!("2000-01-01T{text}"))).flatten();
-        Moment::parse_stored(&text).or_else(time_of_day)
+        read_moment(args, n)?
     };
     for n in n + 1 + usize::from(is_unix)..args.values.len() {
         let written = args.text(n)?;
@@ -75,6 +72,21 @@ pub(super) fn moment(args: &Operands<'_>, n: usize) -> Result<Option<Moment>> {
         time = time.and_then(|time| modifier.apply(time));
     }
     Ok(time)
+}
+
+/// The time at argument `n`.
+pub(super) fn read_moment(args: &Operands<'_>, n: usize) -> Result<Option<Moment>> {
+    let value = args.value(n);
+    match value.kind() {
+        Kind::Date | Kind::ObjectId | Kind::Timestamp => Ok(bson_casts::date_ms(&value).and_then(Moment::of_ms)),
+        Kind::Number => Err(args.error("takes a time, not a number; convert seconds since 1970 with TO_TIMESTAMP")),
+        _ => {
+            let text = args.text(n)?;
+            let time_of_day =
+                || text.contains(':').then(|| Moment::parse_stored(&format!("2000-01-01T{text}"))).flatten();
+            Ok(Time::of(value).map(|time| time.moment).or_else(time_of_day))
+        }
+    }
 }
 
 fn milliseconds(amount: Decimal, unit: i64) -> Option<i64> {

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 
 use super::cast::text_of;
 use super::operands::{Operands, Returned, unless_null};
-use super::{Arithmetic, Definition, Parameter, Term, Type, numbers, unprepared};
+use super::{Arithmetic, Definition, Parameter, Term, Type, date_arithmetic, numbers, unprepared};
 use crate::document::decimal::Decimal;
 use crate::document::expression::arguments::{Arguments, MANY};
 use crate::document::expression::{Evaluated, Node};
@@ -34,7 +34,9 @@ impl Term {
     /// Like [`Term::call`], for arithmetic, a cast to a number, or a strict function that returns a number.
     pub fn exact(definition: &Definition, parameter: Parameter, operands: Vec<Term>, keeps_types: bool) -> Term {
         let (name, operation) = match &parameter {
-            Parameter::Arithmetic(operators) => (operators.first().map_or("+", |first| first.symbol()), parameter),
+            Parameter::Arithmetic(operators) | Parameter::DateArithmetic(operators) => {
+                (operators.first().map_or("+", |first| first.symbol()), parameter)
+            }
             _ if std::ptr::eq(definition, &numbers::NEGATE) => (NEGATION, Parameter::Strict(numbers::negate)),
             _ => (definition.operator.name, definition.strict.map_or(parameter, Parameter::Strict)),
         };
@@ -48,6 +50,11 @@ fn exact<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let is_wrapped = |json: &[u8]| args.model().value(json).wrapped_kind() == Some(Kind::Number);
 
     unless_null(exact.name, args, |typed| {
+        // In the `json` model, a date would become text.
+        if matches!(exact.operation, Parameter::DateArithmetic(_)) && date_arithmetic::has_times(typed) {
+            return exact.run(typed, is_literal);
+        }
+
         if exact.keeps_types
             && typed.values.iter().any(|value| is_wrapped(value))
             && let Ok(Some(result)) = exact.run(typed, is_literal)
@@ -78,6 +85,7 @@ impl Exact {
     fn run(&self, operands: &Operands<'_>, is_literal: impl Fn(usize) -> bool) -> Returned {
         match &self.operation {
             Parameter::Arithmetic(operators) => numbers::calculate(operators, operands, is_literal),
+            Parameter::DateArithmetic(operators) => date_arithmetic::calculate(operators, operands, is_literal),
             Parameter::Strict(body) => body(operands),
             Parameter::Cast { to, is_lenient } => {
                 let to = match to {

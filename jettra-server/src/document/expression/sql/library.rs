@@ -1,20 +1,25 @@
 //! The named SQL functions. To add one, add a row to the table and write its function.
 
-use std::collections::HashSet;
+use std::cmp::Ordering;
 
-use super::cast::text_of;
-use super::logic::{coalesce, null_if};
+use super::logic::{coalesce, extreme, null_if};
 use super::numbers::{rounded, unary};
 use super::operands::{Operands, Returned, Strict, unless_null};
-use super::{Definition, Parameter, dates, unprepared, vectors};
-use crate::document::compose;
+use super::{
+    Definition, Parameter, arrays, calendar, date_arithmetic, dates, logic, mathematics, strings, templates,
+    unprepared, vectors,
+};
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
 use crate::document::decimal::Rounding;
-use crate::document::expression::arguments::{MANY, Run, count, integer, number, owned, text};
-use crate::document::expression::strings::trim_ends;
+use crate::document::expression::arguments::{MANY, Run, integer, number, owned};
 use crate::document::numeric::Numeric;
 use crate::document::table::{Entry, entry};
-use crate::document::value::Kind;
+
+/// The function whose second and third arguments are a regular expression and its options.
+pub(crate) const REGEXP_LIKE: &str = "REGEXP_LIKE";
+
+/// `EXTRACT` of a field that is also a function, such as `YEAR`.
+pub(crate) static EXTRACT: Entry<Definition> = function("EXTRACT", "", strict(2, 2, calendar::whole_part));
 
 const fn function(name: &'static str, summary: &'static str, mut definition: Definition) -> Entry<Definition> {
     definition.operator.name = name;
@@ -41,32 +46,118 @@ const fn timed(position: usize, max: usize, body: Strict) -> Definition {
 }
 
 pub(crate) static FUNCTIONS: &[Entry<Definition>] = &[
-    function("LOWER", "`(text)`: lowercase", strict(1, 1, lower)),
-    function("LCASE", "The same as `LOWER`", strict(1, 1, lower)),
-    function("UPPER", "`(text)`: uppercase", strict(1, 1, upper)),
-    function("UCASE", "The same as `UPPER`", strict(1, 1, upper)),
-    function("LENGTH", "`(text)`: the number of characters", strict(1, 1, length)),
-    function("CHAR_LENGTH", "The same as `LENGTH`", strict(1, 1, length)),
-    function("CHARACTER_LENGTH", "The same as `LENGTH`", strict(1, 1, length)),
+    function("LOWER", "`(text)`: lowercase", strict(1, 1, strings::lower)),
+    function("LCASE", "The same as `LOWER`", strict(1, 1, strings::lower)),
+    function("UPPER", "`(text)`: uppercase", strict(1, 1, strings::upper)),
+    function("UCASE", "The same as `UPPER`", strict(1, 1, strings::upper)),
+    function("LENGTH", "`(text)`: the number of characters", strict(1, 1, strings::length)),
+    function("CHAR_LENGTH", "The same as `LENGTH`", strict(1, 1, strings::length)),
+    function("CHARACTER_LENGTH", "The same as `LENGTH`", strict(1, 1, strings::length)),
     function(
         "SUBSTRING",
         "`(text, start, length?)`, counted from 1. Also `SUBSTR`, and `(text FROM start FOR length)`",
-        strict(2, 3, substring),
+        strict(2, 3, strings::substring),
     ),
     function(
         "TRIM",
         "`(text)` or `([BOTH, LEADING or TRAILING] characters FROM text)`",
-        strict(1, 2, |args| trim(args, true, true)),
+        strict(1, 2, |args| strings::trim(args, true, true)),
     ),
     function(
         "LTRIM",
         "`(text, characters?)`: removes spaces, or the characters, at the start",
-        strict(1, 2, |args| trim(args, true, false)),
+        strict(1, 2, |args| strings::trim(args, true, false)),
     ),
-    function("RTRIM", "`(text, characters?)`: the same at the end", strict(1, 2, |args| trim(args, false, true))),
-    function("CONCAT", "`(value, …)`: joins text, numbers and booleans", strict(1, MANY, concat)),
-    function("REPLACE", "`(text, old, new)`: replaces every occurrence", strict(3, 3, replace)),
-    function("ROUND", "`(number, places?)`: rounds half away from zero", strict(1, 2, round)),
+    function(
+        "RTRIM",
+        "`(text, characters?)`: the same at the end",
+        strict(1, 2, |args| strings::trim(args, false, true)),
+    ),
+    function("CONCAT", "`(value, …)`: joins text, numbers and booleans", strict(1, MANY, strings::concat)),
+    function("REPLACE", "`(text, old, new)`: replaces every occurrence", strict(3, 3, strings::replace)),
+    function(
+        "CONCAT_WS",
+        "`(separator, value, …)`: joins the values that are not NULL",
+        lazy(2, MANY, strings::concat_separated),
+    ),
+    function(
+        "BTRIM",
+        "`(text, characters?)`: `LTRIM` and `RTRIM` together",
+        strict(1, 2, |args| strings::trim(args, true, true)),
+    ),
+    function(
+        "STRPOS",
+        "`(text, part)`: the first position from 1, or 0. Also `POSITION(part IN text)`",
+        strict(2, 2, strings::position),
+    ),
+    function("INSTR", "The same as `STRPOS`", strict(2, 2, strings::position)),
+    function("STARTS_WITH", "`(text, prefix)`", strict(2, 2, strings::starts_with)),
+    function(
+        "LEFT",
+        "`(text, n)`: the first `n` characters, or all but the last `-n`",
+        strict(2, 2, |args| strings::end(args, true)),
+    ),
+    function(
+        "RIGHT",
+        "`(text, n)`: the last `n` characters, or all but the first `-n`",
+        strict(2, 2, |args| strings::end(args, false)),
+    ),
+    function(
+        "LPAD",
+        "`(text, length, fill?)`: fills at the start, or truncates",
+        strict(2, 3, |args| strings::pad(args, true)),
+    ),
+    function(
+        "RPAD",
+        "`(text, length, fill?)`: fills at the end, or truncates",
+        strict(2, 3, |args| strings::pad(args, false)),
+    ),
+    function("REPEAT", "`(text, n)`", strict(2, 2, strings::repeat)),
+    function("REVERSE", "`(text)`", strict(1, 1, strings::reverse)),
+    function("INITCAP", "`(text)`: capitalizes each word", strict(1, 1, strings::capitalize)),
+    function(
+        "TRANSLATE",
+        "`(text, from, to)`: replaces characters, and removes those that `to` lacks",
+        strict(3, 3, strings::translate),
+    ),
+    function(
+        "SPLIT_PART",
+        "`(text, separator, n)`: part `n` from 1, or from -1 at the end",
+        strict(3, 3, strings::split_part),
+    ),
+    function(
+        REGEXP_LIKE,
+        "`(text, pattern, options?)`: whether a pattern of `$regex` matches. Also `~`, `~*`, `!~` and `!~*`",
+        lazy(2, 3, strings::matches),
+    ),
+    function("STRING_TO_ARRAY", "`(text, separator)`: the array of the parts", strict(2, 2, strings::to_array)),
+    function(
+        "ARRAY_TO_STRING",
+        "`(array, separator)`: joins the elements that are not NULL",
+        strict(2, 2, arrays::to_text),
+    ),
+    function(
+        "GENERATE_SERIES",
+        "`(start, end, step?)`: a [row for each](#arrays-and-series) number or time up to `end`",
+        strict(2, 3, date_arithmetic::series),
+    ),
+    function(
+        "CARDINALITY",
+        "`(array)`: the number of elements, or NULL for another type",
+        strict(1, 1, arrays::length),
+    ),
+    function(
+        "ARRAY_LENGTH",
+        "`(array)` is `CARDINALITY`. `(array, 1)` is NULL for an empty array, as in PostgreSQL",
+        strict(1, 2, arrays::length),
+    ),
+    function("JSON_ARRAY_LENGTH", "The same as `CARDINALITY`", strict(1, 1, arrays::length)),
+    function("JSONB_ARRAY_LENGTH", "The same as `CARDINALITY`", strict(1, 1, arrays::length)),
+    function(
+        "ROUND",
+        "`(number, places?)`: rounds half away from zero",
+        strict(1, 2, |args| mathematics::round(args, Rounding::HalfUp)),
+    ),
     function(
         "FLOOR",
         "`(number)`: rounds down",
@@ -83,6 +174,24 @@ pub(crate) static FUNCTIONS: &[Entry<Definition>] = &[
         strict(1, 1, |args| number(unary(args.number(0)?, Numeric::absolute)?)),
     ),
     function(
+        "TRUNC",
+        "`(number, places?)`: rounds toward zero",
+        strict(1, 2, |args| mathematics::round(args, Rounding::ToZero)),
+    ),
+    function("SIGN", "`(number)`: -1, 0 or 1", strict(1, 1, mathematics::sign)),
+    function("MOD", "`(a, b)`: `a % b`", strict(2, 2, mathematics::remainder)),
+    function("DIV", "`(a, b)`: `a / b`, rounded toward zero", strict(2, 2, mathematics::quotient)),
+    function(
+        "POWER",
+        "`(base, exponent)`, with the precision of a 64-bit float like the next five",
+        strict(2, 2, mathematics::power),
+    ),
+    function("POW", "The same as `POWER`", strict(2, 2, mathematics::power)),
+    function("SQRT", "`(number)`: the square root", strict(1, 1, |args| mathematics::float(args, f64::sqrt))),
+    function("EXP", "`(number)`: e to that power", strict(1, 1, |args| mathematics::float(args, libm::exp))),
+    function("LN", "`(number)`: the natural logarithm", strict(1, 1, |args| mathematics::float(args, libm::log))),
+    function("LOG", "`(base?, number)`: the logarithm, by default to base 10", strict(1, 2, mathematics::logarithm)),
+    function(
         "COSINE_DISTANCE",
         "`(vector, vector)`: 1 minus the cosine. See [vector search](../guide/vector-search.md#sql)",
         strict(2, 2, vectors::compare),
@@ -92,6 +201,17 @@ pub(crate) static FUNCTIONS: &[Entry<Definition>] = &[
     function("COALESCE", "`(value, …)`: the first value that is not NULL", lazy(1, MANY, coalesce)),
     function("IFNULL", "`(value, fallback)`", lazy(2, 2, coalesce)),
     function("NULLIF", "`(a, b)`: NULL if they are equal, otherwise `a`", lazy(2, 2, null_if)),
+    function(
+        "GREATEST",
+        "`(value, …)`: the greatest value that is not NULL",
+        lazy(1, MANY, |args| extreme(args, Ordering::Greater)),
+    ),
+    function(
+        "LEAST",
+        "`(value, …)`: the least value that is not NULL",
+        lazy(1, MANY, |args| extreme(args, Ordering::Less)),
+    ),
+    function("IIF", "`(condition, a, b)`: `a` if the condition is true, otherwise `b`", lazy(3, 3, logic::case)),
     function("DATE", "`(time?, modifier, …)`: `YYYY-MM-DD`", timed(0, MANY, dates::date)),
     function("TIME", "`(time?, modifier, …)`: `HH:MM:SS`", timed(0, MANY, dates::time)),
     function("DATETIME", "`(time?, modifier, …)`: `YYYY-MM-DD HH:MM:SS`", timed(0, MANY, dates::date_time)),
@@ -120,65 +240,35 @@ pub(crate) static FUNCTIONS: &[Entry<Definition>] = &[
         "Like `YEAR`: 0 to 59, without a fraction",
         strict(1, 1, |args| part(args, |time| time.within(MINUTE, SECOND))),
     ),
+    function(
+        "DATE_PART",
+        "`('field', time or interval)`, or `EXTRACT(field FROM …)`: one [field](#date-arithmetic)",
+        strict(2, 2, calendar::part),
+    ),
+    function(
+        "DATE_TRUNC",
+        "`('unit', time, zone?)`: the start of that unit. A week starts on Monday",
+        strict(2, 3, calendar::truncate),
+    ),
+    function(
+        "TIMEZONE",
+        "`(zone, time)`, or `time AT TIME ZONE zone`: the local time in a zone such as `'Europe/Berlin'`",
+        strict(2, 2, calendar::in_zone),
+    ),
+    function(
+        "AGE",
+        "`(end?, start)`: the interval in years, months and days, by default until today",
+        strict(2, 2, calendar::age),
+    ),
+    function("MAKE_DATE", "`(year, month, day)`", strict(3, 3, calendar::make_date)),
+    function(
+        "TO_CHAR",
+        "`(time or number, template)`: text by a [template](#templates)",
+        strict(2, 2, templates::to_char),
+    ),
+    function("TO_DATE", "`(text, template)`", strict(2, 2, templates::to_date)),
+    function("TO_TIMESTAMP", "`(text, template)`, or `(seconds since 1970)`", strict(1, 2, templates::to_timestamp)),
 ];
-
-fn lower(args: &Operands<'_>) -> Returned {
-    text(&args.text(0)?.to_lowercase())
-}
-
-fn upper(args: &Operands<'_>) -> Returned {
-    text(&args.text(0)?.to_uppercase())
-}
-
-fn length(args: &Operands<'_>) -> Returned {
-    count(args.text(0)?.chars().count())
-}
-
-fn substring(args: &Operands<'_>) -> Returned {
-    let (whole, start) = (args.text(0)?, args.integer(1)?);
-    let end = match args.has(2).then(|| args.integer(2)).transpose()? {
-        Some(..0) => return Err(args.error("does not take a negative length")),
-        Some(count) => start.saturating_add(count),
-        None => i64::MAX,
-    };
-    let skipped = start.max(1) - 1;
-    let taken = (end.max(1) - 1).saturating_sub(skipped).max(0);
-    text(&whole.chars().skip(skipped as usize).take(taken as usize).collect::<String>())
-}
-
-fn trim(args: &Operands<'_>, at_start: bool, at_end: bool) -> Returned {
-    let characters: HashSet<char> = if args.has(1) { args.text(1)?.chars().collect() } else { [' '].into() };
-    text(trim_ends(&args.text(0)?, at_start, at_end, |c| characters.contains(&c)))
-}
-
-fn concat(args: &Operands<'_>) -> Returned {
-    let mut joined = String::new();
-    for n in 0..args.values.len() {
-        match args.value(n).kind() {
-            Kind::Number | Kind::False | Kind::True | Kind::Date | Kind::ObjectId => {
-                joined.push_str(&text_of(args.value(n)))
-            }
-            _ => joined.push_str(&args.text(n)?),
-        }
-        compose::check_length(joined.len())?;
-    }
-    text(&joined)
-}
-
-fn replace(args: &Operands<'_>) -> Returned {
-    let (whole, old, new) = (args.text(0)?, args.text(1)?, args.text(2)?);
-    if old.is_empty() {
-        return text(&whole);
-    }
-    let count = whole.matches(&*old).count();
-    compose::check_length((whole.len() - count * old.len()).saturating_add(count.saturating_mul(new.len())))?;
-    text(&whole.replace(&*old, &new))
-}
-
-fn round(args: &Operands<'_>) -> Returned {
-    let places = if args.has(1) { args.integer(1)?.clamp(-100, 100) } else { 0 };
-    number(rounded(args.number(0)?, places as i32, Rounding::HalfUp)?)
-}
 
 fn part(args: &Operands<'_>, part: fn(Moment) -> i64) -> Returned {
     dates::moment(args, 0)?.map_or(Ok(None), |time| integer(part(time)))

@@ -1,5 +1,7 @@
 //! Three-valued logic, and the operators that choose one of their arguments.
 
+use std::cmp::Ordering;
+
 use super::compare::{Relation, Side};
 use super::operands::ternary;
 use super::{Definition, unprepared};
@@ -14,6 +16,7 @@ pub(crate) static IS_NULL: Definition = Definition::new("IS NULL", 1, 1, |args| 
 pub(crate) static IS_TRUE: Definition = Definition::new("IS TRUE", 1, 1, |args| is(args, Some(true)));
 pub(crate) static IS_FALSE: Definition = Definition::new("IS FALSE", 1, 1, |args| is(args, Some(false)));
 pub(crate) static IS_UNKNOWN: Definition = Definition::new("IS UNKNOWN", 1, 1, |args| is(args, None));
+pub(crate) static IS_DISTINCT: Definition = Definition::new("IS DISTINCT FROM", 2, 2, is_distinct);
 /// Takes conditions, each followed by its result, and then the default.
 pub(crate) static CASE: Definition = Definition::new("CASE", 1, MANY, case);
 /// Takes values, each followed by its result, then the default, and then the value to look for.
@@ -47,7 +50,7 @@ fn decided_by<'a>(decisive: bool, args: Arguments<'a, '_>) -> Result<Evaluated<'
     ternary(result)
 }
 
-fn case<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+pub(super) fn case<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     first_result(args, args.count().saturating_sub(1), |n| Ok(boolean(args, n)? == Some(true)))
 }
 
@@ -80,6 +83,25 @@ pub(super) fn coalesce<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
 pub(super) fn null_if<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
     let (one, other) = (args.value(0)?, args.value(1)?);
     Ok(if are_equal(Side::of(args, 0, &one), Side::of(args, 1, &other)) { None } else { one })
+}
+
+/// The least or greatest argument that is not NULL.
+pub(super) fn extreme<'a>(args: Arguments<'a, '_>, wanted: Ordering) -> Result<Evaluated<'a>> {
+    let mut best: Evaluated<'a> = None;
+    for n in 0..args.count() {
+        if let Some(value) = args.value(n)?
+            && best.as_ref().is_none_or(|best| args.compare(&value, best) == wanted)
+        {
+            best = Some(value);
+        }
+    }
+    Ok(best)
+}
+
+fn is_distinct<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
+    let left = args.value(0)?;
+    let right = args.value(1)?;
+    truth((left.is_some() || right.is_some()) && !are_equal(Side::of(args, 0, &left), Side::of(args, 1, &right)))
 }
 
 fn are_equal(a: Option<Side<'_>>, b: Option<Side<'_>>) -> bool {

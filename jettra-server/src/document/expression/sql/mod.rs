@@ -4,28 +4,39 @@
 //!
 //! - `logic`: three-valued logic and `CASE`; `compare`: comparisons; `like`: patterns
 //! - `numbers`: literals and arithmetic; `cast`: conversions; `exact`: both with exact decimals in a `bson` database
-//! - `library`, `dates`, `vectors`: the named functions; `operands`: the arguments of a strict function
+//! - `interval`, `date_arithmetic`: operators on times
+//! - `library`: the named functions, from `strings`, `mathematics`, `arrays`, `dates`, `calendar`, `templates` and `vectors`
+//! - `operands`: the arguments of a strict function
 //! - `replicated`: the subset that `apply` evaluates, with its form in the log and its cost
 
+mod arrays;
+mod calendar;
 mod cast;
 pub(crate) mod compare;
+pub(crate) mod date_arithmetic;
 mod dates;
 mod exact;
+mod interval;
 mod library;
 mod like;
 pub(crate) mod logic;
+mod mathematics;
 pub(crate) mod numbers;
 mod operands;
 mod replicated;
+mod strings;
+mod templates;
 mod vectors;
 
 use std::borrow::Cow;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+pub(crate) use arrays::{ARRAY, Direction, LISTING, Listing};
 pub(crate) use cast::{CAST, Type};
 pub(crate) use compare::{Constants, Relation};
-pub(crate) use library::FUNCTIONS;
+pub(crate) use date_arithmetic::{CHRONOLOGICAL, DATE_ARITHMETIC};
+pub(crate) use library::{EXTRACT, FUNCTIONS, REGEXP_LIKE};
 pub(crate) use like::{LIKE, Like};
 pub(crate) use numbers::Arithmetic;
 #[cfg(test)]
@@ -77,6 +88,9 @@ pub(crate) enum Parameter {
     Strict(Strict),
     /// The operators between the operands, applied from left to right.
     Arithmetic(Vec<Arithmetic>),
+    /// Like `Arithmetic`, for operands that may be times.
+    DateArithmetic(Vec<Arithmetic>),
+    Listing(Listing),
     Relation(Relation),
     Constants(Constants),
     Like(Like),
@@ -105,11 +119,15 @@ impl Term {
     }
 
     pub fn call(definition: &'static Definition, parameter: Parameter, operands: Vec<Term>) -> Term {
+        let prepared = match definition.operator.name {
+            REGEXP_LIKE => Prepared::ComputedPattern(Arc::default()),
+            _ => Prepared::Sql(definition.strict.map_or(parameter, Parameter::Strict)),
+        };
         Term(Node::Sql(Box::new(Call {
             operator: &definition.operator,
             at: Box::default(),
             arguments: operands.into_iter().map(|operand| Some(operand.0)).collect(),
-            prepared: Prepared::Sql(definition.strict.map_or(parameter, Parameter::Strict)),
+            prepared,
             coercion: Coercion::None,
             // `apply` runs some SQL operators, and no later level has changed one.
             semantics: Semantics::Level(feature::SQL_MODIFY),

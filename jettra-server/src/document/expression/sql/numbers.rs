@@ -36,7 +36,7 @@ impl Arithmetic {
         }
     }
 
-    fn apply(self, a: Numeric, b: Numeric) -> Result<Numeric> {
+    pub(super) fn apply(self, a: Numeric, b: Numeric) -> Result<Numeric> {
         let by_zero = || Error::bad_request("division by 0; NULLIF(x, 0) gives NULL instead");
         let result = match self {
             Arithmetic::Add => a.add(b)?,

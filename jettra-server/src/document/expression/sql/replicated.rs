@@ -146,7 +146,9 @@ fn encode(node: &Node, depth: usize, model: ValueModel) -> Option<Json> {
             let call = form(if symbols.is_empty() { "NEGATE" } else { "ARITHMETIC" }, symbols)?;
             return Some(json!(["exact", call]));
         }
-        Parameter::Like(_) | Parameter::Cast { .. } => return None,
+        Parameter::Like(_) | Parameter::DateArithmetic(_) | Parameter::Listing(_) | Parameter::Cast { .. } => {
+            return None;
+        }
     };
     form(definition(call.operator.name)?.operator.name, parameters)
 }

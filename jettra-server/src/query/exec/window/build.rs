@@ -66,7 +66,7 @@ fn aggregate(accumulator: &Accumulator, frame: Frame, memory: &Reservation) -> R
         State::Sum(empty) if accumulator.is_empty_sum_null => sum(empty, SumResult::TotalOrNull),
         State::Sum(empty) => sum(empty, SumResult::Total),
         State::Average(empty) => sum(empty, SumResult::Average),
-        State::Deviation(_, is_sample) if slides => Box::new(SlidingDeviation::new(is_sample)),
+        State::Deviation(empty, is_sample) if slides => Box::new(SlidingDeviation::new(is_sample, empty.is_variance)),
         State::Deviation(deviation, is_sample) => Box::new(RunningDeviation { deviation, is_sample }),
         State::One(Choice::First, _) => Box::new(Positions::Nth(0)),
         State::One(Choice::Last, _) => Box::new(Positions::Last),
@@ -87,7 +87,7 @@ fn aggregate(accumulator: &Accumulator, frame: Frame, memory: &Reservation) -> R
             Box::new(PartitionPercentiles { accumulator: accumulator.clone(), memory: memory.sibling() })
         }
         State::Percentiles(_) => Box::new(MovingPercentiles::new(accumulator.fractions.clone(), memory.sibling())),
-        State::Merged(..) | State::Distinct(..) => {
+        State::Merged(..) | State::Single(_) | State::Distinct(..) => {
             return Err(Error::bad_request("$mergeObjects and DISTINCT aggregates are not window functions"));
         }
     })

@@ -68,7 +68,7 @@ pub(super) struct RunningDeviation {
 
 impl Aggregate for RunningDeviation {
     fn clear(&mut self) {
-        self.deviation = Deviation::default();
+        self.deviation = Deviation::new(self.deviation.is_variance);
     }
 
     fn add(&mut self, row: usize, inputs: &mut Inputs<'_>) -> Result<()> {
@@ -91,12 +91,13 @@ impl Aggregate for RunningDeviation {
 pub(super) struct SlidingDeviation {
     spread: Spread,
     non_finite: i64,
+    is_variance: bool,
     is_sample: bool,
 }
 
 impl SlidingDeviation {
-    pub fn new(is_sample: bool) -> SlidingDeviation {
-        SlidingDeviation { spread: Spread::default(), non_finite: 0, is_sample }
+    pub fn new(is_sample: bool, is_variance: bool) -> SlidingDeviation {
+        SlidingDeviation { spread: Spread::default(), non_finite: 0, is_variance, is_sample }
     }
 
     fn change(&mut self, change: Change, row: usize, inputs: &mut Inputs<'_>) -> Result<()> {
@@ -111,7 +112,7 @@ impl SlidingDeviation {
 
 impl Aggregate for SlidingDeviation {
     fn clear(&mut self) {
-        *self = SlidingDeviation::new(self.is_sample);
+        *self = SlidingDeviation::new(self.is_sample, self.is_variance);
     }
 
     fn add(&mut self, row: usize, inputs: &mut Inputs<'_>) -> Result<()> {
@@ -133,7 +134,8 @@ impl Aggregate for SlidingDeviation {
         } else if self.spread.count == 1 {
             write_count(0, inputs.model(), out);
         } else {
-            write_number(Some(float((self.spread.squares.total() / divisor as f64).sqrt(), inputs)?), out);
+            let variance = self.spread.squares.total() / divisor as f64;
+            write_number(Some(float(if self.is_variance { variance } else { variance.sqrt() }, inputs)?), out);
         }
         Ok(())
     }

@@ -107,7 +107,7 @@ impl Aggregate for MovingPercentiles {
     fn add(&mut self, row: usize, inputs: &mut Inputs<'_>) -> Result<()> {
         let Some(entry) = Entry::of(row, inputs)? else { return Ok(()) };
         self.bytes += entry.text.len() + ENTRY_BYTES;
-        self.memory.grow_to(self.bytes + self.fractions.as_slice().len() * (entry.text.len() + ENTRY_BYTES))?;
+        self.memory.grow_to(self.bytes + self.fractions.ranks(0).len() * (entry.text.len() + ENTRY_BYTES))?;
 
         self.cursors.iter_mut().for_each(|cursor| cursor.rank += usize::from(entry < cursor.entry));
         self.entries.insert(entry);
@@ -128,8 +128,8 @@ impl Aggregate for MovingPercentiles {
     }
 
     fn write(&mut self, _rows: Range<usize>, inputs: &mut Inputs<'_>, out: &mut Vec<u8>) -> Result<()> {
-        let Some(least) = self.entries.first() else { return self.fractions.write([], out) };
-        self.cursors.resize_with(self.fractions.as_slice().len(), || Cursor { entry: least.clone(), rank: 0 });
+        let Some(least) = self.entries.first() else { return self.fractions.write(0, [], out) };
+        self.cursors.resize_with(self.fractions.ranks(0).len(), || Cursor { entry: least.clone(), rank: 0 });
 
         for (cursor, rank) in self.cursors.iter_mut().zip(self.fractions.ranks(self.entries.len())) {
             self.memory.budget().step()?;
@@ -142,6 +142,6 @@ impl Aggregate for MovingPercentiles {
         }
 
         let model = inputs.model();
-        self.fractions.write(self.cursors.iter().map(|cursor| model.value(&cursor.entry.text)), out)
+        self.fractions.write(self.entries.len(), self.cursors.iter().map(|cursor| model.value(&cursor.entry.text)), out)
     }
 }
