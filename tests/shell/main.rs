@@ -28,6 +28,7 @@ mod replay;
 mod routes;
 mod script;
 mod sql_names;
+mod sql_reports;
 mod statements;
 mod streaming;
 mod terminal;

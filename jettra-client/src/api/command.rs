@@ -14,6 +14,7 @@ use crate::error::Result;
 use crate::options::ReadOptions;
 use crate::request::Request;
 use crate::retry::Safety;
+use crate::syntax::{self, Language};
 use crate::transport::Answer;
 use crate::wire::CommandAnswer;
 
@@ -212,8 +213,14 @@ fn only_reads(command: &str) -> bool {
                 Some("stats" | "hello" | "isMaster" | "serverStatus" | "hostInfo" | "getSearchIndexes")
             );
     }
-    let first = command.split_whitespace().next().unwrap_or_default();
-    ["select", "explain", "find", "aggregate"].iter().any(|word| first.eq_ignore_ascii_case(word))
+
+    let tokens = || syntax::tokens(command, Language::Sql);
+    let Some(first) = tokens().find(|token| !token.is_blank() && !token.is("(")) else { return false };
+    if first.is("with") {
+        let has = |word: &str| tokens().any(|token| token.is(word));
+        return has("select") && !["into", "update", "delete"].into_iter().any(has);
+    }
+    ["select", "values", "explain", "find", "aggregate"].iter().any(|word| first.is(word))
 }
 
 #[cfg(test)]
@@ -226,6 +233,8 @@ mod tests {
             "select * from c",
             " EXPLAIN SELECT 1",
             "FIND IN c",
+            "WITH a AS (SELECT 'delete') SELECT * FROM a",
+            "/* report */ (SELECT 1) UNION (SELECT 2)",
             "db.a.b.find({\"x\":\"y.remove(\"}).sort({})",
             "db[\"a-b\"].find()",
         ] {
@@ -235,6 +244,7 @@ mod tests {
             "",
             "insert into c",
             "WITH a AS (…)",
+            "WITH a AS (SELECT 1) INSERT INTO c SELECT * FROM a",
             "db.find.remove({})",
             "db.c.drop().find()",
             "db.getCollection(\"c\").find()",

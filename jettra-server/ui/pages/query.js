@@ -213,7 +213,7 @@ export function queryPage(main, { route }) {
     const { db: database } = asked;
     const called = calledBy(asked);
     // Only documents as they are stored have an address.
-    const isDocuments = asked.kind === "filter" || (called.length === 1 && /^\s*(?:db\s*\.\s*[\w-]+\s*\.\s*find|FIND\s+IN|SELECT\s+\*)/i.test(asked.text));
+    const isDocuments = asked.kind === "filter" || (called.length === 1 && /^\s*(?:db\s*\.\s*[\w-]+\s*\.\s*find|FIND\s+IN|SELECT\s+\*(?!\s*FROM\s*\())/i.test(asked.text));
     fill(result, resultView({
       answer,
       more: (after, limit) => run(asked, { after, limit }),

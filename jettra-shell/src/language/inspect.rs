@@ -4,12 +4,18 @@ use std::ops::Range;
 
 use jettra_client::syntax::{self, Kind, Language, Token};
 
-use super::{name_of, tokens};
+use super::{name_of, sql, tokens};
 
 /// The first word of a query, in lower case.
 pub fn first_word(query: &str) -> String {
     let rest = &query[syntax::blank_len(query)..];
     rest[..syntax::word_len(rest)].to_lowercase()
+}
+
+/// Whether a statement is an SQL query, which may also begin with `WITH`, `VALUES` or a bracket.
+pub fn is_select(query: &str) -> bool {
+    let first = syntax::tokens(query, Language::Sql).find(|token| !token.is_blank() && !token.is("("));
+    first.is_some_and(|first| first.is("select") || first.is("with") || first.is("values"))
 }
 
 /// The methods that a mongosh query calls.
@@ -117,7 +123,7 @@ fn sources(query: &str, tokens: &[Token<'_>]) -> Vec<String> {
             i32::from(matches!(keyword.text, "(" | "[" | "{")) - i32::from(matches!(keyword.text, ")" | "]" | "}"));
         let is_other_use = at > 0 && (tokens[at - 1].is("distinct") || tokens[at - 1].text == ".");
         let introduces = match keyword.text.to_lowercase().as_str() {
-            "from" | "join" => depth == 0 && !is_other_use,
+            "from" | "join" => depth == 0 && !is_other_use && !sql::is_computed_source(tokens, at + 1),
             "update" => at == 0,
             "in" => at == 1,
             _ => false,
@@ -186,6 +192,8 @@ mod tests {
             ("db['a'].countDocuments()", "a"),
             ("db.getCollection('a').find()", "a"),
             (r#"[{"$lookup": {"from": "c"}}]"#, "c"),
+            ("WITH w AS (SELECT 1), v(n) AS (SELECT 2) SELECT * FROM W JOIN v ON TRUE JOIN a ON TRUE", "a"),
+            ("SELECT * FROM a CROSS JOIN UNNEST(b) c CROSS JOIN LATERAL UNNEST(c.d) e", "a"),
             ("db.a.drop()", ""),
             ("INSERT INTO a (n) VALUES (1)", ""),
         ] {

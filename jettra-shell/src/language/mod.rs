@@ -34,7 +34,8 @@ pub fn fields(statement: &str) -> Vec<String> {
     match inspect::first_word(statement).as_str() {
         "db" => mongosh::fields(statement, mongosh::Role::Options),
         "aggregate" => mongosh::fields(statement, mongosh::Role::Stage),
-        "select" | "find" | "update" | "delete" => sql::fields(statement),
+        "find" | "update" | "delete" => sql::fields(statement),
+        _ if inspect::is_select(statement) => sql::fields(statement),
         _ => Vec::new(),
     }
 }

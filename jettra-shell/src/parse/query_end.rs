@@ -193,8 +193,16 @@ fn is_plain_comment(word: &str) -> bool {
 fn starts_command(text: &str, is_final: bool) -> Result<bool, NeedsMoreInput> {
     let mut pieces = Pieces::new(text, is_final);
     let first = pieces.next()?;
+    // These can begin a query, but after one they continue it.
+    if first.is_any(&["(", "values"]) {
+        return Ok(false);
+    }
     if first.text == "with" {
-        return Ok(pieces.next()?.text == "recursive" || pieces.next()?.is_any(&["as", "("]));
+        let name = pieces.next()?;
+        if name.text == "ordinality" {
+            return Ok(false);
+        }
+        return Ok(name.text == "recursive" || pieces.next()?.is_any(&["as", "("]));
     }
     if first.is_any(&["alter", "truncate", "merge"]) {
         return pieces.next().map(|next| next.is_name() && !next.is_any(&PREDICATES));

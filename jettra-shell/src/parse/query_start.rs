@@ -107,6 +107,8 @@ fn is_query(first: &Piece, mut rest: Pieces<'_>) -> Result<bool, NeedsMoreInput>
     };
     match first.text.as_str() {
         "select" | "with" | "truncate" | "merge" => Ok(true),
+        "(" => Ok(rest.next()?.is_any(&["select", "with", "values", "("])),
+        "values" => Ok(rest.next()?.text == "("),
         "alter" => Ok(!rest.next()?.is_any(&["col", "collection", "backup"])),
         "db" => Ok(rest.next()?.is_any(&[".", "["])),
         "insert" => is_followed_by(&["into", "or"]),
@@ -157,6 +159,8 @@ mod tests {
     fn queries_are_told_from_commands_by_their_first_words() {
         for query in [
             "SELECT*FROM users",
+            "(SELECT 1) UNION (SELECT 2)",
+            "VALUES (1)",
             "insert\ninto users (a)",
             "UPDATE users SET a = 1",
             "UPDATE users AS u\nSET a = 1",

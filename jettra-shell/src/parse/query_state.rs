@@ -19,8 +19,8 @@ const COMPOUND: [(&str, &str); 19] = [
     ("like", "not"),
     ("ilike", "not"),
     ("between", "not"),
-    ("distinct", "select is not union"),
-    ("all", "select union"),
+    ("distinct", "select is not union intersect except"),
+    ("all", "select union intersect except"),
     ("when", "case"),
     ("join", "inner left right full cross natural outer"),
     ("outer", "left right full"),
@@ -82,7 +82,7 @@ impl QueryState {
     /// Whether a statement that starts with this word would be the body of the query, as in `INSERT INTO c SELECT …`.
     pub fn takes_as_body(&self, word: &str) -> bool {
         match word {
-            "select" | "with" => self.verb == "insert" && !self.has_source,
+            "select" | "with" => is_in(&self.verb, "insert replace") && !self.has_source,
             "begin" => self.blocks.is_some(),
             _ => false,
         }
@@ -95,6 +95,11 @@ impl QueryState {
     /// Takes the next token that is not blank.
     pub fn take(&mut self, token: &Token<'_>) {
         if let Some(bracket) = ["(", "[", "{"].into_iter().find(|bracket| token.text == *bracket) {
+            if self.length == 0 && !self.is_javascript {
+                // Only a query can begin with a bracket.
+                "select".clone_into(&mut self.verb);
+                self.has_source = true;
+            }
             return self.brackets.push(bracket);
         }
         let is_closing = matches!(token.text, ")" | "]" | "}");
@@ -116,6 +121,8 @@ impl QueryState {
         let follows_introducer = self.expects_operand
             && (is_in(&self.previous, "from join update") || (self.previous == "in" && self.length == 3));
         self.has_source |= is_keyword && is_in(&word, "from values doc");
+        // The body of an `INSERT` needs no `FROM`.
+        self.has_source |= word == "select" && is_in(&self.verb, "insert replace");
         self.alias = match follows_introducer {
             true => Some(Alias::Collection),
             false => (self.verb == "select" && !self.has_source).then_some(Alias::Column),

@@ -187,7 +187,7 @@ fn interruption(statement: &Statement) -> Option<&'static str> {
     let (command, arguments) = commands::find(&words)?;
     let is_query = match (command.name, arguments) {
         ("repeat" | "watch" | "tail" | "show changes", _) | ("cluster status", ["--watch"]) => return None,
-        ("sql", [query]) => inspect::first_word(query) == "select" || inspect::methods(query).contains(&"find"),
+        ("sql", [query]) => inspect::is_select(query) || inspect::methods(query).contains(&"find"),
         (name, _) => matches!(name, "find" | "count" | "it" | "describe" | "explain"),
     };
     Some(if is_query { "cancelled" } else { "cancelled; a write in progress may still have been applied" })

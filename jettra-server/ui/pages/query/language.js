@@ -21,7 +21,7 @@ export function kindOf(text) {
 
 // What stands before the name of a collection, and what stands behind one that has no other name.
 export const BEFORE = String.raw`\b(?:FROM|JOIN|INTO|UPDATE|(?:FIND|AGGREGATE)\s+IN|INDEX\s+(?:\w+\s+)?ON)\s+`;
-const CLAUSE = /^(?:ON|JOIN|INNER|LEFT|WHERE|GROUP|HAVING|WINDOW|QUALIFY|ORDER|LIMIT|OFFSET|SET|VALUES|DOC|PIPELINE)$/i;
+const CLAUSE = /^(?:ON|JOIN|INNER|LEFT|RIGHT|FULL|CROSS|USING|UNION|INTERSECT|EXCEPT|SELECT|WHERE|GROUP|HAVING|WINDOW|QUALIFY|ORDER|LIMIT|OFFSET|SET|VALUES|DOC|PIPELINE)$/i;
 
 export function collectionsOf(text) {
   const code = codeOf(text, true);
@@ -32,9 +32,13 @@ export function collectionsOf(text) {
   if (called) return new Map([[called, called]]);
   const found = new Map();
   // FROM in a function call or after DISTINCT introduces no collection.
-  const clauses = code.replace(/\([^()]*\)|\bDISTINCT\s+FROM\b|[[{][^]*/gi, " ? ");
+  const clauses = code.replace(/\b(?:EXTRACT|SUBSTRING|TRIM)\s*\([^()]*?\bFROM\b|\([^()]*\)|\bDISTINCT\s+FROM\b|[[{][^]*/gi, " ? ");
+  // Neither a function nor a name that WITH defines is a collection.
+  const defined = code.matchAll(/(?:["`]([^"`]+)["`]|([\p{L}\p{N}_]+))\s*(?:\([^()]*\)\s*)?\bAS\s*(?:NOT\s+)?(?:MATERIALIZED\s*)?\(/giu);
+  const computed = new Set(["unnest", "generate_series", "lateral", ...[...defined].map(([, quoted, plain]) => (quoted ?? plain).toLowerCase())]);
   for (const [, quoted, plain, alias] of clauses.matchAll(new RegExp(`${BEFORE}(?:["\`]([^"\`]+)["\`]|([\\p{L}_][\\p{L}\\p{N}_-]*))(?=\\s+(?:AS\\s+)?(\\w+)|)`, "giu"))) {
     const name = quoted ?? plain;
+    if (computed.has(name.toLowerCase())) continue;
     found.set(alias && !CLAUSE.test(alias) ? alias : name, name);
   }
   return found;
@@ -75,5 +79,5 @@ export function explained(text, kind) {
   if (kind === "shell") return /\.\s*(?:find|count|distinct|aggregate|update|replace|delete)\w*\s*\(/.test(code) ? `\n${plain}.explain()` : null;
   // FIND has the expressions of SELECT.
   if (kind === "jql") return /^\s*FIND\s+IN\b/i.test(plain) ? `EXPLAIN SELECT * FROM\n${plain.replace(/^\s*FIND\s+IN/i, (words) => words.replace(/\S/g, " "))}` : null;
-  return /^\s*(?:SELECT|UPDATE|DELETE)\b/i.test(plain) ? `EXPLAIN\n${plain}` : null;
+  return /^[\s(]*(?:SELECT|WITH|VALUES|UPDATE|DELETE|INSERT\b[^]*\bSELECT)\b/i.test(code) ? `EXPLAIN\n${plain}` : null;
 }

@@ -55,7 +55,20 @@ export function planView(text, { advise }) {
     h("div", { class: "columns" },
       h("section", { "aria-labelledby": "steps-title" }, h("h3", { id: "steps-title" }, "Plan (last step first)"),
         tree(all.plan, { costly, sorts, documents, returned, keys, isLeft, isRanked })),
-      h("section", { "aria-labelledby": "candidates-title" }, h("h3", { id: "candidates-title" }, "Candidate indexes"), candidatesTable(candidates))));
+      h("section", { "aria-labelledby": "candidates-title" }, h("h3", { id: "candidates-title" }, "Candidate indexes"), candidatesTable(candidates))),
+    outline(JSON.parse(text)));
+}
+
+// The steps of an SQL statement with joins or nested queries.
+function outline({ steps = [], subqueries = [], fields = [] }) {
+  if (!steps.length) return null;
+  const lines = [
+    ...subqueries.flatMap((one) => [`A subquery ran first and read ${counted(one.documentsExamined, "document")}`, ...one.steps.map((line) => `  ${line}`)]),
+    ...steps,
+    ...fields.map(({ field, source }) => `${field} is a field of ${source}`),
+  ];
+  return h("section", { "aria-labelledby": "outline-title" }, h("h3", { id: "outline-title" }, "Steps of the statement"),
+    h("pre", null, lines.map((line) => seen(line, 300)).join("\n")));
 }
 
 function step(kind, title, about, costly, inputs = []) {
@@ -74,6 +87,7 @@ function tree(plan, { costly, sorts, documents, returned, keys, isLeft, isRanked
       case "fetch": return step("fetch", "Fetch and filter documents", [h("code", { class: "query-condition" }, seen(filter, 1000)), isRanked ? null : text(`${count(returned)} of ${count(documents)} matched`)], costly, [draw(input)]);
       case "scan": return step("scan", "Scan the collection", isRanked ? null : text(`${counted(documents, "document")} by _id${way}`), costly);
       case "vectorSearch": return step("vector", ["Rank by the vector index ", h("bdi", { class: "mono" }, seen(name, 120))], null, costly, input ? [draw(input)] : []);
+      case "computed": return step("other", "Compute rows without a collection", null, costly);
       case "union": return step("union", "Union, without duplicates", null, costly, elementsOf(inputs).map(draw));
       case "index": return step("index", ["Scan the index ", h("bdi", { class: "mono" }, seen(name, 120))], [
         range ? h("code", { class: "query-condition" }, shown(range)) : null,

@@ -12,10 +12,12 @@ const GROUP_WIDTH: usize = 12;
 const NAME_WIDTH: usize = 23;
 
 /// The grammar of each SQL statement. It is the page of the statement's first words, and of the keywords of `SELECT`.
-const GRAMMAR: [&str; 7] = [
-    "SELECT [DISTINCT] <columns> [FROM <col> [alias]] [[LEFT] JOIN <col> ON <equality>] [WHERE <condition>] \
-     [GROUP BY <fields>] [HAVING <condition>] [ORDER BY <field> [DESC], …] [LIMIT N] [OFFSET N]",
-    "INSERT INTO <col> (<fields>) VALUES (<values>), … [RETURNING <columns>]",
+const GRAMMAR: [&str; 8] = [
+    "SELECT [DISTINCT] <columns> [FROM <col, (query) or UNNEST(array)> [alias], …] \
+     [[LEFT|RIGHT|FULL] JOIN <col> ON <condition>] [WHERE <condition>] [GROUP BY <fields>] [HAVING <condition>] \
+     [UNION [ALL]|INTERSECT|EXCEPT SELECT …] [ORDER BY <field> [DESC], …] [LIMIT N] [OFFSET N]",
+    "WITH [RECURSIVE] <name> [(<columns>)] AS (<query>), … SELECT …",
+    "INSERT INTO <col> (<fields>) VALUES (<values>), … | SELECT … [RETURNING <columns>]",
     "REPLACE INTO <col> (<fields>) VALUES (<values>), … [RETURNING <columns>]",
     "UPDATE <col> SET <field> = <value>, … WHERE <condition> [RETURNING <columns>]",
     "DELETE FROM <col> WHERE <condition> [RETURNING <columns>]",
@@ -93,7 +95,9 @@ pub fn search(topic: &str) -> Option<Report> {
 /// `db.orders.find()` is about `find`, and `group by` is about `select`.
 fn canonical(topic: &str) -> &str {
     match topic.trim_end_matches(['(', ')']).rsplit('.').next().unwrap_or_default() {
-        "from" | "join" | "where" | "group by" | "having" | "order by" => "select",
+        "from" | "join" | "where" | "group by" | "having" | "order by" | "union" | "intersect" | "except"
+        | "subquery" => "select",
+        "recursive" | "cte" => "with",
         "insert into" => "insert",
         "delete from" => "delete",
         "jql" => "sql",

@@ -26,22 +26,23 @@ pub const COMMAND: Command = Command {
 pub async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let database = shell.database()?;
     let mut warning = None;
-    let (explanation, collections) = match arguments {
+    let (report, collections) = match arguments {
         // No collection has such a name.
         [query] if query.contains(char::is_whitespace) || query.contains('(') => {
             let output = of_text(shell, database, query).await?;
             warning = output.warning().map(str::to_owned);
-            (output.parse::<PlanReport>()?, inspect::collections(query))
+            (report(&output.parse()?, &output.parse()?), inspect::collections(query))
         }
         _ => {
             let query = Query::read(arguments, COMMAND.usage)?;
             let options = query.options.read(shell.reading());
             let explained = shell.client.explain_query(database, query.collection, &options).await;
-            (explained.map_err(|error| Failure::in_text(error, &query.filter))?, vec![query.collection.to_owned()])
+            let plans = explained.map_err(|error| Failure::in_text(error, &query.filter))?;
+            (report(&plans, &Value::Null), vec![query.collection.to_owned()])
         }
     };
     shell.note_warnings(warning.as_deref(), &collections, false).await;
-    Ok(report(&explanation))
+    Ok(report)
 }
 
 async fn of_text(shell: &Shell, database: &str, query: &str) -> Result<CommandOutput, Failure> {
@@ -55,8 +56,9 @@ async fn of_text(shell: &Shell, database: &str, query: &str) -> Result<CommandOu
     output.map_err(|error| Failure::in_text(error, &text))
 }
 
-/// An explanation for people: the plan as a tree, figures, the indexes, what would help.
-pub fn report(plans: &PlanReport) -> Report {
+/// An explanation for people: the plan as a tree, figures, the indexes, what would help. `response` has the further
+/// fields of an SQL report.
+pub fn report(plans: &PlanReport, response: &Value) -> Report {
     let explanation = &plans.explanation;
     let mut said = String::new();
     stage(&explanation.plan, "", "", &mut said);
@@ -64,6 +66,7 @@ pub fn report(plans: &PlanReport) -> Report {
         said.extend(["In ", &text::plain(&scan.collection), ":\n"]);
         stage(&scan.plan, "  ", "  ", &mut said);
     }
+    said.push_str(&outline(response));
     let Explanation { keys_examined, documents_examined, returned, sort_in_memory, ms, revision, .. } = explanation;
     let sorted = if *sort_in_memory { ", sorted in memory" } else { "" };
     let figures = format!(
@@ -93,7 +96,35 @@ pub fn report(plans: &PlanReport) -> Report {
     if let Some(advice) = &explanation.advice {
         said = format!("{said}\nAdvice: {}", text::wrapped(&text::plain(advice), 80, "Advice: ".len()));
     }
-    Report::Message(said, json!(plans))
+
+    let mut json = json!(plans);
+    for name in ["steps", "subqueries", "fields"] {
+        if let Some(value) = response.get(name) {
+            json[name] = value.clone();
+        }
+    }
+    Report::Message(said, json)
+}
+
+/// The subqueries that ran first, the steps of the statement, and the sources of its unqualified fields.
+fn outline(response: &Value) -> String {
+    let list = |name: &str| response[name].as_array().into_iter().flatten();
+    let plain = |value: &Value| text::plain(value.as_str().unwrap_or_default());
+
+    let mut out = String::new();
+    let mut add_steps = |heading: &str, query: &Value| {
+        let Some(steps) = query["steps"].as_array() else { return };
+        out.extend([heading, ":\n"]);
+        out.extend(steps.iter().map(|step| format!("  {}\n", plain(step))));
+    };
+    for subquery in list("subqueries") {
+        let documents = counted(subquery["documentsExamined"].as_u64().unwrap_or(0), "document");
+        add_steps(&format!("A subquery ran first and read {documents}"), subquery);
+    }
+    add_steps("Steps", response);
+
+    out.extend(list("fields").map(|one| format!("{} is a field of {}\n", plain(&one["field"]), plain(&one["source"]))));
+    out
 }
 
 /// Draws a step of a plan, and below it what it works on.

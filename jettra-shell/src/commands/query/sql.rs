@@ -71,7 +71,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Ok(Report::Message(said(shell, &answer).await, json));
     }
     if let Ok(explanation) = output.parse::<PlanReport>() {
-        return Ok(explain::report(&explanation));
+        return Ok(explain::report(&explanation, &output.parse()?));
     }
     shown(&output)
 }
@@ -111,7 +111,7 @@ fn with_prompted_passwords(query: &str) -> Result<(String, Vec<Value>), Failure>
 
 fn row_kind(query: &str, methods: &[&str]) -> RowKind {
     match inspect::first_word(query).as_str() {
-        "select" => RowKind::Select,
+        _ if inspect::is_select(query) => RowKind::Select,
         word if word == "aggregate" || methods.contains(&"aggregate") => RowKind::Pipeline,
         _ => RowKind::Documents,
     }

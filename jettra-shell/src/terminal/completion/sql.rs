@@ -45,7 +45,16 @@ fn offer(
     names: Names<'_>,
 ) {
     if sql::expects_collection(before) {
-        return completion.offer(names(Argument::Collection, ""), |name| identifier(name, quote));
+        completion.offer(names(Argument::Collection, ""), |name| identifier(name, quote));
+        completion.offer(sql::common_tables(before), |name| identifier(name, quote));
+        if completion.candidates.is_empty()
+            && quote.is_none()
+            && !completion.prefix.is_empty()
+            && matches!(clause(before), "from" | "join")
+        {
+            completion.offer_keywords("GENERATE_SERIES UNNEST", "(");
+        }
+        return;
     }
     if let Some(keywords) = required_keywords(before) {
         return completion.offer_keywords(if quote.is_none() { keywords } else { "" }, " ");
@@ -73,7 +82,13 @@ fn offer(
         }
     }
 
-    if matches!(clause(before), "group" | "order" | "having") {
+    if completion.candidates.is_empty() {
+        let paths = further_paths(statement, &sources, names);
+        completion.offer(paths.iter().filter(|path| path.matches('.').count() == depth), write);
+    }
+
+    // The aliases in a `WITH` clause are the columns of the query after it.
+    if matches!(clause(before), "group" | "order" | "having") || !sql::common_tables(before).is_empty() {
         let is_column = |alias: &String| sources.iter().all(|source| source.qualifier != *alias);
         completion.offer(sql::aliases(before).into_iter().filter(is_column), |name| identifier(name, quote));
     }
@@ -91,44 +106,77 @@ fn offer(
     }
 }
 
+/// The unqualified fields of a join, and the fields of the elements of each `UNNEST`.
+fn further_paths(statement: &[Token<'_>], sources: &[sql::Source], names: Names<'_>) -> Vec<String> {
+    let arrays = sql::unnested(statement);
+    let mut all = Vec::new();
+    for source in sources {
+        let paths = names(Argument::Field, &source.collection);
+        for (alias, array) in &arrays {
+            let prefix = format!("{}.", array.strip_prefix(&format!("{}.", source.qualifier)).unwrap_or(array));
+            all.extend(
+                paths.iter().filter_map(|path| path.strip_prefix(&prefix)).map(|path| format!("{alias}.{path}")),
+            );
+        }
+        all.extend(paths);
+    }
+
+    // A field of several collections needs its qualifier.
+    all.sort();
+    all.chunk_by(|a, b| a == b).filter(|same| same.len() == 1).flatten().cloned().collect()
+}
+
 /// The keyword of the clause that these tokens end in.
 fn clause(before: &[Token<'_>]) -> &'static str {
-    const CLAUSES: &str =
-        "select from join where group having order limit offset into values update set index returning find aggregate";
-    before.iter().rev().find_map(|token| CLAUSES.split(' ').find(|keyword| token.is(keyword))).unwrap_or_default()
+    const CLAUSES: &str = "with select from join where group having order limit offset into values update set index returning find aggregate";
+    let mut keywords = sql::enclosing(before).filter_map(|token| CLAUSES.split(' ').find(|keyword| token.is(keyword)));
+    match (keywords.next(), keywords.next()) {
+        // `WITH ORDINALITY` is part of a source.
+        (Some("with"), Some(source @ ("from" | "join"))) => source,
+        (last, _) => last.unwrap_or_default(),
+    }
 }
 
 /// The keywords that may follow, or `None` if an expression follows.
 fn required_keywords(before: &[Token<'_>]) -> Option<&'static str> {
-    let Some((last, rest)) = before.split_last() else { return Some("SELECT INSERT UPDATE DELETE") };
+    let Some((last, rest)) = before.split_last() else { return Some("SELECT WITH INSERT UPDATE DELETE") };
     let count = |keyword: &str| before.iter().filter(|token| token.is(keyword)).count();
     let is_write = before[0].is("update") || before[0].is("delete");
     Some(match last.text.to_lowercase().as_str() {
+        "group" if rest.last().is_some_and(|token| token.is("within")) => "",
+        "within" => "GROUP",
+        "with" if rest.last().is_some_and(|token| token.is(")")) => "ORDINALITY",
+        "with" => "RECURSIVE",
+        "ordinality" => "AS",
+        "union" | "intersect" | "except" => "ALL SELECT",
+        "(" if clause(before) == "with" => "SELECT",
+        "all" if !rest.last().is_some_and(|token| token.is("select")) => "SELECT",
         "group" | "order" | "partition" => "BY",
-        "inner" | "left" | "outer" => "JOIN",
+        "inner" | "left" | "right" | "full" | "cross" | "outer" => "JOIN",
         "nulls" => "FIRST LAST",
         "unique" => "INDEX",
         "index" => "ON",
-        "is" => "NOT NULL TRUE FALSE",
-        "not" if rest.last().is_some_and(|token| token.is("is")) => "NULL TRUE FALSE",
+        "is" => "DISTINCT NOT NULL TRUE FALSE",
+        "not" if rest.last().is_some_and(|token| token.is("is")) => "DISTINCT NULL TRUE FALSE",
         "not" if sql::ends_with_operand(rest) => "BETWEEN ILIKE IN LIKE",
         "as" | "limit" | "offset" | "values" | "in" | "." => "",
         _ if !sql::ends_with_operand(before) => return None,
         _ if count("case") > count("end") => "AND ELSE END IS OR THEN WHEN",
         _ => match clause(before) {
-            "select" => "AS FROM",
+            "with" => "AS SELECT",
+            "select" => "AS FROM UNION",
             "from" | "set" if is_write => "WHERE",
-            "from" => "AS GROUP INNER JOIN LEFT LIMIT ORDER WHERE",
-            "join" if count("join") > count("on") => "AS ON",
-            "join" => "AND GROUP INNER JOIN LEFT LIMIT ORDER WHERE",
+            "from" => "AS CROSS EXCEPT FULL GROUP INNER INTERSECT JOIN LEFT LIMIT ORDER RIGHT UNION WHERE",
+            "join" if count("join") > count("on") + count("using") + count("cross") => "AS ON USING",
+            "join" => "AND CROSS EXCEPT FULL GROUP INNER INTERSECT JOIN LEFT LIMIT ORDER RIGHT UNION WHERE",
             "where" if is_write => "AND BETWEEN ILIKE IN IS LIKE NOT OR RETURNING",
-            "where" => "AND BETWEEN GROUP ILIKE IN IS LIKE LIMIT NOT OR ORDER",
-            "group" => "HAVING LIMIT ORDER",
-            "having" => "AND LIMIT OR ORDER",
+            "where" => "AND BETWEEN EXCEPT GROUP ILIKE IN INTERSECT IS LIKE LIMIT NOT OR ORDER UNION",
+            "group" => "EXCEPT HAVING INTERSECT LIMIT ORDER UNION",
+            "having" => "AND EXCEPT INTERSECT LIMIT OR ORDER UNION",
             "order" => "ASC DESC LIMIT NULLS",
             "limit" => "OFFSET",
-            "into" if last.is(")") => "VALUES",
-            "into" => "DOC",
+            "into" if last.is(")") => "SELECT VALUES",
+            "into" => "DOC SELECT",
             "values" => "RETURNING",
             "update" => "SET",
             "index" if count("on") == 0 => "ON",

@@ -78,6 +78,18 @@ select 1-sta| from orders → select 1-status from orders
 select sum(a) as amount from orders order by am → select sum(a) as amount from orders order by amount
 select * from orders where status = 'st
 SELECT COAL → SELECT COALESCE(
+WIT → WITH
+with big as (sel → with big as (select
+with big as (select * from orders) sel → with big as (select * from orders) select
+with big as (select * from orders) select * from b → with big as (select * from orders) select * from big
+select * from orders, cu → select * from orders, customers
+select * from orders, unn → select * from orders, unnest(
+select * from orders, unnest(lines) with o → select * from orders, unnest(lines) with ordinality
+select l.s| from orders o, unnest(o.lines) as l → select l.sku from orders o, unnest(o.lines) as l
+select na| from orders join customers → select name from orders join customers
+select * from orders uni → select * from orders union
+select * from orders except all s → select * from orders except all select
+SELECT DATE_T → SELECT DATE_TRUNC(
 insert into cu → insert into customers
 AGGREGATE IN orders PIPELINE [{$match: {st → AGGREGATE IN orders PIPELINE [{$match: {status
 "#;

@@ -26,9 +26,9 @@ pub fn complete(input: &str, names: Names<'_>) -> Option<Completion> {
     let lower: Vec<String> = words.iter().map(|word| word.to_lowercase()).collect();
     let keywords = match lower.iter().map(String::as_str).collect::<Vec<_>>()[..] {
         _ if prefix.is_empty() || quote.is_some() => "",
-        [] => "SELECT INSERT UPDATE DELETE REPLACE CREATE DROP EXPLAIN FIND AGGREGATE",
+        [] => "SELECT WITH INSERT UPDATE DELETE REPLACE CREATE DROP EXPLAIN FIND AGGREGATE",
         _ if !completion.candidates.is_empty() => "",
-        ["explain"] => "SELECT UPDATE DELETE",
+        ["explain"] => "SELECT WITH UPDATE DELETE",
         ["insert" | "replace"] => "INTO",
         ["delete"] => "FROM",
         ["create"] => "INDEX UNIQUE",
