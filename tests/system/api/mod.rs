@@ -34,6 +34,7 @@ mod settings;
 mod size_limits;
 mod sql_by_id;
 mod sql_names;
+mod sql_reports;
 mod sql_windows;
 mod statements;
 mod transactions;

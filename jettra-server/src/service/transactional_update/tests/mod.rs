@@ -143,6 +143,21 @@ impl Replica {
                 let write = |json| Write { db: db(), col: collection.clone(), action: self.save(json), condition };
                 session.write(&documents.into_iter().map(write).collect::<Vec<_>>()).map(|_| String::new())
             }
+            Operation::Replace { collection, documents } => {
+                let write =
+                    |json| Write { db: db(), col: collection.clone(), action: self.save(json), condition: None };
+                session.write(&documents.into_iter().map(write).collect::<Vec<_>>()).map(|_| String::new())
+            }
+            Operation::InsertSelect(insert) => {
+                let executor = Arc::new(session.database(db(), self.model)).executor(Budget::standalone(|| Ok(())));
+                let rows = query::exec::run(insert.select.plan(&executor)?, &executor)?.collect::<Result<Vec<_>>>()?;
+
+                let condition = (!insert.is_replacing).then_some(Condition::Absent);
+                let actions = rows.into_iter().map(|row| self.save(insert.document(row, self.model).to_vec()));
+                let writes =
+                    actions.map(|action| Write { db: db(), col: insert.collection.clone(), action, condition });
+                session.write(&writes.collect::<Vec<_>>()).map(|written| written.len().to_string())
+            }
             Operation::Modify { collection, modification } => self.update(
                 session,
                 collection,
