@@ -55,8 +55,7 @@ const LONGEST: usize = 64 << 10;
 pub const MAX_PARAMETERS: usize = LONGEST / 2;
 
 /// What begins legal SQL that is not supported, and what to do instead.
-const UNSUPPORTED: [(&str, &str); 13] = [
-    ("WITH", "use JOIN"),
+const UNSUPPORTED: [(&str, &str); 11] = [
     ("ALTER", "documents of a collection may have any fields"),
     ("TRUNCATE", "use DELETE FROM c WHERE TRUE"),
     ("MERGE", "use db.c.updateOne(…, …, {upsert: true})"),
@@ -68,7 +67,6 @@ const UNSUPPORTED: [(&str, &str); 13] = [
     ("REVOKE", "use PUT /api/users"),
     ("SHOW", "use GET /api/dbs, /api/dbs/{db}/cols or /api/index"),
     ("CALL", "there are no stored procedures"),
-    ("VALUES", "use SELECT … FROM c"),
 ];
 
 /// The inputs of the parser other than a statement and its parameters.
@@ -170,7 +168,8 @@ fn parse_in_model(
             Some(statement) => Ok(statement),
             None => return parse_sql(Way::Sql),
         },
-        "SELECT" | "REPLACE" | "UPDATE" | "DELETE" | "EXPLAIN" => return parse_sql(Way::Sql),
+        "" if is_bracketed_query(text) => return parse_sql(Way::Sql),
+        "SELECT" | "WITH" | "VALUES" | "REPLACE" | "UPDATE" | "DELETE" | "EXPLAIN" => return parse_sql(Way::Sql),
         "CREATE" | "DROP" => match &*reader.word().to_ascii_uppercase() {
             "INDEX" | "UNIQUE" => return parse_sql(Way::Sql),
             what => Err(start.error(match &*first {
@@ -183,6 +182,14 @@ fn parse_in_model(
     }?;
 
     Ok(converted(statement.into(), &mongosh))
+}
+
+/// Whether a text begins like `(SELECT …) UNION …`.
+fn is_bracketed_query(text: &str) -> bool {
+    let Ok(text) = text::without_comments(text) else { return false };
+    let inside = text.trim_start_matches(|c: char| c == '(' || c.is_whitespace());
+    let word = Reader::new(inside, &[], ValueModel::Json).word().to_ascii_uppercase();
+    matches!(&*word, "SELECT" | "WITH" | "VALUES")
 }
 
 fn converted(action: Action, reader: &Reader<'_>) -> Parsed {

@@ -242,7 +242,7 @@ impl Modification {
     /// Those of the subqueries; `bad_request` if a word was probably meant differently.
     pub fn prepared_condition(&self, collection: &CollectionName, executor: &Executor) -> Result<Cow<'_, Condition>> {
         let mut condition = match self.condition.has_subqueries() {
-            true => Cow::Owned(self.condition.resolved(executor)?),
+            true => Cow::Owned(self.condition.resolved(collection, executor)?),
             false => Cow::Borrowed(&self.condition),
         };
         let collation = self.collation(|| executor.default_collation(collection.as_str()));
@@ -354,9 +354,9 @@ impl Condition {
     ///
     /// # Errors
     /// Those of the subqueries.
-    pub fn resolved(&self, executor: &Executor) -> Result<Condition> {
+    pub fn resolved(&self, collection: &CollectionName, executor: &Executor) -> Result<Condition> {
         let Some(mut exact) = self.exact.clone() else { return Ok(self.clone()) };
-        self.subqueries.resolve([&mut exact], executor, self.filter.model())?;
+        self.subqueries.resolve(&mut exact, collection, executor, self.filter.model())?;
         Ok(Condition {
             ambiguities: self.ambiguities.clone(),
             ..Condition::exact(superset(&exact, 0, self.filter.model()), exact)

@@ -1,5 +1,6 @@
 //! A report on the scans of a query: their access paths, the alternatives, and the work.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -11,11 +12,12 @@ use serde_json::{Map, Value, json};
 use super::advice::{Advice, is_wasteful};
 use super::exec::scan::{self, Choice, Work};
 use super::exec::{self, Collections, Executor, is_indexed};
-use super::logical::{Join, Operator, Plan, Scan};
+use super::logical::{Foreign, Join, JoinKind, Operator, Plan, Scan};
 use super::memory::Budget;
 use super::optimize::access::{Access, IndexAccess, Sortedness, tiebreaker_order};
 use super::optimize::candidates::Planner;
 use super::optimize::range::Range;
+use super::outline;
 use super::source::{Found, Items, Source};
 use super::view::Database;
 use crate::document::index::PRIMARY;
@@ -29,7 +31,18 @@ use crate::storage::Order;
 const MAX_SCANS: usize = 32;
 const MAX_RANGES: usize = 20;
 
-#[derive(Serialize)]
+/// The work that was done while a `SELECT` was planned.
+#[derive(Default)]
+pub struct Preparation {
+    /// Whether the statement consists of more than one `SELECT` or source.
+    pub is_composite: bool,
+    /// The unqualified fields that the documents have decided, each with the name of its source.
+    pub fields: BTreeSet<(String, String)>,
+    /// The subqueries that have run, each with the number of documents that it read.
+    pub subqueries: Vec<(Plan, u64)>,
+}
+
+#[derive(Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 struct Report {
     plan: Box<RawValue>,
@@ -48,10 +61,19 @@ struct Report {
     scans: Vec<OtherScan>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     joins: Vec<Value>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    steps: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    subqueries: Vec<Value>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    fields: Vec<Value>,
 }
 
 impl Report {
     fn to_json(&self) -> Result<Vec<u8>> {
+        if self.candidates.is_empty() && self.steps.is_empty() {
+            return Err(Error::bad_request("there is nothing to explain: the statement reads no collection"));
+        }
         serde_json::to_vec(self).map_err(|error| Error::internal(error.to_string()))
     }
 }
@@ -131,6 +153,10 @@ impl Collections for Recorder {
         self.plain.vector_fields(collection)
     }
 
+    fn for_estimates(&self, collection: &str) -> Option<Arc<dyn Source>> {
+        self.plain.for_estimates(collection)
+    }
+
     fn is_scalar(&self, collection: &str, path: &Path) -> bool {
         self.plain.is_scalar(collection, path)
     }
@@ -164,7 +190,9 @@ fn record(
     let ((running, ended), scans) = (&mut *recorder.work.lock(), recorder.scans.lock());
     let (keys_examined, documents_examined) = running.drain(..).fold(*ended, plus);
     let Some(((scan, choice), others)) = scans.split_first() else {
-        return Err(Error::bad_request("there is nothing to explain: the statement reads no collection"));
+        let plan = RawValue::from_string(r#"{"stage":"computed"}"#.to_owned())
+            .map_err(|error| Error::internal(error.to_string()))?;
+        return Ok(Report { plan, returned, ms, revision, ..Report::default() });
     };
     let winner = chosen_plan(choice, scan)?;
     // The alternatives of a vector search are those of its filter.
@@ -207,7 +235,7 @@ fn record(
         advice: advice(&*source, scan, choice.work.examined().1, choice.work.returned()),
         rejected_plans: rejected.collect::<Result<_>>()?,
         scans: others.collect::<Result<_>>()?,
-        joins: Vec::new(),
+        ..Report::default()
     })
 }
 
@@ -221,9 +249,11 @@ pub fn explain_select(
     budget: &Budget,
     revision: u64,
     plan: Plan,
+    preparation: &Preparation,
     sorted: Option<Scan>,
     obstacles: &[(String, &str)],
 ) -> Result<Vec<u8>> {
+    let steps = if preparation.is_composite { outline::of(&plan) } else { Vec::new() };
     let stages = plan.pipeline.stages.clone();
     let run = |executor: &Executor| exec::run(plan, executor)?.try_fold(0, |rows, row| row.map(|_| rows + 1));
     let mut report = record(database, budget, revision, run)?;
@@ -235,7 +265,7 @@ pub fn explain_select(
 
     for stage in stages {
         match stage.operator {
-            Operator::Join(join) => report.joins.push(join_access(&join, &database.executor(budget.clone()))?),
+            Operator::Join(join) => report.joins.extend(join_access(&join, &database.executor(budget.clone()))?),
             Operator::Densify(densify) => report.sort_in_memory |= densify.has_text_dates(),
             Operator::Sort { .. } => report.sort_in_memory = true,
             _ => {}
@@ -245,13 +275,23 @@ pub fn explain_select(
         let source = database.source(&scan.collection);
         report.advice = advice(&*source, &scan, report.documents_examined, report.returned).or(report.advice);
     }
+
+    report.steps = steps;
+    for (plan, documents) in &preparation.subqueries {
+        report.subqueries.push(json!({ "steps": outline::of(plan), "documentsExamined": documents }));
+    }
+    report.fields =
+        preparation.fields.iter().map(|(field, source)| json!({ "field": field, "source": source })).collect();
     report.to_json()
 }
 
 /// How a join finds its documents: by an `index`, or by one `scan` of the collection.
-fn join_access(join: &Join, executor: &Executor) -> Result<Value> {
-    let access = if is_indexed(join, executor)? { "index" } else { "scan" };
-    Ok(json!({ "collection": join.collection.as_str(), "field": join.field.text(), "access": access }))
+fn join_access(join: &Join<Plan>, executor: &Executor) -> Result<Option<Value>> {
+    let Foreign::Collection(collection) = &join.foreign else { return Ok(None) };
+    let access =
+        if join.kind != JoinKind::Full && is_indexed(collection, &join.keys, executor)? { "index" } else { "scan" };
+    let field = join.keys.iter().find_map(|key| key.field.as_ref()).map_or("", Path::text);
+    Ok(Some(json!({ "collection": collection.name.as_str(), "field": field, "access": access })))
 }
 
 fn chosen_plan(choice: &Choice, scan: &Scan) -> Result<Box<RawValue>> {

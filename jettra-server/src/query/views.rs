@@ -11,7 +11,7 @@ use super::exec::{self, Access, Collections, Executor};
 use super::logical::{CommandTime, Dependencies, Input, Operator, Pipeline, Plan, Report, Scan, SortKey, Variables};
 use super::memory::Budget;
 use super::optimize::optimize;
-use super::source::{Found, Items};
+use super::source::{Found, Items, Source};
 use crate::document::index_fault::IndexFault;
 use crate::document::options::{CollectionOptions, ViewDefinition};
 use crate::document::path::Path;
@@ -169,6 +169,10 @@ impl Collections for WithViews {
 
     fn vector_fields(&self, collection: &str) -> Vec<(String, VectorField)> {
         self.stored.vector_fields(collection)
+    }
+
+    fn for_estimates(&self, collection: &str) -> Option<Arc<dyn Source>> {
+        self.stored.for_estimates(collection).filter(|_| !self.is_view(collection))
     }
 
     fn is_observed(&self, collection: &str) -> bool {

@@ -13,7 +13,7 @@ use crate::query::{Budget, Database};
 pub type AliasDecisions = BTreeMap<AliasCandidate, bool>;
 
 /// A name whose meaning must be decided before its statement can be bound.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AliasCandidate {
     pub(in crate::dialect) name: Path,
     /// The sources of its `SELECT`.

@@ -19,4 +19,4 @@ pub use guard::CaseGuard;
 pub use probe::{Evidence, Probe};
 pub use references::References;
 pub(super) use references::{FieldReference, Role};
-pub(super) use spelling::{equals_ignoring_case, sampled_spelling};
+pub(super) use spelling::{equals_ignoring_case, is_stored, sampled_spelling};

@@ -21,7 +21,7 @@ impl Scalar {
             (Scalar::Whole(place), _) => return Term::column(*place),
             (Scalar::Call(Function::AsId, _), [operand]) if model.is_bson() => return operand.term(model),
             (Scalar::Call(function, _), _) => function.operator(),
-            (Scalar::Window { .. }, _) => (&logic::UNRESOLVED, Parameter::None),
+            (Scalar::Window { .. } | Scalar::Outer { .. }, _) => (&logic::UNRESOLVED, Parameter::None),
             (Scalar::Test(test, _), _) => test.operator(),
         };
 
@@ -70,7 +70,7 @@ impl Test {
             Test::Between => (&compare::BETWEEN, Parameter::None),
             Test::In(constants) => (&compare::IN, Parameter::Constants(constants.clone())),
             Test::Like(like) => (&LIKE, Parameter::Like(like.clone())),
-            Test::Subquery(_) => (&logic::UNRESOLVED, Parameter::None),
+            Test::Subquery(..) => (&logic::UNRESOLVED, Parameter::None),
         }
     }
 }

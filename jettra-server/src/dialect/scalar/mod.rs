@@ -38,6 +38,11 @@ pub(super) enum Scalar {
         window: usize,
         call: usize,
     },
+    /// A parameter of a correlated query: a value of an enclosing row. The planner replaces it by a field.
+    Outer {
+        number: usize,
+        is_id: bool,
+    },
     Call(Function, Vec<Scalar>),
     Test(Test, Vec<Scalar>),
 }
@@ -118,9 +123,19 @@ pub(super) enum Test {
     Is(Option<bool>),
     /// The first one is so to an element of the second one, an array.
     AnyOf(Relation),
-    /// The subquery with this number returns the operand (`IN`), or without an operand any row (`EXISTS`). It is replaced
-    /// by its result before the statement runs.
-    Subquery(usize),
+    /// The subquery with this number. The planner replaces it by its result, or by the column that has it.
+    Subquery(usize, SubqueryForm),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum SubqueryForm {
+    Exists,
+    /// `IN` or `ANY`.
+    Any,
+    /// The only column of its only row.
+    Value {
+        is_id: bool,
+    },
 }
 
 impl Scalar {
@@ -141,10 +156,14 @@ impl Scalar {
         if let Scalar::Literal(Some(json)) = self { Some(model.value(json)) } else { None }
     }
 
-    fn operands(&self) -> &[Scalar] {
+    pub fn operands(&self) -> &[Scalar] {
         match self {
             Scalar::Call(_, operands) | Scalar::Test(_, operands) => operands,
-            Scalar::Literal(_) | Scalar::Field { .. } | Scalar::Whole(_) | Scalar::Window { .. } => &[],
+            Scalar::Literal(_)
+            | Scalar::Field { .. }
+            | Scalar::Whole(_)
+            | Scalar::Window { .. }
+            | Scalar::Outer { .. } => &[],
         }
     }
 
@@ -152,8 +171,18 @@ impl Scalar {
     pub fn operands_mut(&mut self) -> &mut [Scalar] {
         match self {
             Scalar::Call(_, operands) | Scalar::Test(_, operands) => operands,
-            Scalar::Literal(_) | Scalar::Field { .. } | Scalar::Whole(_) | Scalar::Window { .. } => &mut [],
+            Scalar::Literal(_)
+            | Scalar::Field { .. }
+            | Scalar::Whole(_)
+            | Scalar::Window { .. }
+            | Scalar::Outer { .. } => &mut [],
         }
+    }
+
+    /// Applies `change` to each part, after its operands.
+    pub fn rewrite(&mut self, change: &mut dyn FnMut(&mut Scalar)) {
+        self.operands_mut().iter_mut().for_each(|operand| operand.rewrite(change));
+        change(self);
     }
 
     /// Whether `wanted` says yes to it or to a part of it.
@@ -174,7 +203,11 @@ impl Scalar {
 
     /// Whether it is the `_id` of a document.
     pub fn is_id(&self) -> bool {
-        matches!(self, Scalar::Field { path, .. } if path.is_id())
+        match self {
+            Scalar::Field { path, .. } => path.is_id(),
+            Scalar::Outer { is_id, .. } | Scalar::Test(Test::Subquery(_, SubqueryForm::Value { is_id }), _) => *is_id,
+            _ => false,
+        }
     }
 
     /// Whether its value depends on the row or on a subquery.
@@ -182,7 +215,11 @@ impl Scalar {
         self.has(&|part| {
             matches!(
                 part,
-                Scalar::Field { .. } | Scalar::Whole(_) | Scalar::Window { .. } | Scalar::Test(Test::Subquery(_), _)
+                Scalar::Field { .. }
+                    | Scalar::Whole(_)
+                    | Scalar::Window { .. }
+                    | Scalar::Outer { .. }
+                    | Scalar::Test(Test::Subquery(..), _)
             )
         })
     }

@@ -1,6 +1,6 @@
 //! SQL expressions with `?` in place of each value.
 
-use super::{Function, Relation, Scalar, Test};
+use super::{Function, Relation, Scalar, SubqueryForm, Test};
 
 impl Scalar {
     /// The fields and operators. `groups` has the text of each column after grouping and windows.
@@ -19,7 +19,7 @@ impl Scalar {
         };
         let operands = self.operands().iter().map(operand).collect();
         match self {
-            Scalar::Literal(_) | Scalar::Window { .. } => "?".to_owned(),
+            Scalar::Literal(_) | Scalar::Window { .. } | Scalar::Outer { .. } => "?".to_owned(),
             Scalar::Field { path, .. } => path.text().to_owned(),
             Scalar::Whole(place) => groups.get(*place).map_or("*", String::as_str).to_owned(),
             Scalar::Call(function, _) => call(function, operands),
@@ -64,8 +64,9 @@ fn predicate(test: &Test, mut operands: Vec<String>) -> String {
         Test::IsDistinct => format!("{first} IS DISTINCT FROM {second}"),
         Test::IsNull => format!("{first} IS NULL"),
         Test::Is(_) => format!("{first} IS ?"),
-        Test::Subquery(_) if operands.is_empty() => "EXISTS (SELECT …)".to_owned(),
-        Test::Subquery(_) => format!("{first} IN (SELECT …)"),
+        Test::Subquery(_, SubqueryForm::Value { .. }) => "(SELECT …)".to_owned(),
+        Test::Subquery(_, SubqueryForm::Exists) => "EXISTS (SELECT …)".to_owned(),
+        Test::Subquery(_, SubqueryForm::Any) => format!("{first} IN (SELECT …)"),
     }
 }
 

@@ -49,11 +49,14 @@ impl Scalar {
         let is_id = |value: Value<'_>| {
             matches!(value.kind(), Kind::String | Kind::Number | Kind::ObjectId | Kind::Date | Kind::Binary)
         };
-        let is_equality = |field: &Scalar, value: &Scalar| field.is_id() && value.constant(model).is_some_and(is_id);
+        let is_equality = |field: &Scalar, value: &Scalar| {
+            path_at(field, 0).is_some_and(Path::is_id) && value.constant(model).is_some_and(is_id)
+        };
         match (self, self.operands()) {
             (Scalar::Test(Test::Compare(Relation::Equal), _), [a, b]) => is_equality(a, b) || is_equality(b, a),
             (Scalar::Test(Test::In(constants), _), [field]) => {
-                field.is_id() && constants.values.iter().all(|value| is_id(model.value(value)))
+                path_at(field, 0).is_some_and(Path::is_id)
+                    && constants.values.iter().all(|value| is_id(model.value(value)))
             }
             _ => self.constant(model).is_some_and(|value| value == b"true"),
         }

@@ -1,96 +1,168 @@
-//! From a `SELECT` to a plan.
+//! From one `SELECT` to a plan.
 
 use std::sync::Arc;
 
-use bytes::Bytes;
-
-use super::{Aggregate, Groups, Order, Select};
-use crate::dialect::scalar::Scalar;
-use crate::document::path::Path;
-use crate::document::sort::{self, Sort, SortPart};
-use crate::document::{Collation, ValueModel};
+use super::conjuncts;
+use super::fields::FieldFinder;
+use super::joins::Joiner;
+use super::layout::{Slot, Stream};
+use super::planner::Planner;
+use super::subquery::Resolver;
+use super::terms::Groups;
+use super::tree::{Block, Column, EXPANSION, Output, Source, Subqueries};
+use crate::dialect::scalar::{Scalar, superset};
+use crate::document::Filter;
+use crate::document::field_set::FieldSet;
+use crate::document::sort::{self, SortPart};
 use crate::error::Result;
-use crate::query::exec::Executor;
-use crate::query::logical::{
-    Accumulator, Group, Input, Join, Operator, OrderBy, OrderKey, Pipeline, Plan, Scan, SortKey,
-};
+use crate::query::logical::{Extension, Foreign, Group, Join, JoinKind, JoinMode, Operator, OrderKey, Plan, SortKey};
 
-impl Select {
-    /// The plan of the statement. It depends on the data: subqueries run now, and ambiguous words are checked.
-    ///
-    /// # Errors
-    /// Those of the subqueries; `bad_request` if a word was probably meant differently.
-    pub fn plan(&self, executor: &Executor) -> Result<Plan> {
-        let select = self.resolved(executor)?;
-        let Some(mut scan) = select.scan() else {
-            let input = Input::Documents([Bytes::new()].into());
-            return Ok(select.lower(Plan { input, pipeline: Pipeline::empty(self.model) }, Some(&[])));
+impl Planner<'_> {
+    pub fn block(&mut self, mut block: Block) -> Result<Plan> {
+        let has_written_order = block.has_written_order();
+        let subqueries = std::mem::take(&mut block.subqueries);
+        self.resolve(&mut block, &subqueries)?;
+
+        let fields = block.fields();
+        let mut joiner = Joiner {
+            planner: self,
+            block: &block,
+            subqueries: &subqueries,
+            fields,
+            has_written_order,
+            is_ordered: false,
         };
-        for word in &select.ambiguities {
-            word.check(&scan.collection, &scan.filter, executor)?;
+        let mut stream = joiner.items(&block.from, block.condition.as_ref())?;
+        if joiner.is_ordered {
+            block.order.clear();
         }
-        let paths = scan.sort.parts.clone();
-        let is_ordered = !paths.is_empty() && executor.access(&scan.collection, &scan.filter, &scan.sort)?.is_ordered;
-        if !is_ordered {
-            scan.sort = Sort::by_id(self.model);
-        }
-        if !select.order.is_empty() {
-            // Ties have the same order with and without an index.
-            scan.sort = scan.sort.like_ties();
-        }
-        let is_scalar = |path: &Path| executor.collections.is_scalar(&scan.collection, path);
-        let is_filtered = select.sources.len() == 1
-            && select.condition.as_ref().is_some_and(|condition| condition.is_filter(&is_scalar, self.model));
-        select.narrow_to_nearest(&mut scan, is_filtered, executor)?;
 
-        let mut plan = select.lower(Plan::scan(scan), is_ordered.then_some(&paths[..]));
-        if is_filtered {
-            // The first stage is `WHERE`, which would keep the limit and the counts from the scan.
-            plan.pipeline.stages.remove(0);
+        let mut width = block.width_before_windows();
+        if let Some(groups) = block.groups.take() {
+            self.group(&mut stream, groups)?;
         }
-        Ok(plan)
+        stream.filter("HAVING", block.having.take().into_iter().collect(), self)?;
+
+        for window in &mut block.windows {
+            window.scalars().into_iter().try_for_each(|scalar| stream.layout.assign(scalar, self))?;
+            stream.push("OVER", Operator::Window(Arc::new(window.lower(self.model))));
+            stream.layout.slots.extend((width..width + window.calls.len()).map(Slot::Place));
+            width += window.calls.len();
+        }
+        stream.filter("QUALIFY", block.qualify.take().into_iter().collect(), self)?;
+
+        if let Some(array) = block.expansion.take() {
+            self.expand(&mut stream, array)?;
+        }
+        self.output(stream, block)
     }
 
-    /// Appends the stages. `given_order` is the order of the input, if that satisfies `ORDER BY`.
-    fn lower(&self, mut plan: Plan, given_order: Option<&[SortPart]>) -> Plan {
-        let lower = |scalar: &Scalar| scalar.lower(self.model);
-        let filter = |condition: &Option<Scalar>| {
-            condition.as_ref().map(|condition| Operator::Where(Arc::new(lower(condition))))
+    /// Runs the uncorrelated subqueries, and checks the doubtful names against the documents.
+    fn resolve(&mut self, block: &mut Block, subqueries: &Subqueries) -> Result<()> {
+        let finder = FieldFinder::new(self.base, self.model);
+        block.unqualified.iter().try_for_each(|field| field.check(&finder))?;
+
+        if !subqueries.is_empty() {
+            let mut resolver = Resolver::new(subqueries);
+            for scalar in block.early_scalars() {
+                resolver.substitute(scalar, self)?;
+            }
+            for scalar in block.late_scalars() {
+                resolver.substitute(scalar, self)?;
+            }
+        }
+
+        for (collection, word) in &block.ambiguities {
+            let scope = match (&block.sources[..], &block.condition) {
+                ([Source::Stored(_)], Some(condition)) => superset(condition, 0, self.model),
+                _ => Filter::all(self.model),
+            };
+            word.check(collection.as_str(), &scope, self.base)?;
+        }
+        Ok(())
+    }
+
+    /// Each grouping set reads the input again.
+    fn group(&mut self, stream: &mut Stream<'_>, mut groups: Groups) -> Result<()> {
+        groups.scalars().try_for_each(|scalar| stream.layout.assign(scalar, self))?;
+        stream.flush();
+
+        let model = self.model;
+        let add_grouping = |plan: &mut Plan, set: &[usize]| {
+            let key = |n: usize| {
+                if set.contains(&n) { groups.keys[n].lower(model) } else { Scalar::Literal(None).lower(model) }
+            };
+            // Only a grouping without keys has a row for an empty input.
+            let key_count = if set.is_empty() { 0 } else { groups.keys.len() };
+            let accumulators = groups.aggregates.iter().map(|aggregate| aggregate.lower(model)).collect();
+            plan.push(
+                "GROUP BY",
+                Operator::Group(Arc::new(Group::sql((0..key_count).map(key).collect(), accumulators))),
+            );
+            (key_count..groups.keys.len())
+                .for_each(|_| plan.push("GROUP BY", Operator::Extend(Arc::new(Extension::Null))));
         };
-        let mut add =
-            |label, operator: Option<Operator>| operator.into_iter().for_each(|operator| plan.push(label, operator));
-        let keys: Arc<[OrderKey]> = self.order.iter().map(|term| term.lower(self.model)).collect();
 
-        let mut condition = filter(&self.condition);
-        add("WHERE", condition.take_if(|_| self.sources.len() <= 1));
-        // With one path, only rows with equal keys could change places.
-        let has_null_runs = given_order.is_some_and(|paths| paths.len() > 1);
-        add("ORDER BY", has_null_runs.then(|| Operator::SortNullRuns { keys: keys.clone(), limit: None }));
-        self.joins().for_each(|join| add("JOIN", Some(Operator::Join(Arc::new(join)))));
-        add("WHERE", condition);
-        add("GROUP BY", self.groups.as_ref().map(|groups| Operator::Group(Arc::new(self.group(groups)))));
-        add("HAVING", filter(&self.having));
-        for window in &self.windows {
-            add("OVER", Some(Operator::Window(Arc::new(window.lower(self.model)))));
+        let all_keys: Vec<usize> = (0..groups.keys.len()).collect();
+        let (first, others) = groups.sets.split_first().unwrap_or((&all_keys, &[]));
+        let inputs: Vec<Plan> = others.iter().map(|_| stream.plan.clone()).collect();
+        add_grouping(&mut stream.plan, first);
+        for (mut plan, set) in inputs.into_iter().zip(others) {
+            add_grouping(&mut plan, set);
+            stream.push("GROUPING SETS", Operator::Union(Arc::new(plan)));
         }
-        add("QUALIFY", filter(&self.qualify));
-        let keys = if given_order.is_some() { Arc::default() } else { keys };
-        add("SELECT", Some(Operator::Output(Arc::new(self.output.map(lower)), keys.clone())));
-        add("SELECT DISTINCT", self.is_distinct.then_some(Operator::Distinct));
-        add("ORDER BY", (!keys.is_empty()).then_some(Operator::Sort { key: SortKey::Appended, limit: None }));
-        add("OFFSET", (self.offset > 0).then_some(Operator::Skip(self.offset)));
-        add("LIMIT", self.limit.map(Operator::Limit));
-        plan
+
+        stream.layout.slots = (0..groups.aggregates.len() + groups.keys.len()).map(Slot::Place).collect();
+        Ok(())
     }
 
-    /// The scan of the first collection. Its filter may match more documents than `WHERE`.
-    pub fn scan(&self) -> Option<Scan> {
-        let (first, sort) = (self.sources.first()?, Sort::new(self.index_order().unwrap_or_default(), self.model));
-        Some(Scan { sort, ..Scan::new(first.collection.as_str(), first.filter.clone()) })
+    fn expand(&mut self, stream: &mut Stream<'_>, array: Scalar) -> Result<()> {
+        let foreign = Foreign::Elements(Box::new(stream.layout.lower(array, self)?));
+        let join = Join {
+            foreign,
+            kind: JoinKind::Inner,
+            keys: Vec::new(),
+            extensions: Vec::new(),
+            condition: conjuncts::all(Vec::new()).lower(self.model),
+            input_width: stream.layout.slots.len(),
+            foreign_width: 1,
+            mode: JoinMode::Streaming,
+        };
+        stream.push("UNNEST", Operator::Join(Arc::new(join)));
+        stream.layout.slots.push(Slot::Place(EXPANSION));
+        Ok(())
     }
 
+    /// The stages from the columns to `LIMIT`.
+    fn output(&mut self, mut stream: Stream<'_>, mut block: Block) -> Result<Plan> {
+        if matches!(block.output, Output::Document) && stream.layout.slots.first() != Some(&Slot::Place(0)) {
+            block.output = Output::Columns(vec![Column::Members(Scalar::Whole(0))]);
+        }
+        for scalar in block.output.values_mut().chain(block.order.iter_mut().map(|term| &mut term.by)) {
+            stream.layout.assign(scalar, self)?;
+        }
+
+        let keys: Arc<[OrderKey]> = block.order.iter().map(|term| term.lower(self.model)).collect();
+        stream.push("SELECT", Operator::Output(Arc::new(block.output.map(|value| value.lower(self.model))), keys));
+        if block.is_distinct {
+            stream.push("SELECT DISTINCT", Operator::Distinct);
+        }
+        if !block.order.is_empty() {
+            stream.push("ORDER BY", Operator::Sort { key: SortKey::Appended, limit: None });
+        }
+        if block.offset > 0 {
+            stream.push("OFFSET", Operator::Skip(block.offset));
+        }
+        if let Some(limit) = block.limit {
+            stream.push("LIMIT", Operator::Limit(limit));
+        }
+        Ok(stream.plan)
+    }
+}
+
+impl Block {
     /// `ORDER BY` as paths of the first collection, if an index could give that order.
-    fn index_order(&self) -> Option<Vec<SortPart>> {
+    pub(super) fn index_order(&self) -> Option<Vec<SortPart>> {
         let mut parts: Vec<SortPart> = Vec::new();
         for term in &self.order {
             let Scalar::Field { place: 0, path } = &term.by else { return None };
@@ -105,44 +177,20 @@ impl Select {
         (self.groups.is_none() && self.windows.is_empty() && parts.len() <= sort::MOST).then_some(parts)
     }
 
-    fn joins(&self) -> impl Iterator<Item = Join> {
-        self.sources.iter().filter_map(|source| {
-            let join = source.join.as_ref()?;
-            Some(Join {
-                collection: source.collection.clone(),
-                filter: source.filter.clone(),
-                field: join.field.clone(),
-                value: join.value.lower(self.model),
-                is_value_id: join.is_value_id,
-                condition: join.condition.lower(self.model),
-                is_outer: join.keeps_all,
-            })
-        })
-    }
-
-    fn group(&self, Groups { keys, aggregates }: &Groups) -> Group {
-        let accumulator = |aggregate: &Aggregate| aggregate.lower(self.model);
-        Group::sql(keys.iter().map(|key| key.lower(self.model)).collect(), aggregates.iter().map(accumulator).collect())
-    }
-}
-
-impl Order {
-    pub(super) fn lower(&self, model: ValueModel) -> OrderKey {
-        let by = match &self.by {
-            Scalar::Field { place, path } => OrderBy::Field(*place, path.clone()),
-            scalar => OrderBy::Expression(scalar.lower(model)),
+    /// The fields that it reads from each source.
+    fn fields(&mut self) -> Vec<FieldSet> {
+        let initial = if matches!(self.output, Output::Document) { FieldSet::ALL } else { FieldSet::EMPTY };
+        let mut fields = vec![initial; self.sources.len()];
+        let mut add = |part: &mut Scalar| match part {
+            Scalar::Field { place, path } if *place < fields.len() => fields[*place].add_path(path),
+            Scalar::Whole(place) if *place < fields.len() => fields[*place] = FieldSet::ALL,
+            _ => {}
         };
-        OrderKey {
-            by,
-            is_descending: self.is_descending,
-            has_nulls_first: self.has_nulls_first,
-            collation: Collation::default(),
-        }
-    }
-}
 
-impl Aggregate {
-    pub(super) fn lower(&self, model: ValueModel) -> Accumulator {
-        Accumulator::sql(self.summary, self.of.lower(model), self.is_distinct, self.counts_truth).named(&self.column)
+        self.early_scalars().into_iter().for_each(|scalar| scalar.rewrite(&mut add));
+        if self.groups.is_none() {
+            self.late_scalars().into_iter().for_each(|scalar| scalar.rewrite(&mut add));
+        }
+        fields
     }
 }

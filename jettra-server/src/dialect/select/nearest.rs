@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{Order, Select};
+use super::conjuncts::has_subquery;
+use super::terms::Order;
+use super::tree::Block;
 use crate::dialect::scalar::Scalar;
 use crate::document::filter::{Filter, SearchForm};
 use crate::document::path::Path;
@@ -21,7 +23,7 @@ struct Distance<'a> {
     vector: Vec<f64>,
 }
 
-impl Select {
+impl Block {
     /// Reduces the scan to the documents that the limit can return, if an index can find them. The later stages stay as
     /// they are. `is_filtered` says whether the filter of the scan equals `WHERE`.
     ///
@@ -37,8 +39,10 @@ impl Select {
         let has_stored_tiebreaker = later.first().is_none_or(|term| {
             term.by.is_id() && !term.is_descending && executor.default_collation(&scan.collection).is_simple()
         });
-        let has_row_per_document = self.sources.len() == 1 && self.having.is_none() && !self.is_distinct;
-        let needs_other_rows = !self.windows.is_empty() || self.qualify.is_some();
+        let has_row_per_document =
+            self.sources.len() == 1 && self.having.is_none() && self.expansion.is_none() && !self.is_distinct;
+        let needs_other_rows =
+            !self.windows.is_empty() || self.qualify.is_some() || self.condition.as_ref().is_some_and(has_subquery);
         let rows = self.limit.map(|limit| limit.saturating_add(self.offset)).filter(|rows| *rows <= MAX_ROWS);
         if !is_nearest_first || !has_stored_tiebreaker || !has_row_per_document || needs_other_rows || rows.is_none() {
             return Ok(());

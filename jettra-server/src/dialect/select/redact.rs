@@ -1,12 +1,55 @@
 //! A `SELECT` with `?` in place of each value.
 
-use super::{Analytic, Column, Order, Output, Select, WindowCall, WindowKeys};
-use crate::dialect::scalar::Scalar;
-use crate::query::logical::FrameBound;
+use std::sync::Arc;
 
-impl Select {
-    /// The statement after the word `SELECT`. Column names are left out, because a default name can contain a value.
-    pub fn redacted(&self) -> String {
+use super::terms::Order;
+use super::tree::{Block, Column, Combination, Derived, Item, Member, Output, Query, Source};
+use super::window::{Analytic, WindowCall, WindowKeys};
+use crate::dialect::scalar::Scalar;
+use crate::query::logical::{FrameBound, JoinKind};
+
+impl Query {
+    /// The query after the word `SELECT`. `shown` has the tables that have appeared, which are not repeated.
+    pub(super) fn redacted(&self, shown: &mut Vec<Arc<Derived>>) -> String {
+        let (first, others) = match self {
+            Query::Block(block) => return block.redacted(shown),
+            Query::Compound(first, others) => (first, &others[..]),
+            Query::Recursive(_, anchor, step) => (anchor, std::slice::from_ref(&**step)),
+        };
+
+        let mut parts = vec![first.redacted(shown)];
+        for Combination { operator, is_distinct, query } in others {
+            let quantifier = if *is_distinct { "" } else { " ALL" };
+            parts.push(format!("{}{quantifier} SELECT {}", operator.name(), query.redacted(shown)));
+        }
+        // The number of rows in `VALUES` does not change the shape.
+        parts.dedup();
+        parts.join(" ")
+    }
+}
+
+impl Block {
+    fn redacted_items(&self, items: &[Item], shown: &mut Vec<Arc<Derived>>) -> String {
+        let mut text = String::new();
+        for Item { member, kind, on } in items {
+            text += match kind {
+                _ if text.is_empty() => "",
+                JoinKind::Inner if on.is_none() => ", ",
+                JoinKind::Inner => " JOIN ",
+                JoinKind::Left => " LEFT JOIN ",
+                JoinKind::Full => " FULL JOIN ",
+            };
+            text += &match member {
+                Member::Nested(inside) => format!("({})", self.redacted_items(inside, shown)),
+                Member::Source(place) => source(&self.sources[*place], shown),
+            };
+            text.extend(on.iter().map(|on| format!(" ON {}", on.redacted(&[]))));
+        }
+        text
+    }
+
+    /// Column names are left out, because a default name can contain a value.
+    fn redacted(&self, shown: &mut Vec<Arc<Derived>>) -> String {
         let plain = |scalar: &Scalar| scalar.redacted(&[]);
         let keys: Vec<_> = self.groups.iter().flat_map(|groups| &groups.keys).map(plain).collect();
         let aggregates = self
@@ -38,11 +81,8 @@ impl Select {
             vec!["*".into()]
         };
         clause(if self.is_distinct { "DISTINCT " } else { "" }, columns);
-        for source in &self.sources {
-            let keyword =
-                source.join.as_ref().map_or(" FROM ", |join| if join.keeps_all { " LEFT JOIN " } else { " JOIN " });
-            clause(keyword, vec![source.collection.to_string()]);
-            clause(" ON ", source.join.iter().map(|join| plain(&join.condition)).collect());
+        if !self.from.is_empty() {
+            clause(" FROM ", vec![self.redacted_items(&self.from, shown)]);
         }
         clause(" WHERE ", self.condition.iter().map(plain).collect());
         clause(" GROUP BY ", keys);
@@ -52,6 +92,18 @@ impl Select {
         text.extend(self.limit.map(|_| " LIMIT ?"));
         text.extend((self.offset > 0).then_some(" OFFSET ?"));
         text
+    }
+}
+
+fn source(source: &Source, shown: &mut Vec<Arc<Derived>>) -> String {
+    match source {
+        Source::Stored(name) => name.to_string(),
+        Source::Elements(array) => format!("UNNEST({})", array.redacted(&[])),
+        Source::Derived(table, _) if !shown.iter().any(|known| Arc::ptr_eq(known, table)) => {
+            shown.push(table.clone());
+            format!("(SELECT {})", table.query.redacted(shown))
+        }
+        Source::Derived(..) | Source::WorkingTable(_) => "(SELECT …)".to_owned(),
     }
 }
 

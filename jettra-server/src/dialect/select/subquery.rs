@@ -1,36 +1,40 @@
-//! Uncorrelated subqueries. Each runs once, before its statement, and is replaced by its result.
+//! Uncorrelated subqueries. Each runs once, before its statement, and its result takes its place, so that an index can
+//! serve the condition around it. The subqueries that remain run for each row.
 
-use super::Select;
-use crate::dialect::scalar::{Constants, Scalar, Test};
-use crate::dialect::text::Place;
-use crate::document::filter::{self, Condition, Filter};
-use crate::document::names::CollectionName;
+use std::collections::btree_map::{BTreeMap, Entry};
+
+use bytes::Bytes;
+use jettra_client::wire::ErrorCode;
+
+use super::conjuncts::has_subquery;
+use super::planner::Planner;
+use super::tree::{Block, Column, Output, Query, Source, Subqueries, Subquery};
+use crate::dialect::scalar::{Constants, Scalar, SubqueryForm, Test};
 use crate::document::path::Path;
-use crate::document::{ValueModel, numeric_id};
-use crate::error::{Error, Result};
-use crate::query::Budget;
+use crate::document::{CollectionName, ValueModel, numeric_id};
+use crate::error::Result;
 use crate::query::exec::{self, Executor};
+use crate::query::logical::Plan;
+use crate::query::memory::Consumer;
+use crate::query::source::Items;
 
 /// Memory for one value in addition to its text.
 const VALUE_BYTES: usize = 32;
 /// Each value is in the condition, in the filter derived from it, and in the plan.
 const COPIES: usize = 3;
+const CONSUMER: &str = "the result of a subquery";
 
-/// The subqueries of a statement, by the number in [`Test::Subquery`].
-#[derive(Debug, Clone, Default)]
-pub(in crate::dialect) struct Subqueries(pub Vec<Subquery>);
+enum Outcome {
+    Value(Bytes),
+    List(Constants),
+    /// The subquery stays in the plan.
+    Deferred,
+}
 
-#[derive(Debug, Clone)]
-pub(in crate::dialect) struct Subquery {
-    pub select: Select,
-    /// Whether only the existence of a row matters.
-    pub is_exists: bool,
-    /// Whether its column is `_id`, which a number may stand for.
-    pub returns_ids: bool,
-    /// Fields that it names without a collection.
-    pub unqualified: Vec<(Path, Place)>,
-    /// The collections of the enclosing statements.
-    pub outer: Vec<CollectionName>,
+/// Replaces the subqueries of one `SELECT` or write.
+pub(super) struct Resolver<'s> {
+    subqueries: &'s Subqueries,
+    outcomes: BTreeMap<usize, Outcome>,
 }
 
 impl Subqueries {
@@ -38,94 +42,151 @@ impl Subqueries {
         self.0.is_empty()
     }
 
-    /// Runs the subqueries and puts their results into `scalars`.
-    pub fn resolve<'s>(
+    /// Removes all subqueries from the condition of a write to `collection`.
+    pub fn resolve(
         &self,
-        scalars: impl IntoIterator<Item = &'s mut Scalar>,
+        condition: &mut Scalar,
+        collection: &CollectionName,
         executor: &Executor,
         model: ValueModel,
     ) -> Result<()> {
-        let results = self.0.iter().map(|subquery| subquery.run(executor)).collect::<Result<Vec<_>>>()?;
-        scalars.into_iter().try_for_each(|scalar| substitute(scalar, &results, &executor.budget, model))
-    }
-}
+        let mut planner = Planner::new(executor, model);
+        planner.executor = executor.with_collation(executor.default_collation(collection.as_str()));
+        Resolver::new(self).substitute(condition, &mut planner)?;
+        if !has_subquery(condition) {
+            return Ok(());
+        }
 
-impl Subquery {
-    /// The values of its column. For `EXISTS`, a NULL if there is a row.
-    fn run(&self, executor: &Executor) -> Result<Constants> {
-        self.check_uncorrelated(executor)?;
-        let (budget, plan) = (&executor.budget, self.select.plan(executor)?);
-        let mut rows = exec::run(plan, executor)?;
-        if self.is_exists {
-            return Ok(Constants { values: Vec::new(), has_null: rows.next().transpose()?.is_some() });
-        }
-        let mut values = Vec::new();
-        for row in rows {
-            let row = row?;
-            let found = self
-                .select
-                .model
-                .value(&row)
-                .members()
-                .next()
-                .map(|(_, value)| value)
-                .filter(|value| *value != b"null");
-            let number = found.filter(|_| self.returns_ids).and_then(numeric_id::number);
-            for value in std::iter::once(found).chain(number.map(Some)) {
-                charge(budget, value.map_or(0, |value| value.len()) + VALUE_BYTES)?;
-                values.push(value.map(Box::from));
-            }
-        }
-        Ok(Constants::new(values, self.select.model))
-    }
-
-    /// In SQL, a column that the inner table lacks belongs to the outer one. Without a schema, only the documents show that.
-    fn check_uncorrelated(&self, executor: &Executor) -> Result<()> {
-        let Some(inner) = self.select.sources.first().map(|source| &source.collection) else { return Ok(()) };
-        let exists = |collection: &CollectionName, filter: &Filter| executor.exists(collection.as_str(), filter, None);
-        for (path, place) in &self.unqualified {
-            let has_field = Filter::new(filter::Test::At(path.clone(), Condition::Exists(true)), self.select.model);
-            if exists(inner, &has_field)? || !exists(inner, &Filter::all(self.select.model))? {
-                continue;
-            }
-            for outer in &self.outer {
-                if exists(outer, &has_field)? {
-                    return Err(place.error(format!(
-                        "{path} is a field of {outer} but of no document in {inner}, and correlated subqueries are not \
-                         supported: use JOIN, or qualify the field with its collection"
-                    )));
-                }
-            }
-        }
+        // A write evaluates its condition without a plan, so a query selects the ids for it.
+        let id = Scalar::Field { place: 0, path: Path::parse("_id", model)? };
+        let plan = planner.query(Query::Block(Box::new(Block {
+            condition: Some(condition.clone()),
+            output: Output::Columns(vec![Column::Named("_id".to_owned(), id.clone())]),
+            subqueries: self.clone(),
+            ..Block::new(vec![Source::Stored(collection.clone())], model)
+        })))?;
+        let ids = list(exec::run(plan, executor)?, false, executor, model)?;
+        executor.budget.take(COPIES * list_bytes(&ids), CONSUMER)?;
+        *condition = Scalar::Test(Test::In(ids), vec![id]);
         Ok(())
     }
 }
 
-fn charge(budget: &Budget, bytes: usize) -> Result<()> {
-    budget.take(bytes, "the result of a subquery")
+impl<'s> Resolver<'s> {
+    pub fn new(subqueries: &'s Subqueries) -> Self {
+        Resolver { subqueries, outcomes: BTreeMap::new() }
+    }
+
+    /// Returns whether the expression has changed. Recursion is limited by its depth, which the binder checks.
+    pub fn substitute(&mut self, scalar: &mut Scalar, planner: &mut Planner<'_>) -> Result<bool> {
+        let mut has_changed = false;
+        for operand in scalar.operands_mut() {
+            has_changed |= self.substitute(operand, planner)?;
+        }
+
+        let Scalar::Test(Test::Subquery(number, form), operands) = scalar else {
+            // Folding knows no collation. An error is left to the rows that reach it.
+            if has_changed
+                && matches!(scalar, Scalar::Call(function, _) if function.is_numeric() || planner.is_uncollated())
+                && scalar.operands().iter().all(|operand| matches!(operand, Scalar::Literal(_)))
+                && let Ok(constant) = scalar.clone().folded(planner.model)
+            {
+                *scalar = constant;
+            }
+            return Ok(has_changed);
+        };
+
+        let outcome = match self.outcomes.entry(*number) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(entry) => entry.insert(planner.evaluate(&self.subqueries.0[*number], *form)?),
+        };
+        *scalar = match outcome {
+            Outcome::Deferred => return Ok(has_changed),
+            Outcome::Value(json) => {
+                planner.base.budget.take(COPIES * json.len(), CONSUMER)?;
+                Scalar::literal(json.to_vec())
+            }
+            Outcome::List(list) => {
+                planner.base.budget.take(COPIES * list_bytes(list), CONSUMER)?;
+                membership(operands.remove(0), list, planner.model)
+            }
+        };
+        Ok(true)
+    }
 }
 
-/// Recursion is limited by the depth of expressions, which the binder checks.
-fn substitute(scalar: &mut Scalar, results: &[Constants], budget: &Budget, model: ValueModel) -> Result<()> {
-    scalar.operands_mut().iter_mut().try_for_each(|operand| substitute(operand, results, budget, model))?;
-    let Scalar::Test(Test::Subquery(number), operands) = scalar else { return Ok(()) };
-    let result = results.get(*number).ok_or_else(|| Error::internal("a subquery has no result"))?;
-    let has_rows = result.has_null || !result.values.is_empty();
-    *scalar = match operands.pop() {
-        Some(operand) if has_rows => {
-            charge(budget, COPIES * result.values.iter().map(|value| value.len() + VALUE_BYTES).sum::<usize>())?;
-            let mut constants = result.clone();
-            if operand.is_id() {
-                let ids = Constants::new(
-                    result.values.iter().map(|value| Some(numeric_id::of(model.value(value)).into())).collect(),
-                    model,
-                );
-                constants.values = ids.values;
-            }
-            Scalar::Test(Test::In(constants), vec![operand])
+impl Planner<'_> {
+    fn is_uncollated(&self) -> bool {
+        self.executor.collation().is_simple()
+    }
+
+    fn evaluate(&mut self, subquery: &Subquery, form: SubqueryForm) -> Result<Outcome> {
+        if !subquery.table.parameters.is_empty() || subquery.quantified.as_ref().is_some_and(|any| !any.is_membership) {
+            return Ok(Outcome::Deferred);
         }
-        // Nothing is in an empty result, not even NULL.
-        _ => Scalar::literal(has_rows.to_string().into_bytes()),
-    };
-    Ok(())
+
+        let plan = self.statement(&subquery.table.query)?;
+        let before = self.base.budget.documents_examined();
+        let outcome = self.run(plan.clone(), subquery, form);
+        self.finished.push((plan.clone(), self.base.budget.documents_examined() - before));
+
+        // A hash join can spill a list that is too large, and an invalid value matters only if a row needs it.
+        let deferred_code = if form == SubqueryForm::Any { ErrorCode::TooLarge } else { ErrorCode::BadRequest };
+        match outcome {
+            Err(error) if error.code() == deferred_code => {
+                self.remember(&subquery.table, plan);
+                Ok(Outcome::Deferred)
+            }
+            outcome => outcome,
+        }
+    }
+
+    fn run(&self, plan: Plan, subquery: &Subquery, form: SubqueryForm) -> Result<Outcome> {
+        let mut rows = exec::run(plan, self.base)?;
+        Ok(match &subquery.quantified {
+            Some(any) => Outcome::List(list(rows, any.columns.iter().any(Scalar::is_id), self.base, self.model)?),
+            None if form == SubqueryForm::Exists => {
+                Outcome::Value(rows.next().transpose()?.is_some().to_string().into())
+            }
+            None => Outcome::Value(exec::only_value(rows, self.model)?),
+        })
+    }
+}
+
+/// The values of the first column. With `are_ids`, it also has the numbers that stand for them.
+fn list(rows: Items<Bytes>, are_ids: bool, executor: &Executor, model: ValueModel) -> Result<Constants> {
+    let mut memory = executor.budget.reservation(Consumer::Named(CONSUMER));
+    let mut values = Vec::new();
+    for row in rows {
+        let row = row?;
+        let found = model.value(&row).members().next().map(|(_, value)| value).filter(|value| *value != b"null");
+        let number = found.filter(|_| are_ids).and_then(numeric_id::number);
+        for value in std::iter::once(found).chain(number.map(Some)) {
+            memory.grow(value.map_or(0, |value| value.len()) + VALUE_BYTES)?;
+            values.push(value.map(Box::from));
+        }
+    }
+
+    // Fail now if its copies would not fit, while the caller can still do without the list.
+    let list = Constants::new(values, model);
+    memory.grow(COPIES * list_bytes(&list))?;
+    Ok(list)
+}
+
+fn list_bytes(list: &Constants) -> usize {
+    list.values.iter().map(|value| value.len() + VALUE_BYTES).sum()
+}
+
+fn membership(operand: Scalar, list: &Constants, model: ValueModel) -> Scalar {
+    // Nothing is in an empty result, not even NULL.
+    if list.values.is_empty() && !list.has_null {
+        return Scalar::literal(b"false".to_vec());
+    }
+
+    let mut list = list.clone();
+    if operand.is_id() {
+        let ids = list.values.iter().map(|value| Some(numeric_id::of(model.value(value)).into()));
+        list.values = Constants::new(ids.collect(), model).values;
+    }
+    Scalar::Test(Test::In(list), vec![operand])
 }

@@ -1,6 +1,6 @@
 //! The window functions of a `SELECT`, and their translation to the window operator.
 
-use super::{Aggregate, Order, Select};
+use super::terms::{Aggregate, Order};
 use crate::dialect::scalar::Scalar;
 use crate::document::ValueModel;
 use crate::query::logical::{self, Frame, FrameBound, WindowFunction, WindowOutput};
@@ -124,38 +124,4 @@ impl Analytic {
             Analytic::Aggregate(aggregate) => WindowFunction::Aggregate(aggregate.lower(model)),
         }
     }
-}
-
-impl Select {
-    /// The number of columns of a row before the first window.
-    pub(super) fn width_before_windows(&self) -> usize {
-        match &self.groups {
-            Some(groups) => groups.aggregates.len() + groups.keys.len(),
-            None => self.sources.len().max(1),
-        }
-    }
-
-    /// Replaces each [`Scalar::Window`] by its column, which is known once all aggregates and calls are.
-    pub(in crate::dialect) fn assign_window_columns(&mut self) {
-        if self.windows.is_empty() {
-            return;
-        }
-
-        let mut width = self.width_before_windows();
-        let mut first_columns = Vec::new();
-        for window in &self.windows {
-            first_columns.push(width);
-            width += window.calls.len();
-        }
-
-        self.scalars().into_iter().for_each(|scalar| assign_columns(scalar, &first_columns));
-    }
-}
-
-/// Recursion is limited by the depth of expressions, which the binder checks.
-fn assign_columns(scalar: &mut Scalar, first_columns: &[usize]) {
-    if let Scalar::Window { window, call } = *scalar {
-        *scalar = Scalar::Whole(first_columns[window] + call);
-    }
-    scalar.operands_mut().iter_mut().for_each(|operand| assign_columns(operand, first_columns));
 }

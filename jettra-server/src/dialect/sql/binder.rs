@@ -3,21 +3,23 @@
 //! A name is a field of a document, or, after the list of a `SELECT`, one of its columns. In SQL a double-quoted word
 //! is a name, too, unless it stands alone against a field; in JQL it is text.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use sqlparser::ast::{Expr, Ident, ObjectName, ObjectNamePart};
 
 use super::record::Record;
+use super::scope::{CommonTable, Scope, Shape};
 use super::syntax;
 use crate::dialect::ambiguity::{Ambiguity, Usage};
 use crate::dialect::parameters::Parameters;
 use crate::dialect::scalar::Scalar;
-use crate::dialect::select::{Aggregate, Subqueries, Window, WindowDefinition};
+use crate::dialect::select::{Aggregate, EXPANSION, FieldFinder, Subqueries, Unqualified, Window, WindowDefinition};
 use crate::dialect::text::Place;
 use crate::document::ValueModel;
 use crate::document::names::CollectionName;
 use crate::document::path::Path;
 use crate::error::{Error, Result};
+use crate::query::exec::with_stack;
 
 /// Expressions inside each other.
 const DEEPEST: usize = 64;
@@ -26,18 +28,24 @@ const MOST: usize = 1_000;
 /// Ambiguous words that are checked per statement. Each check may scan the collection.
 const MAX_AMBIGUITIES: usize = 16;
 
-/// Resolves the names of one statement.
+/// Resolves the names of one `SELECT` or write. Each query inside it has a binder of its own.
 pub(super) struct Binder<'a> {
     text: &'a str,
     /// Both kinds of quotes are text.
     is_jql: bool,
     parameters: Parameters<'a>,
-    /// The collections, by their places in a row.
-    pub sources: Vec<Named>,
+    pub shared: Shared<'a>,
+    pub scope: Scope,
     /// The columns of a `SELECT`, once they are known.
     pub columns: Vec<Known>,
-    /// Whether `*` is among them.
+    /// Whether the `*` of a collection is among them.
     pub has_star: bool,
+    /// Whether that stands for the fields of a document in a join too, instead of one column with the document.
+    pub flattens_stars: bool,
+    /// The fields of the result, once the columns are known.
+    pub shape: Shape,
+    /// The array of an `UNNEST` among the columns.
+    pub expansion: Option<Scalar>,
     pub aggregates: Vec<Aggregate>,
     pub windows: Vec<Window>,
     /// The `WINDOW` clause, by lowercase name.
@@ -62,12 +70,12 @@ pub(super) struct Binder<'a> {
     pub now_ms: u64,
     /// The subqueries of the current `SELECT`.
     pub subqueries: Subqueries,
-    /// The number of subqueries at any depth.
-    pub subquery_count: usize,
-    /// Inside a subquery, the collections of the enclosing statements.
-    pub outer: Vec<Named>,
-    /// Inside a subquery, the fields that are named without a collection.
-    unqualified: Vec<(Path, Place)>,
+    /// The parameters and working tables that the query takes from enclosing ones.
+    pub free: BTreeSet<usize>,
+    /// In a subquery of a write, the fields that are named without a collection.
+    pub unqualified: Vec<Unqualified>,
+    /// The unqualified fields of a join, whose source only the documents can decide.
+    pub guessed: BTreeSet<String>,
     /// The last place that is known.
     pub here: Place,
     pub model: ValueModel,
@@ -75,11 +83,31 @@ pub(super) struct Binder<'a> {
     pub is_exact: bool,
 }
 
-/// A collection and the name that it has in the statement.
-#[derive(Clone)]
-pub(super) struct Named {
-    pub name: String,
-    pub collection: CollectionName,
+/// The state that passes from the binder of a query to those inside it, and back.
+#[derive(Default)]
+pub(super) struct Shared<'a> {
+    /// The scopes of the enclosing queries by level, from the outermost one.
+    pub enclosing: Vec<Scope>,
+    /// The visible tables of `WITH`, with the innermost one last.
+    pub tables: Vec<CommonTable>,
+    /// By the number of a parameter, the level and the field that it stands for. `None` if the planner supplies it.
+    pub captures: Vec<Option<(usize, Scalar)>>,
+    pub documents: Documents<'a>,
+    /// Whether a name was bound that the documents may bind differently.
+    pub is_provisional: bool,
+    pub subqueries: usize,
+    pub selects: usize,
+    pub deepest_level: usize,
+}
+
+/// The access to the documents that decide unqualified fields.
+#[derive(Clone, Copy, Default)]
+pub(super) enum Documents<'a> {
+    /// The statement writes, so its meaning must not depend on them.
+    #[default]
+    Unused,
+    Later,
+    Available(&'a FieldFinder<'a>),
 }
 
 /// A column of a `SELECT`.
@@ -126,9 +154,13 @@ impl<'a> Binder<'a> {
             text,
             is_jql,
             parameters: Parameters::new(parameters),
-            sources: Vec::new(),
+            shared: Shared::default(),
+            scope: Scope::default(),
             columns: Vec::new(),
             has_star: false,
+            flattens_stars: false,
+            shape: Shape::default(),
+            expansion: None,
             aggregates: Vec::new(),
             windows: Vec::new(),
             named_windows: HashMap::new(),
@@ -143,8 +175,8 @@ impl<'a> Binder<'a> {
             quotes_names: false,
             now_ms,
             subqueries: Subqueries::default(),
-            subquery_count: 0,
-            outer: Vec::new(),
+            free: BTreeSet::new(),
+            guessed: BTreeSet::new(),
             unqualified: Vec::new(),
             here: Place::START,
             model,
@@ -152,24 +184,29 @@ impl<'a> Binder<'a> {
         }
     }
 
-    /// Binds a subquery in a scope of its own. Also returns the fields that it names without a collection.
-    pub fn nested<T>(&mut self, inside: impl FnOnce(&mut Self) -> Result<T>) -> Result<(T, Vec<(Path, Place)>)> {
+    /// Binds a query in a scope of its own. Also returns its parameters.
+    pub fn nested<T>(&mut self, inside: impl FnOnce(&mut Self) -> Result<T>) -> Result<(T, Vec<usize>)> {
+        self.count_queries(0, 1)?;
+        self.shared.enclosing.push(std::mem::take(&mut self.scope));
         let mut inner = Binder {
             parameters: std::mem::replace(&mut self.parameters, Parameters::new(&[])),
-            outer: self.sources.iter().chain(&self.outer).cloned().collect(),
+            shared: std::mem::take(&mut self.shared),
+            record: std::mem::take(&mut self.record),
+            flattens_stars: self.flattens_stars,
             depth: self.depth,
             scope_depth: self.depth,
-            record: std::mem::take(&mut self.record),
-            subquery_count: self.subquery_count,
             here: self.here,
             is_exact: self.is_exact,
             ..Binder::new(self.text, &[], self.is_jql, self.now_ms, self.model)
         };
-        let result = inside(&mut inner);
-        (self.parameters, self.subquery_count) = (inner.parameters, inner.subquery_count);
-        self.seen += inner.seen;
+        let result = with_stack(|| inside(&mut inner));
+
+        self.parameters = inner.parameters;
+        self.shared = inner.shared;
         self.record = inner.record;
-        Ok((result?, inner.unqualified))
+        self.scope = self.shared.enclosing.pop().unwrap_or_default();
+        self.seen += inner.seen;
+        Ok((result?, inner.free.into_iter().collect()))
     }
 
     /// Fails where a parameter was given that nothing asks for.
@@ -264,6 +301,12 @@ impl<'a> Binder<'a> {
     /// A column in the place of its name or number.
     pub fn copy(&mut self, column: usize) -> Result<Option<Scalar>> {
         let Some(scalar) = self.columns.get(column).map(|column| column.scalar.clone()) else { return Ok(None) };
+        if self.clause != Clause::OrderBy && scalar.has(&|part| matches!(part, Scalar::Field { place: EXPANSION, .. }))
+        {
+            return Err(
+                self.error("only ORDER BY can refer to a column with UNNEST or GENERATE_SERIES: move the call to FROM")
+            );
+        }
         if scalar.has(&|part| matches!(part, Scalar::Window { .. })) {
             self.check_window_allowed()?;
         }
@@ -298,15 +341,7 @@ impl<'a> Binder<'a> {
             }
         }
         self.quotes_names |= names.last().is_some_and(|name| name.quote_style == Some('"'));
-        let (place, inner) = self.source_of(names)?;
-        let path = self.path(inner)?;
-        let is_new =
-            || self.unqualified.len() < MAX_AMBIGUITIES && self.unqualified.iter().all(|(known, _)| *known != path);
-        if !self.outer.is_empty() && inner.len() == names.len() && !path.is_id() && is_new() {
-            self.unqualified.push((path.clone(), self.here));
-        }
-        self.record_read(names, place, &path);
-        Ok(Scalar::Field { place, path })
+        self.field(names)
     }
 
     /// Whether `name` is an alias that this clause cannot see.
@@ -336,8 +371,13 @@ impl<'a> Binder<'a> {
     }
 
     pub fn note_name(&mut self, name: &Ident, usage: Usage) {
-        // In a join every field is qualified, so a single word has only one reading.
-        let (Ok(word), [_]) = (Path::parse(&name.value, self.model), &self.sources[..]) else { return };
+        // In a join, an unquoted word that no source has is an error anyway.
+        let has_one_collection = self.scope.sources.len() == 1 && self.scope.collections().count() == 1;
+        if self.scope.has_column(name) || !(has_one_collection || usage == Usage::QuotedOperand) {
+            return;
+        }
+
+        let Ok(word) = Path::parse(&name.value, self.model) else { return };
         let is_known = self.ambiguities.iter().any(|known| known.word == word && known.usage == usage);
         if !is_known && self.ambiguities.len() < MAX_AMBIGUITIES {
             let place = Place::of(name.span.start).unwrap_or(self.here);
@@ -360,7 +400,7 @@ impl<'a> Binder<'a> {
         // As elsewhere, groups are made by the field where both have the name: `SELECT LOWER(city) AS city … GROUP BY
         // city`.
         let is_field = |part: &Scalar| matches!(part, Scalar::Field { path, .. } if path.text() == name);
-        let is_hidden = self.sources.len() == 1
+        let is_hidden = (self.scope.sources.len() == 1 || self.guessed.contains(name))
             && match self.clause {
                 Clause::GroupBy => self.columns.get(place).is_some_and(|column| column.scalar.has(&is_field)),
                 Clause::Having => self.grouped.iter().any(is_field),
@@ -374,55 +414,6 @@ impl<'a> Binder<'a> {
         if length > MOST { Err(self.error(format!("{length} {what}; the limit is {MOST}"))) } else { Ok(()) }
     }
 
-    /// The place of the collection that has this name here. Its case counts only where it is quoted.
-    pub fn place_of(&self, name: &Ident) -> Option<usize> {
-        let is_same = |source: &Named| name.quote_style.is_none() && source.name.eq_ignore_ascii_case(&name.value);
-        let exact = self.sources.iter().position(|source| source.name == name.value);
-        exact.or_else(|| self.sources.iter().position(is_same))
-    }
-
-    /// The place of the collection that names begin with, or of the only one; and the names of the path.
-    pub fn source_of<'n>(&self, names: &'n [Ident]) -> Result<(usize, &'n [Ident])> {
-        let written = || names.iter().map(|name| &*name.value).collect::<Vec<_>>().join(".");
-        if let [first, path @ ..] = names
-            && !path.is_empty()
-        {
-            if let Some(place) = self.place_of(first) {
-                return Ok((place, path));
-            }
-            if self.outer.iter().any(|source| source.name.eq_ignore_ascii_case(&first.value)) {
-                let message =
-                    "refers to the enclosing statement, and correlated subqueries are not supported; use JOIN";
-                return Err(self.error(format!("{} {message}", written())));
-            }
-            if let Some(source) = self.sources.iter().find(|source| source.collection.as_str() == first.value) {
-                let path: Vec<&str> = path.iter().map(|name| &*name.value).collect();
-                return Err(self.error(format!(
-                    "{} is called {} here: write {}.{}",
-                    first.value,
-                    source.name,
-                    source.name,
-                    path.join(".")
-                )));
-            }
-        }
-        match &self.sources[..] {
-            [_] if self.clause != Clause::Constant => Ok((0, names)),
-            [first, second, ..] if self.clause != Clause::Constant => Err(self.error(format!(
-                "{} may be of either collection: write {}.{} or {}.{}",
-                written(),
-                first.name,
-                written(),
-                second.name,
-                written()
-            ))),
-            _ => Err(self.error(format!(
-                "{} is a name, but a constant is required here; write text in single quotes",
-                written()
-            ))),
-        }
-    }
-
     /// Expressions of which one may take the place of another, or stand beside it in a text. A double-quoted word among plain names is
     /// meant as text by some and as a name by others: then it has to be said.
     pub fn beside(&mut self, expressions: &[&Expr], has_plain: bool) -> Result<Vec<Scalar>> {
@@ -432,7 +423,7 @@ impl<'a> Binder<'a> {
         let mut quoted = expressions.iter().filter_map(|one| self.lone_quoted(one));
         match quoted.next().filter(|_| has_plain && !self.is_jql) {
             Some(word) => {
-                let source = self.sources.first().map_or("c", |source| &source.name);
+                let source = self.scope.sources.first().map_or("c", |source| &source.name);
                 Err(self.error(format!("\"{word}\" could be text or a field: write '{word}', or {source}.\"{word}\"")))
             }
             None => Ok(scalars),
@@ -445,7 +436,11 @@ impl<'a> Binder<'a> {
             expression = inside;
         }
         let Expr::Identifier(Ident { value, quote_style: Some('"'), .. }) = expression else { return None };
-        let is_bound = self.sources.iter().any(|source| source.name == *value)
+        let is_bound = self
+            .scope
+            .sources
+            .iter()
+            .any(|source| source.name == *value || source.shape.columns.iter().any(|column| column.name == *value))
             || self.columns.iter().any(|column| column.is_renamed && column.name == *value);
         (!is_bound).then_some(value)
     }

@@ -8,6 +8,7 @@ use sqlparser::ast::{
 
 use super::aggregate::{AGGREGATES, CallArguments, Form};
 use super::binder::Binder;
+use super::from::TABLE_FUNCTIONS;
 use crate::dialect::scalar::{FUNCTIONS, Function, Scalar, Type};
 use crate::document::date_literal;
 use crate::document::expression::sql::{REGEXP_LIKE, similarity_of};
@@ -138,7 +139,9 @@ impl Binder<'_> {
         ])?;
         let list = match args {
             FunctionArguments::List(list) => list,
-            FunctionArguments::Subquery(query) => return Err(self.misplaced_subquery(query)),
+            FunctionArguments::Subquery(_) => {
+                return Err(self.error("a subquery as an argument needs brackets of its own"));
+            }
             FunctionArguments::None => return self.function(&upper, Vec::new()),
         };
         let FunctionArgumentList { duplicate_treatment, args, clauses } = list;
@@ -157,6 +160,9 @@ impl Binder<'_> {
         }
 
         self.refuse(&[(duplicate_treatment.is_some(), "DISTINCT in such a function", "")])?;
+        if TABLE_FUNCTIONS.contains(&&*upper) {
+            return self.expanding_call(&upper, args);
+        }
         let expressions = args.iter().map(|arg| self.argument(&upper, arg)).collect::<Result<Vec<_>>>()?;
         let operands = self.beside(&expressions, false)?;
         self.at(name);

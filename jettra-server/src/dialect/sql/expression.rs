@@ -70,8 +70,8 @@ impl Binder<'_> {
             }
             Expr::AnyOp { left, compare_op, right, is_some: _ } => {
                 let Some(relation) = relation(compare_op) else { return Err(self.refused(expression)) };
-                if let Expr::Subquery(_) = &**right {
-                    return Err(self.refused(right));
+                if let Expr::Subquery(query) = &**right {
+                    return self.quantified(left, compare_op, query, false);
                 }
                 let array = self.scalar(right)?;
                 let one = self.against(left, &array)?;
@@ -82,7 +82,11 @@ impl Binder<'_> {
             Expr::Case { case_token: _, end_token: _, operand, conditions, else_result } => {
                 self.case(operand.as_deref(), conditions, else_result.as_deref())
             }
-            Expr::Exists { subquery, negated } => self.subquery(subquery, None).map(|test| negated_if(*negated, test)),
+            Expr::AllOp { left, compare_op, right } if let Expr::Subquery(query) = &**right => {
+                self.quantified(left, compare_op, query, true)
+            }
+            Expr::Subquery(query) => self.scalar_subquery(query),
+            Expr::Exists { subquery, negated } => self.exists(subquery).map(|test| negated_if(*negated, test)),
             Expr::Cast { .. }
             | Expr::Extract { .. }
             | Expr::Substring { .. }
@@ -227,8 +231,11 @@ impl Binder<'_> {
             [left, right]
         };
         self.align(&mut sides)?;
+        self.compared(relation, sides)
+    }
 
-        let [left, right] = sides;
+    /// The comparison of two bound values.
+    pub fn compared(&self, relation: Relation, [left, right]: [Scalar; 2]) -> Result<Scalar> {
         if !matches!(relation, Relation::Equal | Relation::NotEqual) {
             self.check_id_order(&left, &right)?;
             self.check_id_order(&right, &left)?;
@@ -284,10 +291,7 @@ impl Binder<'_> {
     fn among(&mut self, expression: &Expr, target: &InTarget) -> Result<Scalar> {
         let items = match target {
             InTarget::List(items) => items,
-            InTarget::Subquery(query) => {
-                let one = self.scalar(expression)?;
-                return self.subquery(query, Some(one));
-            }
+            InTarget::Subquery(query) => return self.quantified(expression, &BinaryOperator::Eq, query, false),
             InTarget::Unnest(_) | InTarget::Table { .. } => {
                 return Err(self.unsupported("IN without a list", "use x = ANY(path)"));
             }
@@ -360,7 +364,6 @@ impl Binder<'_> {
     /// The error for an expression that is not supported.
     fn refused(&mut self, expression: &Expr) -> Error {
         let (name, instead) = match expression {
-            Expr::Subquery(query) => return self.misplaced_subquery(query),
             Expr::AllOp { .. } => ("ALL", ""),
             Expr::AnyOp { .. } | Expr::Like { .. } | Expr::ILike { .. } => ("this form of ANY", "use x = ANY(path)"),
             Expr::SimilarTo { .. } => ("SIMILAR TO", "use LIKE"),
@@ -405,7 +408,7 @@ fn chain(mut expression: &Expr, is_same: fn(&BinaryOperator) -> bool) -> Chain<'
     (expression, others)
 }
 
-fn relation(operator: &BinaryOperator) -> Option<Relation> {
+pub(super) fn relation(operator: &BinaryOperator) -> Option<Relation> {
     match operator {
         BinaryOperator::Eq => Some(Relation::Equal),
         BinaryOperator::NotEq => Some(Relation::NotEqual),

@@ -1,153 +1,156 @@
-//! `FROM` and `JOIN`: which collections are read, and how they belong together.
+//! `FROM`: the sources of a `SELECT`.
 
-use sqlparser::ast::{Expr, Join as JoinClause, JoinConstraint, JoinOperator, TableAlias, TableFactor, TableWithJoins};
+use std::sync::Arc;
 
-use super::binder::{Binder, Clause, Named};
-use super::syntax::Way;
-use crate::dialect::scalar::{Function, Relation, Scalar, Test};
-use crate::dialect::select::{Join, Source};
-use crate::document::filter::Filter;
+use sqlparser::ast::{FunctionArg, ObjectName, ObjectNamePart, Query, TableAlias, TableFactor, TableFunctionArgs};
+
+use super::binder::{Binder, Clause};
+use super::scope::{Named, Shape, TableColumn};
+use crate::dialect::scalar::Scalar;
+use crate::dialect::select::{EXPANSION, Source};
 use crate::error::Result;
+use crate::query::logical::{ELEMENT, ORDINALITY, unused_name};
 
-/// Collections in one statement.
-const COLLECTIONS: usize = 16;
+/// The sources in one `FROM`.
+const MAX_SOURCES: usize = 64;
 
-/// Whether all rows before a join stay, and what stands behind its `ON`.
-type Constraint<'e> = (bool, &'e Expr);
+/// The functions that return rows.
+pub(super) const TABLE_FUNCTIONS: [&str; 2] = ["UNNEST", "GENERATE_SERIES"];
 
 impl Binder<'_> {
-    /// Takes the collections.
-    pub fn from<'e>(&mut self, from: &'e [TableWithJoins], way: Way) -> Result<Vec<Constraint<'e>>> {
-        let TableWithJoins { relation, joins } = match from {
-            [one] => one,
-            [] => return Ok(Vec::new()),
-            _ => return Err(self.unsupported("FROM with a comma", "use JOIN … ON")),
-        };
-        self.source(relation)?;
-        self.refuse(&[(way == Way::Find && !joins.is_empty(), "JOIN in FIND", "use SELECT")])?;
-        if joins.len() >= COLLECTIONS {
-            return Err(self.error(format!("a statement can read at most {COLLECTIONS} collections")));
-        }
-        joins.iter().map(|join| self.joined(join)).collect()
-    }
-
-    /// Takes a collection and its name in the statement.
+    /// Adds a source to the scope.
     pub fn source(&mut self, factor: &TableFactor) -> Result<()> {
-        let TableFactor::Table {
-            name,
-            alias,
-            args,
-            with_hints,
-            version,
-            with_ordinality,
-            partitions,
-            json_path,
-            sample,
-            index_directives,
-            inheritance,
-        } = factor
-        else {
-            return Err(match factor {
-                TableFactor::Derived { subquery, .. } => self.misplaced_subquery(subquery),
-                TableFactor::UNNEST { .. } => self.unsupported("UNNEST", "AGGREGATE IN c PIPELINE has $unwind"),
-                _ => self.unsupported("this form of FROM", "name a collection"),
-            });
-        };
-        let collection = self.collection(name)?;
-        self.refuse(&[
-            (args.is_some(), "a function in FROM", "name a collection"),
-            (!with_hints.is_empty() || !index_directives.is_empty(), "a hint", "EXPLAIN shows which index is used"),
-            (version.is_some(), "a version in FROM", ""),
-            (*with_ordinality, "WITH ORDINALITY", ""),
-            (!partitions.is_empty(), "PARTITION", ""),
-            (json_path.is_some(), "a path in FROM", ""),
-            (sample.is_some(), "TABLESAMPLE", "AGGREGATE IN c PIPELINE has $sample"),
-            (inheritance.is_some(), "ONLY", ""),
-        ])?;
-        let name = match alias {
-            None => collection.as_str().to_owned(),
-            Some(TableAlias { explicit: _, name, columns, at }) => {
-                self.refuse(&[(!columns.is_empty() || at.is_some(), "a column list after a collection name", "")])?;
-                self.at(name);
-                name.value.clone()
+        let (mut named, alias) = match factor {
+            TableFactor::Table {
+                name,
+                alias,
+                args,
+                with_hints,
+                version,
+                with_ordinality,
+                partitions,
+                json_path,
+                sample,
+                index_directives,
+                inheritance,
+            } => {
+                let named = match args {
+                    Some(TableFunctionArgs { args, settings: None }) => {
+                        self.table_function(name, args, *with_ordinality)?
+                    }
+                    Some(_) => return Err(self.unsupported("SETTINGS", "")),
+                    None => self.table(name)?,
+                };
+                self.refuse(&[
+                    (
+                        !with_hints.is_empty() || !index_directives.is_empty(),
+                        "a hint",
+                        "EXPLAIN shows which index is used",
+                    ),
+                    (version.is_some(), "a version in FROM", ""),
+                    (*with_ordinality && args.is_none(), "WITH ORDINALITY after a collection", "use ROW_NUMBER()"),
+                    (!partitions.is_empty(), "PARTITION", ""),
+                    (json_path.is_some(), "a path in FROM", ""),
+                    (sample.is_some(), "TABLESAMPLE", "AGGREGATE IN c PIPELINE has $sample"),
+                    (inheritance.is_some(), "ONLY", ""),
+                ])?;
+                (named, alias)
             }
+            TableFactor::Function { lateral: _, name, args, with_ordinality, alias } => {
+                (self.table_function(name, args, *with_ordinality)?, alias)
+            }
+            TableFactor::Derived { lateral, subquery, alias, sample: None } => {
+                (self.derived_table(subquery, *lateral)?, alias)
+            }
+            _ => return Err(self.unsupported("this form of FROM", "name a collection, a subquery or UNNEST")),
         };
-        if self.sources.iter().any(|source| source.name == name) {
-            return Err(self.error(format!("two collections are called {name}: give one another name with AS")));
+
+        if let Some(alias) = alias {
+            self.apply_alias(&mut named, alias)?;
         }
-        self.sources.push(Named { name, collection });
-        self.record.references.is_search = true;
+        if self.scope.sources.iter().any(|source| source.name == named.name) {
+            return Err(self.error(format!("two collections are called {}: give one another name with AS", named.name)));
+        }
+        if self.scope.sources.len() == MAX_SOURCES {
+            return Err(self.error(format!("FROM can have at most {MAX_SOURCES} collections and subqueries")));
+        }
+        self.scope.sources.push(named);
         Ok(())
     }
 
-    /// Takes a joined collection.
-    fn joined<'e>(&mut self, join: &'e JoinClause) -> Result<Constraint<'e>> {
-        let JoinClause { relation, global, join_operator } = join;
-        self.refuse(&[(*global, "GLOBAL", "")])?;
-        self.source(relation)?;
-        let (keeps_all, constraint) = match join_operator {
-            JoinOperator::Join(constraint) | JoinOperator::Inner(constraint) => (false, constraint),
-            JoinOperator::Left(constraint) | JoinOperator::LeftOuter(constraint) => (true, constraint),
-            JoinOperator::Right(_) | JoinOperator::RightOuter(_) => {
-                return Err(self.unsupported("RIGHT JOIN", "use LEFT JOIN the other way round"));
-            }
-            JoinOperator::FullOuter(_) => return Err(self.unsupported("FULL JOIN", "use LEFT JOIN")),
-            JoinOperator::CrossJoin(_) => return Err(self.unsupported("CROSS JOIN", "use JOIN … ON a.x = b.y")),
-            _ => return Err(self.unsupported("this form of JOIN", "use JOIN or LEFT JOIN")),
-        };
-        match constraint {
-            JoinConstraint::On(on) => Ok((keeps_all, on)),
-            JoinConstraint::Using(_) | JoinConstraint::UsingAlias(..) => {
-                Err(self.unsupported("USING", "use ON a.x = b.x"))
-            }
-            JoinConstraint::Natural => Err(self.unsupported("NATURAL JOIN", "use ON a.x = b.x")),
-            JoinConstraint::None => Err(self.error("JOIN takes a condition: JOIN b ON a.x = b.y")),
+    fn apply_alias(
+        &mut self,
+        named: &mut Named,
+        TableAlias { explicit: _, name, columns, at }: &TableAlias,
+    ) -> Result<()> {
+        self.refuse(&[(at.is_some(), "AT", "use WITH ORDINALITY")])?;
+        self.at(name);
+        named.name.clone_from(&name.value);
+
+        if !columns.is_empty() {
+            self.rename_columns(Arc::make_mut(&mut named.shape), columns)?;
+        } else if matches!(named.source, Source::Elements(_)) {
+            Arc::make_mut(&mut named.shape).columns[0].name.clone_from(&name.value);
+        }
+        Ok(())
+    }
+
+    fn table(&mut self, name: &ObjectName) -> Result<Named> {
+        if let [ObjectNamePart::Identifier(name)] = &name.0[..]
+            && let Some(named) = self.common_table(name)?
+        {
+            return Ok(named);
+        }
+        self.record.references.is_search = true;
+        Ok(Named::stored(self.collection(name)?))
+    }
+
+    fn derived_table(&mut self, query: &Query, is_lateral: bool) -> Result<Named> {
+        let visible = if is_lateral { self.scope.sources.len() } else { 0 };
+        let (table, shape) =
+            self.seeing(0..visible, |binder| binder.derive(|binder| binder.table_query(query, None)))?;
+        let arguments = self.arguments(&table.parameters);
+
+        let name = unused_name("subquery", |name| self.scope.sources.iter().any(|source| source.name == name));
+        Ok(Named { name, source: Source::Derived(table, arguments), shape: Arc::new(shape) })
+    }
+
+    fn table_function(&mut self, name: &ObjectName, arguments: &[FunctionArg], has_ordinality: bool) -> Result<Named> {
+        let upper = name.to_string().to_ascii_uppercase();
+        self.refuse(&[(
+            !TABLE_FUNCTIONS.contains(&&*upper),
+            "a function in FROM",
+            "only UNNEST and GENERATE_SERIES return rows",
+        )])?;
+        let array = self.within(Clause::On, |binder| binder.array_of(&upper, arguments))?;
+
+        let name = upper.to_ascii_lowercase();
+        let mut columns =
+            vec![TableColumn { name: name.clone(), ..TableColumn::new(ELEMENT, self.is_temporal(&array)) }];
+        columns.extend(has_ordinality.then(|| TableColumn::new(ORDINALITY, false)));
+        Ok(Named { name, source: Source::Elements(array), shape: Arc::new(Shape { columns, collections: Vec::new() }) })
+    }
+
+    /// The array with the rows of one of the [`TABLE_FUNCTIONS`].
+    fn array_of(&mut self, name: &str, arguments: &[FunctionArg]) -> Result<Scalar> {
+        let mut operands =
+            arguments.iter().map(|argument| self.scalar(self.argument(name, argument)?)).collect::<Result<Vec<_>>>()?;
+        match name {
+            "UNNEST" if operands.len() == 1 => Ok(operands.remove(0)),
+            "UNNEST" => Err(self.error("UNNEST takes one array")),
+            _ => self.function(name, operands),
         }
     }
 
-    /// What is behind the `ON` of the collection at `place`: an equality of one of its fields with what was there
-    /// before, and whatever else.
-    pub fn on(&mut self, place: usize, keeps_all: bool, on: &Expr) -> Result<Join> {
-        let condition = self.within(Clause::On, |binder| binder.scalar(on))?;
-        let at = |part: &Scalar, is_it: fn(usize, usize) -> bool| {
-            part.has(&|part| matches!(part, Scalar::Field { place: at, .. } if is_it(*at, place)))
-        };
-        if at(&condition, |at, place| at > place) {
-            return Err(self.error("ON names a collection that is joined only later: change their order"));
+    /// One of the [`TABLE_FUNCTIONS`] among the columns. It repeats the row for each element.
+    pub fn expanding_call(&mut self, name: &str, arguments: &[FunctionArg]) -> Result<Scalar> {
+        let array = self.array_of(name, arguments)?;
+        if self.clause != Clause::List || self.expansion.as_ref().is_some_and(|known| *known != array) {
+            return Err(
+                self.error(format!("{name} returns rows, so it is allowed only in FROM, or once among the columns"))
+            );
         }
-        let is_before = |part: &Scalar| at(part, |at, place| at < place) && !at(part, |at, place| at == place);
-        let parts = match &condition {
-            Scalar::Test(Test::And, parts) => &parts[..],
-            one => std::slice::from_ref(one),
-        };
-        let equality = parts.iter().find_map(|part| {
-            let Scalar::Test(Test::Compare(Relation::Equal), sides) = part else { return None };
-            let (Some(a), Some(b)) = (sides.first(), sides.last()) else { return None };
-            [(a, b), (b, a)].into_iter().find_map(|(field, value)| match field {
-                Scalar::Field { place: at, path } if *at == place && is_before(value) => {
-                    Some((path.clone(), value.clone(), false))
-                }
-                Scalar::Call(Function::AsId, operands) if is_before(value) => match &operands[..] {
-                    [Scalar::Field { place: at, path }] if *at == place => Some((path.clone(), value.clone(), true)),
-                    _ => None,
-                },
-                _ => None,
-            })
-        });
-        let Some((field, value, is_value_id)) = equality else {
-            return Err(self.error("JOIN takes an equality between both collections: ON a.x = b.y"));
-        };
-        Ok(Join { keeps_all, field, value, is_value_id, condition })
-    }
-
-    /// The collections with their joins. Their filters are derived later.
-    pub fn sources(&self, on: Vec<Join>) -> Vec<Source> {
-        let joins = std::iter::once(None).chain(on.into_iter().map(Some));
-        let source = |(source, join): (&Named, _)| Source {
-            collection: source.collection.clone(),
-            filter: Filter::all(self.model),
-            join,
-        };
-        self.sources.iter().zip(joins).map(source).collect()
+        self.expansion = Some(array);
+        Ok(Scalar::Field { place: EXPANSION, path: self.path_below(ELEMENT, &[])? })
     }
 }

@@ -4,7 +4,8 @@ use sqlparser::ast::{
     CreateIndex, Expr, IndexColumn, IndexType, ObjectName, ObjectType, OrderByExpr, OrderByOptions, OrderBySort,
 };
 
-use super::binder::{Binder, Named};
+use super::binder::Binder;
+use super::scope::Named;
 use crate::dialect::diagnostics::Role;
 use crate::dialect::operation::{Index, IndexChoice, Statement};
 use crate::document::index_pattern::{KeyPattern, KeyType};
@@ -55,7 +56,7 @@ impl Binder<'_> {
             return Err(self.error(format!("an index takes {} fields at most", sort::MOST)));
         }
 
-        self.sources.push(Named { name: collection.to_string(), collection: collection.clone() });
+        self.scope.sources.push(Named::stored(collection.clone()));
         keys.iter().for_each(|key| self.record_field(0, &key.path, Role::Read));
 
         let mut index = Index { name, is_unique: *unique, ..Index::of(KeyPattern::of_parts(&keys)) };

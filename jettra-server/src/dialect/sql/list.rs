@@ -1,12 +1,18 @@
 //! The list of a `SELECT`: its columns, and what they are called.
 
-use sqlparser::ast::{Expr, ObjectNamePart, SelectItem, SelectItemQualifiedWildcardKind, WildcardAdditionalOptions};
+use std::collections::HashSet;
+
+use sqlparser::ast::{
+    Expr, ObjectNamePart, SelectItem, SelectItemQualifiedWildcardKind, UnaryOperator, WildcardAdditionalOptions,
+};
 
 use super::binder::{Binder, Known};
+use super::scope::{Named, Shape, TableColumn};
 use crate::dialect::scalar::Scalar;
 use crate::dialect::select::{Column, Output};
 use crate::document::names::shown;
 use crate::error::Result;
+use crate::query::logical::unused_name;
 
 /// Parts of an expression that is still a good name for its column.
 const NAMED_AS_WRITTEN: usize = 100;
@@ -14,57 +20,36 @@ const NAMED_AS_WRITTEN: usize = 100;
 impl Binder<'_> {
     /// The list, whose columns can be named from then on.
     pub fn list(&mut self, items: &[SelectItem]) -> Result<Output> {
-        if let ([SelectItem::Wildcard(options)], 1) = (items, self.sources.len()) {
-            self.plain_star(options)?;
-            return Ok(Output::Document);
-        }
         let mut columns = Vec::new();
         for item in items {
-            let column = match item {
+            match item {
                 SelectItem::Wildcard(options) => {
                     self.plain_star(options)?;
-                    if self.sources.len() == 1 {
-                        columns.push(Column::Members);
-                        continue;
-                    }
-                    let all = self.sources.iter().enumerate();
-                    columns.extend(all.map(|(place, source)| Column::Named(source.name.clone(), Scalar::Whole(place))));
-                    continue;
+                    self.expand_all(&mut columns)?;
                 }
                 SelectItem::QualifiedWildcard(kind, options) => {
                     self.plain_star(options)?;
                     let place = self.starred(kind)?;
-                    match self.sources.get(place) {
-                        Some(source) if self.sources.len() > 1 => {
-                            columns.push(Column::Named(source.name.clone(), Scalar::Whole(place)))
-                        }
-                        _ => columns.push(Column::Members),
-                    }
-                    continue;
+                    self.expand(place, &[], &mut columns)?;
                 }
-                SelectItem::UnnamedExpr(expression) => self.unnamed(expression)?,
+                SelectItem::UnnamedExpr(expression) => {
+                    let column = self.unnamed(expression, columns.len() + 1)?;
+                    self.add_column(column, &mut columns)?;
+                }
                 SelectItem::ExprWithAlias { expr, alias } => {
                     let scalar = self.scalar(expr)?;
                     self.at(alias);
-                    Known { name: alias.value.clone(), is_renamed: true, scalar }
+                    self.add_column(Known { name: alias.value.clone(), is_renamed: true, scalar }, &mut columns)?;
                 }
                 SelectItem::ExprWithAliases { .. } => return Err(self.unsupported("a list of names after AS", "")),
-            };
-            columns.push(Column::Named(column.name.clone(), column.scalar.clone()));
-            self.columns.push(column);
-        }
-        self.check_length("columns", columns.len())?;
-        let mut names: Vec<&str> = Vec::with_capacity(columns.len());
-        for column in &columns {
-            let name = if let Column::Named(name, _) = column { name } else { "*" };
-            if names.contains(&name) {
-                return Err(
-                    self.error(format!("two columns are called {}: give one another name with AS", shown(name)))
-                );
             }
-            names.push(name);
+            self.check_length("columns", columns.len())?;
         }
-        Ok(Output::Columns(columns))
+
+        number_duplicates(&mut columns);
+        self.shape = self.shape_of(&columns);
+        let is_document = matches!((&columns[..], &self.scope.sources[..]), ([Column::Members(_)], [_]));
+        Ok(if is_document { Output::Document } else { Output::Columns(columns) })
     }
 
     fn add_column(&mut self, column: Known, columns: &mut Vec<Column>) -> Result<()> {
@@ -121,10 +106,9 @@ impl Binder<'_> {
         let mut inherited = Vec::new();
         for column in columns {
             match column {
-                Column::Named(name, value) => shape.columns.push(TableColumn {
-                    is_id: value.is_id(),
-                    ..TableColumn::new(name, self.is_temporal_output(value))
-                }),
+                Column::Named(name, value) => shape
+                    .columns
+                    .push(TableColumn { is_id: value.is_id(), ..TableColumn::new(name, self.is_temporal(value)) }),
                 Column::Members(Scalar::Whole(place)) => inherited.push(&self.scope.sources[*place].shape),
                 Column::Members(_) => {}
             }
@@ -134,6 +118,8 @@ impl Binder<'_> {
             shape.columns.extend_from_slice(&source.columns);
             shape.collections.extend_from_slice(&source.collections);
         }
+        shape.collections.sort();
+        shape.collections.dedup();
         shape
     }
 
@@ -154,10 +140,9 @@ impl Binder<'_> {
             && opt_replace.is_none()
             && opt_rename.is_none()
             && opt_alias.is_none();
-        if self.sources.is_empty() {
+        if self.scope.sources.is_empty() {
             return Err(self.error("SELECT * requires a collection: SELECT * FROM c"));
         }
-        self.has_star = true;
         self.refuse(&[(!is_plain, "* with a list of its own", "name the columns")])
     }
 
@@ -167,7 +152,7 @@ impl Binder<'_> {
             return Err(self.unsupported("* after an expression", "name the columns"));
         };
         let place = match &name.0[..] {
-            [ObjectNamePart::Identifier(name)] => self.place_of(name),
+            [ObjectNamePart::Identifier(name)] => self.scope.place_of(name),
             _ => None,
         };
         place.ok_or_else(|| {
@@ -176,14 +161,39 @@ impl Binder<'_> {
     }
 
     /// A column without `AS` has the last name of its path, or is called as it is written.
-    fn unnamed(&mut self, expression: &Expr) -> Result<Known> {
+    fn unnamed(&mut self, expression: &Expr, number: usize) -> Result<Known> {
         let before = self.seen;
         let scalar = self.scalar(expression)?;
-        let name = match &scalar {
-            Scalar::Field { path, .. } => path.names().last().unwrap_or_default().to_owned(),
-            _ if self.seen - before <= NAMED_AS_WRITTEN => expression.to_string(),
-            _ => return Err(self.error("this column is too long for a name: give it one with AS")),
+
+        let mut inner = expression;
+        while let Expr::Nested(expr) | Expr::UnaryOp { op: UnaryOperator::Plus, expr } = inner {
+            inner = expr;
+        }
+        let last = match inner {
+            Expr::Identifier(name) => Some(name),
+            Expr::CompoundIdentifier(names) => names.last(),
+            _ => None,
+        };
+
+        let name = match last {
+            Some(name) if self.scope.has_column(name) => name.value.clone(),
+            Some(name) => name.value.rsplit('.').next().unwrap_or_default().to_owned(),
+            None if self.seen - before <= NAMED_AS_WRITTEN => expression.to_string(),
+            None => format!("column{number}"),
         };
         Ok(Known { name, is_renamed: false, scalar })
+    }
+}
+
+/// Renames each column that has the name of an earlier one. The others keep theirs.
+fn number_duplicates(columns: &mut [Column]) {
+    let mut taken = HashSet::new();
+    let names =
+        columns.iter_mut().filter_map(|column| if let Column::Named(name, _) = column { Some(name) } else { None });
+    let duplicates: Vec<&mut String> = names.filter(|name| !taken.insert(name.to_string())).collect();
+
+    for name in duplicates {
+        *name = unused_name(name, |name| taken.contains(name));
+        taken.insert(name.clone());
     }
 }

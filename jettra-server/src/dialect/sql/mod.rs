@@ -8,9 +8,15 @@ mod binder;
 mod call;
 mod expression;
 mod from;
+mod group;
 mod index;
+mod join;
 mod list;
+mod nesting;
+mod query;
 mod record;
+mod resolve;
+mod scope;
 mod select;
 mod subquery;
 mod syntax;
@@ -18,15 +24,19 @@ mod temporal;
 mod vector;
 mod window_call;
 mod window_definition;
+mod with;
 mod write;
 
-use sqlparser::ast::{DescribeAlias, Statement as Tree};
+use std::sync::Arc;
+
+use sqlparser::ast::{self, DescribeAlias, Statement as Tree};
 
 use super::diagnostics::AliasDecisions;
 use super::operation::Statement;
+use super::select::{FieldFinder, Query, Rebind, Select};
 use super::{Action, Environment, Parsed};
-use crate::error::Result;
-use binder::Binder;
+use crate::error::{Error, Result};
+use binder::{Binder, Documents};
 use record::Record;
 
 pub(super) use syntax::Way;
@@ -44,12 +54,19 @@ pub(super) fn parse(
     environment: Environment,
     aliases: Option<&AliasDecisions>,
 ) -> Result<Parsed> {
-    let Environment { now_ms, model, has_exact_arithmetic, .. } = environment;
     let tree = syntax::parse(text, way)?;
-    let mut binder = Binder::new(text, parameters, way == Way::Find, now_ms, model);
-    binder.is_exact = has_exact_arithmetic && model.is_bson();
-    binder.record.decisions = aliases;
-    let bound = bind(&mut binder, &tree, way);
+    let mut binder = new_binder(text, parameters, way, environment, aliases);
+    let mut bound = bind(&mut binder, &tree, way);
+    if let (Ok(statement), true) = (&mut bound, binder.shared.is_provisional) {
+        let text = QueryText {
+            text: text.to_owned(),
+            parameters: parameters.to_vec(),
+            way,
+            environment,
+            aliases: aliases.cloned(),
+        };
+        select_in(statement)?.text = Some(Arc::new(text));
+    }
 
     let Record { references, undecided, .. } = binder.record;
     let value = match bound {
@@ -64,9 +81,60 @@ pub(super) fn parse(
     Ok(Parsed { value, loses_types: false, references })
 }
 
+fn new_binder<'a>(
+    text: &'a str,
+    parameters: &'a [Vec<u8>],
+    way: Way,
+    environment: Environment,
+    aliases: Option<&'a AliasDecisions>,
+) -> Binder<'a> {
+    let Environment { now_ms, model, has_exact_arithmetic, .. } = environment;
+    let mut binder = Binder::new(text, parameters, way == Way::Find, now_ms, model);
+    binder.is_exact = has_exact_arithmetic && model.is_bson();
+    binder.record.decisions = aliases;
+    binder
+}
+
+/// The arguments of [`parse`] for a query that is bound again when it is planned.
+#[derive(Debug)]
+struct QueryText {
+    text: String,
+    parameters: Vec<Vec<u8>>,
+    way: Way,
+    environment: Environment,
+    aliases: Option<AliasDecisions>,
+}
+
+impl Rebind for QueryText {
+    fn bind(&self, finder: &FieldFinder<'_>) -> Result<Arc<Query>> {
+        let tree = syntax::parse(&self.text, self.way)?;
+        let mut binder = new_binder(&self.text, &self.parameters, self.way, self.environment, self.aliases.as_ref());
+        binder.shared.documents = Documents::Available(finder);
+
+        let mut statement = bind(&mut binder, &tree, self.way)?;
+        select_in(&mut statement).map(|select| select.query.clone())
+    }
+}
+
+fn select_in(statement: &mut Statement) -> Result<&mut Select> {
+    match statement {
+        Statement::Select(select) => Ok(select),
+        Statement::Explain(explained) => select_in(explained),
+        _ => Err(Error::internal("a statement that writes was bound provisionally")),
+    }
+}
+
+fn select(binder: &mut Binder<'_>, query: &ast::Query, way: Way) -> Result<Statement> {
+    if matches!(binder.shared.documents, Documents::Unused) {
+        binder.shared.documents = Documents::Later;
+    }
+    let query = Arc::new(binder.query(query, way, None)?.query);
+    Ok(Statement::Select(Box::new(Select { query, text: None, model: binder.model })))
+}
+
 fn bind(binder: &mut Binder<'_>, tree: &Tree, way: Way) -> Result<Statement> {
     let statement = match tree {
-        Tree::Query(query) => Statement::Select(Box::new(binder.select(query, way)?)),
+        Tree::Query(query) => select(binder, query, way)?,
         Tree::Explain { describe_alias, analyze, verbose, query_plan, estimate, statement, format, options } => {
             let is_plain = *describe_alias == DescribeAlias::Explain
                 && !(*analyze || *verbose || *query_plan || *estimate)
@@ -74,7 +142,7 @@ fn bind(binder: &mut Binder<'_>, tree: &Tree, way: Way) -> Result<Statement> {
                 && options.is_none();
             binder.refuse(&[(!is_plain, "this form of EXPLAIN", "use EXPLAIN SELECT …, which runs the query")])?;
             Statement::Explain(Box::new(match &**statement {
-                Tree::Query(query) => Statement::Select(Box::new(binder.select(query, way)?)),
+                Tree::Query(query) => select(binder, query, way)?,
                 Tree::Insert(insert) if write::has_query(insert) => binder.insert(insert)?,
                 Tree::Update(update) => binder.update(update)?,
                 Tree::Delete(delete) => binder.delete(delete)?,

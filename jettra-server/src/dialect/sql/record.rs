@@ -5,10 +5,11 @@ use std::collections::BTreeSet;
 use sqlparser::ast::Ident;
 
 use super::binder::{Binder, Clause, Known};
+use super::scope::Named;
 use crate::dialect::diagnostics::{
     AliasCandidate, AliasDecisions, FieldReference, References, Role, equals_ignoring_case,
 };
-use crate::dialect::scalar::{Function, Scalar, Test, Type};
+use crate::dialect::scalar::{Function, Scalar, SubqueryForm, Test, Type};
 use crate::dialect::select::Summary;
 use crate::document::path::Path;
 use crate::document::value::Kind;
@@ -53,10 +54,22 @@ impl Binder<'_> {
         if path.is_id() && !matches!(role, Role::LikeOperand | Role::HiddenByAlias) {
             return;
         }
-        let Some(source) = self.sources.get(source) else { return };
 
-        let field = FieldReference { collection: source.collection.clone(), path: path.clone(), role };
-        self.record.references.fields.entry(field).or_insert(self.here);
+        // The statement itself reports a guessed field that no source has. Its type is checked wherever it occurs.
+        let places = match role {
+            _ if !self.guessed.contains(path.text()) => source..=source,
+            Role::LikeOperand | Role::ComparedWithText | Role::ComparedWithNumber | Role::HiddenByAlias => {
+                0..=self.scope.sources.len().saturating_sub(1)
+            }
+            _ => return,
+        };
+        for Named { shape, .. } in self.scope.sources.get(places).unwrap_or_default() {
+            let is_column = shape.columns.iter().any(|column| path.names().next() == Some(&column.key));
+            if let ([collection], false) = (&shape.collections[..], is_column) {
+                let field = FieldReference { collection: collection.clone(), path: path.clone(), role };
+                self.record.references.fields.entry(field).or_insert(self.here);
+            }
+        }
     }
 
     /// Records `names`, which were bound to a field.
@@ -84,7 +97,7 @@ impl Binder<'_> {
         }
 
         let Ok(path) = Path::parse(name, self.model) else { return };
-        for source in 0..self.sources.len() {
+        for source in 0..self.scope.sources.len() {
             self.record_field(source, &path, Role::HiddenByAlias);
         }
     }
@@ -92,8 +105,8 @@ impl Binder<'_> {
     /// The column that `name` means although its alias has another case.
     pub fn column_in_other_case(&mut self, name: &str) -> Option<usize> {
         let decisions = self.record.decisions.filter(|_| self.clause.sees_columns())?;
-        let column = self.similar_alias(name)?;
-        let collections = self.sources.iter().map(|source| source.collection.clone()).collect();
+        let column = self.similar_alias(name).filter(|_| !self.scope.has_column(&Ident::with_quote('"', name)))?;
+        let collections = self.scope.collections().collect();
         let candidate = AliasCandidate { name: Path::parse(name, self.model).ok()?, collections };
 
         if let Some(means_alias) = decisions.get(&candidate) {
@@ -177,6 +190,7 @@ impl Binder<'_> {
     fn is_never_text(&self, scalar: &Scalar) -> bool {
         match scalar {
             _ if self.model.is_json() && self.is_temporal(scalar) => false,
+            Scalar::Test(Test::Subquery(_, SubqueryForm::Value { .. }), _) => false,
             Scalar::Test(..) | Scalar::Call(Function::Exact { .. }, _) => true,
             Scalar::Call(Function::Named(function), _) if INTEGER_FUNCTIONS.contains(&function.name) => true,
             Scalar::Call(Function::Cast { to, .. }, _) => !matches!(to, Type::Text(_)),

@@ -2,57 +2,24 @@
 
 use sqlparser::ast::{
     Distinct, Expr, GroupByExpr, LimitClause, Offset, OrderBy, OrderByExpr, OrderByKind, OrderByOptions, OrderBySort,
-    Query, Select as Clauses, SelectFlavor, SetExpr, SetOperator, Value, ValueWithSpan,
+    Select as Clauses, SelectFlavor, Value, ValueWithSpan,
 };
 
 use super::binder::{Binder, Clause};
+use super::nesting::Bound;
 use super::syntax::Way;
 use crate::dialect::scalar::Scalar;
-use crate::dialect::select::{Column, Groups, Join, Order, Output, Select, Subqueries, Window};
+use crate::dialect::select::{Block, Column, Order, Output, Query};
 use crate::error::Result;
 
 impl Binder<'_> {
-    /// A query that is one `SELECT`.
-    pub fn select(&mut self, query: &Query, way: Way) -> Result<Select> {
-        let Query {
-            with,
-            body,
-            order_by,
-            limit_clause,
-            fetch,
-            locks,
-            for_clause,
-            settings,
-            format_clause,
-            pipe_operators,
-        } = query;
-        self.refuse(&[
-            (with.is_some(), "WITH", "use JOIN"),
-            (fetch.is_some(), "FETCH", "use LIMIT"),
-            (!locks.is_empty(), "FOR UPDATE", "a transaction validates its reads at commit"),
-            (for_clause.is_some(), "FOR", ""),
-            (settings.is_some(), "SETTINGS", ""),
-            (format_clause.is_some(), "FORMAT", ""),
-            (!pipe_operators.is_empty(), "|>", ""),
-        ])?;
-        let clauses = match &**body {
-            SetExpr::Select(clauses) => clauses,
-            SetExpr::Query(_) => return Err(self.unsupported("a SELECT in brackets", "remove the brackets")),
-            SetExpr::SetOperation { op, .. } => {
-                let (name, instead) = match op {
-                    SetOperator::Union => ("UNION", "use OR, or two commands"),
-                    SetOperator::Except | SetOperator::Minus => ("EXCEPT", "use NOT IN or a LEFT JOIN"),
-                    SetOperator::Intersect => ("INTERSECT", "use AND or a JOIN"),
-                };
-                return Err(self.unsupported(name, instead));
-            }
-            SetExpr::Values(_) => return Err(self.unsupported("VALUES by itself", "")),
-            SetExpr::Table(_) => return Err(self.unsupported("TABLE", "use SELECT * FROM c")),
-            SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_) | SetExpr::Merge(_) => {
-                return Err(self.unsupported("a statement inside another one", ""));
-            }
-        };
-        let mut select = self.clauses(clauses, way)?;
+    /// Adds the clauses after `QUALIFY`.
+    pub fn finish_select(
+        &mut self,
+        mut select: Block,
+        order_by: Option<&OrderBy>,
+        limit_clause: Option<&LimitClause>,
+    ) -> Result<Bound> {
         if let Some(OrderBy { kind, interpolate }) = order_by {
             self.refuse(&[(interpolate.is_some(), "INTERPOLATE", "")])?;
             let OrderByKind::Expressions(parts) = kind else {
@@ -66,24 +33,33 @@ impl Binder<'_> {
 
         self.note_window_aliases();
         select.windows = std::mem::take(&mut self.windows);
+        select.expansion = self.expansion.take();
         self.group(&mut select)?;
-        select.assign_window_columns();
+        select.assign_window_places();
 
         self.check_distinct(&select)?;
-        (select.offset, select.limit) = self.limits(limit_clause.as_ref())?;
-        select.ambiguities = std::mem::take(&mut self.ambiguities);
-        select.subqueries = std::mem::take(&mut self.subqueries);
-        select.derive_filters();
-        Ok(select)
+        (select.offset, select.limit) = self.limits(limit_clause)?;
+        Ok(Bound { query: self.close(select), shape: std::mem::take(&mut self.shape) })
     }
 
-    /// The query of an `INSERT`, in a scope of its own.
-    pub fn source_query(&mut self, query: &Query) -> Result<Select> {
-        Ok(self.nested(|binder| binder.select(query, Way::Sql))?.0)
+    /// Gives a block the facts that were collected from its expressions.
+    pub fn close(&mut self, mut block: Block) -> Query {
+        block.unqualified = std::mem::take(&mut self.unqualified);
+        block.subqueries = std::mem::take(&mut self.subqueries);
+        block.is_correlated = !self.free.is_empty();
+
+        // In a chain of joins whose fields are all qualified, released versions read a double-quoted word as text.
+        let words = std::mem::take(&mut self.ambiguities);
+        if !words.is_empty() && (block.sources.len() == 1 || !self.guessed.is_empty() || !block.has_written_order()) {
+            for collection in self.scope.collections() {
+                block.ambiguities.extend(words.iter().map(|word| (collection.clone(), word.clone())));
+            }
+        }
+        Query::Block(Box::new(block))
     }
 
     /// The clauses from `SELECT` to `QUALIFY`.
-    fn clauses(&mut self, clauses: &Clauses, way: Way) -> Result<Select> {
+    pub fn clauses(&mut self, clauses: &Clauses, way: Way) -> Result<Block> {
         let Clauses {
             select_token: _,
             optimizer_hints,
@@ -135,45 +111,31 @@ impl Binder<'_> {
             Some(Distinct::Distinct) => true,
             Some(Distinct::On(_)) => return Err(self.unsupported("DISTINCT ON", "use GROUP BY")),
         };
-        let constraints = self.from(from, way)?;
+
+        let earlier_selects = self.shared.selects;
+        let from = self.from(from, way)?;
         self.define_windows(named_window)?;
         let output = self.within(Clause::List, |binder| binder.list(projection))?;
-        let on = constraints.into_iter().enumerate().map(|(n, (keeps_all, on))| self.on(n + 1, keeps_all, on));
-        let on = on.collect::<Result<Vec<Join>>>()?;
-        let condition = selection.as_ref().map(|condition| self.scalar(condition)).transpose()?;
-        self.check_length("fields in GROUP BY", grouped.len())?;
-        let keys = self.within(Clause::GroupBy, |binder| {
-            grouped.iter().map(|key| binder.column_or(key)).collect::<Result<Vec<_>>>()
-        })?;
-        self.grouped.clone_from(&keys);
-        let having =
-            having.as_ref().map(|having| self.within(Clause::Having, |binder| binder.scalar(having))).transpose()?;
-        let qualify = qualify
-            .as_ref()
-            .map(|condition| self.within(Clause::Qualify, |binder| binder.scalar(condition)))
-            .transpose()?;
-        let groups = (!keys.is_empty() || having.is_some()).then_some(Groups { keys, aggregates: Vec::new() });
-        let sources = self.sources(on);
-        Ok(Select {
-            sources,
-            condition,
-            groups,
-            having,
-            windows: Vec::new(),
-            qualify,
-            output,
-            is_distinct,
-            order: Vec::new(),
-            offset: 0,
-            limit: None,
-            ambiguities: Vec::new(),
-            subqueries: Subqueries::default(),
-            model: self.model,
-        })
+        let condition = self.optional(Clause::Where, selection.as_ref())?;
+
+        let groups = self.within(Clause::GroupBy, |binder| binder.group_by(grouped))?;
+        self.grouped.clone_from(&groups.keys);
+        // Each further grouping set repeats the queries that provide its input.
+        self.count_queries(1 + groups.sets.len().saturating_sub(1) * (1 + self.shared.selects - earlier_selects), 0)?;
+        let groups = (!grouped.is_empty() || having.is_some()).then_some(groups);
+
+        let having = self.optional(Clause::Having, having.as_ref())?;
+        let qualify = self.optional(Clause::Qualify, qualify.as_ref())?;
+        let sources = self.scope.sources.iter().map(|named| named.source.clone()).collect();
+        Ok(Block { from, condition, groups, having, qualify, output, is_distinct, ..Block::new(sources, self.model) })
+    }
+
+    fn optional(&mut self, clause: Clause, condition: Option<&Expr>) -> Result<Option<Scalar>> {
+        condition.map(|condition| self.within(clause, |binder| binder.scalar(condition))).transpose()
     }
 
     /// An expression of `GROUP BY` or `ORDER BY`, where a number is the place of a column.
-    fn column_or(&mut self, expression: &Expr) -> Result<Scalar> {
+    pub fn column_or(&mut self, expression: &Expr) -> Result<Scalar> {
         let scalar = match expression {
             Expr::Value(ValueWithSpan { value: Value::Number(place, _), span: _ }) => {
                 // Nobody knows how many columns `*` has.
@@ -184,7 +146,7 @@ impl Binder<'_> {
             }
             expression => self.scalar(expression)?,
         };
-        if !scalar.reads_row() {
+        if !scalar.reads_row() && self.columns.iter().all(|column| column.scalar != scalar) {
             return Err(self.error("cannot order or group by a constant: name a field or a column"));
         }
         if self.clause == Clause::GroupBy && scalar.has(&|part| matches!(part, Scalar::Whole(_))) {
@@ -207,53 +169,16 @@ impl Binder<'_> {
         Ok(Order { by, is_descending, has_nulls_first })
     }
 
-    /// Where there are groups, all that comes after them reads their values.
-    fn group(&mut self, select: &mut Select) -> Result<()> {
-        if select.groups.is_none() && self.aggregates.is_empty() {
-            return Ok(());
-        }
-        if self.has_star {
-            return Err(self.error("* is not allowed with GROUP BY or aggregates: name the columns"));
-        }
-        let mut groups = select.groups.take().unwrap_or(Groups { keys: Vec::new(), aggregates: Vec::new() });
-        groups.aggregates = std::mem::take(&mut self.aggregates);
-        let columns = if let Output::Columns(columns) = &mut select.output { &mut columns[..] } else { &mut [] };
-        let shown = columns
-            .iter_mut()
-            .filter_map(|column| if let Column::Named(_, scalar) = column { Some(scalar) } else { None });
-        let windowed = select.windows.iter_mut().flat_map(Window::scalars).chain(&mut select.qualify);
-        for scalar in
-            shown.chain(&mut select.having).chain(windowed).chain(select.order.iter_mut().map(|part| &mut part.by))
-        {
-            self.read_group(scalar, &groups)?;
-        }
-        select.groups = Some(groups);
-        Ok(())
-    }
-
-    fn read_group(&self, scalar: &mut Scalar, groups: &Groups) -> Result<()> {
-        if let Some(key) = groups.keys.iter().position(|key| key == scalar) {
-            *scalar = Scalar::Whole(groups.aggregates.len() + key);
-            return Ok(());
-        }
-        if let Scalar::Field { path, .. } = scalar {
-            return Err(self.error(format!(
-                "{path} has many values in a group: put it into GROUP BY, or into an aggregate such as MAX({path})"
-            )));
-        }
-        scalar.operands_mut().iter_mut().try_for_each(|part| self.read_group(part, groups))
-    }
-
     /// Equal rows are one, so only what is shown can put them in order.
-    fn check_distinct(&self, select: &Select) -> Result<()> {
+    fn check_distinct(&self, select: &Block) -> Result<()> {
         let is_shown = |part: &Order| match &select.output {
             Output::Document => true,
             Output::Columns(columns) => columns.iter().any(|column| match column {
                 Column::Named(_, scalar) => *scalar == part.by,
-                Column::Members => true,
+                Column::Members(_) => true,
             }),
         };
-        if select.is_distinct && !select.order.iter().all(is_shown) {
+        if select.is_distinct && !self.shared.is_provisional && !select.order.iter().all(is_shown) {
             return Err(self.error("SELECT DISTINCT can be ordered only by its columns: add this one to the list"));
         }
         Ok(())

@@ -38,7 +38,7 @@ impl Binder<'_> {
                     _ => false,
                 }
             }
-            _ => false,
+            _ => self.is_temporal_column(scalar),
         }
     }
 

@@ -5,7 +5,8 @@ use sqlparser::ast::{
     SelectItem, SetExpr, SqliteOnConflict, TableObject, TableWithJoins, Update, Values,
 };
 
-use super::binder::{Binder, Clause, Named};
+use super::binder::{Binder, Clause};
+use super::scope::Named;
 use crate::dialect::ambiguity::Usage;
 use crate::dialect::change::Change;
 use crate::dialect::diagnostics::Role;
@@ -100,7 +101,7 @@ impl Binder<'_> {
             }
         };
 
-        self.sources.push(Named { name: collection.to_string(), collection: collection.clone() });
+        self.scope.sources.push(Named::stored(collection.clone()));
         paths.iter().for_each(|path| self.record_field(0, path, Role::Assigned));
         self.returning(statement, returning.as_deref())
     }
@@ -124,7 +125,7 @@ impl Binder<'_> {
     /// The query of an `INSERT` with so many names.
     fn inserted_query(&mut self, query: &Query, names: usize) -> Result<Select> {
         let select = self.source_query(query)?;
-        match select.columns().map(|columns| columns.len()) {
+        match select.width() {
             _ if names == 0 => Ok(select),
             Some(columns) if columns == names => Ok(select),
             Some(columns) => Err(self.error(format!("the query has {columns} columns for {names} names"))),
@@ -243,7 +244,7 @@ impl Binder<'_> {
                 return Err(self.unsupported("SET (a, b) = …", "set one by one"));
             };
             let names = self.names(name)?;
-            let (_, names) = self.source_of(&names)?;
+            let names = self.without_qualifier(&names)?;
             let path = self.path(names)?;
             if path.names().next() == Some("_id") {
                 return Err(self.error("an _id never changes: insert the document again under the other one"));
@@ -316,7 +317,7 @@ impl Binder<'_> {
         )])?;
         self.record.is_modification = true;
         self.source(relation)?;
-        let source = self.sources.first().map(|source| source.collection.clone());
+        let source = self.scope.sources.first().and_then(Named::collection).cloned();
         source.ok_or_else(|| self.error("name a collection"))
     }
 

@@ -112,33 +112,19 @@ fn whatever_is_not_served_is_named() {
         DELETE FROM users → delete without a condition; add WHERE, or WHERE TRUE for all
         UPDATE users SET a = 1 → update without a condition; add WHERE, or WHERE TRUE for all
         SELECT a FROM c WHERE b IN (SELECT * FROM d) → exactly one column
-        SELECT a FROM c WHERE EXISTS (SELECT x FROM d WHERE x = c.a) → correlated subqueries are not supported
-        SELECT a FROM (SELECT b FROM c) x → subqueries are supported only in IN and EXISTS
-        SELECT (SELECT 1 FROM d) AS x FROM c → subqueries are supported only in IN and EXISTS
-        SELECT a FROM c UNION SELECT b FROM d → UNION is not supported
         ALTER TABLE c ADD x INT → ALTER is not supported
         CREATE TABLE c (a INT) → CREATE TABLE is not supported; a collection is created by its first document
         CREATE VIEW v AS SELECT 1 → CREATE VIEW is not supported
         DROP TABLE c → DROP TABLE is not supported; use db.c.drop()
-        WITH x AS (SELECT 1) SELECT * FROM x → WITH is not supported; use JOIN
         BEGIN → use POST /api/tx/begin
         SELECT TOP 5 a FROM c → TOP is not supported; use LIMIT
         SELECT a FROM c FETCH FIRST 5 ROWS ONLY → FETCH is not supported; use LIMIT
         SELECT a FROM c FOR UPDATE → FOR UPDATE is not supported
         SELECT DISTINCT ON (a) a FROM c → DISTINCT ON is not supported
-        SELECT a FROM c, d → FROM with a comma is not supported; use JOIN
-        SELECT c.a FROM c RIGHT JOIN d ON c.a = d.b → RIGHT JOIN is not supported
-        SELECT c.a FROM c FULL JOIN d ON c.a = d.b → FULL JOIN is not supported
-        SELECT c.a FROM c CROSS JOIN d → CROSS JOIN is not supported
         SELECT c.a FROM c NATURAL JOIN d → NATURAL JOIN is not supported
-        SELECT c.a FROM c JOIN d USING (a) → USING is not supported
-        SELECT c.a FROM c JOIN d ON c.a < d.b → JOIN takes an equality
-        SELECT c.a FROM c JOIN d ON d.b = 5 → JOIN takes an equality
         SELECT c.a FROM c JOIN d ON c.a = e.b JOIN e ON e.x = d.x → ON names a collection that is joined only later
         SELECT a.x FROM c a JOIN d a ON a.x = a.y → two collections are called a
         SELECT ABS(a) FILTER (WHERE a > 1) FROM c → FILTER without an aggregate is not supported
-        SELECT a FROM c GROUP BY ROLLUP (a) → this form of GROUP BY is not supported
-        SELECT a, COUNT(*) FROM c → a has many values in a group
         SELECT * FROM c GROUP BY a → * is not allowed with GROUP BY or aggregates
         SELECT a FROM c GROUP BY COUNT(*) → there are no groups
         SELECT a FROM c WHERE COUNT(*) > 1 → use HAVING
@@ -149,7 +135,6 @@ fn whatever_is_not_served_is_named() {
         SELECT a FROM c ORDER BY 2 → there is no column 2
         SELECT a FROM c LIMIT -1 → LIMIT takes a non-negative integer
         SELECT a FROM c LIMIT a → a constant is required here
-        SELECT a, b AS a FROM c → two columns are called "a"
         SELECT FOO(a) FROM c → the function FOO is not supported
         SELECT NOW(1) FROM c → NOW does not take 1
         SELECT ROUND(1, 2, 3) FROM c → ROUND does not take 3 values
@@ -206,7 +191,7 @@ fn errors_name_line_and_column() {
     for (text, line, column) in [
         ("SELECT a\nFROM c WHERE\n  b = , 5", 3, 7),
         ("SELECT a FROM c\nWHERE a = 'ä' AND FOO(b)", 2, 19),
-        ("SELECT a FROM c UNION SELECT b FROM d", 1, 17),
+        ("SELECT a FROM c NATURAL JOIN d", 1, 17),
         ("db.c.find({\n a: 1,\n b: $x})", 3, 5),
         ("db.c.find({a: {$gtt: 1}})", 1, 11),
         ("SELECT a FROM", 1, 14),

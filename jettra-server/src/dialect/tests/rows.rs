@@ -33,14 +33,11 @@ fn columns_have_names() {
         u.name, u.* → {"name":"Alice","_id":"u1","age":30,"address":{"city":"New York"},"tags":["a","b"],"active":true}
         *, age * 2 AS age
             → {"_id":"u1","name":"Alice","address":{"city":"New York"},"tags":["a","b"],"active":true,"age":60}
-        u.u, u → {"u":null,"u":null}
+        u.u, u → {"u":null,"u_2":null}
         "#,
     ) {
         let text = format!("SELECT {list} FROM users AS u LIMIT 1");
-        match run(&memory, &text, &[]) {
-            Ok(row) => assert_eq!(row, want, "{list}"),
-            Err(error) => assert!(error.message().contains("two columns are called"), "{list}: {error}"),
-        }
+        assert_eq!(run(&memory, &text, &[]).unwrap(), want, "{list}");
     }
 }
 
@@ -83,8 +80,8 @@ fn collections_are_joined() {
         r#"
         SELECT o._id, u.name FROM orders o JOIN users u ON o.user_id = u._id
             → {"_id":"o1","name":"Alice"} {"_id":"o2","name":"Alice"} {"_id":"o3","name":"Bob"}
-        SELECT o._id, name FROM orders o JOIN users u ON o.user_id = u._id
-            → name may be of either collection: write o.name or u.name
+        SELECT _id, name FROM orders o JOIN users u ON o.user_id = u._id
+            → _id may be of either collection: write o._id or u._id
         SELECT o._id AS o, u.name FROM orders o LEFT JOIN users u ON u._id = o.user_id AND u.age > 26 ORDER BY o DESC
             → {"o":"o5","name":null} {"o":"o4","name":null} {"o":"o3","name":null} {"o":"o2","name":"Alice"} {"o":"o1","name":"Alice"}
         SELECT o._id FROM orders o LEFT JOIN users u ON u._id = o.user_id WHERE u._id IS NULL
@@ -97,7 +94,7 @@ fn collections_are_joined() {
             → {"o":{"_id":"o5","user_id":"gone","total":1},"name":null}
         SELECT a._id AS a, b._id AS b, c.name FROM orders a JOIN orders b ON a.user_id = b.user_id JOIN users c ON c._id = b.user_id WHERE a._id < b._id
             → {"a":"o1","b":"o2","name":"Alice"}
-        SELECT o._id FROM orders o JOIN users u ON LOWER(u.name) = o.x → JOIN takes an equality
+        SELECT o._id FROM orders o JOIN users u ON UPPER(u._id) = UPPER(o.user_id) AND u.age < 30 → {"_id":"o3"}
         "#,
     ) {
         for is_indexed in [false, true] {

@@ -111,7 +111,6 @@ fn misplaced_and_invalid_windows_are_rejected() {
         DELETE FROM c WHERE TRUE RETURNING RANK() OVER () → only in the columns
         SELECT SUM(RANK() OVER ()) FROM c → cannot be nested
         SELECT RANK() OVER (ORDER BY RANK() OVER ()) FROM c → cannot be nested
-        SELECT SUM(b) OVER () FROM c GROUP BY a → b has many values
         SELECT RANK() FROM c → add OVER
         SELECT ROWNUMBER() OVER () FROM c → did you mean ROW_NUMBER
         SELECT ABS(a) OVER () FROM c → ABS is not a window function

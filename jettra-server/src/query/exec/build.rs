@@ -7,8 +7,8 @@ use bytes::Bytes;
 use super::context::{Executor, Sources};
 use super::row::{self, Row, Rows};
 use super::{
-    auto_buckets, densify, distinct, documents, facet, graph, group, join, lookup, lookup_unwind, redact, sort, unwind,
-    window,
+    auto_buckets, computed, densify, distinct, documents, facet, graph, group, join, lookup, lookup_unwind, redact,
+    set_operation, sort, subquery, unwind, window,
 };
 use crate::document::compose::ObjectWriter;
 use crate::document::metadata::{self, Meta};
@@ -62,6 +62,7 @@ fn start(mut plan: Plan, executor: &Executor) -> Result<Rows> {
     let collation = match &mut plan.input {
         Input::Scan(scan) => scan.collation.get_or_insert_with(|| executor.default_collation(&scan.collection)).clone(),
         Input::Documents(_) => executor.collation().clone(),
+        Input::Computed(_, collation) => collation.clone(),
     };
     if !collation.is_simple() {
         plan.pipeline.collate(&collation);
@@ -82,7 +83,7 @@ fn has_stable_sorts(plan: &Plan, executor: &Executor) -> bool {
         _ if plan.pipeline.stages.is_empty() => false,
         Input::Scan(scan) => executor.collections.keeps_insertion_order(&scan.collection),
         // These may be the buffered input of `$facet`.
-        Input::Documents(_) => executor.has_stable_sorts,
+        Input::Documents(_) | Input::Computed(..) => executor.has_stable_sorts,
     }
 }
 
@@ -117,10 +118,8 @@ fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
             }
             Box::new(executor.scan(scan)?.map(|found| Ok(Row::Document(found?.body))))
         }
-        Input::Documents(documents) => {
-            let documents = documents.clone();
-            Box::new((0..documents.len()).map(move |n| Ok(Row::Document(documents[n].clone()))))
-        }
+        Input::Documents(documents) => computed::constant(documents.clone()),
+        Input::Computed(rows, _) => computed::run(rows, executor, start_nested)?,
     };
 
     let mut stages = stages.into_iter().peekable();
@@ -144,7 +143,7 @@ fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
 }
 
 fn start_nested(plan: Plan, executor: &Executor) -> Result<Rows> {
-    with_stack(|| start(plan, executor))
+    with_stack(|| Ok(Box::new(StackCheck(Some(start(plan, executor)?))) as Rows))
 }
 
 fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel, executor: &Executor) -> Result<Rows> {
@@ -190,7 +189,12 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
         }
         Operator::Limit(count) => Box::new(input.take(count)),
         Operator::Unwind(spec) => unwind::run(spec, input, memory),
-        Operator::Join(spec) => join::run(spec, input, executor.clone(), memory)?,
+        Operator::Join(spec) => join::run(spec, input, executor, start_nested, memory)?,
+        Operator::Extend(spec) => {
+            subquery::extend(spec, input, subquery::Evaluator::new(executor, start_nested, memory))
+        }
+        Operator::Narrow(fields) => Box::new(input.map(move |row| Ok(row?.narrowed(&fields)))),
+        Operator::SetOperation(spec) => set_operation::run(spec, input, executor, start_nested, memory)?,
         Operator::Lookup(spec) => {
             lookup::run(lookup::Foreign::new(spec, executor.clone(), start_nested, memory), input)
         }
@@ -232,7 +236,8 @@ fn transform(stage: Stage, input: Rows, budget: Budget) -> Rows {
     }))
 }
 
-pub(in crate::query) fn with_stack<T>(work: impl FnOnce() -> T) -> T {
+/// Runs one level of a recursion, on a new stack if the current one is nearly full.
+pub fn with_stack<T>(work: impl FnOnce() -> T) -> T {
     stacker::maybe_grow(1 << 20, 4 << 20, work)
 }
 

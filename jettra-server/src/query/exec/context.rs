@@ -1,5 +1,6 @@
 //! The collections that a query reads.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -13,7 +14,7 @@ use crate::document::vector::VectorField;
 use crate::document::{Collate, Collation, Filter, Sort};
 use crate::error::{Error, Result};
 use crate::query::logical::{CommandTime, Plan, Report, Scan};
-use crate::query::memory::Budget;
+use crate::query::memory::{Budget, Table};
 use crate::query::optimize::candidates::Planner;
 use crate::query::source::{Found, Items, Source};
 
@@ -71,6 +72,11 @@ pub trait Collections: Send + Sync {
         Vec::new()
     }
 
+    /// The stored documents, outside the reads of a transaction; `None` for a view.
+    fn for_estimates(&self, _collection: &str) -> Option<Arc<dyn Source>> {
+        None
+    }
+
     /// Whether [`Scan::reads`] matters for a collection.
     fn is_observed(&self, _collection: &str) -> bool {
         false
@@ -124,6 +130,11 @@ impl<F: Fn(&str) -> Result<Arc<dyn Source>> + Send + Sync> Collections for Sourc
         all
     }
 
+    fn for_estimates(&self, collection: &str) -> Option<Arc<dyn Source>> {
+        let source = (self.0)(collection).ok()?;
+        Some(source.unrecorded().unwrap_or(source))
+    }
+
     fn is_observed(&self, collection: &str) -> bool {
         (self.0)(collection).is_ok_and(|source| source.observable().is_some())
     }
@@ -138,6 +149,10 @@ pub struct Executor {
     pub(super) collation: Option<Collation>,
     /// Whether `$sort` leaves its ties in the order of its input, instead of ordering them by `_id`.
     pub(super) has_stable_sorts: bool,
+    /// The arguments of the correlated subquery that is running.
+    pub(super) parameters: Bytes,
+    /// The rows of the previous iteration of each running recursion, by its number.
+    pub(super) working_tables: BTreeMap<usize, Arc<Table>>,
 }
 
 /// Starts a plan inside an operator.
@@ -145,10 +160,24 @@ pub(super) type StartPlan = fn(Plan, &Executor) -> Result<Rows>;
 
 impl Executor {
     pub fn new(collections: Arc<dyn Collections>, budget: Budget) -> Executor {
-        Executor { collections, budget, collation: None, has_stable_sorts: false }
+        Executor {
+            collections,
+            budget,
+            collation: None,
+            has_stable_sorts: false,
+            parameters: Bytes::new(),
+            working_tables: BTreeMap::new(),
+        }
     }
 
-    pub(super) fn collation(&self) -> &Collation {
+    /// An executor for a statement that reads all of its collections under this collation.
+    #[must_use]
+    pub fn with_collation(&self, collation: Collation) -> Executor {
+        Executor { collation: Some(collation), ..self.clone() }
+    }
+
+    /// The collation of the running plan.
+    pub fn collation(&self) -> &Collation {
         self.collation.as_ref().unwrap_or(Collation::SIMPLE)
     }
 

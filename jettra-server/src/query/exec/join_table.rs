@@ -1,4 +1,4 @@
-//! The table over the foreign collection of a join that no index serves.
+//! The table over the foreign collection of a `$lookup` that no index serves.
 //!
 //! It is keyed by hashes and only narrows the search. The join condition is evaluated for each candidate, so a collision
 //! cannot change a result.
@@ -30,26 +30,22 @@ fn hash(hasher: &RandomState, key: Option<&[u8]>, model: ValueModel, collation: 
 }
 
 impl JoinTable {
-    /// Collects the entries of all documents. Returns `None` if they exceed the memory and `may_spill` is false.
+    /// Collects the entries of all documents.
     pub fn build(
         documents: Items<Found>,
         model: ValueModel,
         collation: &Collation,
         memory: Reservation,
-        may_spill: bool,
         entries: impl Fn(Value<'_>, AddEntry<'_>) -> Result<()>,
-    ) -> Result<Option<JoinTable>> {
-        let (mut sorter, hasher, mut fits) = (Sorter::new(memory, None), RandomState::new(), true);
+    ) -> Result<JoinTable> {
+        let mut sorter = Sorter::new(memory, None);
+        let hasher = RandomState::new();
         for found in documents {
-            entries(model.value(&found?.body), &mut |key, data| match may_spill {
-                true => sorter.push(&hash(&hasher, key, model, collation), data),
-                false => sorter.try_push(&hash(&hasher, key, model, collation), data).map(|is_added| fits &= is_added),
+            entries(model.value(&found?.body), &mut |key, data| {
+                sorter.push(&hash(&hasher, key, model, collation), data)
             })?;
-            if !fits {
-                return Ok(None);
-            }
         }
-        Ok(Some(JoinTable { table: Table::new(sorter)?, hasher, model, collation: collation.clone() }))
+        Ok(JoinTable { table: Table::new(sorter)?, hasher, model, collation: collation.clone() })
     }
 
     /// The data of the entries that may have this key, in the order of their documents.

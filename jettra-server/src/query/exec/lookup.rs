@@ -196,7 +196,7 @@ impl Foreign {
         operands.equality.iter().for_each(|equality| reads.add_expression(&equality.foreign));
         let documents = self.executor.scan(&Scan { reads, ..Scan::new(from, Filter::all(model)) })?;
         let collation = self.executor.collation();
-        JoinTable::build(documents, model, collation, self.cache_memory.sibling(), true, |document, add| {
+        JoinTable::build(documents, model, collation, self.cache_memory.sibling(), |document, add| {
             // A view may have no ids, and a filter finds a missing one as null.
             let id = document.member("_id").unwrap_or(model.value(b"null"));
             let Some(on) = &operands.on else {
@@ -214,6 +214,7 @@ impl Foreign {
                 .flat_map(|value| value.elements().chain([value]))
                 .try_for_each(|key| add(Some(&key), &id))
         })
+        .map(Some)
     }
 
     /// The filter that selects the foreign documents before the pipeline runs.

@@ -6,13 +6,15 @@
 //! - `context`: the collections that a query reads; `row`: the data between operators
 //! - `build`: from a plan to operators
 //! - `scan`, `documents`, `sort`, `group`, `auto_buckets`, `distinct`, `unwind`, `facet`: the operators of those names
-//! - `join`, `lookup`: the two forms of a join, which share `join_table`; `lookup_unwind`: `$lookup` with `$unwind`
+//! - `join`, `lookup`: the two forms of a join; `join_table`, `lookup_unwind`: parts of `$lookup`
+//! - `subquery`, `set_operation`, `computed`: the nested plans of SQL
 //! - `graph`: `$graphLookup`; `redact`: `$redact`; `densify`: `$densify`
 //! - `window`: window functions
 //! - `suspended`: a query between two batches of a cursor
 
 mod auto_buckets;
 mod build;
+mod computed;
 mod context;
 mod densify;
 mod distinct;
@@ -36,7 +38,9 @@ pub(super) mod scan;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod series_tests;
+mod set_operation;
 mod sort;
+mod subquery;
 mod suspended;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
@@ -44,10 +48,11 @@ mod tests;
 mod unwind;
 mod window;
 
+pub(super) use build::results;
 #[cfg(test)]
 pub(super) use build::run_as_written;
-pub(super) use build::{results, with_stack};
-pub use build::{run, run_on_documents};
+pub use build::{run, run_on_documents, with_stack};
 pub use context::{Access, Collections, Executor, Sources};
 pub use join::is_indexed;
+pub use subquery::only_value;
 pub use suspended::Resumable;

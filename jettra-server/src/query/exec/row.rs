@@ -43,9 +43,11 @@ impl Row {
         }
     }
 
-    /// A copy with one more column.
-    pub fn extended(&self, column: Bytes) -> Row {
-        Row::Columns(self.columns().iter().cloned().chain([column]).collect())
+    pub fn into_columns(self) -> Vec<Bytes> {
+        match self {
+            Row::Document(document) => vec![document],
+            Row::Columns(columns) => columns,
+        }
     }
 
     /// Appends the row to the payload of a record.

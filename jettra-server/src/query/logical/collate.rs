@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use super::{Column, Operator, OrderBy, OrderKey, Output, Pipeline, SortKey};
+use super::{
+    Column, Extension, Foreign, Invocation, Join, Operator, OrderBy, OrderKey, Output, Pipeline, Plan, SortKey,
+};
 use crate::document::{Collate, Collation};
 
 impl Collate for Pipeline {
@@ -32,11 +34,8 @@ impl Collate for Operator {
             Operator::Sort { key: SortKey::Paths(sort), .. } => sort.collate(collation),
             Operator::Window(window) => window.collate(collation),
             Operator::SortNullRuns { keys, .. } => Arc::make_mut(keys).collate(collation),
-            Operator::Join(join) => {
-                let join = Arc::make_mut(join);
-                join.value.collate(collation);
-                join.condition.collate(collation);
-            }
+            Operator::Join(join) => join.collate(collation),
+            Operator::Extend(extension) => extension.collate(collation),
             Operator::Lookup(lookup) => {
                 Arc::make_mut(lookup).operands.variables.iter_mut().for_each(|(_, value)| value.collate(collation));
             }
@@ -45,6 +44,8 @@ impl Collate for Operator {
             Operator::Sort { .. }
             | Operator::Values(_)
             | Operator::Distinct
+            | Operator::Narrow(_)
+            | Operator::SetOperation(_)
             | Operator::Report(_)
             | Operator::Densify(_)
             | Operator::Skip(_)
@@ -54,6 +55,39 @@ impl Collate for Operator {
             | Operator::Facet(_)
             | Operator::Union(_) => {}
         }
+    }
+}
+
+impl Collate for Join<Plan> {
+    fn collate(&mut self, collation: &Collation) {
+        for key in &mut self.keys {
+            key.local.collate(collation);
+            key.foreign.collate(collation);
+        }
+        self.extensions.collate(collation);
+        self.condition.collate(collation);
+
+        match &mut self.foreign {
+            Foreign::Collection(collection) => collection.condition.collate(collation),
+            Foreign::Lateral(invocation) => invocation.collate(collation),
+            Foreign::Elements(array) => array.collate(collation),
+            Foreign::Plan(_) => {}
+        }
+    }
+}
+
+impl Collate for Extension<Plan> {
+    fn collate(&mut self, collation: &Collation) {
+        if let Extension::Subquery { invocation, guard, .. } = self {
+            invocation.collate(collation);
+            guard.iter_mut().for_each(|guard| guard.collate(collation));
+        }
+    }
+}
+
+impl Collate for Invocation<Plan> {
+    fn collate(&mut self, collation: &Collation) {
+        self.arguments.iter_mut().for_each(|(_, argument)| argument.collate(collation));
     }
 }
 

@@ -1,5 +1,7 @@
 //! The select list of SQL.
 
+use std::collections::HashSet;
+
 use bytes::Bytes;
 
 use crate::document::compose::ObjectWriter;
@@ -20,17 +22,27 @@ pub enum Output<E = Expression> {
 pub enum Column<E = Expression> {
     /// A field, which is `null` if the value is NULL.
     Named(String, E),
-    /// The fields of the row's first document, except those with the name of a column.
-    Members,
+    /// The fields of a document, except those with the name of a column.
+    Members(E),
 }
 
 impl<E> Output<E> {
+    pub fn values(&self) -> impl Iterator<Item = &E> {
+        let columns = if let Output::Columns(columns) = self { &columns[..] } else { &[] };
+        columns.iter().map(|(Column::Named(_, value) | Column::Members(value))| value)
+    }
+
+    pub fn values_mut(&mut self) -> impl Iterator<Item = &mut E> {
+        let columns = if let Output::Columns(columns) = self { &mut columns[..] } else { &mut [] };
+        columns.iter_mut().map(|(Column::Named(_, value) | Column::Members(value))| value)
+    }
+
     /// Converts the expressions.
     pub fn map(&self, lower: impl Fn(&E) -> Expression) -> Output {
         let Output::Columns(columns) = self else { return Output::Document };
         let columns = columns.iter().map(|column| match column {
             Column::Named(name, value) => Column::Named(name.clone(), lower(value)),
-            Column::Members => Column::Members,
+            Column::Members(document) => Column::Members(lower(document)),
         });
         Output::Columns(columns.collect())
     }
@@ -45,25 +57,52 @@ impl Output {
         let Output::Columns(columns) = self else { return Ok(row.first().cloned().unwrap_or_default()) };
         let is_column =
             |key: &str| columns.iter().any(|column| matches!(column, Column::Named(name, _) if name == key));
+        let has_many_documents = columns.iter().filter(|column| matches!(column, Column::Members(_))).count() > 1;
+        let mut written = has_many_documents.then(HashSet::new);
+
         let mut out = Vec::new();
         let mut object = ObjectWriter::new(&mut out);
         for column in columns {
-            let Column::Named(name, value) = column else {
-                let fields = row.first().and_then(|document| Fields::of_object(document).ok());
-                for field in fields.into_iter().flatten().map_while(Result::ok).filter(|field| !is_column(&field.key()))
-                {
-                    object.raw_key(field.raw_key()).extend_from_slice(field.value);
+            let document = match column {
+                Column::Members(document) => document.evaluate_row(row)?,
+                Column::Named(name, value) => {
+                    append(object.key(name), value.evaluate_row(row)?.as_deref().unwrap_or(b"null"))?;
+                    continue;
                 }
-                continue;
             };
-            let out = object.key(name);
-            out.extend_from_slice(value.evaluate_row(row)?.as_deref().unwrap_or(b"null"));
-            if out.len() > MAX_REQUIRED_BYTES {
-                let limit = MAX_REQUIRED_BYTES >> 20;
-                return Err(Error::too_large(format!("a row takes more than {limit} MiB: name fewer columns")));
+
+            let fields = document.as_deref().and_then(|document| Fields::of_object(document).ok());
+            for field in fields.into_iter().flatten().map_while(Result::ok).filter(|field| !is_column(&field.key())) {
+                let Some(written) = &mut written else {
+                    object.raw_key(field.raw_key()).extend_from_slice(field.value);
+                    continue;
+                };
+                let name = unused_name(&field.key(), |name| written.contains(name) || is_column(name));
+                append(object.key(&name), field.value)?;
+                written.insert(name);
             }
         }
         object.end();
         Ok(out.into())
     }
+}
+
+fn append(out: &mut Vec<u8>, value: &[u8]) -> Result<()> {
+    out.extend_from_slice(value);
+    if out.len() > MAX_REQUIRED_BYTES {
+        let limit = MAX_REQUIRED_BYTES >> 20;
+        return Err(Error::too_large(format!("a row takes more than {limit} MiB: name fewer columns")));
+    }
+    Ok(())
+}
+
+/// The first of `name`, `name_2`, `name_3` and so on that is not taken. A row is an object, so its names must differ.
+pub fn unused_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
+    let mut candidate = name.to_owned();
+    let mut number = 1;
+    while is_taken(&candidate) {
+        number += 1;
+        candidate = format!("{name}_{number}");
+    }
+    candidate
 }

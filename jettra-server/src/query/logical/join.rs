@@ -1,33 +1,128 @@
-//! The join of SQL.
+//! The join of SQL. `P` is the plan type, which contains joins in turn.
 
+use std::hash::RandomState;
+use std::sync::atomic::AtomicU64;
+use std::sync::{Arc, OnceLock};
+
+use super::nested::{Extension, Invocation};
 use crate::document::expression::Expression;
-use crate::document::filter::{Condition, Operand, Test};
+use crate::document::expression::sql::compare::typed_text;
+use crate::document::field_set::FieldSet;
+use crate::document::filter::{Condition, Operand, Test, sorted};
 use crate::document::path::Path;
 use crate::document::{CollectionName, Filter, Value, numeric_id};
+use crate::query::memory::Table;
 
-/// Extends each row by the documents of another collection whose `field` equals `value`.
+/// The field of a row of [`Foreign::Elements`] that has the element.
+pub const ELEMENT: &str = "element";
+/// The field that has its position, from 1.
+pub const ORDINALITY: &str = "ordinality";
+
+/// Extends each row by the foreign rows that match it.
 #[derive(Debug, Clone)]
-pub struct Join {
-    pub collection: CollectionName,
-    /// Matches every document of the collection that can be in the result.
-    pub filter: Filter,
-    pub field: Path,
-    pub value: Expression,
-    /// Whether `value` is an `_id`, so that a number in `field` stands for its text.
-    pub is_value_id: bool,
-    /// The whole `ON` clause, which is evaluated for each candidate.
+pub struct Join<P> {
+    pub foreign: Foreign<P>,
+    pub kind: JoinKind,
+    /// Equalities that `condition` implies. They only narrow the search.
+    pub keys: Vec<JoinKey>,
+    /// Columns that a pair has while `condition` is evaluated.
+    pub extensions: Vec<Extension<P>>,
     pub condition: Expression,
-    /// Whether a row without a match is kept.
-    pub is_outer: bool,
+    /// The number of columns of an input row.
+    pub input_width: usize,
+    pub foreign_width: usize,
+    pub mode: JoinMode,
 }
 
-impl Join {
-    /// The filter that finds the candidates for one value.
-    pub(in crate::query) fn probe(&self, value: Value<'_>) -> Filter {
-        let condition = match numeric_id::number(value).filter(|_| self.is_value_id) {
-            Some(number) => Condition::In([Operand::new(number), Operand::new(value)].into()),
-            None => Condition::Equal(Operand::new(value)),
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JoinKind {
+    Inner,
+    /// Keeps the input rows without a match.
+    Left,
+    /// Also keeps the foreign rows without one.
+    Full,
+}
+
+#[derive(Debug, Clone)]
+pub enum Foreign<P> {
+    Collection(Box<ForeignCollection>),
+    Plan(Arc<P>),
+    /// A plan that runs for each input row.
+    Lateral(Invocation<P>),
+    /// The elements of an array.
+    Elements(Box<Expression>),
+}
+
+#[derive(Debug, Clone)]
+pub struct ForeignCollection {
+    pub name: CollectionName,
+    /// Matches every document that can be in the result.
+    pub filter: Filter,
+    /// A condition on the document alone. It cannot fail, so it does not matter which documents it is evaluated for.
+    pub condition: Expression,
+    /// The fields that the statement reads.
+    pub fields: FieldSet,
+}
+
+/// How a join is read. This affects only its cost.
+#[derive(Debug, Clone)]
+pub enum JoinMode {
+    /// The reader may stop early.
+    Streaming,
+    /// All rows are read, so the join may collect its input before it chooses how to find the matches.
+    Exhaustive,
+    /// The plan runs many times with the same foreign rows.
+    Repeated(Arc<JoinState>),
+}
+
+/// The hash table of a join, and the work that decides when to build it.
+#[derive(Debug, Default)]
+pub struct JoinState {
+    /// `None` if the table did not fit into memory, and an index serves instead.
+    pub table: OnceLock<Option<Arc<Table>>>,
+    pub hasher: RandomState,
+    pub is_indexed: OnceLock<bool>,
+    pub lookups: AtomicU64,
+    /// The documents that those index lookups have read.
+    pub examined: AtomicU64,
+}
+
+#[derive(Debug, Clone)]
+pub struct JoinKey {
+    /// Reads the input row.
+    pub local: Expression,
+    /// Reads the foreign row alone.
+    pub foreign: Expression,
+    /// The stored field that `foreign` reads, if an index can find its values.
+    pub field: Option<Path>,
+    /// Whether `local` is an `_id`, so that a number in `field` stands for its text.
+    pub is_local_id: bool,
+    /// Whether text may equal the date or the ObjectId that it spells.
+    pub converts_text: bool,
+}
+
+impl JoinKey {
+    /// The filter that finds the candidates for some local values.
+    pub(in crate::query) fn probe<'a>(&self, values: impl IntoIterator<Item = Value<'a>>) -> Filter {
+        let model = self.local.model();
+        let Some(field) = &self.field else { return Filter::all(model) };
+
+        let mut operands = Vec::new();
+        for value in values {
+            operands.push(Operand::new(value));
+            if self.is_local_id {
+                operands.extend(numeric_id::number(value).map(Operand::new));
+            }
+            if self.converts_text {
+                operands.extend(typed_text(value).map(|typed| Operand::new(model.value(&typed))));
+            }
+        }
+
+        let condition = if operands.len() == 1 {
+            Condition::Equal(operands.remove(0))
+        } else {
+            Condition::In(sorted(operands).into())
         };
-        Filter::new(Test::At(self.field.clone(), condition), value.model()).and(self.filter.clone())
+        Filter::new(Test::At(field.clone(), condition), model)
     }
 }

@@ -6,6 +6,7 @@
 //! - `projection`, `columns`: the fields of a result; `positions`: of those that are removed and set again
 //! - `group`, `accumulator`, `ranking`, `distribution`: groups and their values
 //! - `order`, `join`, `lookup`, `graph`, `unwind`, `geo_near`, `vector_search`: the operands of those stages
+//! - `nested`: subqueries, set operations and recursion
 //! - `window`: window functions and their frames
 //! - `fill`, `densify`: the stages that complete a series; `partition_fields`: their partitions
 //! - `reads`: the paths that a transaction must validate
@@ -29,6 +30,7 @@ mod graph;
 mod group;
 mod join;
 pub(super) mod lookup;
+mod nested;
 mod order;
 mod parse;
 mod partition_fields;
@@ -48,12 +50,13 @@ mod window;
 pub(super) use crate::document::reshape::placed;
 pub use accumulator::{Accumulator, Summary};
 pub use bind::{CommandTime, Variables};
-pub use columns::{Column, Output};
+pub use columns::{Column, Output, unused_name};
 pub use demand::Demand;
 pub use dependencies::Dependencies;
 pub(super) use graph::GraphLookup;
 pub use group::Group;
-pub use join::Join;
+pub use join::{ELEMENT, Foreign, ForeignCollection, Join, JoinKey, JoinKind, JoinMode, JoinState, ORDINALITY};
+pub use nested::{Computed, Extension, Invocation, Recursion, SetOperation};
 pub use order::{OrderBy, OrderKey, SortKey};
 pub(super) use parse::bound_pipeline;
 pub(super) use plan::{Facets, Lookup};

@@ -14,6 +14,7 @@ use super::graph::GraphLookup;
 use super::group::Group;
 use super::join::Join;
 use super::lookup::LookupOperands;
+use super::nested::{Computed, Extension, SetOperation};
 use super::order::{OrderKey, SortKey};
 use super::projection::FindProjection;
 use super::report::Report;
@@ -47,6 +48,8 @@ pub enum Input {
     Scan(Scan),
     /// Documents that are not stored, such as change events.
     Documents(Arc<[Bytes]>),
+    /// The rows of an SQL table that is not stored, with the collation of the statement.
+    Computed(Computed<Plan>, Collation),
 }
 
 /// The part of a query that an index can serve.
@@ -159,7 +162,12 @@ pub enum Operator {
     /// Adds the documents that a series lacks.
     Densify(Arc<Densify>),
     /// One row for each matching pair.
-    Join(Arc<Join>),
+    Join(Arc<Join<Plan>>),
+    /// Appends a column to each SQL row.
+    Extend(Arc<Extension<Plan>>),
+    /// Drops the fields that no later stage reads.
+    Narrow(FieldSet),
+    SetOperation(Arc<SetOperation<Plan>>),
     /// One row with an array of all matches.
     Lookup(Arc<Lookup>),
     GraphLookup(Arc<GraphLookup>),
@@ -276,7 +284,10 @@ impl Plan {
             + match &self.input {
                 // The scan has a copy of the filter, and key ranges that are derived from it.
                 Input::Scan(scan) => 3 * scan.filter.memory(),
-                Input::Documents(documents) => documents.iter().map(Bytes::len).sum(),
+                Input::Documents(documents) | Input::Computed(Computed::Constant(documents), _) => {
+                    documents.iter().map(Bytes::len).sum()
+                }
+                Input::Computed(..) => 0,
             }
     }
 }
@@ -332,6 +343,7 @@ impl Operator {
                 | Operator::Replace(_)
                 | Operator::Project(..)
                 | Operator::Output(..)
+                | Operator::Extend(_)
                 | Operator::Lookup(_)
                 | Operator::GraphLookup(_)
         )

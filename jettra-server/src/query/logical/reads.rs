@@ -1,8 +1,10 @@
 //! The parts of its input on which the result of a plan depends. A transaction validates only those.
 
 use super::columns::{Column, Output};
+use super::join::Foreign;
+use super::nested::{Extension, Invocation};
 use super::order::{OrderBy, OrderKey};
-use super::plan::{Operator, Scan, Stage};
+use super::plan::{Operator, Plan, Scan, Stage};
 use crate::document::path_set::PathSet;
 
 impl Scan {
@@ -41,9 +43,17 @@ impl Operator {
             }
             Operator::SortNullRuns { keys, .. } => add_keys(&mut paths, keys),
             Operator::Join(join) => {
-                paths.add_expression(&join.value);
+                join.keys.iter().for_each(|key| paths.add_expression(&key.local));
+                join.extensions.iter().for_each(|extension| add_extension(&mut paths, extension));
                 paths.add_expression(&join.condition);
+                match &join.foreign {
+                    Foreign::Lateral(invocation) => add_arguments(&mut paths, invocation),
+                    Foreign::Elements(array) => paths.add_expression(array),
+                    Foreign::Collection(_) | Foreign::Plan(_) => {}
+                }
             }
+            Operator::Extend(extension) => add_extension(&mut paths, extension),
+            Operator::Narrow(_) => {}
             other => return other.inputs(paths.top_level()).into(),
         }
         paths
@@ -56,11 +66,22 @@ impl Output {
         let Output::Columns(columns) = self else { return PathSet::All };
         let mut paths = PathSet::Nothing;
         for column in columns {
-            let Column::Named(_, value) = column else { return PathSet::All };
+            let (Column::Named(_, value) | Column::Members(value)) = column;
             paths.add_expression(value);
         }
         paths
     }
+}
+
+fn add_extension(paths: &mut PathSet, extension: &Extension<Plan>) {
+    if let Extension::Subquery { invocation, guard, .. } = extension {
+        add_arguments(paths, invocation);
+        guard.iter().for_each(|guard| paths.add_expression(guard));
+    }
+}
+
+fn add_arguments(paths: &mut PathSet, invocation: &Invocation<Plan>) {
+    invocation.arguments.iter().for_each(|(_, argument)| paths.add_expression(argument));
 }
 
 fn add_keys(paths: &mut PathSet, keys: &[OrderKey]) {

@@ -27,4 +27,4 @@ pub(crate) use sorter::Sorter;
 pub(super) use spill::RunRecords;
 pub use spill::SpillFile;
 pub(super) use spool::Spool;
-pub(super) use table::Table;
+pub use table::Table;

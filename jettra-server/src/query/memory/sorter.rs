@@ -90,6 +90,11 @@ impl Sorter {
         run.finish()
     }
 
+    /// Removes the records in the order in which they were added, unless they have spilled or have a limit.
+    pub(super) fn take_unsorted(&mut self) -> Vec<Record> {
+        if self.runs.is_empty() && self.limit == usize::MAX { std::mem::take(&mut self.buffer) } else { Vec::new() }
+    }
+
     /// The first `limit` records, in order.
     pub fn finish(mut self) -> Result<Sorted> {
         if self.runs.is_empty() {

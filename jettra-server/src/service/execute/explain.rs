@@ -11,16 +11,17 @@ use crate::service::query::view::View;
 pub(super) fn report(view: &View, statement: Statement) -> Result<Vec<u8>> {
     match statement {
         Operation::Select(select) => {
-            let plan = select.plan(&view.executor)?;
+            let (plan, preparation) = select.prepare(&view.executor)?;
             let obstacles = match &plan.input {
                 Input::Scan(scan) => select.vector_obstacles(&scan.collection, &view.executor),
-                Input::Documents(_) => Vec::new(),
+                Input::Documents(_) | Input::Computed(..) => Vec::new(),
             };
             query::explain_select(
                 &view.database,
                 &view.executor.budget,
                 view.pin.rev(),
                 plan,
+                &preparation,
                 select.scan(),
                 &obstacles,
             )

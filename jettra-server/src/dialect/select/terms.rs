@@ -1,0 +1,70 @@
+//! The terms of `GROUP BY` and `ORDER BY`, and aggregates.
+
+use crate::dialect::scalar::Scalar;
+use crate::document::{Collation, ValueModel};
+use crate::query::logical::{Accumulator, OrderBy, OrderKey, Summary};
+
+/// `GROUP BY` and the aggregates. The row of a group has the aggregates first, then the keys.
+#[derive(Debug, Clone, Default)]
+pub(in crate::dialect) struct Groups {
+    pub keys: Vec<Scalar>,
+    pub aggregates: Vec<Aggregate>,
+    /// For `ROLLUP` and the like, the positions of the keys in each grouping set. The other keys are NULL.
+    pub sets: Vec<Vec<usize>>,
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub(in crate::dialect) struct Aggregate {
+    pub summary: Summary,
+    pub of: Scalar,
+    pub is_distinct: bool,
+    /// A computed truth value, as in `SUM(a > 1)`, counts as a number. A stored one does not.
+    pub counts_truth: bool,
+    /// The name of an ungrouped column; empty for a call.
+    pub column: String,
+}
+
+/// One term of `ORDER BY`.
+#[derive(Debug, Clone, PartialEq)]
+pub(in crate::dialect) struct Order {
+    pub by: Scalar,
+    pub is_descending: bool,
+    pub has_nulls_first: bool,
+}
+
+impl Groups {
+    pub fn scalars(&mut self) -> impl Iterator<Item = &mut Scalar> {
+        self.keys.iter_mut().chain(self.aggregates.iter_mut().map(|aggregate| &mut aggregate.of))
+    }
+
+    /// The key that a column of a group's row has.
+    pub fn key_at(&self, column: usize) -> Option<&Scalar> {
+        self.keys.get(column.checked_sub(self.aggregates.len())?)
+    }
+}
+
+impl Aggregate {
+    /// An ungrouped column, which must have one value in each group.
+    pub fn single(of: Scalar, name: &str) -> Aggregate {
+        Aggregate { summary: Summary::Single, of, is_distinct: false, counts_truth: false, column: name.to_owned() }
+    }
+
+    pub(super) fn lower(&self, model: ValueModel) -> Accumulator {
+        Accumulator::sql(self.summary, self.of.lower(model), self.is_distinct, self.counts_truth).named(&self.column)
+    }
+}
+
+impl Order {
+    pub(super) fn lower(&self, model: ValueModel) -> OrderKey {
+        let by = match &self.by {
+            Scalar::Field { place, path } => OrderBy::Field(*place, path.clone()),
+            scalar => OrderBy::Expression(scalar.lower(model)),
+        };
+        OrderKey {
+            by,
+            is_descending: self.is_descending,
+            has_nulls_first: self.has_nulls_first,
+            collation: Collation::default(),
+        }
+    }
+}
