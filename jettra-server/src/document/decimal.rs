@@ -32,6 +32,29 @@ impl Decimal {
         if let Some(whole) = super::number::short(text) {
             return Ok(whole.into());
         }
+        Decimal::of_short_fraction(text).map_or_else(|| Decimal::of_any(text), Ok)
+    }
+
+    /// A shortcut for prices and the like, with exactly the result of [`Decimal::of_any`].
+    fn of_short_fraction(text: &[u8]) -> Option<Decimal> {
+        const MAX_BYTES: usize = i64::MAX.ilog10() as usize;
+
+        let unsigned = Some(text.strip_prefix(b"-").unwrap_or(text)).filter(|digits| digits.len() <= MAX_BYTES)?;
+        let mut coefficient = 0_i64;
+        let mut places = None;
+        for (position, byte) in unsigned.iter().enumerate() {
+            match byte {
+                b'0'..=b'9' => coefficient = 10 * coefficient + i64::from(byte - b'0'),
+                b'.' => places = Some((unsigned.len() - position - 1) as i32),
+                _ => return None,
+            }
+        }
+
+        let signed = if unsigned.len() < text.len() { -coefficient } else { coefficient };
+        (coefficient != 0).then_some(Decimal { coefficient: signed.into(), exponent: -places? })
+    }
+
+    fn of_any(text: &[u8]) -> Result<Decimal> {
         let number = Number::of(text);
         let digits = number
             .digits()
@@ -326,6 +349,14 @@ mod tests {
 
     fn shown(value: Decimal) -> String {
         String::from_utf8(value.to_json()).unwrap()
+    }
+
+    proptest::proptest! {
+        #[test]
+        fn the_shortcut_for_fractions_changes_no_digit(text in r"-?(0|[1-9][0-9]{0,9}0?)\.0?[0-9]{1,9}0?") {
+            let text = text.as_bytes();
+            proptest::prop_assert_eq!(Decimal::of(text).unwrap().parts(), Decimal::of_any(text).unwrap().parts());
+        }
     }
 
     #[test]
