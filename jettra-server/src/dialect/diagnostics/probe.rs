@@ -19,6 +19,7 @@ enum Sought {
     Any,
     Text,
     Number,
+    Date,
     /// Any value but text and null.
     NonText,
 }
@@ -30,7 +31,7 @@ pub struct Evidence {
     pub examined: usize,
     /// Whether one of them has the sought value.
     pub is_found: bool,
-    /// Whether one has a number where text is sought, or the reverse.
+    /// Whether one has a number where text is sought, or text where another type is.
     pub(super) has_other_type: bool,
     pub(super) other_spelling: Option<String>,
 }
@@ -41,6 +42,7 @@ impl Probe {
             Role::LikeOperand => Sought::NonText,
             Role::ComparedWithText => Sought::Text,
             Role::ComparedWithNumber => Sought::Number,
+            Role::ComparedWithDate => Sought::Date,
             Role::Read
             | Role::Assigned
             | Role::Quoted
@@ -65,12 +67,15 @@ impl Probe {
             return;
         };
         match (self.sought, value.kind()) {
-            (Sought::Any, _) | (Sought::Text, Kind::String) | (Sought::Number, Kind::Number) => {
-                evidence.is_found = true
+            (Sought::Any, _)
+            | (Sought::Text, Kind::String)
+            | (Sought::Number, Kind::Number)
+            | (Sought::Date, Kind::Date) => evidence.is_found = true,
+            (Sought::Text, Kind::Number) | (Sought::Number | Sought::Date, Kind::String) => {
+                evidence.has_other_type = true
             }
-            (Sought::Text, Kind::Number) | (Sought::Number, Kind::String) => evidence.has_other_type = true,
             (Sought::NonText, kind) => evidence.is_found = !matches!(kind, Kind::String | Kind::Null),
-            (Sought::Text | Sought::Number, _) => {}
+            (Sought::Text | Sought::Number | Sought::Date, _) => {}
         }
     }
 }

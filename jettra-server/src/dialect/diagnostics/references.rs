@@ -52,4 +52,5 @@ pub enum Role {
     LikeOperand,
     ComparedWithText,
     ComparedWithNumber,
+    ComparedWithDate,
 }

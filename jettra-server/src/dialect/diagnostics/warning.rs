@@ -87,6 +87,7 @@ fn of_field(FieldReference { collection, path, role }: &FieldReference, evidence
         }
         Role::ComparedWithText if has_only_other_type => mismatch("numbers", "text"),
         Role::ComparedWithNumber if has_only_other_type => mismatch("text", "a number"),
+        Role::ComparedWithDate if has_only_other_type => mismatch("text", "a date"),
         _ => return None,
     })
 }

@@ -163,6 +163,7 @@ impl Binder<'_> {
         let Scalar::Field { place, path } = operand else { return };
         match constant {
             Some(Kind::String) => self.record_field(*place, path, Role::ComparedWithText),
+            Some(Kind::Date) => self.record_field(*place, path, Role::ComparedWithDate),
             Some(Kind::Number) => self.record_field(*place, path, Role::ComparedWithNumber),
             _ => {}
         }

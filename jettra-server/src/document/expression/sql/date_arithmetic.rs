@@ -15,7 +15,7 @@ use crate::document::value::{Kind, Value};
 use crate::error::{Error, Result};
 
 /// The most elements of `GENERATE_SERIES`.
-pub(crate) const MAX_SERIES: usize = 100_000;
+const MAX_SERIES: usize = 100_000;
 
 /// Requires [`Parameter::DateArithmetic`].
 pub(crate) static DATE_ARITHMETIC: Definition = Definition::new("DATE ARITHMETIC", 2, MANY, |args| {
