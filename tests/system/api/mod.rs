@@ -35,6 +35,7 @@ mod size_limits;
 mod sql_by_id;
 mod sql_names;
 mod sql_reports;
+mod sql_scopes;
 mod sql_windows;
 mod statements;
 mod transactions;
