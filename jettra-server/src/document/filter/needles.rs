@@ -30,6 +30,12 @@ impl Needles {
                         strings.extend(searcher(text));
                     }
                 }
+                // Beside other conditions the field usually exists, and the search would be wasted.
+                Test::At(path, Condition::Exists(true)) if filter.conjuncts().len() == 1 => {
+                    let is_plain = |name: &&str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
+                    let name = path.names().next().filter(is_plain);
+                    strings.extend(name.and_then(|name| searcher(format!("\"{name}\"").as_bytes())));
+                }
                 Test::At(_, Condition::In(_) | Condition::Compare(..) | Condition::Date(_) | Condition::Exists(_)) => {}
                 // A later needle would hide an error of this test.
                 _ => break,
@@ -59,6 +65,8 @@ mod tests {
             (r#"{"a":"x"}"#, r#"{"a":"\u0078"}"#, false),
             (r#"{"a":"\u0078"}"#, r#"{"a":"x"}"#, false),
             (r#"{"a":"x"}"#, r#"{"a":{"$symbol":"x"}}"#, false),
+            (r#"{"a.0":{"$exists":true}}"#, r#"{"ab":[1]}"#, true),
+            (r#"{"a.0":{"$exists":true}}"#, r#"{"\u0061":[1]}"#, false),
             (r#"{"a":{"$ne":"x"}}"#, "{}", false),
             (r#"{"$or":[{"a":"x"},{"b":1}]}"#, r#"{"b":1}"#, false),
             (r#"{"$expr":{"$divide":[1,"$n"]},"a":"x"}"#, r#"{"n":0}"#, false),
