@@ -123,8 +123,8 @@ async fn sql_has_subqueries_returning_and_dates() {
         SELECT * FROM o WHERE _id NOT IN (SELECT last FROM u) → ids: 2
         SELECT * FROM u WHERE last IN (SELECT _id FROM o WHERE n IN (SELECT 2)) → ids: cy
         SELECT * FROM u WHERE NOT EXISTS (SELECT * FROM o WHERE n > 9) → ids: ann cy
-        SELECT * FROM u WHERE EXISTS (SELECT 1 FROM o WHERE o.who = u._id) → error: correlated subqueries
-        SELECT * FROM u WHERE EXISTS (SELECT 1 FROM o WHERE n = last) → error: correlated subqueries
+        SELECT * FROM u WHERE EXISTS (SELECT 1 FROM o WHERE o.who = u._id) → ids: ann cy
+        SELECT * FROM u WHERE EXISTS (SELECT 1 FROM o WHERE n = last) → ids: ann cy
         SELECT * FROM u WHERE last IN (SELECT n, who FROM o) → error: exactly one column
         DELETE FROM o WHERE who IN (SELECT _id FROM u) → error: requires a transaction
         SELECT DATE(at, '+1 month') AS d, EXTRACT(HOUR FROM at) AS h FROM o → [{"d":"2024-04-30","h":12},{"d":"2024-03-02","h":0},{"d":null,"h":null}]

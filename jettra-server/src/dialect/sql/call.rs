@@ -3,7 +3,8 @@
 use jettra_client::nearest;
 use sqlparser::ast::{
     CastKind, CeilFloorKind, CharacterLength, DataType, DateTimeField, ExactNumberInfo, Expr, Function as Call,
-    FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, ObjectNamePart, TrimWhereField,
+    FunctionArg, FunctionArgExpr, FunctionArgumentList, FunctionArguments, ObjectNamePart, TimezoneInfo,
+    TrimWhereField,
 };
 
 use super::aggregate::{AGGREGATES, CallArguments, Form};
@@ -70,6 +71,9 @@ impl Binder<'_> {
     pub fn call(&mut self, expression: &Expr) -> Result<Scalar> {
         let (name, operands): (&str, Vec<&Expr>) = match expression {
             Expr::Function(call) => return self.named(call),
+            Expr::Cast { kind: _, expr, data_type: DataType::Time(None, TimezoneInfo::None), format: None } => {
+                ("TIME", vec![expr])
+            }
             Expr::Cast { kind, expr, data_type, format } => {
                 self.refuse(&[(format.is_some(), "FORMAT", "")])?;
                 let is_lenient = matches!(kind, CastKind::TryCast | CastKind::SafeCast);
@@ -224,6 +228,8 @@ impl Binder<'_> {
             DataType::Date => Type::Date,
             DataType::Timestamp(None, _) | DataType::Datetime(None) => Type::Timestamp,
             DataType::Interval { fields: None, precision: None } => Type::Interval,
+            // Without a constant after it, the word is not a keyword.
+            DataType::Custom(..) if data_type.to_string().eq_ignore_ascii_case("INTERVAL") => Type::Interval,
             DataType::Custom(..) if is_bson && data_type.to_string().eq_ignore_ascii_case("OBJECTID") => Type::ObjectId,
             DataType::Text | DataType::String(None) => Type::Text(None),
             DataType::Varchar(most)

@@ -18,7 +18,7 @@ use crate::document::value::Kind;
 const MAX_ALIAS_CANDIDATES: usize = 16;
 
 /// The functions that return a number, other than those of [`Function::is_numeric`].
-const INTEGER_FUNCTIONS: [&str; 12] = [
+const INTEGER_FUNCTIONS: [&str; 11] = [
     "LENGTH",
     "CHAR_LENGTH",
     "CHARACTER_LENGTH",
@@ -29,7 +29,6 @@ const INTEGER_FUNCTIONS: [&str; 12] = [
     "HOUR",
     "MINUTE",
     "SECOND",
-    "EXTRACT",
     "DATE_PART",
 ];
 

@@ -148,14 +148,18 @@ fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
 /// `interval` and `top` are fields unless a constant follows, as it does where they mean something.
 fn free_words(tokens: &mut [TokenWithSpan]) {
     let mut has_constant = false;
+    let mut precedes_of = false;
     for TokenWithSpan { token, span: _ } in tokens.iter_mut().rev() {
         match token {
             Token::Whitespace(_) => continue,
+            // The parser would take the alias `member` for the start of `MEMBER OF`.
+            Token::Word(word) if word.keyword == Keyword::MEMBER && !precedes_of => word.keyword = Keyword::NoKeyword,
             Token::Word(word) if matches!(word.keyword, Keyword::INTERVAL | Keyword::TOP) && !has_constant => {
                 word.keyword = Keyword::NoKeyword;
             }
             _ => {}
         }
+        precedes_of = matches!(token, Token::Word(word) if word.keyword == Keyword::OF);
         has_constant =
             matches!(token, Token::Number(..) | Token::SingleQuotedString(_) | Token::Placeholder(_) | Token::LParen);
     }

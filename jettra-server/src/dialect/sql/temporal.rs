@@ -8,7 +8,7 @@ use sqlparser::ast::{DateTimeField, Expr, Interval};
 use super::binder::Binder;
 use crate::dialect::scalar::{Function, Operator, Scalar, Type};
 use crate::dialect::select::{Aggregate, Analytic, Summary};
-use crate::document::expression::sql::{EXTRACT, date_arithmetic};
+use crate::document::expression::sql::date_arithmetic;
 use crate::document::place::quoted;
 use crate::document::value::Kind;
 use crate::error::Result;
@@ -141,13 +141,9 @@ impl Binder<'_> {
     pub fn extract(&mut self, field: &DateTimeField, source: &Expr) -> Result<Scalar> {
         let field = field.to_string();
         let source = self.scalar(source)?;
-        let is_whole = WHOLE_FIELDS.contains(&&*field) && !self.is_temporal(&source);
-
-        let operands = vec![Scalar::text(&field), source];
-        if is_whole {
-            Ok(Scalar::Call(Function::Named(&EXTRACT), operands))
-        } else {
-            self.function("DATE_PART", operands)
+        if WHOLE_FIELDS.contains(&&*field) && !self.is_temporal(&source) {
+            return self.function(&field, vec![source]);
         }
+        self.function("DATE_PART", vec![Scalar::text(&field), source])
     }
 }

@@ -434,6 +434,13 @@ impl Accumulator {
         match value.as_deref() {
             Some(b"true") if self.counts_truth => value = Some(b"1".into()),
             Some(b"false") if self.counts_truth => value = Some(b"0".into()),
+            // PostgreSQL ranks values of any type here, so skipping one would give a plausible but wrong result.
+            Some(json)
+                if matches!(self.fractions, Fractions::Sql(Percentile { is_continuous: false, .. }))
+                    && self.expression.model().value(json).kind() != Kind::Number =>
+            {
+                return Err(Error::bad_request(format!("PERCENTILE_DISC takes numbers, not {}", quoted(json))));
+            }
             _ => {}
         }
         match &value {

@@ -3,7 +3,7 @@
 //! As in `dates`, text that is not a time gives NULL.
 
 use super::date_arithmetic::Time;
-use super::dates::read_moment;
+use super::dates::{moment, read_moment};
 use super::interval::{Interval, MONTH, ratio};
 use super::operands::{Operands, Returned};
 use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
@@ -78,14 +78,13 @@ pub(super) fn part(args: &Operands<'_>) -> Returned {
     number(ratio(thousandths, 1_000, args.model))
 }
 
-/// A field from the year to the second, as an integer. Text is never read as an interval.
+/// The field that the function is named after, as an integer. A number is an interval, but text never is.
 pub(super) fn whole_part(args: &Operands<'_>) -> Returned {
-    let field = args.text(0)?.to_ascii_lowercase();
-    if args.value(1).kind() == Kind::Number && !matches!(&*field, "year" | "month") {
-        return part(args);
-    }
-
-    let thousandths = read_moment(args, 1)?.and_then(|time| time_part(&field, time));
+    let field = args.name.to_ascii_lowercase();
+    let thousandths = match Some(args.value(0)).filter(|value| value.kind() == Kind::Number).and_then(Interval::of) {
+        Some(interval) => interval_part(&field, interval),
+        None => moment(args, 0)?.and_then(|time| time_part(&field, time)),
+    };
     thousandths.map_or(Ok(None), |thousandths| integer(thousandths / 1_000))
 }
 

@@ -9,7 +9,7 @@ use super::{
     Definition, Parameter, arrays, calendar, date_arithmetic, dates, logic, mathematics, strings, templates,
     unprepared, vectors,
 };
-use crate::document::date::{DAY, HOUR, MINUTE, Moment, SECOND};
+use crate::document::date::Moment;
 use crate::document::decimal::Rounding;
 use crate::document::expression::arguments::{MANY, Run, integer, number, owned};
 use crate::document::numeric::Numeric;
@@ -17,9 +17,6 @@ use crate::document::table::{Entry, entry};
 
 /// The function whose second and third arguments are a regular expression and its options.
 pub(crate) const REGEXP_LIKE: &str = "REGEXP_LIKE";
-
-/// `EXTRACT` of a field that is also a function, such as `YEAR`.
-pub(crate) static EXTRACT: Entry<Definition> = function("EXTRACT", "", strict(2, 2, calendar::whole_part));
 
 const fn function(name: &'static str, summary: &'static str, mut definition: Definition) -> Entry<Definition> {
     definition.operator.name = name;
@@ -232,14 +229,10 @@ pub(crate) static FUNCTIONS: &[Entry<Definition>] = &[
     function("CURRENT_TIMESTAMP", "`DATETIME('now')`, written without parentheses", timed(0, 0, dates::date_time)),
     function("YEAR", "`(time)`, or `EXTRACT(YEAR FROM time)`", strict(1, 1, |args| part(args, |time| time.date().0))),
     function("MONTH", "Like `YEAR`: 1 to 12", strict(1, 1, |args| part(args, |time| time.date().1))),
-    function("DAY", "Like `YEAR`: 1 to 31", strict(1, 1, |args| part(args, |time| time.date().2))),
-    function("HOUR", "Like `YEAR`: 0 to 23", strict(1, 1, |args| part(args, |time| time.within(DAY, HOUR)))),
-    function("MINUTE", "Like `YEAR`: 0 to 59", strict(1, 1, |args| part(args, |time| time.within(HOUR, MINUTE)))),
-    function(
-        "SECOND",
-        "Like `YEAR`: 0 to 59, without a fraction",
-        strict(1, 1, |args| part(args, |time| time.within(MINUTE, SECOND))),
-    ),
+    function("DAY", "Like `YEAR`: 1 to 31", strict(1, 1, calendar::whole_part)),
+    function("HOUR", "Like `YEAR`: 0 to 23", strict(1, 1, calendar::whole_part)),
+    function("MINUTE", "Like `YEAR`: 0 to 59", strict(1, 1, calendar::whole_part)),
+    function("SECOND", "Like `YEAR`: 0 to 59, without a fraction", strict(1, 1, calendar::whole_part)),
     function(
         "DATE_PART",
         "`('field', time or interval)`, or `EXTRACT(field FROM …)`: one [field](#date-arithmetic)",

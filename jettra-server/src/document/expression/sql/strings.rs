@@ -22,6 +22,9 @@ pub(super) fn upper(args: &Operands<'_>) -> Returned {
 }
 
 pub(super) fn length(args: &Operands<'_>) -> Returned {
+    if args.value(0).kind() == Kind::Array {
+        return Err(args.error("takes text, not an array; use CARDINALITY"));
+    }
     count(args.text(0)?.chars().count())
 }
 
