@@ -38,8 +38,8 @@ pub(super) struct Binder<'a> {
     pub scope: Scope,
     /// The columns of a `SELECT`, once they are known.
     pub columns: Vec<Known>,
-    /// Whether the `*` of a collection is among them.
-    pub has_star: bool,
+    /// The positions in the list that have the `*` of a collection.
+    pub stars: Vec<usize>,
     /// Whether that stands for the fields of a document in a join too, instead of one column with the document.
     pub flattens_stars: bool,
     /// The fields of the result, once the columns are known.
@@ -157,7 +157,7 @@ impl<'a> Binder<'a> {
             shared: Shared::default(),
             scope: Scope::default(),
             columns: Vec::new(),
-            has_star: false,
+            stars: Vec::new(),
             flattens_stars: false,
             shape: Shape::default(),
             expansion: None,

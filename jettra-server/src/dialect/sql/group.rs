@@ -4,7 +4,7 @@ use sqlparser::ast::Expr;
 
 use super::binder::Binder;
 use crate::dialect::scalar::Scalar;
-use crate::dialect::select::{Aggregate, Block, EXPANSION, Groups};
+use crate::dialect::select::{Aggregate, Block, Column, EXPANSION, Groups, Output};
 use crate::error::Result;
 
 /// The grouping sets of one `SELECT`. Each reads the input again.
@@ -76,9 +76,6 @@ impl Binder<'_> {
         if block.groups.is_none() && self.aggregates.is_empty() {
             return Ok(());
         }
-        if self.has_star {
-            return Err(self.error("* is not allowed with GROUP BY or aggregates: name the columns"));
-        }
 
         // In standard SQL such an aggregate would group the enclosing query.
         let is_outer = |Aggregate { of, .. }: &Aggregate| {
@@ -93,10 +90,31 @@ impl Binder<'_> {
 
         let mut groups = block.groups.take().unwrap_or_default();
         groups.aggregates = std::mem::take(&mut self.aggregates);
+        self.read_stars(&mut block.output, &mut groups)?;
+
         // The keys follow the aggregates in a row, so all aggregates must be known first.
         block.late_scalars().into_iter().for_each(|scalar| read_ungrouped(scalar, &mut groups));
         block.late_scalars().into_iter().for_each(|scalar| read_keys(scalar, &groups));
         block.groups = Some(groups);
+        Ok(())
+    }
+
+    /// A group has one document of each collection whose `_id` is a key.
+    fn read_stars(&self, output: &mut Output, groups: &mut Groups) -> Result<()> {
+        if matches!(output, Output::Document) {
+            *output = Output::Columns(vec![Column::Members(Scalar::Whole(0))]);
+        }
+
+        for (_, document) in output.values_mut().enumerate().filter(|(position, _)| self.stars.contains(position)) {
+            let is_its_id = |key: &Scalar| matches!(key, Scalar::Field { place, path } if path.is_id() && *document == Scalar::Whole(*place));
+            if !groups.keys.iter().any(is_its_id) {
+                return Err(
+                    self.error("* is not allowed with GROUP BY or aggregates: name the columns, or group by _id")
+                );
+            }
+            groups.aggregates.push(Aggregate::single(document.clone(), "*"));
+            *document = Scalar::Whole(groups.aggregates.len() - 1);
+        }
         Ok(())
     }
 }

@@ -95,7 +95,7 @@ impl Binder<'_> {
         if columns.iter().any(|column| matches!(column, Column::Members(known) if *known == document)) {
             return Err(self.error(format!("the list has the * of {} twice", shown(&name))));
         }
-        self.has_star = true;
+        self.stars.push(columns.len());
         let is_flat = self.flattens_stars || self.scope.sources.len() == 1;
         columns.push(if is_flat { Column::Members(document) } else { Column::Named(name, document) });
         Ok(())
@@ -106,9 +106,10 @@ impl Binder<'_> {
         let mut inherited = Vec::new();
         for column in columns {
             match column {
-                Column::Named(name, value) => shape
-                    .columns
-                    .push(TableColumn { is_id: value.is_id(), ..TableColumn::new(name, self.is_temporal(value)) }),
+                Column::Named(name, value) => shape.columns.push(TableColumn {
+                    is_id: value.is_id(),
+                    ..TableColumn::new(name, self.is_temporal_output(value))
+                }),
                 Column::Members(Scalar::Whole(place)) => inherited.push(&self.scope.sources[*place].shape),
                 Column::Members(_) => {}
             }

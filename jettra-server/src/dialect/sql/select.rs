@@ -140,7 +140,7 @@ impl Binder<'_> {
             Expr::Value(ValueWithSpan { value: Value::Number(place, _), span: _ }) => {
                 // Nobody knows how many columns `*` has.
                 let column = place.parse::<usize>().ok().and_then(|place| place.checked_sub(1));
-                let column = column.filter(|_| !self.has_star);
+                let column = column.filter(|_| self.stars.is_empty());
                 let column = column.map_or(Ok(None), |column| self.copy(column))?;
                 column.ok_or_else(|| self.error(format!("there is no column {place}")))?
             }
