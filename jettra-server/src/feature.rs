@@ -288,15 +288,19 @@ pub fn support(level: u64) {
     SUPPORTED.store(level, Ordering::Relaxed);
 }
 
-/// Says that what `whose` is at `level` is not for this version.
+/// Checks that this process supports `level`, the level of `whose`.
 pub fn check(level: u64, whose: &str) -> Result<(), String> {
-    if level <= supported() {
+    check_against(level, whose, supported())
+}
+
+/// Checks that `level`, the level of `whose`, does not exceed the `supported` level of a node.
+pub(crate) fn check_against(level: u64, whose: &str, supported: u64) -> Result<(), String> {
+    if level <= supported {
         return Ok(());
     }
     Err(format!(
-        "{whose} is at feature level {level}, but this version ({}) supports at most level {}: start a version that \
-         supports it",
-        env!("CARGO_PKG_VERSION"),
-        supported()
+        "{whose} is at feature level {level}, but this version ({}) supports at most level {supported}: start a version \
+         that supports it",
+        env!("CARGO_PKG_VERSION")
     ))
 }

@@ -7,7 +7,7 @@
 //! From the lowest layer to the highest. A module imports only modules listed before it.
 //!
 //! - `limits`, `error`, [`feature`], [`planted`]: limits, the public error type, feature levels, injected bugs
-//! - `sys`: clock, files, signals, the job scheduler and task supervision
+//! - `sys`: the environment (clock, network, disk, randomness), signals, the job scheduler and task supervision
 //! - `storage`: ordered keys and values, atomic batches, checkpoints
 //! - [`config`]: settings from the file, the environment and flags
 //! - `document`: names, JSON, filters, updates, index keys and validation rules
@@ -23,12 +23,17 @@
 //! - [`node`]: opens storage, joins or creates a cluster, serves, and shuts down
 //! - `cli`: the command line ([`program`])
 //! - `fuzzing`: entry points for the fuzzers
+//!
+//! The modules that run in the simulator reach the machine only through their environment. `clippy.toml` lists the calls
+//! that they must avoid.
 
 #![warn(clippy::print_stdout, clippy::print_stderr)]
 
+#[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 mod auth;
 mod backup;
 mod cli;
+#[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 mod cluster;
 pub mod config;
 mod dialect;
@@ -38,30 +43,46 @@ pub mod feature;
 mod formats;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzing;
+#[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 mod http;
 mod legacy;
 mod limits;
 mod mongo;
+#[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 mod net;
+#[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 pub mod node;
 mod offline;
+#[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 pub mod peers;
 pub mod planted;
 mod query;
+#[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 mod raft;
 #[cfg(test)]
 mod reference;
+#[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 mod service;
+#[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 mod state;
 mod storage;
 mod sys;
 #[cfg(test)]
 mod testing;
 mod tls;
+#[cfg_attr(not(test), warn(clippy::disallowed_methods))]
 mod transaction;
 
 pub use self::cli::run as program;
 pub use self::sys::checksummed as sealed;
+
+/// The interfaces through which a node uses its machine. They serve the project's simulator and are not part of the stable
+/// API.
+#[doc(hidden)]
+pub mod environment {
+    pub use crate::raft::backend::*;
+    pub use crate::sys::environment::*;
+}
 
 /// What lies in a data directory, opened without a node: for tests that look at what a power cut has left.
 pub mod on_disk {

@@ -102,7 +102,6 @@ mod chosen {
 #[cfg(feature = "planted-bugs")]
 mod chosen {
     use std::sync::OnceLock;
-    use std::sync::atomic::{AtomicU64, Ordering};
 
     use super::Bug;
 
@@ -129,19 +128,6 @@ mod chosen {
             Some(bug) => format!("this node runs with the injected bug {name} ({bug:?}): use it for tests only"),
             None => format!("{VARIABLE}: unknown injected bug {name:?}"),
         })
-    }
-
-    /// The revision at which the last change of leaders was applied here.
-    static LED_SINCE: AtomicU64 = AtomicU64::new(0);
-
-    /// A leader begins with an empty entry, of this revision.
-    pub fn note_leader(rev: u64) {
-        LED_SINCE.store(rev, Ordering::SeqCst);
-    }
-
-    /// Whether what was written at `rev` was written under an earlier leader.
-    pub fn is_of_an_earlier_leader(rev: u64) -> bool {
-        rev < LED_SINCE.load(Ordering::SeqCst)
     }
 }
 

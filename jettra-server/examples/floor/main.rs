@@ -17,6 +17,13 @@ mod raft;
 #[path = "../../src/sys/mod.rs"]
 mod sys;
 
+/// The part of the server's feature levels that `sys` refers to.
+mod feature {
+    pub fn supported() -> u64 {
+        jettra_server::feature::LEVEL
+    }
+}
+
 use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::sync::Arc;

@@ -11,9 +11,7 @@ use futures_util::stream::{self, BoxStream, Stream, StreamExt};
 use openraft::alias::{SnapshotOf, VoteOf};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{RPCOption, stream_append_sequential};
-use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult, VoteRequest, VoteResponse,
-};
+use openraft::raft::{AppendEntriesRequest, AppendResult, SnapshotResponse, VoteRequest, VoteResponse};
 use openraft::{RaftNetworkFactory, RaftNetworkV2};
 use serde::de::DeserializeOwned;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader};
@@ -21,6 +19,7 @@ use tokio::net::TcpStream;
 
 use crate::raft::commit_notices::CommitNotices;
 use crate::raft::log::Member;
+use crate::raft::messages::{self, AppendResponse};
 use crate::raft::types::TypeConfig;
 use crate::raft::wire::{read_append, write_append};
 use crate::{MAX_MESSAGE_BYTES, Raft};
@@ -56,8 +55,11 @@ pub async fn serve(raft: Raft, socket: TcpStream) -> crate::Result<()> {
     loop {
         let (kind, content) = receive(&mut socket).await?;
         let response = match kind {
-            APPEND => serde_json::to_vec(&raft.append_entries(read_append(content)?).await?)?,
-            _ => serde_json::to_vec(&raft.vote(serde_json::from_slice(&content)?).await?)?,
+            APPEND => serde_json::to_vec(&AppendResponse::from(raft.append_entries(read_append(content)?).await?))?,
+            _ => {
+                let request: messages::VoteRequest = serde_json::from_slice(&content)?;
+                serde_json::to_vec(&messages::VoteResponse::from(raft.vote(request.for_voter(None)).await?))?
+            }
         };
         send(&mut socket, kind, |out| io::Write::write_all(out, &response)).await?;
     }
@@ -112,15 +114,18 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         request: AppendEntriesRequest<TypeConfig>,
         _: RPCOption,
-    ) -> RpcResult<AppendEntriesResponse<TypeConfig>> {
-        self.call(APPEND, |out| write_append(out, &request)).await
+    ) -> RpcResult<AppendResult<TypeConfig>> {
+        let response: AppendResponse = self.call(APPEND, |out| write_append(out, &request)).await?;
+        response
+            .into_result(request.prev_log_id, request.last_log_id())
+            .map_err(|error| Unreachable::new(&error).into())
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, RpcResult<BoxStream<'s, RpcResult<StreamAppendResult<TypeConfig>>>>>
+    ) -> BoxFuture<'s, RpcResult<BoxStream<'s, RpcResult<AppendResult<TypeConfig>>>>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + Unpin + 'static,
     {
@@ -131,7 +136,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     }
 
     async fn vote(&mut self, request: VoteRequest<TypeConfig>, _: RPCOption) -> RpcResult<VoteResponse<TypeConfig>> {
-        self.call(VOTE, |out| Ok(serde_json::to_writer(out, &request)?)).await
+        let request = messages::VoteRequest::from(request);
+        let response: messages::VoteResponse = self.call(VOTE, |out| Ok(serde_json::to_writer(out, &request)?)).await?;
+        Ok(response.into())
     }
 
     async fn full_snapshot(

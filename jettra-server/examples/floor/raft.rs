@@ -4,10 +4,14 @@
 mod batch_limit;
 #[path = "../../src/raft/network/commit_notices.rs"]
 pub mod commit_notices;
+#[path = "../../src/raft/deferred.rs"]
+mod deferred;
 #[path = "../../src/raft/log/mod.rs"]
 pub mod log;
 #[path = "../../src/raft/log_storage.rs"]
 pub mod log_storage;
+#[path = "../../src/raft/messages.rs"]
+pub mod messages;
 #[path = "../../src/raft/wire.rs"]
 pub mod wire;
 

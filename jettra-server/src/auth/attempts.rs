@@ -7,9 +7,12 @@
 use std::collections::HashMap;
 use std::fmt;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::sys::environment::Random;
 
 /// The burst, and then the interval, of wrong passwords for one user from one network.
 const BY_USER: (u32, Duration) = (10, Duration::from_secs(6));
@@ -85,13 +88,11 @@ pub struct Attempts {
     drained_at: Mutex<HashMap<Bucket, Duration>>,
 }
 
-impl Default for Attempts {
-    fn default() -> Self {
-        Attempts { began: Instant::now(), key: crate::sys::random::bytes(), drained_at: Mutex::default() }
-    }
-}
-
 impl Attempts {
+    pub fn new(random: &Random) -> Self {
+        Attempts { began: Instant::now(), key: random.bytes(), drained_at: Mutex::default() }
+    }
+
     /// Counts an attempt, or returns the time until one is allowed.
     pub fn take(&self, user: &str, from: Network) -> Result<(), Duration> {
         self.take_at(self.began.elapsed(), user, from)
@@ -165,7 +166,7 @@ mod tests {
 
     #[test]
     fn a_few_at_once_then_one_in_a_while_for_each_user_and_network() {
-        let attempts = Attempts::default();
+        let attempts = Attempts::new(&Random::system());
         let (here, there, seconds) = (network("192.0.2.1"), network("198.51.100.1"), Duration::from_secs);
         let taken = |now, user, from| (0..50).filter(|_| attempts.take_at(seconds(now), user, from).is_ok()).count();
         assert_eq!(taken(100, "admin", here), 10);
@@ -183,7 +184,7 @@ mod tests {
 
     #[test]
     fn one_password_for_many_names_is_slow_too_and_keeps_little() {
-        let attempts = Attempts::default();
+        let attempts = Attempts::new(&Random::system());
         let now = Duration::from_secs(100);
         let taken = |from: Network, names: std::ops::Range<u32>| {
             names.filter(|n| attempts.take_at(now, &format!("user {n}"), from).is_ok()).count()

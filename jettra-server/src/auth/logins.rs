@@ -9,7 +9,6 @@ use crate::cluster::{Call, Consistency};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::state::{Answer, Command, Op, State};
-use crate::sys::task;
 
 const RECORD_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -59,7 +58,7 @@ impl Auth {
     pub async fn logins(&self, caller: &Principal, limit: usize) -> Result<Vec<Login>> {
         let (state, now) = (self.cluster.state()?, self.cluster.time_ms());
         let users = state.users();
-        let read = task::spawn_blocking(move || state.logins(now)).await;
+        let read = self.cluster.environment().blocking.spawn(move || state.logins(now)).await;
         let read = read.map_err(|e| Error::internal(e.to_string()))?;
         let mut live = read.map_err(|e| Error::internal(e.to_string()))?;
         live.truncate(limit);
@@ -104,6 +103,7 @@ impl Auth {
     /// # Errors
     /// The errors of a write.
     pub async fn rotate_token_key(&self, call: &Call) -> Result<()> {
-        self.run((call, None), Op::RotateTokenKey { token_key: crate::sys::random::bytes::<32>().to_vec() }).await
+        let token_key = self.cluster.environment().random.bytes::<32>().to_vec();
+        self.run((call, None), Op::RotateTokenKey { token_key }).await
     }
 }

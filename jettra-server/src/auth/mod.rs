@@ -52,7 +52,7 @@ use std::time::Duration;
 use base64::Engine as _;
 use futures_util::future::BoxFuture;
 
-use self::password::{Verifier, check_fitness, hash};
+use self::password::{Verifier, check_fitness};
 use self::rate_limit::UserRateLimit;
 use self::scram_login::VerifierChecks;
 use self::token::Renewals;
@@ -115,7 +115,7 @@ const SETUP_TIMEOUT: Duration = Duration::from_secs(5);
 impl Auth {
     /// Checks against the users in the cluster's state.
     pub fn new(cluster: Arc<Cluster>, configured: Option<String>) -> Arc<Self> {
-        let verifier = Verifier::new(cluster.wrong_passwords.clone());
+        let verifier = Verifier::new(cluster.wrong_passwords.clone(), cluster.environment());
         let logins = UserRateLimit::new(
             "too many logins for this user: reuse the token, which is valid for 15 min and is renewed while in use",
             1_000.0,
@@ -408,7 +408,7 @@ impl Auth {
         let user = state.user(&principal.name);
         let rev = user.as_ref().map_or(0, |u| u.rev);
         let now = self.cluster.time_ms();
-        let (token, record) = token::issue(&state, &principal.name, rev, now)?;
+        let (token, record) = token::issue(&state, &principal.name, rev, now, &self.cluster.environment().random)?;
         if user.is_some() {
             self.logins.note(&principal.name)?;
             self.record_login(&state, &principal.name, record).await?;
@@ -504,7 +504,7 @@ impl Auth {
             None if name == ADMIN => (Arc::new(Roles::admin()), None),
             None => return Err(Error::not_found(format!("there is no user {name:?}"))),
         };
-        let password_hash = hash(new).await?;
+        let password_hash = self.verifier.hash(new).await?;
         let keeps_logins = keeps_connections && !protected;
         let user = NewUser { name: name.to_owned(), roles, password_hash: password_hash.clone(), keeps_logins };
         // Must not undo a concurrent change or deletion of the user.

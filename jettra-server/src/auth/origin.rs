@@ -29,6 +29,7 @@ impl FarEnd {
         FarEnd { far, near, is_trusted: OnceCell::new() }
     }
 
+    #[allow(clippy::disallowed_methods, reason = "simulated nodes have no loopback connections")]
     async fn is_trusted(&self) -> bool {
         let (far, near) = (self.far, self.near);
         let look = move || far_end_is_trusted(far, near);

@@ -3,21 +3,22 @@
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use argon2::password_hash::phc::PasswordHash;
 use argon2::{Argon2, PasswordHasher, PasswordVerifier};
 use parking_lot::Mutex;
-use tokio::sync::{Semaphore, SemaphorePermit};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
 
 use super::attempts::{Attempts, Network};
 use super::{ADMIN, Principal, parse_basic};
 use crate::config::PASSWORD_BYTES;
 use crate::error::{Error, Result};
 use crate::state::User;
+use crate::sys::environment::Environment;
 use crate::sys::log_limiter::LogLimiter;
 use crate::sys::supervise::DropGuard;
-use crate::sys::task;
 use crate::sys::window_counter::WindowCounter;
 
 /// How long a correct password is accepted without hashing it again.
@@ -28,13 +29,8 @@ const EXEMPTION_LIFETIME: Duration = Duration::from_secs(24 * 3600);
 const MAX_CACHED: usize = 8192;
 const PERMIT_TIMEOUT: Duration = Duration::from_secs(5);
 const LOG_INTERVAL: Duration = Duration::from_secs(60);
-
-/// A check takes 19 MiB and a core, so at most three run concurrently. Any check may use this permit.
-static SHARED_PERMIT: Semaphore = Semaphore::const_new(1);
-/// Reserved for networks that have sent few wrong passwords.
-static CLEAN_NETWORK_PERMIT: Semaphore = Semaphore::const_new(1);
-/// Reserved for passwords that were recently correct.
-static RECENTLY_CORRECT_PERMIT: Semaphore = Semaphore::const_new(1);
+/// The length that RFC 9106 recommends.
+const SALT_BYTES: usize = 16;
 
 /// A check may also use the permits of lower priorities.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,38 +51,37 @@ pub fn check_fitness(field: &str, password: &str) -> Result<()> {
     Err(Error::bad_request(format!("{field}: a password must be 8 to 1024 bytes long")))
 }
 
-/// The hash of a password as a PHC string.
-///
-/// # Errors
-/// `busy` when too many are being hashed.
-pub async fn hash(password: &str) -> Result<String> {
-    let password = password.to_owned();
-    let permit = permit(Priority::FromCleanNetwork).await?;
-    let hashed = task::spawn_blocking(move || {
-        // Held until the hash is done, even if the caller is canceled.
-        let _permit = permit;
-        Argon2::default().hash_password(password.as_bytes()).map(|h| h.to_string())
-    });
-    hashed
-        .await
-        .map_err(|e| Error::internal(e.to_string()))?
-        .map_err(|e| Error::internal(format!("the password could not be hashed: {e}")))
+/// A check takes 19 MiB and a core, so a node runs at most three concurrently.
+struct Permits {
+    /// For any check.
+    shared: Arc<Semaphore>,
+    /// Reserved for networks that have sent few wrong passwords.
+    clean_network: Arc<Semaphore>,
+    /// Reserved for passwords that were recently correct.
+    recently_correct: Arc<Semaphore>,
 }
 
-async fn permit(priority: Priority) -> Result<SemaphorePermit<'static>> {
-    let taken = async {
-        tokio::select! {
-            biased;
-            permit = SHARED_PERMIT.acquire() => permit,
-            permit = CLEAN_NETWORK_PERMIT.acquire(), if priority >= Priority::FromCleanNetwork => permit,
-            permit = RECENTLY_CORRECT_PERMIT.acquire(), if priority == Priority::RecentlyCorrect => permit,
-        }
-    };
-    match tokio::time::timeout(PERMIT_TIMEOUT, taken).await {
-        Ok(Ok(permit)) => Ok(permit),
-        _ => {
-            count("busy");
-            Err(Error::busy("too many passwords are being checked: log in once and send the token"))
+impl Permits {
+    fn new() -> Self {
+        let one = || Arc::new(Semaphore::new(1));
+        Permits { shared: one(), clean_network: one(), recently_correct: one() }
+    }
+
+    async fn acquire(&self, priority: Priority) -> Result<OwnedSemaphorePermit> {
+        let taken = async {
+            tokio::select! {
+                biased;
+                permit = self.shared.clone().acquire_owned() => permit,
+                permit = self.clean_network.clone().acquire_owned(), if priority >= Priority::FromCleanNetwork => permit,
+                permit = self.recently_correct.clone().acquire_owned(), if priority == Priority::RecentlyCorrect => permit,
+            }
+        };
+        match tokio::time::timeout(PERMIT_TIMEOUT, taken).await {
+            Ok(Ok(permit)) => Ok(permit),
+            _ => {
+                count("busy");
+                Err(Error::busy("too many passwords are being checked: log in once and send the token"))
+            }
         }
     }
 }
@@ -98,8 +93,10 @@ fn count(result: &'static str) {
 /// A keyed hash of the user, the password and the stored hash. The cache never holds a password.
 type CacheKey = [u8; 32];
 
-/// Checks passwords and counts wrong ones.
+/// Hashes and checks passwords, and counts wrong ones.
 pub struct Verifier {
+    environment: Environment,
+    permits: Permits,
     key: [u8; 32],
     /// When each password was last correct.
     right: Mutex<HashMap<CacheKey, Instant>>,
@@ -116,16 +113,38 @@ pub struct Verifier {
 
 impl Verifier {
     /// Counts rejected passwords in `wrong`.
-    pub fn new(wrong: Arc<WindowCounter>) -> Self {
+    pub fn new(wrong: Arc<WindowCounter>, environment: &Environment) -> Self {
         Verifier {
-            key: crate::sys::random::bytes(),
+            environment: environment.clone(),
+            permits: Permits::new(),
+            key: environment.random.bytes(),
             right: Mutex::default(),
             turns: Mutex::default(),
-            attempts: Attempts::default(),
+            attempts: Attempts::new(&environment.random),
             wrong,
             told: LogLimiter::every(LOG_INTERVAL),
             decoy: tokio::sync::OnceCell::new(),
         }
+    }
+
+    /// The hash of a password as a PHC string.
+    ///
+    /// # Errors
+    /// `busy` when too many are being hashed.
+    pub async fn hash(&self, password: &str) -> Result<String> {
+        let password = password.to_owned();
+        let salt = self.environment.random.bytes::<SALT_BYTES>();
+        let permit = self.permits.acquire(Priority::FromCleanNetwork).await?;
+
+        let hashed = self.environment.blocking.spawn(move || {
+            // Held until the hash is done, even if the caller is canceled.
+            let _permit = permit;
+            Argon2::default().hash_password_with_salt(password.as_bytes(), &salt).map(|hash| hash.to_string())
+        });
+        hashed
+            .await
+            .map_err(|e| Error::internal(e.to_string()))?
+            .map_err(|e| Error::internal(format!("the password could not be hashed: {e}")))
     }
 
     /// Checks `password` against `user`'s hash.
@@ -174,7 +193,7 @@ impl Verifier {
         };
         let stored = match user {
             Some(user) => user.password_hash.clone(),
-            None => self.decoy.get_or_try_init(|| hash("a decoy")).await.inspect_err(|_| give_back())?.clone(),
+            None => self.decoy.get_or_try_init(|| self.hash("a decoy")).await.inspect_err(|_| give_back())?.clone(),
         };
         let given = password.to_owned();
         let matches = {
@@ -183,15 +202,14 @@ impl Verifier {
                 false if self.attempts.is_suspect(from) => Priority::Lowest,
                 false => Priority::FromCleanNetwork,
             };
-            let permit = permit(priority).await.inspect_err(|_| give_back())?;
-            task::spawn_blocking(move || {
+            let permit = self.permits.acquire(priority).await.inspect_err(|_| give_back())?;
+            let verified = self.environment.blocking.spawn(move || {
                 // Held until the hash is done, even if the caller is canceled.
                 let _permit = permit;
                 let Ok(parsed) = PasswordHash::new(&stored) else { return false };
                 Argon2::default().verify_password(given.as_bytes(), &parsed).is_ok()
-            })
-            .await
-            .map_err(|e| Error::internal(e.to_string()))?
+            });
+            verified.await.map_err(|e| Error::internal(e.to_string()))?
         };
         let Some(user) = user.filter(|_| matches) else { return Err(self.refuse(from)) };
         give_back();
@@ -314,8 +332,12 @@ mod tests {
 
     use super::*;
 
+    fn verifier() -> Verifier {
+        Verifier::new(Arc::default(), &Environment::system())
+    }
+
     async fn user(password: &str, rev: u64) -> User {
-        let password_hash = hash(password).await.unwrap();
+        let password_hash = verifier().hash(password).await.unwrap();
         User {
             roles: crate::state::Roles::admin().into(),
             password_hash,
@@ -330,7 +352,7 @@ mod tests {
 
     #[tokio::test]
     async fn who_guesses_holds_up_neither_who_was_right_lately_nor_another_user() {
-        let verifier = Verifier::new(Arc::default());
+        let verifier = verifier();
         let (admin, ann) = (user("correct horse", 1).await, user("battery staple", 2).await);
         let here = "127.0.0.1".parse().unwrap();
         verifier.verify("admin", "correct horse", Some(&admin), here).await.unwrap();
@@ -364,7 +386,7 @@ mod tests {
 
     #[tokio::test]
     async fn the_same_right_password_many_times_at_once_is_checked_once() {
-        let verifier = Verifier::new(Arc::default());
+        let verifier = verifier();
         let admin = user("correct horse", 1).await;
         let from = "192.0.2.1".parse().unwrap();
         let all = (0..100).map(|_| verifier.verify("admin", "correct horse", Some(&admin), from));

@@ -1,9 +1,9 @@
 //! A per-user rate limit for actions that each store a record.
 
 use std::collections::HashMap;
-use std::time::Instant;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::error::{Error, Result};
 

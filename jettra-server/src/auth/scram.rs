@@ -9,7 +9,7 @@ use subtle::ConstantTimeEq;
 
 use crate::error::{Error, Result};
 use crate::state::ScramVerifier;
-use crate::sys::random;
+use crate::sys::environment::Random;
 
 /// MongoDB's default.
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(15_000).unwrap();
@@ -99,8 +99,8 @@ impl ClientFirst {
     }
 
     /// Answers with the salt of the user's verifier and a fresh nonce.
-    pub fn challenge(self, verifier: ScramVerifier) -> Challenge {
-        self.challenge_with(verifier, &BASE64.encode(random::bytes::<24>()))
+    pub fn challenge(self, verifier: ScramVerifier, random: &Random) -> Challenge {
+        self.challenge_with(verifier, &BASE64.encode(random.bytes::<24>()))
     }
 
     fn challenge_with(self, verifier: ScramVerifier, server_nonce: &str) -> Challenge {

@@ -5,9 +5,10 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::scram::{self, Challenge, ClientFirst};
 use super::{ADMIN, Auth, CATCH_UP_TIMEOUT, Origin, Principal};
@@ -15,7 +16,6 @@ use crate::cluster::{Call, Consistency};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::state::{Op, SCRAM_VERIFIERS, ScramVerifier, Settings, User};
-use crate::sys::random;
 use crate::sys::task;
 
 const TIMEOUT: Duration = Duration::from_secs(10);
@@ -74,7 +74,8 @@ impl Auth {
             Some((user, verifier)) => (user.password_hash, verifier),
             None => (String::new(), scram::decoy(&self.decoy_salt(&first.user)?)),
         };
-        Ok(ScramExchange { challenge: first.challenge(verifier), password_hash, password_id })
+        let challenge = first.challenge(verifier, &self.cluster.environment().random);
+        Ok(ScramExchange { challenge, password_hash, password_id })
     }
 
     /// Checks the client's proof, and returns the server's signature.
@@ -144,8 +145,8 @@ impl Auth {
                 return Ok(());
             }
             let password = password.to_owned();
-            let derived =
-                task::spawn_blocking(move || scram::derive(&password, &random::bytes::<{ scram::SALT_BYTES }>()));
+            let salt = self.cluster.environment().random.bytes::<{ scram::SALT_BYTES }>();
+            let derived = self.cluster.environment().blocking.spawn(move || scram::derive(&password, &salt));
             let verifier = derived
                 .await
                 .ok()
@@ -177,7 +178,11 @@ impl Auth {
 
     async fn stored_verifier(&self, name: &str) -> Result<Option<(User, ScramVerifier)>> {
         let (state, name) = (self.cluster.state()?, name.to_owned());
-        let read = task::spawn_blocking(move || state.scram_verifier(&name).map_err(|halt| halt.to_string()));
+        let read = self
+            .cluster
+            .environment()
+            .blocking
+            .spawn(move || state.scram_verifier(&name).map_err(|halt| halt.to_string()));
         read.await.map_err(|error| error.to_string()).flatten().map_err(Error::internal)
     }
 

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::state::{Op, State};
+use crate::sys::environment::Random;
 
 /// The tolerated difference between the clocks of the issuing and the verifying node.
 const MAX_CLOCK_SKEW_MS: u64 = 60 * 1000;
@@ -83,14 +84,9 @@ fn mac(state: &State, content: &[u8]) -> Result<[u8; 32]> {
 ///
 /// # Errors
 /// `unavailable` before the cluster has a key.
-pub fn issue(state: &State, user: &str, rev: u64, now: u64) -> Result<(String, Op)> {
-    let content = Content {
-        id: crate::sys::random::hex::<8>(),
-        user: user.to_owned(),
-        rev,
-        issued: now,
-        time: Some(state.time_ms()),
-    };
+pub fn issue(state: &State, user: &str, rev: u64, now: u64, random: &Random) -> Result<(String, Op)> {
+    let content =
+        Content { id: random.hex::<8>(), user: user.to_owned(), rev, issued: now, time: Some(state.time_ms()) };
     let record = record(&content.id, user, rev, now);
     let content = serde_json::to_vec(&content).map_err(|e| Error::internal(e.to_string()))?;
     Ok((format!("{}.{}", BASE64.encode(&content), BASE64.encode(mac(state, &content)?)), record))
@@ -198,7 +194,7 @@ mod tests {
         );
         let set = || Op::SetUser { user: user.clone(), only_if_no_admin: false, expected: None };
         let fresh = state(vec![set()]);
-        let (token, record) = issue(&fresh, "ann", 2, NOW).unwrap();
+        let (token, record) = issue(&fresh, "ann", 2, NOW, &Random::system()).unwrap();
         assert!(check(&fresh, &token, NOW + 14 * MINUTE).is_ok() && check(&fresh, &token, NOW + 15 * MINUTE).is_err());
         // A token from the future is accepted only within the allowed clock skew.
         assert!(check(&fresh, &token, NOW - MINUTE).is_ok() && check(&fresh, &token, NOW - MINUTE - 1).is_err());

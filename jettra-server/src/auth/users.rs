@@ -1,6 +1,6 @@
 //! Creates, changes and deletes users.
 
-use super::{ADMIN, Auth, Principal, RoleChange, hash, password};
+use super::{ADMIN, Auth, Principal, RoleChange, password};
 use crate::cluster::{Call, Consistency};
 use crate::document::names::shown;
 use crate::error::{Cause, Error, Result};
@@ -104,7 +104,7 @@ impl Auth {
         }
 
         let secret = change.password.unwrap_or_default();
-        let password_hash = hash(&secret).await?;
+        let password_hash = self.verifier.hash(&secret).await?;
         let user = NewUser::new(name.to_owned(), roles, password_hash.clone());
         self.run(call, Op::SetUser { user, only_if_no_admin: false, expected: Some(0) }).await?;
         self.store_verifier(name, &secret, password_hash).await;
@@ -136,7 +136,7 @@ impl Auth {
             }
             if let Some(secret) = change.password.as_ref().filter(|_| new_hash.is_none()) {
                 password::check_fitness("password", secret)?;
-                new_hash = Some(hash(secret).await?);
+                new_hash = Some(self.verifier.hash(secret).await?);
             }
 
             let user = NewUser {

@@ -19,6 +19,7 @@ use crate::document::date::Moment;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::state::State;
+use crate::sys::environment::Disk;
 use crate::sys::scheduler::{JobKind, Scheduler};
 use crate::sys::supervise::Waiting;
 
@@ -46,17 +47,16 @@ pub struct Shelf {
 
 impl Shelf {
     /// The backups of `node`. What an earlier process of it left unfinished is removed.
-    pub fn new(space: Space, node: &str, scheduler: Arc<Scheduler>) -> Arc<Shelf> {
+    pub fn new(space: Space, node: &str, scheduler: Arc<Scheduler>, disk: &dyn Disk) -> Arc<Shelf> {
         let dir = space.backup_dir.clone();
         let unfinished = format!("~{node}.part");
-        for file in std::fs::read_dir(&dir).into_iter().flatten().flatten() {
-            if file.file_name().to_string_lossy().ends_with(&unfinished) {
-                std::fs::remove_file(file.path()).ok();
+        for name in disk.list(&dir).unwrap_or_default() {
+            if name.ends_with(&unfinished) {
+                disk.remove_file(&dir.join(name)).ok();
             }
         }
-        std::fs::remove_dir_all(space.scratch_dir()).ok();
+        disk.remove_dir_all(&space.scratch_dir()).ok();
 
-        let (under_way, records) = (Mutex::default(), AtomicU64::new(0));
         Arc::new(Shelf {
             space,
             observed: Mutex::default(),
@@ -65,8 +65,8 @@ impl Shelf {
             turn: Arc::new(Semaphore::new(1)),
             scratch_turn: Semaphore::new(1),
             scheduler,
-            under_way,
-            records,
+            under_way: Mutex::default(),
+            records: AtomicU64::new(0),
         })
     }
 
@@ -272,6 +272,7 @@ pub fn failed(path: &Path, e: &std::io::Error) -> Error {
 #[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
+    use crate::sys::environment::{Environment, SystemDisk};
 
     #[test]
     fn backups_are_in_the_order_of_their_times_and_unfinished_ones_of_this_node_go() {
@@ -281,7 +282,7 @@ mod tests {
         }
         std::fs::write(dir.path().join(".x.zip~other.part"), "").unwrap();
         let space = Space { backup_dir: dir.path().into(), data_dir: dir.path().into(), reserve: Box::new(|| 0) };
-        let shelf = Shelf::new(space, "n", Scheduler::new());
+        let shelf = Shelf::new(space, "n", Scheduler::new(&Environment::system()), &SystemDisk);
         assert_eq!(shelf.names(), ["c_20261216000000.zip", "b_20261217000000.zip", "a_20261218000000_2.zip"]);
         assert!(!shelf.unfinished("x.zip").exists() && dir.path().join(".x.zip~other.part").exists());
         assert_eq!(stamp(1_797_543_840_000), "20261217214400");

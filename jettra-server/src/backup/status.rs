@@ -1,7 +1,9 @@
 //! A node's latest observations of the bucket and the archive, shared by the backup tasks and the status.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::archive::Point;
 

@@ -4,6 +4,7 @@
 use std::io::Read;
 use std::os::unix::process::CommandExt as _;
 use std::process::ExitCode;
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::cli::args::{Cli, RunArgs, Task};
@@ -11,6 +12,8 @@ use crate::cli::{demo, import_legacy, telemetry};
 use crate::cluster::identity;
 use crate::config::{Config, ConfigError, Loaded};
 use crate::offline::{recover, repair, salvage};
+use crate::raft::SystemBackend;
+use crate::sys::environment::Environment;
 use crate::sys::signals::Signals;
 use crate::sys::{fd_limit, permissions, stdio};
 use crate::{legacy, limits};
@@ -140,7 +143,8 @@ async fn serve(config: Config, exit_with_stdin: bool) -> u8 {
     let stdin_ended = exit_with_stdin.then(stdin_ended);
     let exit_limit = config.drain + limits::EXIT;
     let (stop, stopped) = oneshot::channel();
-    let node = node::run_until(config, async { stopped.await.unwrap_or(node::Shutdown::Now) });
+    let shutdown = async { stopped.await.unwrap_or(node::Shutdown::Now) };
+    let node = node::run_until(config, Environment::system(), Arc::new(SystemBackend), shutdown);
     tokio::pin!(node);
 
     let shutdown = tokio::select! {

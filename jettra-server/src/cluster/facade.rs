@@ -1,6 +1,6 @@
 //! Shortcuts on [`Cluster`] for the most frequent calls, and operations that need its private parts.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -29,8 +29,14 @@ use super::tasks::schedule::{Logged, backup_schedule, backup_warnings};
 use crate::error::Result;
 use crate::raft::{Committed, Consensus};
 use crate::state::{By, Command, State};
+use crate::sys::environment::Environment;
 
 impl Cluster {
+    /// The machine on which this node runs.
+    pub fn environment(&self) -> &Environment {
+        &self.local.environment
+    }
+
     /// This node's URL.
     pub fn url(&self) -> &str {
         self.local.url()
@@ -169,7 +175,7 @@ impl Cluster {
     }
 
     /// The recent reports of the members that respond, by Raft id.
-    pub async fn reports(&self, consensus: &Consensus) -> HashMap<u64, Report> {
+    pub async fn reports(&self, consensus: &Consensus) -> BTreeMap<u64, Report> {
         let all = self.status.reports.all(consensus, &consensus.state().members()).await;
         all.into_iter().filter_map(|(id, peer)| Some((id, peer.report?))).collect()
     }

@@ -78,7 +78,6 @@ use crate::backup::shelf::Shelf;
 use crate::error::{Error, Result};
 use crate::peers::{Peers, Secrets, Sessions};
 use crate::raft::{Consensus, Envelope, LogStore};
-use crate::sys::host_metrics::HostMetrics;
 use crate::sys::task;
 use crate::sys::window_counter::WindowCounter;
 use crate::tls::Tls;
@@ -117,25 +116,28 @@ impl Cluster {
     /// A node that is not a member of anything until [`Cluster::open`].
     ///
     /// # Errors
-    /// When the HTTP client cannot be set up, or the stored promise or fence cannot be read.
+    /// The stored promise or fence cannot be read.
     pub fn new(
         options: Options,
         identity: Identity,
         secrets: Option<Secrets>,
         secret_is_ours: bool,
-        machine: Arc<HostMetrics>,
         tls: Arc<Tls>,
     ) -> std::result::Result<Arc<Self>, String> {
-        let peers = Arc::new(Peers::new(tls.client()).map_err(|e| e.to_string())?);
+        let peers = Arc::new(Peers::new_in(tls.client(), &options.environment));
         let (cluster, id) = identity.membership.as_ref().map_or(("", 0), |m| (m.cluster_id.as_str(), m.raft_id));
         peers.set_caller(secrets.clone(), cluster, id);
-        let (samples, wrong_passwords) = (Samples::default(), Arc::default());
-        let identity = IdentityStore::new(options.data_dir.clone(), identity, secrets, secret_is_ours);
+
+        let identity = IdentityStore::new(options.directory(), identity, secrets, secret_is_ours);
         let local = LocalNode::new(options, identity, peers.clone(), tls.clone())?;
-        let (disk, clock) = (DiskGuard::new(&local), ClusterClock::new(&local));
-        let backups = Shelf::new(disk.backup_space(), &local.name(), local.scheduler.clone());
+        let disk = DiskGuard::new(&local);
+        let clock = ClusterClock::new(&local);
+        let backups = Shelf::new(disk.backup_space(), &local.name(), local.scheduler.clone(), &*local.environment.disk);
+
+        let samples = Samples::default();
+        let wrong_passwords = Arc::default();
         let routing = Routing::new(&local, &disk, &clock);
-        let status = Monitoring::new(&local, &disk, &routing.writer, machine, &samples, &wrong_passwords);
+        let status = Monitoring::new(&local, &disk, &routing.writer, &samples, &wrong_passwords);
         let membership = Members::new(&local, &routing, &status);
         let doctor = Doctor::new(&local, &clock, &status.reports);
         let tasks = Arc::new(TaskContext {
@@ -151,7 +153,8 @@ impl Cluster {
             samples: samples.clone(),
             backups: backups.clone(),
         });
-        let sessions = Sessions::default();
+
+        let sessions = Sessions::new(&local.environment.random);
         Ok(Arc::new(Cluster {
             local,
             disk,

@@ -3,7 +3,8 @@
 
 use super::*;
 use crate::cluster::local::identity::Membership;
-use crate::raft::Settings;
+use crate::raft::{Settings, SystemBackend};
+use crate::sys::environment::Environment;
 
 /// A node that belongs to nothing and has opened nothing.
 fn alone(dir: &std::path::Path) -> Arc<Cluster> {
@@ -16,6 +17,8 @@ fn alone(dir: &std::path::Path) -> Arc<Cluster> {
         in_flight_bytes: 1 << 20,
     };
     let options = Options {
+        environment: Environment::system(),
+        backend: Arc::new(SystemBackend),
         data_dir: dir.to_owned(),
         backup_dir: dir.join("backups"),
         url: "http://localhost:8080".to_owned(),
@@ -33,16 +36,8 @@ fn alone(dir: &std::path::Path) -> Arc<Cluster> {
         retain_bytes: 1 << 20,
         peers: Vec::new(),
     };
-    let identity = Identity::load_or_create(dir, Some("node1")).unwrap();
-    Cluster::new(
-        options,
-        identity,
-        None,
-        true,
-        Arc::new(HostMetrics::new(dir)),
-        Tls::load(&Default::default()).unwrap(),
-    )
-    .unwrap()
+    let identity = Identity::load_or_create(dir, Some("node1"), &options.environment).unwrap();
+    Cluster::new(options, identity, None, true, Tls::load(&Default::default()).unwrap()).unwrap()
 }
 
 #[tokio::test]

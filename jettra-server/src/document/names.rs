@@ -11,6 +11,7 @@ use super::extended::{Typed, id};
 use super::model::ValueModel;
 use super::unicode;
 use crate::error::{Error, Result};
+use crate::sys::environment::Environment;
 
 /// Characters in the longest name of a database, a collection or a node.
 pub const MAX_NAME: usize = 120;
@@ -261,11 +262,12 @@ impl DocumentId {
     ///
     /// # Errors
     /// None in practice.
-    pub(crate) fn generate(model: ValueModel) -> Result<Self> {
+    pub(crate) fn generate(model: ValueModel, environment: &Environment) -> Result<Self> {
+        let now_ms = environment.clock.now_ms();
         if model.is_bson() {
-            return Self::of_value(&Typed::ObjectId(id::new_object_id(crate::sys::clock::now_ms())).to_json());
+            return Self::of_value(&Typed::ObjectId(id::object_id(now_ms, &environment.random)).to_json());
         }
-        Self::parse(&uuid::Uuid::now_v7().to_string())
+        Self::parse(&environment.random.uuid_v7(now_ms).to_string())
     }
 
     /// Whether `id` may be a document's id.

@@ -6,6 +6,7 @@ use metrics_exporter_prometheus::PrometheusHandle;
 use tokio::sync::Semaphore;
 
 use super::cluster_feed::ClusterFeed;
+use super::span::RequestIds;
 use super::sse;
 use crate::auth::host_of;
 use crate::service::Service;
@@ -30,6 +31,7 @@ pub struct App {
     pub(super) read_bodies: Arc<Semaphore>,
     pub(super) cluster_feed: Arc<ClusterFeed>,
     pub(super) watches: Watches,
+    pub(super) request_ids: RequestIds,
     /// The host names that this node accepts in addition to loopback and its own addresses.
     pub(super) hosts: Vec<String>,
 }
@@ -51,7 +53,8 @@ impl App {
             public_bodies: Arc::new(Semaphore::new(limits::STRANGERS_KIB)),
             read_bodies: Arc::new(Semaphore::new(read_bytes.div_ceil(1024))),
             cluster_feed,
-            watches: Watches::new(&sse::CHANGE_FORMAT, config.max_connections),
+            watches: Watches::new(&sse::CHANGE_FORMAT, config.max_connections, service.environment()),
+            request_ids: RequestIds::new(&service.environment().random),
             hosts,
             service,
         })

@@ -1,13 +1,13 @@
 //! The one layer that every request passes: Host and Origin, principal, role, bounds, headers.
 
 use std::sync::Arc;
-use std::time::Instant;
 
 use axum::http::header::{AUTHORIZATION, X_CONTENT_TYPE_OPTIONS};
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, Response};
 use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
+use tokio::time::Instant;
 use tracing::Instrument as _;
 
 use crate::auth::{Basis, Origin, Principal, check_host, check_one_host, check_page, is_user_changed};
@@ -39,7 +39,7 @@ pub(super) async fn serve(
 ) -> Response<axum::body::Body> {
     let (route, started) = (meter.route, Instant::now());
     let (parts, body) = request.into_parts();
-    let id = span::id(&parts.headers);
+    let id = app.request_ids.assign(&parts.headers);
     let span = span::of(route, &id, &parts);
     let expected = expected_cluster::of(&parts.headers).cloned();
     let (mut answered, known) = enter(&app, route, parts, body, &id).instrument(span).await;

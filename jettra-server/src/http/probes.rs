@@ -8,13 +8,13 @@ use std::time::Duration;
 use axum::http::header::{CONTENT_TYPE, HeaderValue};
 use axum::http::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
-use tokio::net::TcpStream;
 use tokio::task::JoinHandle;
 
 use super::app::App;
 use super::routes::system::{LIVEZ, readiness_report};
 use crate::net::listener::Listener;
 use crate::service::health;
+use crate::sys::environment::BoxSocket;
 use crate::sys::task;
 
 /// At this number, a new connection replaces the oldest, so idle connections cannot lock a probe out.
@@ -42,7 +42,7 @@ pub async fn serve_probes(app: Arc<App>, listener: Listener) {
     }
 }
 
-async fn serve_connection(app: Arc<App>, stream: TcpStream) {
+async fn serve_connection(app: Arc<App>, stream: BoxSocket) {
     let service = hyper::service::service_fn(move |request| respond(app.clone(), request));
     let mut http = hyper::server::conn::http1::Builder::new();
     let connection =

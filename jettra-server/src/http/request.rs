@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::str::FromStr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::header::{IF_MATCH, IF_NONE_MATCH};
@@ -12,6 +12,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::de::DeserializeOwned;
 use smol_str::SmolStr;
+use tokio::time::Instant;
 
 use super::fingerprint::Fingerprint;
 use crate::auth::{Origin, Principal};

@@ -274,6 +274,7 @@ pub fn error(e: Error) -> HttpResponse {
 }
 
 /// What went wrong inside goes to the log; the caller gets the log line's id.
+#[allow(clippy::disallowed_methods, reason = "the id has a fixed length and influences nothing")]
 fn with_log_id(e: Error) -> Error {
     let id = crate::sys::random::hex::<6>();
     tracing::error!(id, error = e.message(), "a request failed with an internal error");

@@ -4,7 +4,6 @@
 //! takes it along, and every line that is logged on the way stands in a span with it. So one search for an id shows the
 //! request on all nodes.
 
-use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use axum::http::HeaderMap;
@@ -17,18 +16,30 @@ use crate::auth::Principal;
 use crate::http::conn::info::ends;
 use crate::http::header_names::REQUEST_ID;
 use crate::http::route::{Kind, Route};
+use crate::sys::environment::Random;
 
 /// Bytes in the longest id that is taken from a client.
 const LONGEST: usize = 64;
 
-/// The request's id: the client's, where it can stand in a log line as it is.
-pub(super) fn id(headers: &HeaderMap) -> SmolStr {
-    static PROCESS: LazyLock<String> = LazyLock::new(crate::sys::random::hex::<4>);
-    static NEXT: AtomicU64 = AtomicU64::new(1);
-    let given = headers.get(REQUEST_ID).and_then(|value| value.to_str().ok());
-    match given.filter(|id| is_plain(id)) {
-        Some(id) => id.into(),
-        None => format_smolstr!("{}-{:x}", *PROCESS, NEXT.fetch_add(1, Ordering::Relaxed)),
+/// Assigns the ids of one node's requests.
+pub(super) struct RequestIds {
+    /// Random, so that ids differ between nodes and restarts.
+    prefix: String,
+    next: AtomicU64,
+}
+
+impl RequestIds {
+    pub fn new(random: &Random) -> Self {
+        RequestIds { prefix: random.hex::<4>(), next: AtomicU64::new(1) }
+    }
+
+    /// The client's id if it is safe to log, or else a new one.
+    pub fn assign(&self, headers: &HeaderMap) -> SmolStr {
+        let given = headers.get(REQUEST_ID).and_then(|value| value.to_str().ok());
+        match given.filter(|id| is_plain(id)) {
+            Some(id) => id.into(),
+            None => format_smolstr!("{}-{:x}", self.prefix, self.next.fetch_add(1, Ordering::Relaxed)),
+        }
     }
 }
 
@@ -72,15 +83,16 @@ mod tests {
 
     #[test]
     fn a_clients_id_is_taken_where_it_can_stand_in_a_log_line() {
+        let ids = RequestIds::new(&Random::system());
         let with = |given: &str| {
             let mut headers = HeaderMap::new();
             headers.insert(REQUEST_ID, given.parse().unwrap());
-            id(&headers)
+            ids.assign(&headers)
         };
         assert_eq!(with("order-7.a:b_C"), "order-7.a:b_C");
         for odd in ["", "a b", "a=b", &"x".repeat(65)] {
             assert_ne!(with(odd), odd);
         }
-        assert_ne!(id(&HeaderMap::new()), id(&HeaderMap::new()));
+        assert_ne!(ids.assign(&HeaderMap::new()), ids.assign(&HeaderMap::new()));
     }
 }

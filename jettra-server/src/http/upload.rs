@@ -1,12 +1,15 @@
 //! A request body of any length, as a blocking reader.
 
+#![allow(clippy::disallowed_methods, reason = "imports and restores are not simulated")]
+
 use std::io::Read;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use axum::body::BodyDataStream;
 use bytes::{Buf as _, Bytes};
 use futures_util::StreamExt as _;
 use tokio::runtime::Handle;
+use tokio::time::Instant;
 
 use super::request::Request;
 use crate::error::{Error, Result};

@@ -1,9 +1,8 @@
 //! Runs a command: finds its handler, builds the service's context from the generic arguments, and completes the reply.
 
-use std::time::Instant;
-
 use bson::RawBsonRef;
 use smol_str::SmolStr;
+use tokio::time::Instant;
 
 use super::audit;
 use super::client::{Channel, Client};

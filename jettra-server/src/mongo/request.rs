@@ -1,9 +1,10 @@
 //! A command as its handler sees it, and the handler's reply.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bson::{RawBsonRef, RawDocument};
 use futures_util::FutureExt as _;
+use tokio::time::Instant;
 
 use super::client::Client;
 use super::cluster_time::ClusterTime;

@@ -5,10 +5,10 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::Instant;
 
 use bson::RawDocument;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::failure::{Cause, fail};
 use super::fields::Fields;

@@ -2,15 +2,12 @@
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
-use std::os::fd::AsRawFd;
 use std::sync::Arc;
 use std::time::Duration;
 
-use socket2::{SockRef, TcpKeepalive};
-use tokio::net::TcpStream;
-
 use super::listener::Listener;
 use super::slots::{ConnectionSlots, Slot};
+use crate::sys::environment::{BoxSocket, SocketOptions};
 use crate::sys::fd_limit;
 use crate::sys::log_limiter::LogLimiter;
 
@@ -33,15 +30,15 @@ pub struct Acceptor {
 
 /// A new connection.
 pub struct Accepted {
-    pub stream: TcpStream,
+    pub stream: BoxSocket,
     pub peer: SocketAddr,
     pub local: SocketAddr,
     pub slot: Slot,
 }
 
 impl Acceptor {
-    pub fn new(listener: Listener, slots: Arc<ConnectionSlots>, send_timeout: Duration) -> Self {
-        let max_descriptor = fd_limit::limit().saturating_sub(fd_limit::SPARE);
+    pub fn new(listener: Listener, slots: Arc<ConnectionSlots>, send_timeout: Duration, file_limit: usize) -> Self {
+        let max_descriptor = file_limit.saturating_sub(fd_limit::SPARE);
         Acceptor {
             listener,
             slots,
@@ -81,10 +78,11 @@ impl Acceptor {
         }
     }
 
-    fn admit(&self, stream: TcpStream, peer: SocketAddr) -> Option<Accepted> {
+    fn admit(&self, stream: BoxSocket, peer: SocketAddr) -> Option<Accepted> {
         // The system assigns the lowest free number, so all descriptors below this one are open.
-        let open = usize::try_from(stream.as_raw_fd()).unwrap_or_default();
-        if open >= self.max_descriptor {
+        if let Some(open) = stream.descriptor()
+            && open >= self.max_descriptor
+        {
             self.failures.tell(move |times| {
                 tracing::warn!(
                     times,
@@ -101,11 +99,14 @@ impl Acceptor {
             });
             return None;
         };
-        let socket = SockRef::from(&stream);
-        let options = stream.set_nodelay(true).and_then(|()| socket.set_tcp_notsent_lowat(UNSENT_BYTES));
-        // A client that has vanished sends no reset.
-        let options = options.and_then(|()| socket.set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE)));
-        if let Err(e) = options.and_then(|()| socket.set_tcp_user_timeout(Some(self.send_timeout))) {
+
+        let options = SocketOptions {
+            keepalive_idle: KEEPALIVE,
+            keepalive_interval: None,
+            user_timeout: self.send_timeout,
+            max_unsent_bytes: Some(UNSENT_BYTES),
+        };
+        if let Err(e) = stream.configure(options) {
             tracing::debug!(error = %e, "failed to set the options of a connection");
         }
         Some(Accepted { local: stream.local_addr().ok()?, stream, peer, slot })

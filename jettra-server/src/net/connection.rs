@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 use std::io::{Error, ErrorKind, IoSlice, Result};
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll, ready};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
-use tokio::time::Sleep;
+use tokio::time::{Instant, Sleep};
 
 use crate::auth::Principal;
 use crate::error;
@@ -31,9 +31,6 @@ pub enum AuthLevel {
     Node,
 }
 
-/// Times are told since this.
-static BEGAN: LazyLock<Instant> = LazyLock::new(Instant::now);
-
 /// What is known of a connection while it lasts.
 pub struct Connection {
     pub peer: SocketAddr,
@@ -50,7 +47,7 @@ pub struct Connection {
     asked: AtomicU64,
     /// How many bytes the last one has behind its head; the highest number where that is not told.
     length: AtomicU64,
-    /// When the last byte came or went, in milliseconds.
+    /// When the last byte came or went, in microseconds since `began`.
     last_byte: AtomicU64,
     cut: Notify,
     /// Whether it carries several requests at once, each as a stream (HTTP/2).
@@ -66,7 +63,7 @@ pub struct Connection {
 
 impl Connection {
     pub fn new(peer: SocketAddr, is_extra: bool) -> Self {
-        let connection = Connection {
+        Connection {
             peer,
             shown: AtomicU8::new(AuthLevel::Nothing as u8),
             is_extra: AtomicBool::new(is_extra),
@@ -82,9 +79,7 @@ impl Connection {
             owner: Mutex::default(),
             waiting: Mutex::default(),
             numbers: AtomicU64::new(0),
-        };
-        connection.touch();
-        connection
+        }
     }
 
     /// Notes what the client has shown.
@@ -166,17 +161,18 @@ impl Connection {
 
     /// Notes that a byte came or went.
     pub fn touch(&self) {
-        self.last_byte.store(now_ms(), Ordering::Relaxed);
+        let elapsed_us = u64::try_from(self.began.elapsed().as_micros()).unwrap_or(u64::MAX);
+        self.last_byte.store(elapsed_us, Ordering::Relaxed);
     }
 
-    /// When the last byte came or went, in milliseconds since some time.
-    pub fn last_byte(&self) -> u64 {
-        self.last_byte.load(Ordering::Relaxed)
+    /// When the last byte came or went.
+    pub fn last_byte(&self) -> Instant {
+        self.began + Duration::from_micros(self.last_byte.load(Ordering::Relaxed))
     }
 
     /// How long no byte has come or gone.
     pub fn idle(&self) -> Duration {
-        Duration::from_millis(now_ms().saturating_sub(self.last_byte()))
+        self.last_byte().elapsed()
     }
 
     /// Ends it.
@@ -239,10 +235,6 @@ impl Drop for Asking {
     fn drop(&mut self) {
         self.0.asking.fetch_sub(1, Ordering::Relaxed);
     }
-}
-
-fn now_ms() -> u64 {
-    u64::try_from(BEGAN.elapsed().as_millis()).unwrap_or(u64::MAX)
 }
 
 /// A connection's bytes. Fails where the other end takes nothing for too long of what is written.

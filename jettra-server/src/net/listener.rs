@@ -9,20 +9,19 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::task::Poll;
 
-use socket2::{Domain, Protocol, Socket, Type};
-use tokio::net::{TcpListener, TcpStream};
-
 use crate::peers::listeners_at;
+use crate::sys::environment::{BoxSocket, ListeningSocket, Network};
 
-/// Connections that may wait in the kernel's queue.
-const BACKLOG: i32 = 4096;
+/// One socket for each address.
+type Sockets = Vec<Box<dyn ListeningSocket>>;
+
 /// Tries to find a port that is free in both families, where any port will do.
 const TRIES: usize = 16;
 
 /// The sockets that a node accepts connections on.
 #[derive(Debug)]
 pub struct Listener {
-    sockets: Vec<TcpListener>,
+    sockets: Sockets,
     /// The socket that is asked first next time, so that none waits behind another.
     first: AtomicUsize,
 }
@@ -32,14 +31,14 @@ impl Listener {
     ///
     /// # Errors
     /// One line: the address, why not, and what to do.
-    pub async fn bind(host: &str, port: u16) -> std::result::Result<Self, String> {
-        let addresses = addresses(host).await.map_err(|e| {
+    pub async fn bind(host: &str, port: u16, network: &dyn Network) -> std::result::Result<Self, String> {
+        let addresses = addresses(host, network).await.map_err(|e| {
             format!("cannot listen on {host}:{port}: {e}: give an address of this machine as Host, such as 0.0.0.0")
         })?;
         let mut tries = if port == 0 { TRIES } else { 1 };
         loop {
             tries -= 1;
-            match hold(&addresses, port) {
+            match hold(&addresses, port, network) {
                 Ok(sockets) => return Ok(Listener { sockets, first: AtomicUsize::new(0) }),
                 Err(_) if tries > 0 => {}
                 Err((address, e)) => return Err(cannot_listen(address, &e)),
@@ -57,7 +56,7 @@ impl Listener {
     ///
     /// # Errors
     /// What the system says: out of descriptors, or a connection that is gone already.
-    pub async fn accept(&self) -> Result<(TcpStream, SocketAddr)> {
+    pub async fn accept(&self) -> Result<(BoxSocket, SocketAddr)> {
         std::future::poll_fn(|context| {
             let first = self.first.fetch_add(1, Ordering::Relaxed);
             for place in 0..self.sockets.len() {
@@ -74,7 +73,7 @@ impl Listener {
 
 /// Every address that `host` means. The flag says that the address must be held where this machine has it, and else
 /// may be missing.
-async fn addresses(host: &str) -> Result<Vec<(IpAddr, bool)>> {
+async fn addresses(host: &str, network: &dyn Network) -> Result<Vec<(IpAddr, bool)>> {
     let both = |v4, v6| Ok(vec![(IpAddr::V4(v4), true), (IpAddr::V6(v6), false)]);
     let literal = host.parse::<IpAddr>().ok();
     if host.eq_ignore_ascii_case("localhost") {
@@ -88,7 +87,7 @@ async fn addresses(host: &str) -> Result<Vec<(IpAddr, bool)>> {
         Some(ip) => Ok(vec![(ip, true)]),
         // A name may have several addresses as well.
         None => {
-            let mut found: Vec<_> = tokio::net::lookup_host((host, 0)).await?.map(|a| (a.ip(), false)).collect();
+            let mut found: Vec<_> = network.resolve(host).await?.into_iter().map(|ip| (ip, false)).collect();
             found.sort_unstable();
             found.dedup();
             if let [(_, must)] = &mut found[..] {
@@ -100,12 +99,16 @@ async fn addresses(host: &str) -> Result<Vec<(IpAddr, bool)>> {
 }
 
 /// Listens at all `addresses`, or at none.
-fn hold(addresses: &[(IpAddr, bool)], mut port: u16) -> std::result::Result<Vec<TcpListener>, (SocketAddr, Error)> {
-    let mut sockets: Vec<TcpListener> = Vec::new();
+fn hold(
+    addresses: &[(IpAddr, bool)],
+    mut port: u16,
+    network: &dyn Network,
+) -> std::result::Result<Sockets, (SocketAddr, Error)> {
+    let mut sockets: Sockets = Vec::new();
     let mut missing = None;
     for (ip, must) in addresses {
         let address = SocketAddr::new(*ip, port);
-        match listen(address) {
+        match network.listen(address) {
             Ok(socket) => {
                 port = socket.local_addr().map_or(port, |bound| bound.port());
                 sockets.push(socket);
@@ -122,20 +125,6 @@ fn hold(addresses: &[(IpAddr, bool)], mut port: u16) -> std::result::Result<Vec<
         Some(missing) if sockets.is_empty() => Err(missing),
         _ => Ok(sockets),
     }
-}
-
-fn listen(address: SocketAddr) -> Result<TcpListener> {
-    let socket = Socket::new(Domain::for_address(address), Type::STREAM, Some(Protocol::TCP))?;
-    // A port whose connections have just ended may be used again at once; one that is listened on may not.
-    socket.set_reuse_address(true)?;
-    if address.is_ipv6() {
-        // Each family has its own socket, so that addresses look the same everywhere.
-        socket.set_only_v6(true)?;
-    }
-    socket.set_nonblocking(true)?;
-    socket.bind(&address.into())?;
-    socket.listen(BACKLOG)?;
-    TcpListener::from_std(socket.into())
 }
 
 /// Whether the machine lacks the address or its whole family.
@@ -163,7 +152,10 @@ fn who_listens(address: SocketAddr) -> String {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used)]
 
+    use tokio::net::TcpStream;
+
     use super::*;
+    use crate::sys::environment::SystemNetwork;
 
     /// Whether this machine has IPv6 at all.
     fn has_v6() -> bool {
@@ -173,7 +165,7 @@ mod tests {
     #[tokio::test]
     async fn a_loopback_or_wildcard_host_holds_both_families() {
         for host in ["localhost", "127.0.0.1", "::1", "0.0.0.0", "::"] {
-            let listener = Listener::bind(host, 0).await.unwrap();
+            let listener = Listener::bind(host, 0, &SystemNetwork).await.unwrap();
             let port = listener.port();
             assert!(std::net::TcpListener::bind(("127.0.0.1", port)).is_err(), "{host}");
             assert!(std::net::TcpListener::bind(("::1", port)).is_err(), "{host}");
@@ -196,7 +188,7 @@ mod tests {
             let squatter = std::net::TcpListener::bind((squatted, 0)).unwrap();
             let address = squatter.local_addr().unwrap();
             for host in hosts {
-                let refused = Listener::bind(host, address.port()).await.unwrap_err();
+                let refused = Listener::bind(host, address.port(), &SystemNetwork).await.unwrap_err();
                 let uid = std::os::unix::fs::MetadataExt::uid(&std::fs::metadata("/proc/self").unwrap());
                 let who = format!("a process of the user with id {uid} listens on {address}");
                 assert!(refused.contains(&who) && refused.contains("--port"), "{host}: {refused}");
@@ -206,13 +198,13 @@ mod tests {
 
     #[tokio::test]
     async fn another_loopback_address_is_only_itself() {
-        let listener = Listener::bind("127.0.0.2", 0).await.unwrap();
+        let listener = Listener::bind("127.0.0.2", 0, &SystemNetwork).await.unwrap();
         assert!(std::net::TcpListener::bind(("127.0.0.1", listener.port())).is_ok());
     }
 
     #[tokio::test]
     async fn an_address_of_another_machine_is_refused() {
-        let refused = Listener::bind("192.0.2.1", 8080).await.unwrap_err();
+        let refused = Listener::bind("192.0.2.1", 8080, &SystemNetwork).await.unwrap_err();
         assert!(refused.starts_with("cannot listen on 192.0.2.1:8080: "), "{refused}");
     }
 }

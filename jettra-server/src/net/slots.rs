@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
 use crate::net::connection::{AuthLevel, Connection};
 
@@ -184,7 +185,7 @@ impl Drop for Slot {
 }
 
 /// The less, the sooner it has to go; none where it stays.
-fn weakness(connection: &Connection) -> Option<(u8, u64)> {
+fn weakness(connection: &Connection) -> Option<(u8, Instant)> {
     let rank = match (connection.shown(), connection.is_asking()) {
         (AuthLevel::Nothing, false) => 0,
         (AuthLevel::Nothing, true) => 1,

@@ -1,5 +1,7 @@
 //! Tools that work on the data directory of a stopped node: repair, salvage, quorum recovery and restore.
 
+#![allow(clippy::disallowed_methods, reason = "the tools for a stopped node are not simulated")]
+
 mod data_dir;
 pub mod recover;
 pub mod repair;

@@ -16,10 +16,10 @@ use crate::cluster::addresses::{self, Addresses};
 use crate::cluster::identity::{self, Identity};
 use crate::offline::data_dir::DataDir;
 use crate::offline::recover::RESTORE_ADVICE;
-use crate::peers::Secret;
 use crate::raft::{LogStore, StateStore, Survey, mark_is_whole, mark_path, offline, state_engine, state_in_use};
 use crate::storage::{self, EngineKind, Options};
 use crate::sys::checksummed;
+use crate::sys::environment::{Disk, Environment, SystemDisk};
 use crate::sys::fatal::{self, Kind};
 use crate::sys::plural::count_of;
 
@@ -119,29 +119,30 @@ pub fn run(args: &RepairArgs) -> u8 {
 
 fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
     let mut report = Report::default();
-    if let Some(why) = crate::offline::recover::unfinished(dir.path()) {
+    if let Some(why) = crate::offline::recover::unfinished(dir.path(), &SystemDisk) {
         return Err(why);
     }
     let of = |name: &str| dir.join(name);
-    let mut identity_is_lost = small_file(&mut report, &identity::path(dir.path()), &is_identity) == Small::Lost;
+    let mut identity_is_lost =
+        small_file(&mut report, &identity::path(dir.path()), &is_identity, &SystemDisk) == Small::Lost;
     // A node makes it at its first start, before anything else.
     identity_is_lost |= !identity::path(dir.path()).exists();
     let identity = checksummed::bytes_of(&identity::path(dir.path())).ok().flatten();
     let identity = identity.and_then(|bytes| checksummed::read_json::<Identity>(&bytes));
     if let Some(identity) = &identity {
-        identity.check_version(dir.path())?;
+        identity.check_version(dir.path(), crate::feature::supported())?;
     }
-    if small_file(&mut report, &of("secret"), &is_line) == Small::Lost {
+    if small_file(&mut report, &of("secret"), &is_line, &SystemDisk) == Small::Lost {
         report.left.push(format!(
             "copy the file from another member: scp <another member's data directory>/secret {}",
             fatal::shell_word(&of("secret").display().to_string())
         ));
     }
-    if small_file(&mut report, &addresses::path(dir.path()), &is_addresses) == Small::Lost {
+    if small_file(&mut report, &addresses::path(dir.path()), &is_addresses, &SystemDisk) == Small::Lost {
         report.set_aside(dir, "members.json")?;
     }
     let raft_id = identity.as_ref().and_then(|identity| identity.membership.as_ref()).map(|m| m.raft_id);
-    let known = Addresses::load(dir.path()).ok().flatten().unwrap_or_default();
+    let known = Addresses::load(dir.path(), &SystemDisk).ok().flatten().unwrap_or_default();
     let who = Who {
         url: raft_id.and_then(|id| known.url_of(id)).map(str::to_owned),
         other: raft_id.and_then(|id| known.others(id).next()).map(|other| other.url.clone()),
@@ -149,7 +150,7 @@ fn check(dir: &DataDir, refetch: bool) -> Result<Report, String> {
     };
 
     let log = of("log");
-    let mark = small_file(&mut report, &mark_path(&log), &mark_is_whole);
+    let mark = small_file(&mut report, &mark_path(&log), &mark_is_whole, &SystemDisk);
     let survey = Survey::of(&log, false).map_err(|e| format!("{} cannot be read: {e}", log.display()))?;
     let mut log_is_whole = true;
     if mark == Small::Lost
@@ -266,18 +267,22 @@ fn is_line(bytes: &[u8]) -> bool {
 ///
 /// # Errors
 /// A correction cannot be recorded.
-pub fn correct_small_files(dir: &Path) -> std::io::Result<()> {
-    let (mut report, state) = (Report::default(), dir.join("state"));
-    small_file(&mut report, &identity::path(dir), &is_identity);
-    small_file(&mut report, &addresses::path(dir), &is_addresses);
+pub fn correct_small_files(dir: &Path, environment: &Environment) -> std::io::Result<()> {
+    let disk = &*environment.disk;
+    let state = dir.join("state");
+    let mut report = Report::default();
+
+    small_file(&mut report, &identity::path(dir), &is_identity, disk);
+    small_file(&mut report, &addresses::path(dir), &is_addresses, disk);
     for path in [dir.join("secret"), state.join("CURRENT")] {
-        small_file(&mut report, &path, &is_line);
+        small_file(&mut report, &path, &is_line, disk);
     }
-    if let Ok(Some(generation)) = state_in_use(&state) {
-        small_file(&mut report, &storage::mark_path(&state.join(generation.to_string())), &is_line);
+    if let Ok(Some(generation)) = state_in_use(&state, disk) {
+        small_file(&mut report, &storage::mark_path(&state.join(generation.to_string())), &is_line, disk);
     }
+
     report.rows.iter().filter(|row| row.done == CORRECTED).try_for_each(|row| {
-        Incident::record_repair(dir, &format!("one flipped bit in {}", row.what), "corrected the bit")
+        Incident::record_repair(dir, &format!("one flipped bit in {}", row.what), "corrected the bit", environment)
     })
 }
 
@@ -291,9 +296,9 @@ enum Small {
 }
 
 /// Looks at a sealed file and puts back a single flipped bit.
-fn small_file(report: &mut Report, path: &Path, is_whole: &dyn Fn(&[u8]) -> bool) -> Small {
+fn small_file(report: &mut Report, path: &Path, is_whole: &dyn Fn(&[u8]) -> bool, disk: &dyn Disk) -> Small {
     let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
-    let bytes = match checksummed::bytes_of(path) {
+    let bytes = match disk.read(path) {
         Ok(Some(bytes)) => bytes,
         Ok(None) => {
             report.whole(name, "not present");
@@ -309,7 +314,7 @@ fn small_file(report: &mut Report, path: &Path, is_whole: &dyn Fn(&[u8]) -> bool
         return Small::Whole;
     }
     let corrected = (bytes.len() <= MAX_CORRECTED_BYTES).then(|| checksummed::with_one_bit_mended(&bytes, is_whole));
-    match corrected.flatten().map(|mended| write_as_before(path, &mended)) {
+    match corrected.flatten().map(|mended| write_as_before(path, &mended, disk)) {
         Some(Ok(())) => {
             report.damaged(name, "one flipped bit", CORRECTED);
             Small::Whole
@@ -326,11 +331,8 @@ fn small_file(report: &mut Report, path: &Path, is_whole: &dyn Fn(&[u8]) -> bool
 }
 
 /// Writes the secret readable by its user only, and all else as any file.
-fn write_as_before(path: &Path, bytes: &[u8]) -> std::io::Result<()> {
-    match checksummed::read_line(bytes).and_then(Secret::new) {
-        Some(secret) if path.file_name().is_some_and(|name| name == "secret") => secret.store(path),
-        _ => crate::sys::files::write(path, bytes),
-    }
+fn write_as_before(path: &Path, bytes: &[u8], disk: &dyn Disk) -> std::io::Result<()> {
+    if path.ends_with("secret") { disk.write_private(path, bytes) } else { disk.write(path, bytes) }
 }
 
 /// Looks at all of the state. `first` is the first index of the log.
@@ -343,11 +345,11 @@ fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Res
     }
     let pointer = state.join("CURRENT");
     let is_number = |bytes: &[u8]| checksummed::read_line(bytes).is_some_and(|text| text.parse::<u64>().is_ok());
-    small_file(report, &pointer, &is_number);
+    small_file(report, &pointer, &is_number, &SystemDisk);
     let mut contradiction = Ok(None);
-    let verified = state_in_use(state).and_then(|generation| {
+    let verified = state_in_use(state, &SystemDisk).and_then(|generation| {
         if let Some(generation) = generation {
-            small_file(report, &storage::mark_path(&state.join(generation.to_string())), &is_line);
+            small_file(report, &storage::mark_path(&state.join(generation.to_string())), &is_line, &SystemDisk);
         }
         // Everything is read below; a collection with all its documents is a long read, and the only certain one.
         let Some(store) = StateStore::look(state, &Options { cache_bytes: CACHE_BYTES, ..Options::default() })? else {
@@ -387,7 +389,7 @@ fn check_state(report: &mut Report, dir: &DataDir, first: u64, who: &Who) -> Res
                     report.promises_are_lost = true;
                 }
                 None => {
-                    let unmarked = crate::raft::unmark_damaged(state);
+                    let unmarked = crate::raft::unmark_damaged(state, &SystemDisk);
                     unmarked.map_err(|e| format!("{}: {e}", state.display()))?;
                     let records =
                         format!("{}, {}", count_of(found.documents, "document"), count_of(found.records, "record"));

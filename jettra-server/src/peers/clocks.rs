@@ -1,9 +1,10 @@
 //! Estimates of the other members' wall clocks.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 /// Clocks drift by a few milliseconds a minute at most, so a sample stays useful for a long time.
 const SAMPLE_LIFETIME: Duration = Duration::from_secs(600);
@@ -16,19 +17,19 @@ pub struct Clocks(Mutex<BTreeMap<u64, (u64, Instant)>>);
 
 impl Clocks {
     /// At `then` the clock of member `raft_id` was at `ms`, milliseconds since 1970.
-    pub fn note(&self, raft_id: u64, ms: u64, then: Instant) {
-        let mut told = self.0.lock();
-        if raft_id != 0 && ms != 0 && (told.len() < MAX_CLOCKS || told.contains_key(&raft_id)) {
-            told.insert(raft_id, (ms, then));
+    pub fn note(&self, raft_id: u64, ms: u64, then: impl Into<Instant>) {
+        let mut samples = self.0.lock();
+        if raft_id != 0 && ms != 0 && (samples.len() < MAX_CLOCKS || samples.contains_key(&raft_id)) {
+            samples.insert(raft_id, (ms, then.into()));
         }
     }
 
     /// The estimated time on each member, by Raft id.
     pub fn now(&self) -> BTreeMap<u64, u64> {
-        let mut told = self.0.lock();
-        told.retain(|_, (_, then)| then.elapsed() < SAMPLE_LIFETIME);
+        let mut samples = self.0.lock();
+        samples.retain(|_, (_, then)| then.elapsed() < SAMPLE_LIFETIME);
         let on = |then: &Instant| u64::try_from(then.elapsed().as_millis()).unwrap_or(u64::MAX);
-        told.iter().map(|(id, (ms, then))| (*id, ms.saturating_add(on(then)))).collect()
+        samples.iter().map(|(id, (ms, then))| (*id, ms.saturating_add(on(then)))).collect()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -15,9 +15,7 @@ use reqwest::{Body, Response};
 use rustls::ClientConfig;
 use rustls::pki_types::ServerName;
 use serde::de::IgnoredAny;
-use socket2::{SockRef, TcpKeepalive};
-use tokio::net::TcpStream;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_rustls::TlsConnector;
 use tokio_util::either::Either;
 use url::{Position, Url};
@@ -26,6 +24,7 @@ use super::IdentityRequest;
 use super::body::{MAX_UNAUTHENTICATED_BYTES, read_bounded};
 use super::proof::Nonce;
 use super::resolver::Resolver;
+use crate::sys::environment::{BoxSocket, Environment, SocketOptions};
 use crate::sys::task;
 
 /// The head start of each address of a host over the next one (RFC 8305).
@@ -33,13 +32,18 @@ const ADDRESS_DELAY: Duration = Duration::from_millis(250);
 /// The interval of further TCP handshakes beside an unanswered one. After a partition, they are faster than the
 /// kernel's backoff.
 const RETRY: Duration = Duration::from_secs(1);
-const KEEPALIVE: Duration = Duration::from_secs(15);
-/// A connection breaks if sent data stays unacknowledged for this long.
-const MAX_UNACKNOWLEDGED: Duration = Duration::from_secs(30);
+/// A peer whose machine has failed sends no reset, so its connections must break by themselves.
+const SOCKET_OPTIONS: SocketOptions = SocketOptions {
+    keepalive_idle: Duration::from_secs(15),
+    keepalive_interval: Some(Duration::from_secs(15)),
+    user_timeout: Duration::from_secs(30),
+    max_unsent_bytes: None,
+};
 
 /// The scheme, host and port of a peer.
 pub(super) struct Endpoint {
     pub resolver: Resolver,
+    pub environment: Environment,
     /// `None` if the URL is invalid.
     url: Option<Url>,
 }
@@ -57,9 +61,16 @@ pub(super) struct Connection {
 }
 
 impl Endpoint {
-    pub fn new(url: &str) -> Endpoint {
+    pub fn new(url: &str, environment: &Environment) -> Endpoint {
         let url = Url::parse(url).ok();
-        Endpoint { resolver: Resolver::new(url.as_ref().and_then(Url::host_str).unwrap_or_default()), url }
+        let host = url.as_ref().and_then(Url::host_str).unwrap_or_default();
+        let resolver = Resolver::new(host, environment.network.clone());
+        Endpoint { resolver, environment: environment.clone(), url }
+    }
+
+    /// The first message of a handshake, with a fresh nonce.
+    pub fn identity_request(&self) -> IdentityRequest {
+        IdentityRequest { nonce: Nonce::random_in(&self.environment.random).as_str().to_owned() }
     }
 
     pub fn post(&self, path: &str, content_type: &'static str) -> Builder {
@@ -68,7 +79,7 @@ impl Endpoint {
     }
 
     /// Opens a TCP connection. The caller sets the timeout.
-    pub async fn connect(&self) -> io::Result<TcpStream> {
+    pub async fn connect(&self) -> io::Result<BoxSocket> {
         let retries = async {
             sleep(RETRY).await;
             loop {
@@ -84,7 +95,7 @@ impl Endpoint {
         }
     }
 
-    async fn connect_to_any(&self) -> io::Result<TcpStream> {
+    async fn connect_to_any(&self) -> io::Result<BoxSocket> {
         let port = self.url.as_ref().and_then(Url::port_or_known_default);
         let port = port.ok_or_else(|| io::Error::other("the URL has no host or port"))?;
         let mut addresses = self.resolver.addresses().await.map_err(io::Error::other)?.into_iter();
@@ -92,7 +103,11 @@ impl Endpoint {
         let mut attempts = FuturesUnordered::new();
         let mut error = io::Error::other("the host has no address");
         loop {
-            attempts.extend(addresses.next().map(|address| TcpStream::connect((address, port))));
+            // Earlier attempts continue, so an address that drops packets delays the next one only briefly.
+            if let Some(address) = addresses.next() {
+                attempts.push(self.environment.network.connect(SocketAddr::new(address, port)));
+            }
+
             match timeout(ADDRESS_DELAY, attempts.next()).await {
                 Ok(Some(Ok(stream))) => return Ok(stream),
                 Ok(Some(Err(failed))) => error = failed,
@@ -103,12 +118,10 @@ impl Endpoint {
     }
 
     /// Starts TLS, if the URL requires it, and HTTP.
-    pub async fn establish(&self, stream: TcpStream, tls: Arc<ClientConfig>) -> io::Result<Connection> {
+    pub async fn establish(&self, stream: BoxSocket, tls: Arc<ClientConfig>) -> io::Result<Connection> {
         let near = stream.local_addr()?;
         let far = stream.peer_addr()?;
-        stream.set_nodelay(true)?;
-        SockRef::from(&stream).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE))?;
-        SockRef::from(&stream).set_tcp_user_timeout(Some(MAX_UNACKNOWLEDGED))?;
+        stream.configure(SOCKET_OPTIONS)?;
 
         let stream = if self.url.as_ref().is_some_and(|url| url.scheme() == "https") {
             let name = ServerName::try_from(self.resolver.host().to_owned()).map_err(io::Error::other)?;
@@ -126,7 +139,7 @@ impl Endpoint {
     /// Waits for the response to a request without effect, which shows that the connection has passed all proxies.
     /// Returns whether the connection can be reused. A server that is not a node may close it without notice.
     pub async fn probe(&self, connection: &mut Connection) -> io::Result<bool> {
-        let body = serde_json::to_vec(&IdentityRequest { nonce: Nonce::random().as_str().to_owned() })?;
+        let body = serde_json::to_vec(&self.identity_request())?;
         let request = self.post("/raft/rpc/identity", "application/json").body(body.into());
         let response = connection.send(request.map_err(io::Error::other)?).await.map_err(io::Error::other)?;
 

@@ -1,13 +1,12 @@
 //! The addresses of the other nodes, and a client for each.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use rustls::ClientConfig;
-use tokio::net::TcpStream;
 
 use super::PeerError;
 use super::clocks::Clocks;
@@ -16,9 +15,10 @@ use super::pool::{Pool, SharedTls, Wait};
 use super::round_trips::RoundTrips;
 use super::secret::Secrets;
 use super::slot::Slot;
+use crate::sys::environment::{BoxSocket, Environment};
 
 /// The destination of a call.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Target {
     /// Scheme, host and port.
     pub url: String,
@@ -36,15 +36,16 @@ pub(super) struct Caller {
 
 /// Clients of the other nodes, created on first use.
 pub struct Peers {
+    environment: Environment,
     tls: SharedTls,
     /// The connections by URL. They outlast sessions.
-    pools: Mutex<HashMap<String, Arc<Pool>>>,
+    pools: Mutex<BTreeMap<String, Arc<Pool>>>,
     caller: RwLock<Caller>,
     /// The log index by which this node was removed, according to an authenticated member.
     removed: Mutex<Option<u64>>,
-    table: Mutex<HashMap<Target, Arc<Peer>>>,
+    table: Mutex<BTreeMap<Target, Arc<Peer>>>,
     /// Where members are, by Raft id.
-    addresses: RwLock<HashMap<u64, Address>>,
+    addresses: RwLock<BTreeMap<u64, Address>>,
     /// The last contact with each member.
     pub hearing: Hearing,
     /// Each member's wall clock.
@@ -106,7 +107,13 @@ impl Peers {
     /// # Errors
     /// None at present.
     pub fn new(tls: Arc<ClientConfig>) -> std::result::Result<Self, reqwest::Error> {
-        Ok(Peers {
+        Ok(Peers::new_in(tls, &Environment::system()))
+    }
+
+    /// Like [`Peers::new`], on the network of `environment`.
+    pub(crate) fn new_in(tls: Arc<ClientConfig>, environment: &Environment) -> Self {
+        Peers {
+            environment: environment.clone(),
             tls: Arc::new(RwLock::new(tls)),
             pools: Mutex::default(),
             caller: RwLock::default(),
@@ -116,7 +123,16 @@ impl Peers {
             hearing: Hearing::default(),
             clocks: Clocks::default(),
             round_trips: RoundTrips::default(),
-        })
+        }
+    }
+
+    pub(crate) fn environment(&self) -> &Environment {
+        &self.environment
+    }
+
+    /// Discards the cached clients and their sessions. They refer to `self`, which is not freed while it holds any.
+    pub(crate) fn discard_clients(&self) {
+        self.table.lock().clear();
     }
 
     /// Uses `tls` for further calls. Calls in flight and replication streams are not affected.
@@ -134,7 +150,7 @@ impl Peers {
         if pools.len() >= MAX_CLIENTS {
             pools.retain(|_, pool| Arc::strong_count(pool) > 1);
         }
-        pools.entry(url.to_owned()).or_insert_with(|| Pool::new(url, self.tls.clone())).clone()
+        pools.entry(url.to_owned()).or_insert_with(|| Pool::new(url, self.tls.clone(), &self.environment)).clone()
     }
 
     /// The addresses of the host of `url`. The lookup outlasts the caller's timeout, and serves the next call.
@@ -143,14 +159,14 @@ impl Peers {
     }
 
     /// Opens a bare TCP connection to `url`, without waiting for a slow resolver if its addresses are known.
-    pub(crate) async fn connect_tcp(&self, url: &str) -> std::io::Result<TcpStream> {
+    pub(crate) async fn connect_tcp(&self, url: &str) -> std::io::Result<BoxSocket> {
         self.pool(url).endpoint.connect().await
     }
 
     /// Sets the identity that this node presents, and discards the cached clients with their sessions.
     pub fn set_caller(&self, secrets: Option<Secrets>, cluster: &str, raft_id: u64) {
         *self.caller.write() = Caller { secrets, cluster: cluster.to_owned(), raft_id };
-        self.table.lock().clear();
+        self.discard_clients();
     }
 
     pub(super) fn caller(&self) -> Caller {

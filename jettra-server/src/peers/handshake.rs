@@ -1,19 +1,20 @@
 //! How the calling side opens a session.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::FutureExt;
 use jettra_client::wire::ErrorCode;
+use tokio::time::Instant;
 
 use super::directory::Peer;
 use super::own_process::OwnProcess;
 use super::pool::Wait;
-use super::proof::{Handshake, Nonce, same};
+use super::proof::{Handshake, same};
 use super::secret::Secrets;
 use super::slot::Session;
 use super::unauthenticated::{HANDSHAKE, checked_nonce};
-use super::{IdentityAnswer, IdentityRequest, NodeInfo, Other, PeerError, ProveAnswer, ProveRequest};
+use super::{IdentityAnswer, NodeInfo, Other, PeerError, ProveAnswer, ProveRequest};
 use crate::error::{Error, Refusal};
 use crate::sys::task;
 
@@ -101,7 +102,7 @@ impl Peer {
 
     /// Whether the peer responds and has a cluster secret.
     pub async fn has_secret(&self) -> bool {
-        let request = IdentityRequest { nonce: Nonce::random().as_str().to_owned() };
+        let request = self.pool.endpoint.identity_request();
         self.ask::<IdentityAnswer>("/raft/rpc/identity", &request).await.is_ok_and(|identity| identity.secret)
     }
 
@@ -109,21 +110,26 @@ impl Peer {
     /// identity.
     pub(super) async fn handshake(&self) -> Result<(Option<Arc<Session>>, NodeInfo), PeerError> {
         let caller = self.peers.caller();
-        let nonce = Nonce::random();
-        let asked = IdentityRequest { nonce: nonce.as_str().to_owned() };
-        let identity: IdentityAnswer = self.ask("/raft/rpc/identity", &asked).await?;
+
+        // Each side contributes a nonce, so neither accepts a proof from an earlier handshake.
+        let greeting = self.pool.endpoint.identity_request();
+        let identity: IdentityAnswer = self.ask("/raft/rpc/identity", &greeting).await?;
         let called = checked_nonce(&self.target.url, &identity)?;
         let Some(secrets) = caller.secrets else {
             return Err(PeerError::Unproved("this node has no cluster secret yet".into()));
         };
+
         // A starting peer may acquire its secret between two calls. Its nonce stays valid then.
         if !identity.secret
             && let (mut process, IdentityAnswer { secret: false, .. }) = OwnProcess::open(self).await?
         {
             return Ok((None, process.who(&caller.cluster, caller.raft_id, self.target.raft_id).await?));
         }
+
+        // The caller proves first, so strangers get no proof from which to guess the secret. During a rotation the peer
+        // may know only one of the two secrets.
         let mut request = ProveRequest {
-            caller: nonce.as_str().to_owned(),
+            caller: greeting.nonce,
             called: called.as_str().to_owned(),
             cluster: caller.cluster,
             from: caller.raft_id,

@@ -1,9 +1,10 @@
 //! The failure detector's input: the last call or response from each member.
 
 use std::collections::HashMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 /// The last contact with each known member, by Raft id. Other ids are ignored.
 #[derive(Debug, Default)]

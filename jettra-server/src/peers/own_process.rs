@@ -11,11 +11,10 @@ use serde::de::DeserializeOwned;
 
 use super::connection::{Connection, explain};
 use super::pool::{Pool, Wait};
-use super::proof::Nonce;
 use super::unauthenticated::{HANDSHAKE, checked_nonce, read_unauthenticated};
-use super::{IdentityAnswer, IdentityRequest, NodeInfo, Peer, PeerError, ProveAnswer, ProveRequest, far_end_is_ours};
+use super::{IdentityAnswer, NodeInfo, Peer, PeerError, ProveAnswer, ProveRequest, far_end_is_ours};
 use crate::limits::PEER_FIRST_CONTACT;
-use crate::sys::task;
+use crate::sys::environment::Environment;
 
 /// A connection to a process of this user that runs a node without a secret.
 pub struct OwnProcess {
@@ -30,7 +29,8 @@ impl OwnProcess {
     /// # Errors
     /// No node responds at a loopback address of `url`.
     pub async fn greet(url: &str, tls: Arc<ClientConfig>) -> Result<Option<Self>, PeerError> {
-        let (process, identity) = Self::from_pool(Pool::new(url, Arc::new(RwLock::new(tls)))).await?;
+        let pool = Pool::new(url, Arc::new(RwLock::new(tls)), &Environment::system());
+        let (process, identity) = Self::from_pool(pool).await?;
         Ok((!identity.secret).then_some(process))
     }
 
@@ -49,7 +49,7 @@ impl OwnProcess {
 
         let connection = Some(pool.take(Wait::FirstContact).await?);
         let mut process = OwnProcess { pool, connection };
-        let asked = IdentityRequest { nonce: Nonce::random().as_str().to_owned() };
+        let asked = process.pool.endpoint.identity_request();
         // This call reveals nothing. Its response proves that the connection was accepted and so has an owner.
         let identity: IdentityAnswer = process.ask("/raft/rpc/identity", &asked, HANDSHAKE).await?;
         checked_nonce(&process.pool.url, &identity)?;
@@ -86,7 +86,8 @@ impl OwnProcess {
         limit: Duration,
     ) -> Result<T, PeerError> {
         let &Connection { far, near, .. } = self.connection.as_ref().ok_or_else(|| self.closed())?;
-        let is_ours = task::spawn_blocking(move || far_end_is_ours(far, near)).await.unwrap_or(false);
+        let blocking = &self.pool.endpoint.environment.blocking;
+        let is_ours = blocking.spawn(move || far_end_is_ours(far, near)).await.unwrap_or(false);
         if !is_ours || !far.ip().to_canonical().is_loopback() {
             return Err(needs_secret(&self.pool.url));
         }

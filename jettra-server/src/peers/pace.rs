@@ -1,8 +1,9 @@
 //! A rate limiter for unauthenticated calls.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 /// A leaky bucket: a burst, then one call per interval in order of arrival. A call that would wait too long is rejected.
 #[derive(Debug)]

@@ -9,17 +9,18 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use reqwest::{Body, Response};
 use rustls::ClientConfig;
 use tokio::sync::oneshot;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 use super::PeerError;
 use super::connection::{Connection, Endpoint, explain};
 use crate::limits::{PEER_CONNECT, PEER_FIRST_CONTACT};
+use crate::sys::environment::Environment;
 use crate::sys::task;
 
 /// A setup of this length is slow. It is also the wait for a peer that does not answer TCP handshakes.
@@ -143,8 +144,9 @@ impl State {
 }
 
 impl Pool {
-    pub fn new(url: &str, tls: SharedTls) -> Arc<Pool> {
-        Arc::new(Pool { url: url.to_owned(), endpoint: Endpoint::new(url), tls, state: Mutex::default() })
+    pub fn new(url: &str, tls: SharedTls, environment: &Environment) -> Arc<Pool> {
+        let endpoint = Endpoint::new(url, environment);
+        Arc::new(Pool { url: url.to_owned(), endpoint, tls, state: Mutex::default() })
     }
 
     /// The time that new connections take, if they are repeatedly slow.

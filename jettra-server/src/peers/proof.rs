@@ -4,6 +4,7 @@ use aws_lc_rs::hmac;
 use subtle::ConstantTimeEq;
 
 use super::{Key, ProveRequest, Secret};
+use crate::sys::environment::Random;
 
 /// Random bytes in hex. Each side contributes one to a session.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -12,7 +13,12 @@ pub struct Nonce(String);
 impl Nonce {
     /// A random nonce.
     pub fn random() -> Self {
-        Nonce(crate::sys::random::hex::<16>())
+        Nonce::random_in(&Random::system())
+    }
+
+    /// A nonce drawn from `random`.
+    pub(crate) fn random_in(random: &Random) -> Self {
+        Nonce(random.hex::<16>())
     }
 
     /// Accepts 16 to 64 hex digits.

@@ -1,10 +1,13 @@
 //! Resolves a peer's host name. While the resolver is slow, connections use the previous addresses.
 
 use std::net::{IpAddr, Ipv4Addr};
-use std::time::{Duration, Instant};
+use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::sync::watch;
+use tokio::time::Instant;
 
+use crate::sys::environment::Network;
 use crate::sys::task;
 
 /// How long a lookup may delay a connection for which earlier addresses are known. An outdated address is harmless,
@@ -15,6 +18,7 @@ const MAX_ADDRESSES: usize = 16;
 /// The lookups of one name, one at a time: each occupies a thread and cannot be canceled.
 pub(super) struct Resolver {
     host: String,
+    network: Arc<dyn Network>,
     lookups: watch::Sender<Lookups>,
 }
 
@@ -30,8 +34,8 @@ struct Lookups {
 }
 
 impl Resolver {
-    pub fn new(host: &str) -> Resolver {
-        Resolver { host: host.trim_matches(['[', ']']).to_owned(), lookups: watch::Sender::default() }
+    pub fn new(host: &str, network: Arc<dyn Network>) -> Resolver {
+        Resolver { host: host.trim_matches(['[', ']']).to_owned(), network, lookups: watch::Sender::default() }
     }
 
     pub fn host(&self) -> &str {
@@ -89,15 +93,16 @@ impl Resolver {
         }
 
         let host = self.host.clone();
+        let network = self.network.clone();
         let lookups = self.lookups.clone();
         task::spawn(async move {
-            let found = tokio::net::lookup_host((host, 0)).await;
+            let found = network.resolve(&host).await;
             lookups.send_modify(|lookups| {
                 lookups.running_since = None;
                 lookups.took = started.elapsed();
                 lookups.error = found.as_ref().err().map(ToString::to_string);
                 if let Ok(found) = found {
-                    lookups.addresses = found.take(MAX_ADDRESSES).map(|address| address.ip()).collect();
+                    lookups.addresses = found.into_iter().take(MAX_ADDRESSES).collect();
                     lookups.addresses.sort_by_key(|address| !address.to_canonical().is_loopback());
                 }
             });

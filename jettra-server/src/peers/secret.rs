@@ -1,9 +1,10 @@
 //! The cluster secret.
 
 use std::fmt;
-use std::io::{self, Write};
-use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
+use std::io;
 use std::path::Path;
+
+use crate::sys::environment::{Disk, Random, SystemDisk};
 
 /// The secret that authenticates the nodes of a cluster to each other.
 #[derive(Clone, PartialEq, Eq)]
@@ -18,7 +19,12 @@ impl fmt::Debug for Secret {
 impl Secret {
     /// A random secret of 256 bits.
     pub fn random() -> Self {
-        Secret(crate::sys::random::hex::<32>())
+        Secret::random_in(&Random::system())
+    }
+
+    /// A secret of 256 bits drawn from `random`.
+    pub(crate) fn random_in(random: &Random) -> Self {
+        Secret(random.hex::<32>())
     }
 
     /// Trims `text`; `None` if it is then empty.
@@ -39,20 +45,24 @@ impl Secret {
 
     /// Reads the secret kept in `path`, if there is one; an error where the file is damaged.
     pub fn load(path: &Path) -> io::Result<Option<Self>> {
-        let Some(bytes) = crate::sys::checksummed::bytes_of(path)? else { return Ok(None) };
+        Secret::load_in(path, &SystemDisk)
+    }
+
+    /// Like [`Secret::load`], from `disk`.
+    pub(crate) fn load_in(path: &Path, disk: &dyn Disk) -> io::Result<Option<Self>> {
+        let Some(bytes) = disk.read(path)? else { return Ok(None) };
         let text = crate::sys::checksummed::read_line(&bytes).ok_or_else(|| crate::sys::checksummed::damaged(path))?;
         Ok(Secret::new(text))
     }
 
     /// Keeps the secret in `path`, readable by this user only. Blocks until it is on disk.
     pub fn store(&self, path: &Path) -> io::Result<()> {
-        let temporary = path.with_extension("new");
-        let mut file =
-            std::fs::OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
-        file.set_permissions(std::fs::Permissions::from_mode(0o600))?;
-        file.write_all(crate::sys::checksummed::line(&self.0).as_bytes())?;
-        file.sync_all()?;
-        crate::sys::files::replace(&temporary, path)
+        self.store_in(path, &SystemDisk)
+    }
+
+    /// Like [`Secret::store`], on `disk`.
+    pub(crate) fn store_in(&self, path: &Path, disk: &dyn Disk) -> io::Result<()> {
+        disk.write_private(path, crate::sys::checksummed::line(&self.0).as_bytes())
     }
 }
 

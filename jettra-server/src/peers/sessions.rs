@@ -1,15 +1,17 @@
 //! The called side: open sessions and replay protection.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::proof::{Handshake, Nonce, same};
 use super::{Key, Pace, ProveRequest, Secret, Secrets};
 use crate::error::Refusal;
+use crate::sys::environment::Random;
 use crate::sys::log_limiter::LogLimiter;
 
 /// How long a handshake may take.
@@ -73,11 +75,11 @@ pub struct Sessions {
 
 #[derive(Default)]
 struct Tables {
-    open: HashMap<String, Session>,
+    open: BTreeMap<String, Session>,
     /// Recent successful handshakes, which must not be replayed.
-    proved: HashMap<String, Instant>,
+    proved: BTreeMap<String, Instant>,
     /// The time of the last valid proof from each address.
-    known: HashMap<IpAddr, Instant>,
+    known: BTreeMap<IpAddr, Instant>,
 }
 
 /// An admitted call.
@@ -93,10 +95,17 @@ pub struct Admitted {
 
 impl Default for Sessions {
     fn default() -> Self {
+        Sessions::new(&Random::system())
+    }
+}
+
+impl Sessions {
+    /// An empty table, whose nonces come from `random`.
+    pub(crate) fn new(random: &Random) -> Self {
         // A valid proof is refunded, so this limits only wrong ones.
         let pace = || Pace::new(50, Duration::from_millis(20), Duration::from_millis(1500));
         Sessions {
-            nonces: Nonces::new(),
+            nonces: Nonces::new(random),
             tables: Mutex::default(),
             members: pace(),
             strangers: pace(),
@@ -104,9 +113,7 @@ impl Default for Sessions {
             guessed: LogLimiter::default(),
         }
     }
-}
 
-impl Sessions {
     /// This node's nonce for a handshake with the caller's nonce. Nothing is stored.
     pub fn nonce(&self, caller: &Nonce) -> Nonce {
         self.nonces.make(caller.as_str())
@@ -197,11 +204,7 @@ fn name_in(header: &str) -> &str {
     header.split(';').next().unwrap_or_default()
 }
 
-fn evict_oldest<K: Clone + Eq + std::hash::Hash, V>(
-    table: &mut HashMap<K, V>,
-    limit: usize,
-    used: impl Fn(&V) -> Instant,
-) {
+fn evict_oldest<K: Clone + Ord, V>(table: &mut BTreeMap<K, V>, limit: usize, used: impl Fn(&V) -> Instant) {
     if table.len() >= limit
         && let Some(oldest) = table.iter().min_by_key(|(_, value)| used(value)).map(|(key, _)| key.clone())
     {
@@ -213,17 +216,17 @@ fn evict_oldest<K: Clone + Eq + std::hash::Hash, V>(
 struct Nonces {
     key: [u8; 32],
     began: Instant,
+    random: Random,
 }
 
 impl Nonces {
-    fn new() -> Self {
-        Nonces { key: crate::sys::random::bytes(), began: Instant::now() }
+    fn new(random: &Random) -> Self {
+        Nonces { key: random.bytes(), began: Instant::now(), random: random.clone() }
     }
 
     fn make(&self, caller: &str) -> Nonce {
         let now = u64::try_from(self.began.elapsed().as_millis()).unwrap_or(u64::MAX);
-        let random = u64::from_be_bytes(crate::sys::random::bytes());
-        self.with(caller, now, random)
+        self.with(caller, now, self.random.u64())
     }
 
     fn with(&self, caller: &str, time: u64, random: u64) -> Nonce {

@@ -6,6 +6,8 @@
 //! Two user ids prove too little. Port forwarders often run as root, and in a user namespace all foreign users appear as the
 //! overflow user. If this process runs as either, the other process must also run the same program.
 
+#![allow(clippy::disallowed_methods, reason = "simulated nodes have no loopback connections")]
+
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::OnceLock;

@@ -5,10 +5,11 @@
 //! while a better one is campaigning. Denying a pre-vote is always safe; it only delays that candidate.
 
 use std::cmp::Reverse;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use openraft::raft::VoteRequest;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::log::LogId;
 use super::types::TypeConfig;

@@ -2,9 +2,10 @@
 //! node can win.
 
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::log::{Member, Vote};
 use crate::sys::supervise::DropGuard;

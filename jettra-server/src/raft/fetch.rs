@@ -2,20 +2,21 @@
 //!
 //! The stream is that of a snapshot without its header. The applied position is one of the records.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt};
-use tokio::sync::mpsc;
+use futures_util::Stream;
 
 use super::consensus::Consensus;
 use super::log::{LogId, LogStore, Position, Vote};
 use super::machine::{apply_entries, log_id};
-use super::snapshot::{self, Chunk, Reader};
-use super::store::{Fresh, StateStore};
+use super::snapshot::{Reader, Writer};
+use super::snapshot_producer::{self, Producer};
+use super::snapshot_receiver;
+use super::store::StateStore;
 use crate::peers::StreamKey;
-use crate::state::{Halt, Importer, Pin, State};
+use crate::state::{Halt, Pin, State};
 use crate::sys::fatal::{FatalError, Kind};
 use crate::sys::task;
 
@@ -32,90 +33,82 @@ pub fn stream(
     pin: Pin,
     key: StreamKey,
 ) -> impl Stream<Item = Result<Bytes, std::convert::Infallible>> + Send + use<> {
-    let transfer = consensus.transfers.begin(to);
-    let (sender, receiver) = mpsc::channel::<Bytes>(4);
-    task::spawn_blocking(move || {
-        let runtime = tokio::runtime::Handle::current();
-        let send = |chunk: Chunk| {
-            transfer.account(&chunk);
-            let idle = async { tokio::time::timeout(IDLE_TIMEOUT, sender.send(chunk.frame)).await };
-            matches!(runtime.block_on(idle), Ok(Ok(())))
-        };
-        if let Err(e) = snapshot::write(&state, &pin, &key, send) {
-            // The stream ends without its end mark, so the other side throws it away.
-            tracing::error!(error = %e, "reading the state for another member failed");
-        }
-    });
-    futures_util::stream::unfold(receiver, |mut receiver| async move {
-        receiver.recv().await.map(|chunk| (Ok(chunk), receiver))
-    })
+    let (frames, mut receiver) = snapshot_producer::channel();
+    let transfer = Arc::new(OnceLock::from(consensus.transfers.begin(to)));
+    let producer = Producer { writer: Writer::new(&state, &pin, key), frames, transfer };
+    task::spawn(producer.run(IDLE_TIMEOUT, consensus.store().environment().blocking.clone()));
+
+    futures_util::stream::poll_fn(move |context| receiver.poll_recv(context).map(|frame| frame.map(Ok)))
 }
 
 /// Receives a state into a new store, verifies it, and installs it if it has applied at least `min_index`.
 ///
 /// # Errors
 /// A stream that breaks off or is damaged, a state that is too old, I/O errors: the state in use is untouched then.
-pub async fn receive<S, E>(store: Arc<StateStore>, mut body: S, key: StreamKey, min_index: u64) -> Result<(), String>
+pub async fn receive<S, E>(store: Arc<StateStore>, body: S, key: StreamKey, min_index: u64) -> Result<(), String>
 where
     S: Stream<Item = Result<Bytes, E>> + Unpin,
     E: std::fmt::Display,
 {
-    let (pieces, mut incoming) = mpsc::channel::<Bytes>(8);
-    let target = store.clone();
-    let import = task::spawn_blocking(move || -> Result<(Fresh, State), String> {
-        let fresh = target.fresh().map_err(|e| e.to_string())?;
-        let store = fresh.store().map_err(|e| e.to_string())?;
-        let mut importer = Importer::new(store.clone()).map_err(|e| e.to_string())?;
-        let mut reader = Reader::new(target.dir());
-        while let Some(piece) = incoming.blocking_recv() {
-            reader.push(&piece);
-            reader.import(&key, &mut importer)?;
-        }
-        if !reader.is_complete() {
-            return Err("the state transfer was interrupted".to_owned());
-        }
-        importer.finish().map_err(|e| e.to_string())?;
-        Ok((fresh, State::open(store).map_err(|e| e.to_string())?))
-    });
-    loop {
-        let piece = tokio::time::timeout(IDLE_TIMEOUT, body.next())
-            .await
-            .map_err(|_| "the state transfer stalled for 30 s".to_owned())?;
-        let Some(piece) = piece else { break };
-        if pieces.send(piece.map_err(|e| format!("the state transfer was interrupted: {e}"))?).await.is_err() {
-            break; // the importer ended early and says why
-        }
-    }
-    drop(pieces);
-    let (fresh, state) = import.await.map_err(|e| e.to_string())??;
+    let imported = snapshot_receiver::import(&store, Reader::default(), key, None, body).await;
+    let (fresh, state) = imported.map_err(|e| e.to_string())?;
+
+    // The log no longer has the entries between an older state and `min_index`.
     if state.applied().index.is_none_or(|index| index < min_index) {
         let at = state.applied().index.map_or_else(|| "the beginning".to_owned(), |index| format!("index {index}"));
         return Err(format!("its state is at {at}, but this node's log requires at least index {min_index}"));
     }
-    let swapped = task::spawn_blocking(move || store.swap(fresh, state)).await;
+
+    let blocking = store.environment().blocking.clone();
+    let swapped = blocking.spawn_write(move || store.swap(fresh, state)).await;
     swapped.map_err(|e| e.to_string())?.map_err(|e| e.to_string())
 }
 
-/// Applies the committed entries of a log that was never purged to a new store, verifies it and installs it. Blocks.
+/// Applies the committed entries of a log that was never purged to a new store, verifies it and installs it.
 ///
 /// # Errors
 /// I/O errors, and corruption of the log or the new store. The state in use is then untouched.
-pub fn rebuild(log: &LogStore, store: &StateStore) -> Result<(), FatalError> {
-    let fault = |halt: Halt| halt.fault();
-    let fresh = store.fresh().map_err(fault)?;
-    let state = fresh.store().and_then(State::open).map_err(fault)?;
-    let (mut next, end) = (0, log.committed().map_or(0, |id| id.index + 1));
+pub async fn rebuild(log: &LogStore, store: &Arc<StateStore>) -> Result<(), FatalError> {
+    let permit = store.import_permit().await.map_err(|halt| halt.fault())?;
+    let (fresh, state) = write(store, |store| {
+        let fresh = store.fresh_with(permit)?;
+        let state = State::open(fresh.store()?)?;
+        Ok((fresh, state))
+    })
+    .await?;
+
+    // A leader may still replace the entries after the last commit record.
+    let end = log.committed().map_or(0, |id| id.index + 1);
+    let mut next = 0;
     while next < end {
-        let entries = tokio::runtime::Handle::current().block_on(log.read(next, end, REPLAY_BYTES));
+        let entries = log.read(next, end, REPLAY_BYTES).await;
         let entries = entries.map_err(|e| FatalError::io("cannot read the Raft log", &e))?;
         if entries.is_empty() {
             return Err(FatalError::new(Kind::Damage, format!("the Raft log has no entry {next}")));
         }
         next += entries.len() as u64;
-        apply_entries(&state, &entries.into_iter().map(|entry| (entry, None)).collect::<Vec<_>>()).map_err(fault)?;
+
+        let state = state.clone();
+        let batch: Vec<_> = entries.into_iter().map(|entry| (entry, None)).collect();
+        write(store, move |_| apply_entries(&state, &batch)).await?;
     }
-    state.durable_point().and_then(|_| state.verify()).map_err(fault)?;
-    store.swap(fresh, state).map_err(fault)
+
+    write(store, move |store| {
+        state.durable_point()?;
+        state.verify()?;
+        store.swap(fresh, state)
+    })
+    .await
+}
+
+/// Runs a step that writes to the disk.
+async fn write<T: Send + 'static>(
+    store: &Arc<StateStore>,
+    step: impl FnOnce(&StateStore) -> Result<T, Halt> + Send + 'static,
+) -> Result<T, FatalError> {
+    let target = store.clone();
+    let result = store.environment().blocking.spawn_write(move || step(&target)).await;
+    result.map_err(|e| FatalError::other(e.to_string()))?.map_err(|halt| halt.fault())
 }
 
 /// Advances the stored term to that of a fetched state, so that no entry of the log is newer than the vote. The node votes for
@@ -150,10 +143,10 @@ pub async fn reconcile(log: &LogStore, store: &Arc<StateStore>) -> Result<(), Fa
             None => Ok(()),
         };
     }
+
+    // The marker goes last, so that the next start repeats an interrupted adjustment.
     fit_log(log, &state).await.map_err(unread)?;
-    let store = store.clone();
-    let settled = task::spawn_blocking(move || store.settle(u64::MAX)).await;
-    let settled = settled.map_err(|e| FatalError::other(e.to_string()))?;
+    let settled = write(store, |store| Ok(store.settle(u64::MAX))).await?;
     settled.map_err(|e| FatalError::io("cannot remove the marker of the fetched state", &e))
 }
 
@@ -205,7 +198,7 @@ mod tests {
 
     use super::*;
     use crate::raft::log::Entry;
-    use crate::state::{LogEntry, Payload};
+    use crate::state::{Importer, LogEntry, Payload};
     use crate::storage::{Options, Store};
 
     /// A state that has applied blank entries up to `index`, all of `term`.
@@ -227,7 +220,9 @@ mod tests {
             payload: EntryPayload::Blank,
         };
         let (written, done) = tokio::sync::oneshot::channel();
-        log.append(entries.map(entry).collect(), Box::new(|result| written.send(result).unwrap())).await.unwrap();
+        log.submit_append(entries.map(entry).collect(), Box::new(|result| written.send(result).unwrap()))
+            .await
+            .unwrap();
         done.await.unwrap().unwrap();
         if let Some(committed) = committed {
             log.save_committed(committed).unwrap();
@@ -305,7 +300,7 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let log = log(&dir.path().join("log"), &[1, 1, 2, 2], Some(LogId::new_term_index(2, 2))).await;
         let store = store(&dir.path().join("state"), 0);
-        tokio::task::block_in_place(|| rebuild(&log, &store)).unwrap();
+        rebuild(&log, &store).await.unwrap();
         reconcile(&log, &store).await.unwrap();
         assert_eq!((store.state().applied().index, log.bounds()), (Some(2), (0, 4)));
     }

@@ -1,11 +1,12 @@
 //! What a leader knows about its followers in addition to openraft's metrics.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::log::{LeaderId, LogId};
 
@@ -15,7 +16,7 @@ const MAX_SAMPLES: usize = 3600;
 /// The replication state of all other members, shared by the connections to them.
 #[derive(Default)]
 pub(super) struct Followers {
-    all: Mutex<HashMap<u64, Arc<Follower>>>,
+    all: Mutex<BTreeMap<u64, Arc<Follower>>>,
     /// The index up to which a purge of the log was requested.
     purge_point: watch::Sender<u64>,
     /// When the log of this leader reached each index, oldest first.
@@ -72,11 +73,13 @@ struct Progress {
     responded: Option<Instant>,
     /// The last entry that the follower confirmed having on disk, and the leader it confirmed that to.
     matched: Option<(LeaderId, LogId)>,
+    /// The end of the follower's log when it responded to that candidate, until replication has found a match.
+    log_end: Option<(LeaderId, LogId)>,
     reverted: Option<Instant>,
 }
 
 impl Follower {
-    /// Records a response on a replication stream, including one that came too late for openraft.
+    /// Records a response on a replication stream.
     pub(super) fn note_response(&self) {
         self.0.lock().responded = Some(Instant::now());
     }
@@ -92,7 +95,18 @@ impl Follower {
         let Some(last) = last else { return };
         if progress.matched.is_none_or(|(known, id)| (known.term, id) < (leader.term, last)) {
             progress.matched = Some((leader, last));
+            progress.log_end = None;
         }
+    }
+
+    /// Records the end of the follower's log from its response to `candidate`.
+    pub(super) fn note_log_end(&self, candidate: LeaderId, last: Option<LogId>) {
+        self.0.lock().log_end = last.map(|last| (candidate, last));
+    }
+
+    /// Returns the end of the follower's log at the election of `leader`, at most once.
+    pub(super) fn take_log_end(&self, leader: LeaderId) -> Option<LogId> {
+        self.0.lock().log_end.take_if(|(candidate, _)| *candidate == leader).map(|(_, last)| last)
     }
 
     /// The last entry that the follower confirmed to `leader`.

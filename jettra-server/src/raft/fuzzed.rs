@@ -22,7 +22,7 @@ pub fn entry(bytes: &[u8]) {
 
 /// A chunk of a snapshot, or its head.
 pub fn snapshot(bytes: Bytes) {
-    let mut reader = snapshot::Reader::new(std::path::Path::new("."));
+    let mut reader = snapshot::Reader::default();
     reader.push(&bytes);
     reader.head().ok();
     let mut tally = Tally::default();

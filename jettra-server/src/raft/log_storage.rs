@@ -4,16 +4,13 @@ use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
 
-use futures_util::{Stream, stream};
+use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 
-use super::batch_limit;
 use super::log::{Entry, LogId, LogStore, Vote};
 use super::types::TypeConfig;
-
-/// Bytes that one read for `apply` returns at most, unless a single entry is larger.
-const APPLY_BYTES: usize = 1 << 20;
+use super::{batch_limit, deferred};
 
 /// The log, for openraft.
 #[derive(Clone)]
@@ -58,7 +55,7 @@ impl RaftLogReader<TypeConfig> for LogStorage {
             if at >= end {
                 return None;
             }
-            match log.0.read(at, end, APPLY_BYTES).await {
+            match log.0.read(at, end, deferred::READ_BYTES).await {
                 Ok(entries) if entries.is_empty() => None,
                 Ok(entries) => {
                     let next = at + entries.len() as u64;
@@ -67,7 +64,9 @@ impl RaftLogReader<TypeConfig> for LogStorage {
                 Err(e) => Some((vec![Err(e)], (log, end))),
             }
         });
-        Box::pin(futures_util::StreamExt::flat_map(pieces, stream::iter))
+
+        let mut budget = deferred::Budget::for_entries(end.saturating_sub(start));
+        Box::pin(pieces.flat_map(stream::iter).map_ok(move |entry| budget.admit(entry)))
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {

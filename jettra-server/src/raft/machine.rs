@@ -13,17 +13,17 @@ use futures_util::{FutureExt as _, Stream, StreamExt};
 use openraft::storage::{ApplyResponder, EntryResponder, RaftStateMachine, Snapshot};
 use openraft::{EntryPayload, OptionalSend, RaftSnapshotBuilder};
 use parking_lot::Mutex;
-use tokio::sync::watch;
+use tokio::sync::{OwnedSemaphorePermit, watch};
+use tokio::time::Instant;
 
-use super::log::{Entry, LogId, LogStore, Member};
-use super::prefetch;
+use super::log::{Entry, LogId, LogStore, Member, json};
 use super::store::{Fresh, StateStore};
 use super::types::{Reply, SnapshotMeta, StoredMembership, TypeConfig};
+use super::{deferred, prefetch};
 use crate::document::NodeName;
 use crate::planted::{self, Bug};
 use crate::state::{Halt, Importer, LogEntry, MemberInfo, Outcome, Payload, Pin, State, UNMETERED_STEPS};
 use crate::sys::supervise::panic_text;
-use crate::sys::task;
 
 /// Bytes of entries applied in one batch, about.
 const BATCH_BYTES: usize = 1 << 20;
@@ -125,7 +125,8 @@ impl Machine {
     async fn apply_batch(&mut self, batch: Vec<(Entry, Option<ApplyResponder<TypeConfig>>)>) -> io::Result<()> {
         let Some(last) = batch.last().map(|(entry, _)| entry.log_id) else { return Ok(()) };
         let bytes: usize = batch.iter().map(|(entry, _)| size(entry)).sum();
-        let started = std::time::Instant::now();
+        let started = Instant::now();
+        let blocking = &self.store.environment().blocking;
         let state = self.store.state();
 
         // After a prefetch all reads are warm, so the store alone would report only every other batch as cold.
@@ -134,7 +135,7 @@ impl Machine {
         let is_cold = self.was_cold || cold_reads.are_likely();
         if is_cold {
             let commands = batch.iter().filter_map(|(entry, _)| command(entry)).collect();
-            prefetch::warm(&state, commands).boxed().await;
+            prefetch::warm(&state, commands, blocking).boxed().await;
         }
 
         // A few writes are applied in less time than it takes another thread to wake.
@@ -151,8 +152,11 @@ impl Machine {
             let applied = if work.is_inline {
                 std::panic::catch_unwind(AssertUnwindSafe(|| work.run()))
                     .map_err(|panic| format!("apply panicked: {}", panic_text(&*panic)))
+            } else if state.store().is_busy() {
+                // A full write buffer needs a checkpoint first.
+                blocking.spawn_write(move || work.run()).await.map_err(|e| e.to_string())
             } else {
-                task::spawn_blocking(move || work.run()).await.map_err(|e| e.to_string())
+                blocking.spawn(move || work.run()).await.map_err(|e| e.to_string())
             };
             next = applied.map_err(io::Error::other)?.map_err(|halt| self.store.ending(halt))?;
         }
@@ -238,7 +242,7 @@ fn apply_with(
         .map(|(entry, _)| match &entry.payload {
             EntryPayload::Membership(m) => {
                 let stored = StoredMembership::new(Some(entry.log_id), m.clone());
-                serde_json::to_vec(&stored).map(Bytes::from).map_err(|e| Halt::Misuse { what: e.to_string() })
+                json::encode(&stored).map(Bytes::from).map_err(|e| Halt::Misuse { what: e.to_string() })
             }
             _ => Ok(Bytes::new()),
         })
@@ -265,9 +269,9 @@ fn apply_with(
         .collect())
 }
 
-/// Copies a local view into a new store.
-fn copy(state: &State, pin: &Pin, store: &StateStore) -> Result<(Fresh, State), Halt> {
-    let fresh = store.fresh()?;
+/// Installs a copy of a local view. Blocks.
+fn install_copy(state: &State, pin: &Pin, store: &StateStore, permit: OwnedSemaphorePermit) -> Result<(), Halt> {
+    let fresh = store.fresh_with(permit)?;
     let mut importer = Importer::new(fresh.store()?)?;
     for record in state.export(pin) {
         let (key, value) = record?;
@@ -275,7 +279,7 @@ fn copy(state: &State, pin: &Pin, store: &StateStore) -> Result<(Fresh, State), 
     }
     importer.finish()?;
     let state = State::open(fresh.store()?)?;
-    Ok((fresh, state))
+    store.swap(fresh, state)
 }
 
 pub(super) fn members(membership: &openraft::Membership<u64, Member>) -> Vec<MemberInfo> {
@@ -319,7 +323,7 @@ pub(super) fn log_id(position: &[u8]) -> io::Result<Option<LogId>> {
 /// Decodes a state's last log id and membership.
 fn decode_position(position: &[u8], membership: Option<&[u8]>) -> io::Result<(Option<LogId>, StoredMembership)> {
     let membership = match membership {
-        Some(raw) if !raw.is_empty() => serde_json::from_slice(raw)?,
+        Some(raw) if !raw.is_empty() => json::decode(raw)?,
         _ => StoredMembership::default(),
     };
     Ok((log_id(position)?, membership))
@@ -341,14 +345,16 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     type SnapshotData = SnapshotData;
 
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf> {
-        let (state, store) = (self.state.clone(), self.store.clone());
-        task::spawn_blocking(move || match planted::has(Bug::PurgePastDurable) {
+        let state = self.state.clone();
+        let store = self.store.clone();
+        let checkpoint = move || match planted::has(Bug::PurgePastDurable) {
             true => Ok(None),
             false => store.durable_point(&state),
-        })
-        .await
-        .map_err(io::Error::other)?
-        .map_err(|halt| self.store.ending(halt))?;
+        };
+        let written = self.store.environment().blocking.spawn_write(checkpoint).await.map_err(io::Error::other)?;
+        written.map_err(|halt| self.store.ending(halt))?;
+
+        // The position was taken before the checkpoint, so openraft purges no entry that the checkpoint lacks.
         let meta = std::mem::replace(&mut self.meta, Err(io::Error::other("the snapshot was built already")))?;
         Ok(Snapshot { meta, snapshot: SnapshotData::DurablePoint })
     }
@@ -377,8 +383,14 @@ impl RaftStateMachine<TypeConfig> for Machine {
     {
         let mut batch = Vec::new();
         let mut bytes = 0;
+        let mut loader = deferred::Loader::default();
+
         while let Some(next) = entries.next().await {
-            let (entry, responder) = next?;
+            let (mut entry, responder) = next?;
+            if let Some(log) = &self.log {
+                entry = loader.complete(entry, log).await?;
+            }
+
             bytes += size(&entry);
             batch.push((entry, responder));
             if bytes >= BATCH_BYTES || batch.len() >= BATCH_ENTRIES {
@@ -399,17 +411,18 @@ impl RaftStateMachine<TypeConfig> for Machine {
 
     async fn install_snapshot(&mut self, _meta: &SnapshotMeta, snapshot: SnapshotData) -> io::Result<()> {
         let store = self.store.clone();
-        let install = move || match snapshot {
+        let blocking = &self.store.environment().blocking;
+        let installed = match snapshot {
             // A local checkpoint is already the current state.
-            SnapshotData::DurablePoint => Ok(()),
-            SnapshotData::Received { fresh, state } => store.swap(fresh, state),
+            SnapshotData::DurablePoint => return Ok(()),
+            SnapshotData::Received { fresh, state } => blocking.spawn_write(move || store.swap(fresh, state)),
             SnapshotData::View(view) => {
-                let (fresh, state) = copy(&view.0, &view.1, &store)?;
-                store.swap(fresh, state)
+                let permit = store.import_permit().await.map_err(io::Error::other)?;
+                blocking.spawn_write(move || install_copy(&view.0, &view.1, &store, permit))
             }
         };
-        let installed = task::spawn_blocking(install).await.map_err(io::Error::other)?;
-        installed.map_err(|halt| self.store.ending(halt))?;
+
+        installed.await.map_err(io::Error::other)?.map_err(|halt| self.store.ending(halt))?;
         self.publish_applied();
         Ok(())
     }
@@ -425,7 +438,8 @@ impl RaftStateMachine<TypeConfig> for Machine {
         if state.applied().index.is_none() {
             return Ok(None);
         }
-        let pinned = task::spawn_blocking(move || {
+
+        let pinned = self.store.environment().blocking.spawn(move || {
             let pin = state.pin();
             // A snapshot for a peer is committed and need not be durable here. A checkpoint could wait for a long compaction,
             // and would block apply meanwhile.

@@ -12,7 +12,7 @@
 //! - A new state is complete, verified and durable before `state/CURRENT` names it.
 //! - The state can be replaced, but the log and the vote cannot: a node that loses them needs a new Raft id.
 //! - A node does not vote while a lease that it granted may hold, even after a restart, unless that leader transfers
-//!   leadership.
+//!   leadership or campaigns again.
 //!
 //! The algorithm is that of Ongaro's dissertation, *Consensus: Bridging Theory and Practice* (2014), with pre-vote, joint
 //! consensus, read indexes and leadership transfer. `openraft::docs` describes the library's variant and its storage
@@ -22,19 +22,22 @@
 //!
 //! - `consensus`: the interface for the rest of the node
 //! - `log`, `log_storage`, `types`: the log on disk, and openraft's traits and types for it
+//! - [`backend`]: opens the files of the log and the storage engine
 //! - `store`, `machine`: the state on disk, and openraft's state machine over it; `prefetch`: its parallel reads
-//! - `network`, [`incoming`], `wire`: outgoing calls, incoming calls and their encoding
+//! - `network`, [`incoming`]: outgoing and incoming calls; `wire`, `messages`: their encoding
 //! - `append_stream`, `appends`: the two ends of a replication stream; `batch_limit`, `followers`: its size and progress
 //! - `apply_backlog`: back-pressure from a follower that applies slowly
-//! - `snapshot`, `snapshot_sender`, `transfers`: the format, sender and accounting of snapshots
+//! - `snapshot`, `snapshot_sender`, `snapshot_receiver`, `transfers`: the format, the two ends and the accounting of snapshots
 //! - `retention`: how much of the log is kept
 //! - [`fetch`]: replaces a corrupt or lost state
+//! - `voting`: a voter's side of elections
 //! - `contact`, `candidates`, `succession`, `lease`: leader contact, tie-breaking, fast failover and read leases
 //! - [`offline`]: the log and the state of a stopped node; `fuzzed`: the parsers that `fuzz/` tests
 
 mod append_stream;
 mod appends;
 mod apply_backlog;
+pub mod backend;
 mod batch_limit;
 mod candidates;
 mod consensus;
@@ -48,11 +51,15 @@ mod lease;
 mod log;
 mod log_storage;
 mod machine;
+mod messages;
 mod network;
 pub mod offline;
 mod prefetch;
+#[cfg(test)]
+mod released_forms;
 mod retention;
 mod snapshot;
+mod snapshot_receiver;
 mod snapshot_sender;
 mod store;
 mod succession;
@@ -60,8 +67,10 @@ mod succession;
 mod suite;
 mod transfers;
 mod types;
+mod voting;
 mod wire;
 
+pub use backend::{Backend, SystemBackend};
 pub use consensus::{Committed, Consensus, NotLeader, Picture, Replication, Settings};
 pub use contact::Cause;
 pub use log::{LogStore, Member, Position, Survey, mark_is_whole, mark_path};

@@ -6,7 +6,7 @@ use std::path::Path;
 use bytes::Bytes;
 use openraft::{EntryPayload, Membership};
 
-use super::log::{LogId, LogStore, Member, Position, Vote, ends_and, entries_from};
+use super::log::{LogId, LogStore, Member, Position, Vote, ends_and, entries_from, json};
 use super::machine::{apply_entries, log_id, members, position};
 use super::types::StoredMembership;
 use crate::state::State;
@@ -93,7 +93,7 @@ pub async fn begin_anew(state: &State, dir: &Path, beginning: &Beginning) -> Res
     let voters = vec![BTreeSet::from([beginning.raft_id])];
     let membership = Membership::new(voters, nodes).map_err(|e| e.to_string())?;
     let stored = StoredMembership::new(Some(at), membership.clone());
-    let raw = serde_json::to_vec(&stored).map_err(|e| e.to_string())?;
+    let raw = json::encode(&stored).map_err(|e| e.to_string())?;
     state
         .begin_anew(
             beginning.at.index,

@@ -8,7 +8,7 @@ use futures_util::future::join_all;
 
 use crate::state::{Prefetch, State};
 use crate::sys::blocking::off_runtime;
-use crate::sys::task;
+use crate::sys::environment::Blocking;
 
 /// The threads mostly wait for the disk, so their number does not follow the cores.
 const MAX_THREADS: usize = 16;
@@ -18,7 +18,7 @@ const MAX_WARM_WRITES: usize = 4;
 const MAX_INLINE_BYTES: usize = 64 << 10;
 
 /// Returns when the records of `commands` are cached, or have turned out to be cached already.
-pub(super) async fn warm(state: &State, commands: Vec<Bytes>) {
+pub(super) async fn warm(state: &State, commands: Vec<Bytes>, blocking: &Blocking) {
     let decode = || commands.iter().flat_map(Prefetch::of).collect::<Arc<[Prefetch]>>();
     let is_small = commands.iter().map(Bytes::len).sum::<usize>() <= MAX_INLINE_BYTES;
     let writes = if is_small { decode() } else { off_runtime(decode) };
@@ -32,7 +32,7 @@ pub(super) async fn warm(state: &State, commands: Vec<Bytes>) {
         let state = state.clone();
         let writes = Arc::clone(&writes);
         let next = Arc::clone(&next);
-        threads.push(task::spawn_blocking(move || work(&state, &writes, &next)));
+        threads.push(blocking.spawn(move || work(&state, &writes, &next)));
     }
     join_all(threads).await;
 

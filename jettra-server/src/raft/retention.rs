@@ -10,7 +10,7 @@
 
 use super::log::CHUNK_BYTES;
 
-/// The minimum number of entries in a purge by count.
+/// The minimum number of entries in a purge by count, unless fewer are retained.
 const PURGE_BATCH: u64 = 1024;
 /// The bytes that one purge frees, unless a limit requires more. Appends wait while files are removed.
 const PURGE_STEP_BYTES: u64 = 256 << 20;
@@ -80,7 +80,8 @@ impl Extent {
     /// The index up to which the log must be purged to fit `limit`.
     pub fn purge_point(&self, limit: Limit) -> u64 {
         let by_entries = self.checkpoint.saturating_sub(limit.entries);
-        let by_entries = if by_entries >= self.first + PURGE_BATCH { by_entries } else { self.first };
+        let by_entries =
+            if by_entries >= self.first + PURGE_BATCH.min(limit.entries) { by_entries } else { self.first };
 
         // Entries are assumed to be of one size; the next call corrects the error.
         let surplus_bytes = u128::from(self.bytes.saturating_sub(limit.bytes));

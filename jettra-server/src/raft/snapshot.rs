@@ -11,20 +11,22 @@
 //! If the highest bit of a chunk's length is set, its records are one zstd frame. Only a state at
 //! [`feature::CATCH_UP`] or above is sent that way, so every version that can open the state can read the stream.
 
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::collections::VecDeque;
+use std::convert::Infallible;
+use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 use zstd::bulk::{Compressor, Decompressor};
 
-use super::log::Vote;
+use super::log::{Vote, json};
 use super::types::SnapshotMeta;
 use crate::feature;
 use crate::peers::StreamKey;
-use crate::state::{Halt, Importer, Pin, State};
+use crate::state::{Halt, Pin, State};
+use crate::storage::Pair;
 use crate::storage::records::{MAX_CHUNK_BYTES, RecordReader, RecordWriter};
-use crate::sys::host_metrics::disk_space;
 
 /// The largest record that the format can express. Version 0.2 may have stored a change of any size.
 const MAX_RECORD_BYTES: u64 = u32::MAX as u64;
@@ -43,8 +45,10 @@ pub struct Head {
     /// Version of the format.
     pub version: u32,
     /// The leader's vote.
+    #[serde(with = "json")]
     pub vote: Vote,
     /// The state's last log id and membership.
+    #[serde(with = "json")]
     pub meta: SnapshotMeta,
     /// The size of the state on the sender's disk, without known garbage. Version 0.1 neither sends nor reads it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -55,23 +59,6 @@ impl Head {
     /// The head of a snapshot sent under `vote`.
     pub fn new(vote: Vote, meta: SnapshotMeta, bytes: Option<u64>) -> Self {
         Head { version: VERSION, vote, meta, bytes }
-    }
-
-    /// Rejects a snapshot that does not fit on the disk that holds `dir`, before any of it is written. Blocks.
-    ///
-    /// # Errors
-    /// The message names the free and the required space.
-    pub fn check_space(&self, dir: &Path) -> Result<(), String> {
-        let needed = self.bytes.unwrap_or(0).saturating_add(KEPT_FREE);
-        match disk_space(dir) {
-            Some((_, free)) if free < needed => Err(format!(
-                "the disk that holds {} has {} MiB free, but a snapshot needs {} MiB: free disk space",
-                dir.display(),
-                free >> 20,
-                needed.div_ceil(1 << 20)
-            )),
-            _ => Ok(()),
-        }
     }
 
     /// Refuses other versions of the format.
@@ -103,65 +90,81 @@ pub struct Chunk {
     pub worked: Duration,
 }
 
-impl Chunk {
-    pub fn without_records(frame: Bytes) -> Self {
-        Chunk { frame, record_bytes: 0, worked: Duration::ZERO }
+/// Encodes the records of a pinned view as chunks, followed by the end marker.
+pub struct Writer {
+    /// `None` after the last record.
+    export: Option<Box<dyn Iterator<Item = Result<Pair, Halt>> + Send>>,
+    records: RecordWriter,
+    framer: Framer,
+}
+
+impl Writer {
+    pub fn new(state: &State, pin: &Pin, key: StreamKey) -> Writer {
+        let may_compress = pin.feature_level() >= feature::CATCH_UP;
+        let compressor = if may_compress { Compressor::new(COMPRESSION_LEVEL).ok() } else { None };
+        let framer = Framer { key, compressor, position: 0, ready: VecDeque::new() };
+        Writer { export: Some(Box::new(state.export(pin))), records: RecordWriter::default(), framer }
+    }
+
+    /// The next chunk, or `None` after the end marker. Blocks.
+    ///
+    /// # Errors
+    /// The state cannot be read.
+    pub fn next_chunk(&mut self) -> Result<Option<Chunk>, Halt> {
+        let started = Instant::now();
+        while self.framer.ready.is_empty()
+            && let Some(export) = &mut self.export
+        {
+            let emit = |plain: &[u8]| {
+                self.framer.add_records(plain);
+                Ok::<_, Infallible>(())
+            };
+            if let Some(record) = export.next() {
+                let Ok(()) = self.records.push(&record?, emit);
+            } else {
+                let Ok(()) = self.records.flush(emit);
+                self.framer.add_frame(0, &self.records.count.to_be_bytes(), 0);
+                self.export = None;
+            }
+        }
+
+        Ok(self.framer.ready.pop_front().map(|chunk| Chunk { worked: started.elapsed(), ..chunk }))
     }
 }
 
-/// Writes the records of a pinned view in chunks to `send`, which returns whether to go on. Blocks.
-///
-/// # Errors
-/// The state cannot be read.
-pub fn write(state: &State, pin: &Pin, key: &StreamKey, mut send: impl FnMut(Chunk) -> bool) -> Result<(), Halt> {
-    let may_compress = pin.feature_level() >= feature::CATCH_UP;
-    let mut compressor = if may_compress { Compressor::new(COMPRESSION_LEVEL).ok() } else { None };
-    let mut records = RecordWriter::default();
-    let mut position = 0;
-    let mut started = Instant::now();
+/// Compresses and encrypts chunks.
+struct Framer {
+    key: StreamKey,
+    compressor: Option<Compressor<'static>>,
+    position: u64,
+    /// The chunks that the last record has completed.
+    ready: VecDeque<Chunk>,
+}
 
-    let mut emit = |plain: &[u8]| {
-        let compressed = compressor.as_mut().and_then(|compressor| compressor.compress(plain).ok());
-        let (flag, content) = match &compressed {
-            Some(compressed) if compressed.len() < plain.len() => (COMPRESSED, &compressed[..]),
-            _ => (0, plain),
-        };
-
-        let mut out = BytesMut::with_capacity(content.len() + 20);
-        out.put_u32((flag | content.len()) as u32);
-        out.put_slice(&key.seal(position, content));
-        position += 1;
-
-        let is_sent = send(Chunk { frame: out.freeze(), record_bytes: plain.len() as u64, worked: started.elapsed() });
-        started = Instant::now();
-        is_sent.then_some(()).ok_or(())
-    };
-
-    for record in state.export(pin) {
-        if records.push(&record?, &mut emit).is_err() {
-            return Ok(());
+impl Framer {
+    fn add_records(&mut self, plain: &[u8]) {
+        debug_assert!(!plain.is_empty(), "a length of zero marks the end");
+        match self.compressor.as_mut().and_then(|compressor| compressor.compress(plain).ok()) {
+            Some(compressed) if compressed.len() < plain.len() => {
+                self.add_frame(COMPRESSED | compressed.len(), &compressed, plain.len());
+            }
+            _ => self.add_frame(plain.len(), plain, plain.len()),
         }
     }
-    if records.flush(emit).is_err() {
-        return Ok(());
-    }
-    let mut end = BytesMut::with_capacity(28);
-    end.put_u32(0);
-    end.put_slice(&key.seal(position, &records.count.to_be_bytes()));
-    send(Chunk::without_records(end.freeze()));
-    Ok(())
-}
 
-/// Disk space that a transfer leaves free for the log and the current state.
-const KEPT_FREE: u64 = 64 << 20;
-/// Bytes received between two checks of the free space.
-const SPACE_CHECK_BYTES: usize = 8 << 20;
+    fn add_frame(&mut self, length_word: usize, content: &[u8], record_bytes: usize) {
+        let mut frame = BytesMut::with_capacity(content.len() + 20);
+        frame.put_u32(length_word as u32);
+        frame.put_slice(&self.key.seal(self.position, content));
+        self.position += 1;
+
+        let chunk = Chunk { frame: frame.freeze(), record_bytes: record_bytes as u64, worked: Duration::ZERO };
+        self.ready.push_back(chunk);
+    }
+}
 
 /// Parses a stream that arrives in pieces of any size.
 pub struct Reader {
-    /// Where the records go.
-    dir: PathBuf,
-    unchecked_bytes: usize,
     buffer: BytesMut,
     position: u64,
     records: RecordReader,
@@ -169,12 +172,9 @@ pub struct Reader {
     ended: bool,
 }
 
-impl Reader {
-    /// A reader of records that go to the disk that holds `dir`.
-    pub fn new(dir: &Path) -> Reader {
+impl Default for Reader {
+    fn default() -> Reader {
         Reader {
-            dir: dir.to_owned(),
-            unchecked_bytes: SPACE_CHECK_BYTES,
             buffer: BytesMut::new(),
             position: 0,
             records: RecordReader::new(MAX_RECORD_BYTES),
@@ -182,24 +182,9 @@ impl Reader {
             ended: false,
         }
     }
+}
 
-    /// Aborts a transfer that would fill the disk and so stop the node.
-    fn check_free_space(&mut self, bytes: usize) -> Result<(), String> {
-        self.unchecked_bytes += bytes;
-        if self.unchecked_bytes < SPACE_CHECK_BYTES {
-            return Ok(());
-        }
-        self.unchecked_bytes = 0;
-        match disk_space(&self.dir) {
-            Some((_, free)) if free < KEPT_FREE => Err(format!(
-                "the disk that holds {} has {free} bytes free, too little for a second copy of the documents: free \
-                 disk space",
-                self.dir.display()
-            )),
-            _ => Ok(()),
-        }
-    }
-
+impl Reader {
     /// Appends a received chunk.
     pub fn push(&mut self, piece: &[u8]) {
         self.buffer.extend_from_slice(piece);
@@ -221,42 +206,50 @@ impl Reader {
         Ok(Some(self.buffer.split_to(len).freeze()))
     }
 
-    /// Hands the records of all whole chunks to `importer`. Blocks.
+    /// Decodes the next chunk if it is complete, and returns the size of its content. The caller must take its records
+    /// with [`Reader::pop_record`] before the next call.
     ///
     /// # Errors
-    /// A chunk fails authentication, has a wrong length or follows the end marker; the importer fails.
-    pub fn import(&mut self, key: &StreamKey, importer: &mut Importer) -> Result<(), String> {
-        while let Some(word) = self.peek_len() {
-            let len = word & !COMPRESSED;
-            if self.ended {
-                return Err("unexpected bytes after the end marker".into());
-            }
-            if len > MAX_CHUNK_BYTES {
-                return Err(format!("a chunk of {len} bytes exceeds the limit"));
-            }
-            let body = if len == 0 { 8 } else { len };
-            if self.buffer.len() < 4 + body + 16 {
-                return Ok(());
-            }
-            self.buffer.advance(4);
-            let sealed = self.buffer.split_to(body + 16).freeze();
-            let Some(records) = key.open(self.position, sealed) else {
-                return Err(format!("chunk {} failed authentication", self.position));
-            };
-            self.position += 1;
-            let records = if word > COMPRESSED { self.decompress(&records)? } else { records };
-            self.check_free_space(records.len())?;
-            if len == 0 {
-                self.ended = true;
-                self.records.finish((&records[..]).get_u64())?;
-                continue;
-            }
-            self.records.push(&records);
-            while let Some((key, value)) = self.records.pop()? {
-                importer.put(key, value).map_err(|e| e.to_string())?;
-            }
+    /// The chunk fails authentication, has a wrong length or follows the end marker.
+    pub fn open_chunk(&mut self, key: &StreamKey) -> Result<Option<usize>, String> {
+        let Some(word) = self.peek_len() else { return Ok(None) };
+        let len = word & !COMPRESSED;
+        if self.ended {
+            return Err("unexpected bytes after the end marker".into());
         }
-        Ok(())
+        if len > MAX_CHUNK_BYTES {
+            return Err(format!("a chunk of {len} bytes exceeds the limit"));
+        }
+
+        let is_end = len == 0;
+        let sealed_len = if is_end { 8 } else { len } + 16;
+        if self.buffer.len() < 4 + sealed_len {
+            return Ok(None);
+        }
+
+        // The position is authenticated too, so a chunk cannot be dropped, repeated or moved.
+        self.buffer.advance(4);
+        let Some(content) = key.open(self.position, self.buffer.split_to(sealed_len).freeze()) else {
+            return Err(format!("chunk {} failed authentication", self.position));
+        };
+        self.position += 1;
+
+        let content = if word > COMPRESSED { self.decompress(&content)? } else { content };
+        if is_end {
+            self.ended = true;
+            self.records.finish((&content[..]).get_u64())?;
+        } else {
+            self.records.push(&content);
+        }
+        Ok(Some(content.len()))
+    }
+
+    /// The next complete record of the chunks decoded so far.
+    ///
+    /// # Errors
+    /// The record exceeds the size limit.
+    pub fn pop_record(&mut self) -> Result<Option<Pair>, String> {
+        self.records.pop()
     }
 
     /// Allocates only the size that the frame declares, after checking it.
@@ -287,7 +280,7 @@ mod tests {
     #[test]
     fn decompression_is_limited() {
         let compress = |bytes: usize| zstd::bulk::compress(&vec![0; bytes], COMPRESSION_LEVEL).unwrap();
-        let mut reader = Reader::new(Path::new("."));
+        let mut reader = Reader::default();
         let small = compress(1_000);
         assert_eq!(reader.decompress(&small).unwrap(), vec![0; 1_000]);
 

@@ -1,17 +1,19 @@
 //! Sends a snapshot to a follower.
 
-use std::path::Path;
-use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::{Stream, StreamExt as _, stream};
 use parking_lot::Mutex;
-use tokio::sync::{mpsc, watch};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::followers::Follower;
-use super::snapshot::{self, Chunk};
-use super::store::{self, StateStore};
-use super::transfers::Transfers;
+use super::snapshot::{self, Writer};
+use super::snapshot_producer::{self, Producer};
+use super::store::StateStore;
+use super::transfers::{Transfer, Transfers};
 use crate::peers::{Peer, PeerError};
 use crate::state::{Pin, State};
 use crate::sys::task;
@@ -43,9 +45,10 @@ impl SnapshotSender {
             return Some(garbage.live_bytes());
         }
 
-        let dir = self.store.dir().to_owned();
-        let measure = move || Some(directory_bytes(&dir.join(store::in_use(&dir).ok()??.to_string())));
-        task::spawn_blocking(measure).await.ok().flatten()
+        let dir = self.store.dir().join(self.store.generation().to_string());
+        let environment = self.store.environment();
+        let disk = environment.disk.clone();
+        environment.blocking.spawn(move || disk.used_bytes(&dir)).await.ok()?.ok()
     }
 
     /// Streams `head` and the records of `view` to `peer`, and returns the response.
@@ -56,68 +59,53 @@ impl SnapshotSender {
         head: &[u8],
         view: Box<(State, Pin)>,
     ) -> Result<Bytes, Failure> {
-        let (chunks, mut receiver) = mpsc::channel::<Bytes>(4);
-        // A transfer counts from its first chunk. Attempts to reach a node that is down must not retain the log.
         let transfer = Arc::new(OnceLock::new());
         let progress = Arc::new(Mutex::new(Instant::now()));
-        let body = {
-            let to = peer.target().raft_id;
-            let transfers = Arc::clone(&self.transfers);
-            let transfer = Arc::downgrade(&transfer);
-            let progress = Arc::clone(&progress);
-            futures_util::stream::poll_fn(move |context| {
-                if let Some(transfer) = transfer.upgrade() {
-                    transfer.get_or_init(|| {
-                        tracing::info!(to, "sending a snapshot");
-                        transfers.begin(to)
-                    });
-                }
-                *progress.lock() = Instant::now();
-                receiver.poll_recv(context).map(|chunk| chunk.map(Ok::<_, std::io::Error>))
-            })
-        };
 
-        // Dropped when this call ends. The HTTP connection may keep the body, and so the channel, for longer.
-        let (_active, mut ended) = watch::channel(());
+        // The connection may keep the body after this call has ended. The view must not stay pinned that long.
+        let ended = CancellationToken::new();
+        let _end_on_return = ended.clone().drop_guard();
+
         let response = peer.stream("/raft/rpc/snapshot", head, |sealed_head, key| {
-            let transfer = Arc::clone(&transfer);
-            task::spawn_blocking(move || {
-                let (state, pin) = *view;
-                let runtime = tokio::runtime::Handle::current();
-                let mut send = |chunk: Chunk| {
-                    if let Some(transfer) = transfer.get() {
-                        transfer.account(&chunk);
-                    }
-                    runtime.block_on(async {
-                        tokio::select! {
-                            sent = chunks.send(chunk.frame) => sent.is_ok(),
-                            _ = ended.changed() => false,
-                        }
-                    })
-                };
-                if send(Chunk::without_records(snapshot::frame_head(&sealed_head)))
-                    && let Err(e) = snapshot::write(&state, &pin, &key, send)
-                {
-                    tracing::error!(error = %e, "reading the snapshot's view failed");
-                }
-            });
+            let (state, pin) = *view;
+            let (frames, mut receiver) = snapshot_producer::channel();
+            let producer = Producer { writer: Writer::new(&state, &pin, key), frames, transfer: transfer.clone() };
+            let producing = producer.run(MAX_IDLE, self.store.environment().blocking.clone());
+            task::spawn(ended.run_until_cancelled_owned(producing));
+
+            let chunks = stream::poll_fn(move |context| receiver.poll_recv(context));
+            let frames = stream::iter([snapshot::frame_head(&sealed_head)]).chain(chunks);
+            let body = self.track(frames, peer.target().raft_id, Arc::downgrade(&transfer), progress.clone());
             reqwest::Body::wrap_stream(body)
         });
+
         let response = tokio::select! {
             response = response => response,
             idle = follower.stalled(&progress, STALL, MAX_IDLE) => Err(peer.silent(idle)),
         };
         response.map_err(|error| Failure { error, was_started: transfer.get().is_some() })
     }
-}
 
-/// The total size of the files below `dir`. Files that disappear meanwhile count as empty.
-fn directory_bytes(dir: &Path) -> u64 {
-    let size = |entry: std::fs::DirEntry| match entry.metadata() {
-        Ok(found) if found.is_dir() => directory_bytes(&entry.path()),
-        // A sparse file needs only its allocated blocks.
-        Ok(found) => found.len().min(std::os::unix::fs::MetadataExt::blocks(&found) * 512),
-        Err(_) => 0,
-    };
-    std::fs::read_dir(dir).into_iter().flatten().flatten().map(size).sum()
+    /// Sets `progress` whenever the connection asks for a frame. The transfer counts only from the first such request,
+    /// because attempts to reach a node that is down must not retain the log.
+    fn track<S: Stream<Item = Bytes> + Unpin>(
+        &self,
+        mut frames: S,
+        to: u64,
+        transfer: Weak<OnceLock<Transfer>>,
+        progress: Arc<Mutex<Instant>>,
+    ) -> impl Stream<Item = std::io::Result<Bytes>> + use<S> {
+        let transfers = self.transfers.clone();
+        stream::poll_fn(move |context| {
+            if let Some(transfer) = transfer.upgrade() {
+                transfer.get_or_init(|| {
+                    tracing::info!(to, "sending a snapshot");
+                    transfers.begin(to)
+                });
+            }
+
+            *progress.lock() = Instant::now();
+            frames.poll_next_unpin(context).map(|frame| frame.map(Ok))
+        })
+    }
 }

@@ -11,20 +11,26 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
 
+use super::backend::{Backend, SystemBackend};
 use super::log::LogStore;
 use crate::state::{Halt, State};
-use crate::storage::{self, EngineKind, Options, StorageError, Store};
+use crate::storage::{EngineKind, Options, StorageError, Store};
 use crate::sys::checksummed;
+use crate::sys::environment::{Disk, Environment, SystemDisk};
 use crate::sys::fatal::FatalError;
+use crate::sys::task;
 
 /// Owns the current state, and creates and installs its successors.
 pub struct StateStore {
     dir: PathBuf,
+    backend: Arc<dyn Backend>,
+    environment: Environment,
     /// With the engine of the store in use, which every later store of the directory gets too.
     options: Options,
     current: RwLock<(u64, State)>,
@@ -50,7 +56,8 @@ pub struct Fresh {
     generation: u64,
     path: PathBuf,
     store: Option<Arc<Store>>,
-    _turn: OwnedSemaphorePermit,
+    disk: Arc<dyn Disk>,
+    _permit: OwnedSemaphorePermit,
 }
 
 const ARRIVED: &str = "ARRIVED";
@@ -61,17 +68,17 @@ const DAMAGED: &str = "damaged";
 ///
 /// # Errors
 /// I/O errors.
-pub fn mark_damaged(dir: &Path, what: &str) -> io::Result<()> {
-    crate::sys::files::write(&dir.join(DAMAGED), what.as_bytes())
+pub fn mark_damaged(dir: &Path, what: &str, disk: &dyn Disk) -> io::Result<()> {
+    disk.write(&dir.join(DAMAGED), what.as_bytes())
 }
 
 /// Removes the corruption marker, after the state was verified or replaced.
 ///
 /// # Errors
 /// I/O errors.
-pub fn unmark_damaged(dir: &Path) -> io::Result<()> {
-    match std::fs::remove_file(dir.join(DAMAGED)) {
-        Ok(()) => crate::sys::files::keep_name(&dir.join(DAMAGED)),
+pub fn unmark_damaged(dir: &Path, disk: &dyn Disk) -> io::Result<()> {
+    match disk.remove_file(&dir.join(DAMAGED)) {
+        Ok(()) => disk.sync_parent(&dir.join(DAMAGED)),
         Err(e) if e.kind() == io::ErrorKind::NotFound => Ok(()),
         Err(e) => Err(e),
     }
@@ -79,14 +86,12 @@ pub fn unmark_damaged(dir: &Path) -> io::Result<()> {
 
 /// A killed process may have renamed the pointer to a store or a manifest without syncing its directory. Opening deletes what
 /// the old pointer refers to, so a later power cut must not bring that pointer back.
-fn sync_pointers(dir: &Path, generation: u64) -> Result<(), Halt> {
+fn sync_pointers(dir: &Path, generation: u64, disk: &dyn Disk) -> Result<(), Halt> {
     let store = dir.join(generation.to_string());
-    if !store.is_dir() {
+    if !disk.is_dir(&store) {
         return Ok(());
     }
-    crate::sys::files::sync_directories(&store)
-        .and_then(|()| crate::sys::files::keep_name(&store))
-        .map_err(|e| halt(dir, &e))
+    disk.sync_directories(&store).and_then(|()| disk.sync_parent(&store)).map_err(|e| halt(dir, &e))
 }
 
 impl StateStore {
@@ -96,16 +101,33 @@ impl StateStore {
     /// # Errors
     /// I/O errors and damage.
     pub fn open(dir: &Path, options: &Options) -> Result<Self, Halt> {
-        std::fs::create_dir_all(dir).and_then(|()| crate::sys::files::keep_name(dir)).map_err(|e| halt(dir, &e))?;
-        if let Ok(what) = std::fs::read_to_string(dir.join(DAMAGED)) {
-            return Err(Halt::Damage { what: what.trim().to_owned() });
+        let backend: Arc<dyn Backend> = Arc::new(SystemBackend);
+        Self::open_in(dir, options, &backend, &Environment::system())
+    }
+
+    /// Like [`StateStore::open`], on the given machine.
+    pub(crate) fn open_in(
+        dir: &Path,
+        options: &Options,
+        backend: &Arc<dyn Backend>,
+        environment: &Environment,
+    ) -> Result<Self, Halt> {
+        let disk = &*environment.disk;
+        disk.create_dir_all(dir).and_then(|()| disk.sync_parent(dir)).map_err(|e| halt(dir, &e))?;
+        if let Ok(Some(what)) = disk.read(&dir.join(DAMAGED)) {
+            return Err(Halt::Damage { what: String::from_utf8_lossy(&what).trim().to_owned() });
         }
-        let generation = existing(dir)?.unwrap_or(1);
-        sync_pointers(dir, generation)?;
-        remove_others(dir, generation).map_err(|e| halt(dir, &e))?;
-        let store = Self::open_generation(dir, generation, options)?;
-        if !dir.join("CURRENT").exists() {
-            point_to(dir, generation)?;
+
+        // Any other store is an unfinished import, or was replaced by a snapshot.
+        let generation = existing(dir, disk)?.unwrap_or(1);
+        sync_pointers(dir, generation, disk)?;
+        remove_others(dir, generation, disk).map_err(|e| halt(dir, &e))?;
+
+        // `CURRENT` is written last, because it must never name a missing store.
+        let arrived = arrived(dir, generation, disk)?;
+        let store = Self::open_store(dir, generation, options, arrived, backend, environment)?;
+        if !disk.exists(&dir.join("CURRENT")) {
+            point_to(dir, generation, disk)?;
         }
         Ok(store)
     }
@@ -115,9 +137,13 @@ impl StateStore {
     /// # Errors
     /// As [`StateStore::open`].
     pub fn look(dir: &Path, options: &Options) -> Result<Option<Self>, Halt> {
-        let Some(generation) = existing(dir)? else { return Ok(None) };
-        sync_pointers(dir, generation)?;
-        Self::open_generation(dir, generation, options).map(Some)
+        let disk = &SystemDisk;
+        let Some(generation) = existing(dir, disk)? else { return Ok(None) };
+        sync_pointers(dir, generation, disk)?;
+
+        let backend: Arc<dyn Backend> = Arc::new(SystemBackend);
+        let arrived = arrived(dir, generation, disk)?;
+        Self::open_store(dir, generation, options, arrived, &backend, &Environment::system()).map(Some)
     }
 
     /// Opens an empty placeholder beside the corrupt state in `dir`. That state stays current, also after a crash, until
@@ -125,14 +151,23 @@ impl StateStore {
     ///
     /// # Errors
     /// I/O errors.
-    pub(crate) fn open_beside(dir: &Path, options: &Options) -> Result<Self, Halt> {
-        let options = Options { engine: engine_in(dir).unwrap_or(options.engine), ..*options };
-        if let Ok(Some(corrupt)) = in_use(dir) {
-            crate::sys::files::keep_name(&dir.join("CURRENT")).map_err(|e| halt(dir, &e))?;
-            remove_others(dir, corrupt).map_err(|e| halt(dir, &e))?;
+    pub(crate) fn open_beside(
+        dir: &Path,
+        options: &Options,
+        backend: &Arc<dyn Backend>,
+        environment: &Environment,
+    ) -> Result<Self, Halt> {
+        let disk = &*environment.disk;
+        let options = Options { engine: find_engine(dir, &**backend, disk).unwrap_or(options.engine), ..*options };
+
+        // Interrupted repairs have left their stores behind.
+        if let Ok(Some(corrupt)) = in_use(dir, disk) {
+            disk.sync_parent(&dir.join("CURRENT")).map_err(|e| halt(dir, &e))?;
+            remove_others(dir, corrupt, disk).map_err(|e| halt(dir, &e))?;
         }
-        let highest = generations(dir).map_err(|e| halt(dir, &e))?.pop().unwrap_or(1);
-        Self::open_store(dir, highest + 1, &options, None)
+
+        let highest = generations(dir, disk).map_err(|e| halt(dir, &e))?.pop().unwrap_or(1);
+        Self::open_store(dir, highest + 1, &options, None, backend, environment)
     }
 
     /// Ends the repair that [`StateStore::open_beside`] began: removes the corruption marker and the stores that precede
@@ -144,9 +179,11 @@ impl StateStore {
         if self.generation() <= placeholder {
             return Err(io::Error::other("the corrupt state has not been replaced"));
         }
-        unmark_damaged(&self.dir)?;
-        let mut corrupt = generations(&self.dir)?.into_iter().filter(|number| *number < placeholder);
-        corrupt.try_for_each(|number| std::fs::remove_dir_all(self.dir.join(number.to_string())))
+
+        let disk = &*self.environment.disk;
+        unmark_damaged(&self.dir, disk)?;
+        let mut corrupt = generations(&self.dir, disk)?.into_iter().filter(|number| *number < placeholder);
+        corrupt.try_for_each(|number| disk.remove_dir_all(&self.dir.join(number.to_string())))
     }
 
     /// The number of the store in use.
@@ -154,17 +191,23 @@ impl StateStore {
         self.current.read().0
     }
 
-    fn open_generation(dir: &Path, generation: u64, options: &Options) -> Result<Self, Halt> {
-        Self::open_store(dir, generation, options, arrived(dir, generation)?)
-    }
-
-    fn open_store(dir: &Path, generation: u64, options: &Options, arrived: Option<u64>) -> Result<Self, Halt> {
+    fn open_store(
+        dir: &Path,
+        generation: u64,
+        options: &Options,
+        arrived: Option<u64>,
+        backend: &Arc<dyn Backend>,
+        environment: &Environment,
+    ) -> Result<Self, Halt> {
         let path = dir.join(generation.to_string());
-        let state = State::open(Arc::new(Store::open(&path, options)?))?;
+        let state = State::open(Arc::new(backend.open_store(&path, options)?))?;
         state.durable_point()?;
+
         Ok(StateStore {
+            backend: backend.clone(),
+            environment: environment.clone(),
             dir: dir.to_owned(),
-            options: Options { engine: storage::detect_engine(&path).unwrap_or(options.engine), ..*options },
+            options: Options { engine: backend.detect_engine(&path).unwrap_or(options.engine), ..*options },
             current: RwLock::new((generation, state)),
             arrived: Mutex::new(arrived),
             importing: Arc::new(Semaphore::new(1)),
@@ -175,6 +218,11 @@ impl StateStore {
             fault: OnceLock::new(),
             failed: Notify::new(),
         })
+    }
+
+    /// The machine that holds the state.
+    pub(crate) fn environment(&self) -> &Environment {
+        &self.environment
     }
 
     /// The state in use.
@@ -216,16 +264,28 @@ impl StateStore {
     ///
     /// # Errors
     /// I/O errors.
+    #[allow(clippy::disallowed_methods, reason = "a node awaits `import_permit` instead")]
     pub fn fresh(&self) -> Result<Fresh, Halt> {
-        let turn = tokio::runtime::Handle::current().block_on(self.importing.clone().acquire_owned());
-        let turn = turn.map_err(|e| Halt::Misuse { what: e.to_string() })?;
+        self.fresh_with(tokio::runtime::Handle::current().block_on(self.import_permit())?)
+    }
+
+    /// Waits until no other import is in progress, so that the disk holds at most one incomplete store.
+    pub(super) async fn import_permit(&self) -> Result<OwnedSemaphorePermit, Halt> {
+        self.importing.clone().acquire_owned().await.map_err(|e| Halt::Misuse { what: e.to_string() })
+    }
+
+    /// Creates an empty store beside the current one. Blocks.
+    pub(super) fn fresh_with(&self, permit: OwnedSemaphorePermit) -> Result<Fresh, Halt> {
+        debug_assert!(Arc::ptr_eq(permit.semaphore(), &self.importing));
+        let disk = self.environment.disk.clone();
         let generation = self.last.fetch_add(1, Ordering::Relaxed) + 1;
         let path = self.dir.join(generation.to_string());
-        if path.exists() {
-            std::fs::remove_dir_all(&path).map_err(|e| halt(&path, &e))?;
+        if disk.exists(&path) {
+            disk.remove_dir_all(&path).map_err(|e| halt(&path, &e))?;
         }
-        let store = Store::open(&path, &self.options)?;
-        Ok(Fresh { generation, path, store: Some(Arc::new(store)), _turn: turn })
+
+        let store = self.backend.open_store(&path, &self.options)?;
+        Ok(Fresh { generation, path, store: Some(Arc::new(store)), disk, _permit: permit })
     }
 
     /// Durably makes `state` current. It must be complete and durable in `fresh`. Blocks.
@@ -233,30 +293,42 @@ impl StateStore {
     /// # Errors
     /// I/O errors. This process then keeps the old state, and the next start may find either.
     pub fn swap(&self, mut fresh: Fresh, state: State) -> Result<(), Halt> {
+        let disk = &*self.environment.disk;
         let generation = fresh.generation;
+        debug_assert!(generation > self.generation(), "imports are installed in order");
+
         // The old store must have nothing left to write when it is dropped.
         self.state().durable_point()?;
+
         // After a crash, the marker explains why the state is ahead of the log.
         let index = state.applied().index.unwrap_or(0);
         // Held until the switch, so that `settle` does not remove the new marker for the previous one.
         let mut arrived = self.arrived.lock();
         let note = self.dir.join(ARRIVED);
-        crate::sys::files::write(&note, checksummed::line(&format!("{generation} {index}")).as_bytes())
+        disk.write(&note, checksummed::line(&format!("{generation} {index}")).as_bytes())
             .map_err(|e| halt(&note, &e))?;
+
         // Even a failed write of `CURRENT` may take effect, so the new store must not be removed.
         fresh.path = PathBuf::new();
-        point_to(&self.dir, generation)?;
+        point_to(&self.dir, generation, disk)?;
         *arrived = Some(index);
         drop(arrived);
+
         if let Some(log) = self.log.get() {
             follow(&state, log);
         }
         let (before, old) = std::mem::replace(&mut *self.current.write(), (generation, state));
+
+        // Watchers must continue on the new state. Other readers may finish on the old one.
         let used = Arc::downgrade(old.store());
         old.feed().close();
         drop(old);
         fresh.store = None;
-        remove_later(self.dir.join(before.to_string()), used);
+
+        // Without a runtime, the next start removes the old store.
+        if tokio::runtime::Handle::try_current().is_ok() {
+            task::spawn(remove_when_unused(self.dir.join(before.to_string()), used, self.environment.clone()));
+        }
         Ok(())
     }
 
@@ -274,7 +346,7 @@ impl StateStore {
         if arrived.is_none_or(|index| first <= index) {
             return Ok(());
         }
-        match std::fs::remove_file(self.dir.join(ARRIVED)) {
+        match self.environment.disk.remove_file(&self.dir.join(ARRIVED)) {
             Err(e) if e.kind() != io::ErrorKind::NotFound => return Err(e),
             _ => *arrived = None,
         }
@@ -332,7 +404,7 @@ impl Drop for Fresh {
         if self.path.as_os_str().is_empty() {
             return;
         }
-        if let Err(e) = std::fs::remove_dir_all(&self.path) {
+        if let Err(e) = self.disk.remove_dir_all(&self.path) {
             tracing::warn!(
                 path = %self.path.display(),
                 error = %e,
@@ -352,15 +424,17 @@ const MAX_REMOVAL_DELAY: Duration = Duration::from_secs(15 * 60);
 const POLL: Duration = Duration::from_secs(1);
 
 /// Removes a replaced store once it is unused, or after [`MAX_REMOVAL_DELAY`].
-fn remove_later(path: PathBuf, used: Weak<Store>) {
-    std::thread::spawn(move || {
-        let since = Instant::now();
-        while used.strong_count() > 0 && since.elapsed() < MAX_REMOVAL_DELAY {
-            std::thread::sleep(POLL);
-        }
-        // Its last user may still be closing it.
-        std::thread::sleep(POLL);
-        if let Err(e) = std::fs::remove_dir_all(&path) {
+async fn remove_when_unused(path: PathBuf, used: Weak<Store>, environment: Environment) {
+    let since = Instant::now();
+    while used.strong_count() > 0 && since.elapsed() < MAX_REMOVAL_DELAY {
+        tokio::time::sleep(POLL).await;
+    }
+    // Its last user may still be closing it.
+    tokio::time::sleep(POLL).await;
+
+    let disk = environment.disk;
+    environment.blocking.spawn_write(move || {
+        if let Err(e) = disk.remove_dir_all(&path) {
             tracing::warn!(
                 path = %path.display(),
                 error = %e,
@@ -374,12 +448,12 @@ fn remove_later(path: PathBuf, used: Weak<Store>) {
 ///
 /// # Errors
 /// I/O errors; the file is corrupt or names a missing store.
-pub fn in_use(dir: &Path) -> Result<Option<u64>, Halt> {
+pub fn in_use(dir: &Path, disk: &dyn Disk) -> Result<Option<u64>, Halt> {
     let pointer = dir.join("CURRENT");
-    let Some(bytes) = checksummed::bytes_of(&pointer).map_err(|e| halt(&pointer, &e))? else { return Ok(None) };
+    let Some(bytes) = disk.read(&pointer).map_err(|e| halt(&pointer, &e))? else { return Ok(None) };
     let number = checksummed::read_line(&bytes).and_then(|text| text.parse().ok());
     let generation: u64 = number.ok_or_else(|| halt(&pointer, &checksummed::damaged(&pointer)))?;
-    if !dir.join(generation.to_string()).is_dir() {
+    if !disk.is_dir(&dir.join(generation.to_string())) {
         return Err(StorageError::damage(
             &pointer,
             format!("it refers to directory {generation}, which does not exist"),
@@ -391,19 +465,23 @@ pub fn in_use(dir: &Path) -> Result<Option<u64>, Halt> {
 
 /// The engine of the state in `dir`, even if that state is corrupt; `None` if there is no state.
 pub fn engine_in(dir: &Path) -> Option<EngineKind> {
-    let numbers = in_use(dir).ok().flatten().into_iter().chain(generations(dir).unwrap_or_default());
-    numbers.map(|number| dir.join(number.to_string())).find_map(|path| storage::detect_engine(&path))
+    find_engine(dir, &SystemBackend, &SystemDisk)
+}
+
+fn find_engine(dir: &Path, backend: &dyn Backend, disk: &dyn Disk) -> Option<EngineKind> {
+    let numbers = in_use(dir, disk).ok().flatten().into_iter().chain(generations(dir, disk).unwrap_or_default());
+    numbers.map(|number| dir.join(number.to_string())).find_map(|path| backend.detect_engine(&path))
 }
 
 /// The index of a snapshot in `dir` that the log may not cover yet, if that can be read.
-pub fn snapshot_index_in(dir: &Path) -> Option<u64> {
-    arrived(dir, in_use(dir).ok()??).ok()?
+pub fn snapshot_index_in(dir: &Path, disk: &dyn Disk) -> Option<u64> {
+    arrived(dir, in_use(dir, disk).ok()??, disk).ok()?
 }
 
 /// The index in `ARRIVED`, if that marker is for `generation`.
-fn arrived(dir: &Path, generation: u64) -> Result<Option<u64>, Halt> {
+fn arrived(dir: &Path, generation: u64, disk: &dyn Disk) -> Result<Option<u64>, Halt> {
     let note = dir.join(ARRIVED);
-    let Some(bytes) = checksummed::bytes_of(&note).map_err(|e| halt(&note, &e))? else { return Ok(None) };
+    let Some(bytes) = disk.read(&note).map_err(|e| halt(&note, &e))? else { return Ok(None) };
     let numbers = checksummed::read_line(&bytes).and_then(|text| text.split_once(' '));
     let numbers = numbers.and_then(|(of, index)| Some((of.parse::<u64>().ok()?, index.parse::<u64>().ok()?)));
     let (of, index) = numbers.ok_or_else(|| halt(&note, &checksummed::damaged(&note)))?;
@@ -411,42 +489,39 @@ fn arrived(dir: &Path, generation: u64) -> Result<Option<u64>, Halt> {
 }
 
 /// Durably makes `generation` the current store.
-pub fn point_to(dir: &Path, generation: u64) -> Result<(), Halt> {
+pub fn point_to(dir: &Path, generation: u64, disk: &dyn Disk) -> Result<(), Halt> {
     let pointer = dir.join("CURRENT");
     let line = checksummed::line(&generation.to_string());
-    crate::sys::files::write(&pointer, line.as_bytes()).map_err(|e| halt(&pointer, &e))
+    disk.write(&pointer, line.as_bytes()).map_err(|e| halt(&pointer, &e))
 }
 
 /// The number of the store that is to be used in `dir`; `None` where none was made yet.
-fn existing(dir: &Path) -> Result<Option<u64>, Halt> {
-    if !dir.is_dir() {
+fn existing(dir: &Path, disk: &dyn Disk) -> Result<Option<u64>, Halt> {
+    if !disk.is_dir(dir) {
         return Ok(None);
     }
-    if let Some(generation) = in_use(dir)? {
+    if let Some(generation) = in_use(dir, disk)? {
         return Ok(Some(generation));
     }
-    match generations(dir).map_err(|e| halt(dir, &e))?[..] {
+    match generations(dir, disk).map_err(|e| halt(dir, &e))?[..] {
         [] => Ok(None),
         // The first start was interrupted before it wrote `CURRENT`.
-        [1] => Ok(dir.join("1").join("format").exists().then_some(1)),
+        [1] => Ok(disk.exists(&dir.join("1").join("format")).then_some(1)),
         _ => Err(StorageError::damage(dir, "CURRENT, which names the state in use, is missing").into()),
     }
 }
 
 /// The numbers of the stores in `dir`, ascending.
-fn generations(dir: &Path) -> io::Result<Vec<u64>> {
-    let mut found = Vec::new();
-    for entry in std::fs::read_dir(dir)? {
-        found.extend(entry?.file_name().to_str().and_then(|name| name.parse::<u64>().ok()));
-    }
+fn generations(dir: &Path, disk: &dyn Disk) -> io::Result<Vec<u64>> {
+    let mut found: Vec<u64> = disk.list(dir)?.iter().filter_map(|name| name.parse().ok()).collect();
     found.sort_unstable();
     Ok(found)
 }
 
 /// Removes all stores except `generation`. None of them may be open.
-fn remove_others(dir: &Path, generation: u64) -> io::Result<()> {
-    for number in generations(dir)?.into_iter().filter(|n| *n != generation) {
-        std::fs::remove_dir_all(dir.join(number.to_string()))?;
+fn remove_others(dir: &Path, generation: u64, disk: &dyn Disk) -> io::Result<()> {
+    for number in generations(dir, disk)?.into_iter().filter(|n| *n != generation) {
+        disk.remove_dir_all(&dir.join(number.to_string()))?;
     }
     Ok(())
 }
@@ -463,12 +538,14 @@ mod tests {
     fn a_corrupt_state_stays_current_at_every_crash_point_before_the_swap() {
         let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
         let _entered = runtime.enter();
+        let backend: Arc<dyn Backend> = Arc::new(SystemBackend);
+        let environment = Environment::system();
         for completed_steps in 0..4 {
             let (root, options) = (tempfile::tempdir().unwrap(), Options::default());
             let dir = root.path();
             drop(StateStore::open(dir, &options).unwrap());
-            mark_damaged(dir, "a bad block").unwrap();
-            let store = StateStore::open_beside(dir, &options).unwrap();
+            mark_damaged(dir, "a bad block", &SystemDisk).unwrap();
+            let store = StateStore::open_beside(dir, &options, &backend, &environment).unwrap();
             let placeholder = store.generation();
             assert!(store.discard_corrupt(placeholder).is_err());
             if completed_steps > 0 {
@@ -485,10 +562,17 @@ mod tests {
             }
             drop(store);
             let current = if completed_steps < 2 { 1 } else { 3 };
-            assert_eq!((in_use(dir).unwrap(), dir.join("1").exists()), (Some(current), completed_steps < 3));
+            assert_eq!(
+                (in_use(dir, &SystemDisk).unwrap(), dir.join("1").exists()),
+                (Some(current), completed_steps < 3)
+            );
             assert_eq!(StateStore::open(dir, &options).is_ok(), completed_steps == 3);
-            drop(StateStore::open_beside(dir, &options).unwrap());
-            assert_eq!(generations(dir).unwrap(), [current, current + 1], "interrupted repairs do not accumulate");
+            drop(StateStore::open_beside(dir, &options, &backend, &environment).unwrap());
+            assert_eq!(
+                generations(dir, &SystemDisk).unwrap(),
+                [current, current + 1],
+                "interrupted repairs do not accumulate"
+            );
         }
     }
 

@@ -13,15 +13,17 @@
 //! vote.
 
 use std::io::{self, ErrorKind};
-use std::time::{Duration, Instant};
+use std::net::SocketAddr;
+use std::time::Duration;
 
 use openraft::raft::TransferLeaderRequest;
 use tokio::io::AsyncReadExt as _;
-use tokio::net::TcpStream;
+use tokio::time::Instant;
 
 use super::consensus::Consensus;
 use crate::feature;
 use crate::peers::Peers;
+use crate::sys::environment::Environment;
 
 /// The delay between the campaigns of successive voters, which avoids split votes.
 const CAMPAIGN_STAGGER: Duration = Duration::from_millis(30);
@@ -33,41 +35,51 @@ impl Consensus {
     /// Handles a closed connection from `leader`. If its port refuses too, ends the promise once the lease has expired, and
     /// campaigns.
     pub(super) async fn has_hung_up(&self, leader: u64) {
+        // A leader of an earlier release relies on a full election timeout. So may a promise from before a restart.
+        if self.state().feature_level() < feature::SUCCESSION || self.has_recently_restarted() {
+            return;
+        }
+
         let picture = self.picture();
-        let url = picture.member(leader).map(|member| member.url.clone());
         let voters = picture.voters();
-        // A leader of an earlier release relies on a full election timeout.
-        let is_agreed = self.state().feature_level() >= feature::SUCCESSION;
-        let is_free = picture.leader == Some(leader) && voters.contains(&self.id()) && !self.is_quiet();
-        let Some(url) = url.filter(|_| is_agreed && is_free) else { return };
-        if !has_exited(&self.peers, &url).await {
+        let Some(member) = picture.member(leader) else { return };
+        if picture.leader != Some(leader) || !voters.contains(&self.id()) || !has_exited(&self.peers, &member.url).await
+        {
             return;
         }
-        let promised = self.promised();
+
+        // The probe may be wrong, so safety rests only on waiting for the lease. An append on another connection renews it.
         let Some(silence) = self.contact().silence_of(leader) else { return };
-        tokio::time::sleep(promised.saturating_sub(silence)).await;
-        let Some(given_up) = self.contact().give_up(leader, promised) else {
-            return; // it was heard meanwhile, over another connection
-        };
-        let freed = self.end_promise(leader).await;
+        tokio::time::sleep(self.promised().saturating_sub(silence)).await;
+        let Some(given_up) = self.contact().give_up(leader, self.promised()) else { return };
+        let is_released = self.end_promise(leader).await;
         drop(given_up);
-        if !freed || self.is_paused() {
-            return;
+
+        if is_released && !self.is_paused() {
+            tracing::info!(
+                leader,
+                "the leader's process has exited: its connections closed and its port refuses connections"
+            );
+            self.campaign_in_turn(leader, &voters).await;
         }
-        tracing::info!(
-            leader,
-            "the leader's process has exited: its connections closed and its port refuses connections"
-        );
+    }
+
+    /// Campaigns to succeed `leader`, taking turns with the other `voters` in the order of their ids.
+    async fn campaign_in_turn(&self, leader: u64, voters: &[u64]) {
         let turns = voters.iter().filter(|voter| **voter != leader).count();
-        let own = voters.iter().filter(|voter| **voter < self.id() && **voter != leader).count();
-        tokio::time::sleep(after(own)).await;
+        let own_turn = voters.iter().filter(|voter| **voter < self.id() && **voter != leader).count();
+        tokio::time::sleep(after(own_turn)).await;
+
         // After one election timeout, openraft's own timer takes over.
-        let (vote, until) = (self.log().vote(), Instant::now() + self.election_min());
+        let until = Instant::now() + self.election_min();
+        let vote = self.log().vote();
+
         // The log shows a new vote at once; Raft's metrics show it only after the fsync.
         while Instant::now() < until && self.log().vote() == vote && self.picture().leader == Some(leader) {
             // A heartbeat acknowledged between this check and the campaign would give the leader a lease. One that is
             // acknowledged later cancels the campaign.
-            let Some(given_up) = self.contact().give_up(leader, promised) else { return };
+            let Some(given_up) = self.contact().give_up(leader, self.promised()) else { return };
+
             // Starts with a pre-vote: other voters may still be bound, or have a longer log.
             if let Err(e) = self.raft().trigger().elect(true).await {
                 tracing::debug!(error = %e, "failed to start an election");
@@ -83,19 +95,18 @@ impl Consensus {
         self.lease() + self.lease() / 8
     }
 
-    /// Runs `vote`, or returns `None` if the last leader may still hold a lease and is not transferring leadership.
+    /// Runs `vote`, or returns `None` if the last leader may still hold a lease.
     /// openraft's own check is not enough: it stays off for the rest of a term after [`Self::end_promise`].
-    pub(super) async fn unless_promised<T>(&self, is_handed_over: bool, vote: impl Future<Output = T>) -> Option<T> {
-        let leader = self.contact().last().filter(|_| !is_handed_over);
-        let given_up = leader.map(|leader| self.contact().give_up(leader, self.promised()));
-        if matches!(given_up, Some(None)) {
-            return None;
-        }
+    pub(super) async fn unless_promised<T>(&self, vote: impl Future<Output = T>) -> Option<T> {
+        let _given_up = match self.contact().last() {
+            Some(leader) => Some(self.contact().give_up(leader, self.promised())?),
+            None => None,
+        };
         Some(vote.await)
     }
 
     /// Lifts openraft's refusal to vote, if this node still follows `leader`.
-    async fn end_promise(&self, leader: u64) -> bool {
+    pub(super) async fn end_promise(&self, leader: u64) -> bool {
         let vote = {
             let metrics = self.raft().metrics();
             let metrics = openraft::async_runtime::WatchReceiver::borrow_watched(&metrics);
@@ -114,8 +125,8 @@ fn after(turns: usize) -> Duration {
 }
 
 /// Whether connections to `url` are refused, which shows that the machine runs but the process does not.
-pub async fn refuses(url: &str) -> bool {
-    let connected = tokio::time::timeout(PROBE_TIMEOUT, connect(url)).await;
+pub async fn refuses(url: &str, environment: &Environment) -> bool {
+    let connected = tokio::time::timeout(PROBE_TIMEOUT, connect(url, environment)).await;
     matches!(connected, Ok(Err(e)) if e.kind() == ErrorKind::ConnectionRefused)
 }
 
@@ -130,10 +141,19 @@ async fn has_exited(peers: &Peers, url: &str) -> bool {
     }
 }
 
-async fn connect(url: &str) -> io::Result<TcpStream> {
+/// Tries each address of `url`, and returns the last error if none accepts.
+async fn connect(url: &str, environment: &Environment) -> io::Result<()> {
     let url = url::Url::parse(url).map_err(io::Error::other)?;
     let (host, port) = url.host_str().zip(url.port_or_known_default()).ok_or(ErrorKind::InvalidInput)?;
-    TcpStream::connect((host.trim_start_matches('[').trim_end_matches(']'), port)).await
+
+    let mut failure = io::Error::from(ErrorKind::NotFound);
+    for address in environment.network.resolve(host.trim_matches(['[', ']'])).await? {
+        match environment.network.connect(SocketAddr::new(address, port)).await {
+            Ok(_) => return Ok(()),
+            Err(error) => failure = error,
+        }
+    }
+    Err(failure)
 }
 
 #[cfg(test)]
@@ -142,11 +162,12 @@ mod tests {
 
     #[tokio::test]
     async fn a_port_refuses_when_nobody_listens() {
-        let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let environment = Environment::system();
+        let listener = environment.network.listen(([127, 0, 0, 1], 0).into()).unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        assert!(!refuses(&url).await);
+        assert!(!refuses(&url, &environment).await);
         drop(listener);
-        assert!(refuses(&url).await);
-        assert!(!refuses("no url").await);
+        assert!(refuses(&url, &environment).await);
+        assert!(!refuses("no url", &environment).await);
     }
 }

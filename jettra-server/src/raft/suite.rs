@@ -11,6 +11,7 @@ use openraft::{EntryPayload, OptionalSend, RaftLogReader, StorageError};
 use tempfile::TempDir;
 use tokio::sync::watch;
 
+use super::deferred::Loader;
 use super::log::{Entry, LogId, LogStore, Proposal, Survey, Vote};
 use super::log_storage::LogStorage;
 use super::machine::{Machine, SnapshotData, SnapshotOf, Start};
@@ -75,8 +76,7 @@ impl StoreBuilder<TypeConfig, LogStorage, WithoutGaps, TempDir> for Builder {
 
 #[test]
 fn openrafts_storage_suite_passes() {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(Suite::test_all(Builder)).unwrap();
+    TypeConfig::run(Suite::test_all(Builder)).unwrap();
 }
 
 #[tokio::test]
@@ -321,4 +321,23 @@ async fn an_apply_that_panics_is_an_error_which_ends_raft() {
     let applied = tokio::time::timeout(std::time::Duration::from_secs(20), machine.apply(entries)).await;
     let error = applied.expect("nobody waits for ever").unwrap_err();
     assert!(error.to_string().contains("panicked"), "{error}");
+}
+
+#[tokio::test]
+async fn a_large_committed_range_is_not_held_in_memory_and_loses_no_command() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut log = open(&dir.path().join("log"));
+    let entries: Vec<Entry> = (0..60).map(|index| entry(1, index, if index % 3 == 0 { 10 } else { 300_000 })).collect();
+    append(&mut log, entries.clone()).await;
+
+    let streamed: Vec<Entry> = log.entries_stream(0..60).await.map(Result::unwrap).collect().await;
+    let held: usize = streamed.iter().map(|entry| super::log::StoredPayload(entry.payload.clone()).size()).sum();
+    assert!(held < 1 << 20, "{held}");
+
+    let mut loader = Loader::default();
+    let mut completed = Vec::new();
+    for entry in streamed {
+        completed.push(loader.complete(entry, &log.0).await.unwrap());
+    }
+    assert!(completed == entries);
 }

@@ -4,9 +4,10 @@
 //! the sender yields to clients.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::snapshot::Chunk;
 use crate::sys::scheduler::{Job, JobKind, Scheduler};
@@ -73,8 +74,8 @@ pub struct Transfer {
 }
 
 impl Transfer {
-    /// Counts a chunk, and sleeps if clients need the capacity.
-    pub fn account(&self, chunk: &Chunk) {
+    /// Counts a chunk, and returns how long to rest because clients need the capacity.
+    pub fn account(&self, chunk: &Chunk) -> Duration {
         let urgency = {
             let mut totals = self.transfers.totals.lock();
             totals.sent += chunk.record_bytes;
@@ -84,7 +85,7 @@ impl Transfer {
 
         self.job.advance(chunk.record_bytes);
         self.job.set_urgency(urgency);
-        std::thread::sleep(self.job.rest(chunk.worked));
+        self.job.rest(chunk.worked)
     }
 }
 
@@ -102,7 +103,7 @@ mod tests {
 
     #[test]
     fn the_log_is_held_until_a_receiver_has_caught_up() {
-        let scheduler = Scheduler::new();
+        let scheduler = Scheduler::new(&crate::sys::environment::Environment::system());
         let transfers = Transfers::new(scheduler.clone());
         assert_eq!(transfers.retained_for(), None);
 

@@ -1,11 +1,13 @@
 //! openraft's type configuration.
 
-use std::fmt;
-
-use serde::{Deserialize, Serialize};
+use openraft::rt::deterministic_rng::DeterministicRng;
+use openraft_rt_tokio::TokioRuntime;
 
 use super::log::{LeaderId, Member, Proposal};
 use crate::state::Outcome;
+
+/// tokio, with election timeouts drawn from a seed. Calls of openraft that start tasks must run in `Runtime::scope`.
+pub type Runtime = DeterministicRng<TokioRuntime>;
 
 openraft::declare_raft_types!(
     /// The types of this cluster's Raft.
@@ -15,7 +17,7 @@ openraft::declare_raft_types!(
         NodeId = u64,
         Node = Member,
         LeaderId = LeaderId,
-        AsyncRuntime = openraft_rt_tokio::TokioRuntime,
+        AsyncRuntime = Runtime,
 );
 
 /// Membership and the entry it came from.
@@ -24,11 +26,5 @@ pub(crate) type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfi
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 
 /// The result of applying an entry; `None` if it is not a command.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+#[derive(Debug, Clone)]
 pub struct Reply(pub Option<Outcome>);
-
-impl fmt::Display for Reply {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("reply")
-    }
-}

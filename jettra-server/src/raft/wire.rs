@@ -16,7 +16,7 @@ use openraft::EntryPayload;
 use openraft::raft::AppendEntriesRequest;
 use serde::{Deserialize, Serialize};
 
-use super::log::{Entry, LogId, Proposal, Vote};
+use super::log::{Entry, LogId, Proposal, Vote, json};
 use super::types::TypeConfig;
 
 /// A call with its cluster, sender and target.
@@ -52,7 +52,7 @@ pub fn write_append(out: &mut Vec<u8>, rpc: &AppendEntriesRequest<TypeConfig>) -
             EntryPayload::Blank => (BLANK, &[]),
             EntryPayload::Normal(command) => (COMMAND, &command.0),
             EntryPayload::Membership(m) => {
-                membership = serde_json::to_vec(m)?;
+                membership = json::encode(m)?;
                 (MEMBERSHIP, &membership)
             }
         };
@@ -98,7 +98,7 @@ pub fn read_append(mut bytes: Bytes) -> io::Result<AppendEntriesRequest<TypeConf
         let payload = match kind {
             BLANK => EntryPayload::Blank,
             COMMAND => EntryPayload::Normal(Proposal(content)),
-            MEMBERSHIP => EntryPayload::Membership(serde_json::from_slice(&content)?),
+            MEMBERSHIP => EntryPayload::Membership(json::decode(&content)?),
             other => return Err(broken(format!("unknown entry kind {other}"))),
         };
         entries.push(Entry { log_id, payload });

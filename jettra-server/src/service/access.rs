@@ -4,9 +4,10 @@
 //! before it reads or parses a large body.
 
 use std::cell::Cell;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::HealthReport;
+use tokio::time::Instant;
 
 pub use crate::auth::ALL_DATABASES;
 use crate::auth::{Permission, Principal};

@@ -1,10 +1,11 @@
 //! Administration of the cluster: membership, leadership, the feature level and the replicated settings.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::ErrorCode;
 use serde_json::{Map, Value};
+use tokio::time::Instant;
 
 use super::access::{ADMINISTER, MANAGE_CLUSTER, MONITOR, STOP_NODES};
 use super::context::Context;

@@ -65,7 +65,7 @@ pub async fn alter(service: &Service, context: &Context, change: BackupScheduleC
 /// Writes an event, and waits until this node has applied it.
 async fn record(service: &Service, context: &Context, event: &NewEvent) -> Result<()> {
     let call = Call::internal(context.call.left());
-    service.cluster.status.events.write(&call, crate::sys::random::hex::<16>(), event).await?;
+    service.cluster.status.events.write(&call, service.environment().random.hex::<16>(), event).await?;
     service.cluster.ready_to_read(&call, Consistency::Linearizable, None).await.map(drop)
 }
 

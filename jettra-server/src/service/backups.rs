@@ -6,15 +6,16 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::BackupMade;
 use tempfile::TempPath;
+use tokio::time::Instant;
 
 use super::access::{ADMINISTER, BACKUP, CHANGE_SCHEMA, Grant, INSPECT, LIST_BACKUPS, RESTORE};
 use super::context::Context;
 use super::restore::{self, ArchiveChoice, Origin, RestoreOptions, Restored};
-use super::shared::{Service, blocking, internal};
+use super::shared::{Service, internal};
 use super::stream::{Output, Sink, StreamError};
 use crate::backup::bucket::Bucket;
 use crate::backup::file::{Backup, Manifest};
@@ -26,7 +27,6 @@ use crate::error::{Error, Result};
 use crate::formats::compressed;
 use crate::sys::age_key::Identities;
 use crate::sys::supervise::{DropGuard, Waiting};
-use crate::sys::task;
 
 /// How long an operation on a backup file waits for the leader before it continues without one.
 const LEADER_WAIT: Duration = Duration::from_secs(1);
@@ -81,6 +81,7 @@ pub struct LocalBackup {
 
 impl LocalBackup {
     /// Finds a backup on this node. This works without a quorum, because deleting a backup may be what frees the disk.
+    #[allow(clippy::disallowed_methods, reason = "backups are not simulated")]
     pub async fn find(service: &Service, context: &Context, name: &str) -> Result<Option<Self>> {
         context.principal.require(LIST_BACKUPS)?;
         let cluster = &service.cluster;
@@ -96,6 +97,7 @@ impl LocalBackup {
     }
 
     /// Fetches a backup from the schedule's bucket for one operation, if it is there.
+    #[allow(clippy::disallowed_methods, reason = "backups are not simulated")]
     pub async fn fetch(service: &Service, context: &Context, name: &str) -> Result<Option<Self>> {
         context.principal.require(LIST_BACKUPS)?;
         let (directory, url) = (service.cluster.backups.clone(), service.cluster.state()?.settings().backup_to.clone());
@@ -105,18 +107,20 @@ impl LocalBackup {
         let bucket = Repository::Bucket(Bucket::open(&url).map_err(Error::unavailable)?);
         let Some(size) = bucket.list(name).await.map_err(Error::unavailable)?.remove(name) else { return Ok(None) };
         let remote = bucket.open(name, size);
-        blocking(move || {
-            directory.open()?;
-            let path = directory.unfinished(&crate::sys::random::hex::<8>());
-            let download = || {
-                directory.space.check(size)?;
-                let fetched = TempPath::try_from_path(&path)?;
-                directory.space.copy(remote, &File::create_new(&path)?).map(|()| fetched)
-            };
-            let fetched = download().map_err(|e| failed(&path, &e))?;
-            Ok(Some(LocalBackup { path, _fetched: Some(fetched) }))
-        })
-        .await
+        let suffix = service.environment().random.hex::<8>();
+        service
+            .blocking(move || {
+                directory.open()?;
+                let path = directory.unfinished(&suffix);
+                let download = || {
+                    directory.space.check(size)?;
+                    let fetched = TempPath::try_from_path(&path)?;
+                    directory.space.copy(remote, &File::create_new(&path)?).map(|()| fetched)
+                };
+                let fetched = download().map_err(|e| failed(&path, &e))?;
+                Ok(Some(LocalBackup { path, _fetched: Some(fetched) }))
+            })
+            .await
     }
 
     /// A closure that calls this captures the whole backup, and so keeps a fetched file.
@@ -124,11 +128,13 @@ impl LocalBackup {
         &self.path
     }
 
+    #[allow(clippy::disallowed_methods, reason = "backups are not simulated")]
     pub fn size(&self) -> Result<u64> {
         Ok(std::fs::metadata(&self.path).map_err(|e| failed(&self.path, &e))?.len())
     }
 
     /// Streams a range of the file's bytes.
+    #[allow(clippy::disallowed_methods, reason = "backups are not simulated")]
     pub async fn read(self, service: &Service, context: &Context, range: Range<u64>) -> Result<Output> {
         context.principal.require(BACKUP)?;
         let grant = Grant::of(&context.principal);
@@ -155,17 +161,18 @@ impl LocalBackup {
     ///
     /// # Errors
     /// `conflict` if it is corrupt; `bad_request` for the wrong keys.
-    pub async fn verify(self, identities: Identities) -> Result<(Manifest, Option<String>)> {
-        blocking(move || {
-            let mut backup = Backup::open(self.path()).map_err(Error::conflict)?;
-            let warning = if backup.unlock_if_given(&identities).map_err(Error::bad_request)? {
-                backup.verify().and_then(|()| backup.verify_users(&identities)).map_err(Error::conflict)?
-            } else {
-                Some("the backup is encrypted: without its key, only the checksum was verified".to_owned())
-            };
-            Ok((backup.manifest, warning))
-        })
-        .await
+    pub async fn verify(self, service: &Service, identities: Identities) -> Result<(Manifest, Option<String>)> {
+        service
+            .blocking(move || {
+                let mut backup = Backup::open(self.path()).map_err(Error::conflict)?;
+                let warning = if backup.unlock_if_given(&identities).map_err(Error::bad_request)? {
+                    backup.verify().and_then(|()| backup.verify_users(&identities)).map_err(Error::conflict)?
+                } else {
+                    Some("the backup is encrypted: without its key, only the checksum was verified".to_owned())
+                };
+                Ok((backup.manifest, warning))
+            })
+            .await
     }
 
     pub async fn delete(self, service: &Service, context: &Context) -> Result<()> {
@@ -209,13 +216,15 @@ async fn run_restore(
     let service = service.clone();
     let call = context.call.clone();
     let key = context.key()?;
-    blocking(move || {
-        let options = RestoreOptions { key, ..options };
-        service.cluster.status.audit.job(&call, ("restore_db", options.to_string()), |steps| {
-            restore::restore(&service, steps, &origin, &options, is_cancelled)
+    service
+        .clone()
+        .blocking(move || {
+            let options = RestoreOptions { key, ..options };
+            service.cluster.status.audit.job(&call, ("restore_db", options.to_string()), |steps| {
+                restore::restore(&service, steps, &origin, &options, is_cancelled)
+            })
         })
-    })
-    .await
+        .await
 }
 
 /// Whether an earlier attempt of a restore request has completed.
@@ -224,6 +233,7 @@ pub async fn was_restored(service: &Service, context: &Context) -> Result<bool> 
 }
 
 /// Stores an uploaded backup and restores from it. Returns the file's name. The file is kept only if the restore succeeds.
+#[allow(clippy::disallowed_methods, reason = "backups are not simulated")]
 pub async fn restore_upload(
     service: &Arc<Service>,
     context: &Context,
@@ -253,7 +263,7 @@ pub async fn restore_upload(
         };
         receive().inspect_err(|_| drop(std::fs::remove_file(&partial)))
     };
-    task::spawn_blocking(receive).await.map_err(internal)?.map_err(|e| match e.kind() {
+    service.environment().blocking.spawn_write(receive).await.map_err(internal)?.map_err(|e| match e.kind() {
         std::io::ErrorKind::StorageFull => failed(&path, &e),
         _ => Error::bad_request(format!("the backup upload failed: {e}")),
     })?;

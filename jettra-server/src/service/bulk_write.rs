@@ -220,7 +220,7 @@ impl Bulk {
             BulkOperation::Insert(json) => {
                 let document = Document::parse_unlimited(&json, self.model)?;
                 document.check_id_at(limit.feature_level)?;
-                let document = document.with_own_id(documents::fresh_id)?;
+                let document = document.with_own_id(service.id_generator())?;
                 limit.check(&document.json, None).map(|()| Parsed::Insert(document))
             }
             BulkOperation::Modify(modification) => {

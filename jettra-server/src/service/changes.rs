@@ -1,10 +1,9 @@
 //! The change feed for clients that poll: each request returns the changes after a position, or waits for some.
 
-use std::time::Instant;
-
 use futures_util::FutureExt as _;
 use jettra_client::wire::{ErrorCode, Position};
 use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Instant;
 
 use super::change_selection::{self, Selection};
 use super::response_budget::MAX_WAIT;
@@ -99,7 +98,7 @@ impl Poller {
 
             tokio::select! {
                 biased;
-                () = tokio::time::sleep_until(until.into()) => {}
+                () = tokio::time::sleep_until(until) => {}
                 () = self.subscription.changed() => {}
                 _ = stop.wait_for(|stop| *stop != Stop::Running) => {
                     return Err(Error::unavailable("this node is stopping: use another node"));

@@ -1,8 +1,7 @@
 //! The request context: the caller, and the options that apply to any operation.
 
-use std::time::Instant;
-
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use super::sessions::SessionId;
 use crate::auth::Principal;

@@ -11,7 +11,7 @@ use super::context::{Context, Namespace};
 use super::query::view::{self, Scope};
 use super::relay::{self, Operation, RelayedDocument};
 use super::response_budget::{BudgetPermit, MAX_WAIT, SMALL_RESPONSE_BYTES};
-use super::shared::{Service, blocking, internal};
+use super::shared::{Service, internal};
 use super::{access, rules, transactions};
 use crate::cluster::redaction::without_key_holder;
 use crate::document::extended::id::value_of;
@@ -19,11 +19,6 @@ use crate::document::{DocumentId, Filter, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::logical::Scan;
 use crate::state::{Action, Answer, Doc, Halt, Op, State, Version, Write, WriteResult};
-
-/// Generates a document id that sorts by time.
-pub fn fresh_id(model: ValueModel) -> Result<DocumentId> {
-    DocumentId::generate(model)
-}
 
 /// The result of a write or a batch.
 #[derive(Debug, Serialize, Deserialize)]
@@ -133,17 +128,18 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
         rules::check_new(service, writes)?;
         let may_read = writes.iter().all(|write| context.principal.can(access::READ, write.db.as_str()));
         let (writes, index, key) = (writes.to_vec(), entered.pin.index().unwrap_or(0), context.key()?);
-        let (results, is_replayed) = blocking(move || {
-            let session = entered.session();
-            let mut is_replayed = true;
-            let (_, results) = session.once(key.as_ref(), || {
-                is_replayed = false;
-                Ok((0, session.write(&writes)?))
-            })?;
-            Ok((results, is_replayed))
-        })
-        .await
-        .map_err(|error| if may_read { error } else { without_key_holder(error) })?;
+        let (results, is_replayed) = service
+            .blocking(move || {
+                let session = entered.session();
+                let mut is_replayed = true;
+                let (_, results) = session.once(key.as_ref(), || {
+                    is_replayed = false;
+                    Ok((0, session.write(&writes)?))
+                })?;
+                Ok((results, is_replayed))
+            })
+            .await
+            .map_err(|error| if may_read { error } else { without_key_holder(error) })?;
         return Ok(Written { results, rev: 0, index, created_indexes: Vec::new(), is_replayed });
     }
     let created_indexes = rules::prepare_new(service, &context.call, writes).await?;
@@ -208,7 +204,7 @@ pub(super) async fn get_stored(
     }
     if let Some(entered) = transactions::enter(service, context).await? {
         let index = entered.pin.index().unwrap_or(0);
-        let found = blocking(move || entered.session().document(&(db, col), id.as_str())).await?;
+        let found = service.blocking(move || entered.session().document(&(db, col), id.as_str())).await?;
         return Ok(Lookup { index, document: found.map(|(rev, body)| StoredDocument { rev, body, permit: None }) });
     }
     let mut index = service.wait_until_readable(context).await?;

@@ -1,11 +1,10 @@
 //! The health of the node and the cluster: readiness, gauges, the doctor and the event log.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
 use jettra_client::wire::HealthReport;
-use parking_lot::Mutex;
 
 use super::access;
 use super::context::Context;
@@ -13,13 +12,9 @@ use super::shared::Service;
 use crate::cluster::EventQuery;
 use crate::error::Result;
 use crate::raft::ServerState;
-use crate::sys::task;
 
 /// How long a probe waits for a node that is not known to have caught up.
 const CATCH_UP_WAIT: Duration = Duration::from_millis(250);
-
-/// The members whose lag is exported as a gauge.
-static LAGS: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 /// One readiness check.
 pub struct Check {
@@ -112,12 +107,13 @@ pub async fn update_gauges(service: &Service) {
         .set(service.cluster.state().map_or(0, |state| state.vector_cache_bytes()) as f64);
     metrics::gauge!("jettra_queries").set(service.running_scans() as f64);
     metrics::gauge!("jettra_cursors").set(service.cursors.count() as f64);
-    if let Some(bytes) = crate::sys::host_metrics::resident_bytes() {
+    if let Some(bytes) = service.environment().host.resident_bytes() {
         metrics::gauge!("process_resident_memory_bytes").set(bytes as f64);
     }
     let dir = service.config.data_dir.clone();
-    let measure = move || ["state", "log"].map(|part| (part, crate::sys::files::disk_bytes(&dir.join(part))));
-    for (part, bytes) in task::spawn_blocking(measure).await.into_iter().flatten() {
+    let disk = service.environment().disk.clone();
+    let measure = move || ["state", "log"].map(|part| (part, disk.used_bytes(&dir.join(part))));
+    for (part, bytes) in service.environment().blocking.spawn(measure).await.into_iter().flatten() {
         // A node that waits to be registered has neither yet.
         metrics::gauge!("jettra_data_bytes", "part" => part).set(bytes.unwrap_or(0) as f64);
     }
@@ -152,7 +148,7 @@ fn update_raft_gauges(service: &Service) {
         let name = |id: &u64| picture.member(*id).map_or_else(|| id.to_string(), |m| m.name.clone());
         let lags: BTreeMap<String, u64> =
             matched.map(|(id, matched)| (name(id), picture.last.saturating_sub(matched))).collect();
-        let mut shown = LAGS.lock();
+        let mut shown = service.lag_gauges.lock();
         // A peer that is no longer reported must not keep its last value.
         let gone = shown.iter().filter(|peer| !lags.contains_key(*peer)).map(|peer| (peer, &0));
         for (peer, lag) in lags.iter().chain(gone) {

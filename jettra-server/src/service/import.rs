@@ -7,7 +7,7 @@ use super::access;
 pub use super::bulk_load::{DryRun, Mode, RowError};
 use super::bulk_load::{Loader, MAX_DRY_RUN_IDS, Report, Reservation};
 use super::context::{Context, Namespace};
-use super::shared::{Service, blocking};
+use super::shared::Service;
 use crate::cluster::Consistency;
 use crate::document::ValueModel;
 use crate::error::{Error, Result};
@@ -60,14 +60,16 @@ pub async fn import(
     let loader = Loader::new(service.clone(), context.call.clone(), (db, col), spec.mode, spec.skips_errors, model);
     let loader = if spec.is_dry_run { loader.dry() } else { loader };
     let (max_document_bytes, reservation) = (service.config.max_body_bytes, Reservation::new(service));
-    let (report, (detected, mut warnings)) = blocking(move || {
-        let _permit = permit;
-        let limits = Limits { max_document_bytes, reserve: &|| reservation.acquire() };
-        let mut documents = Documents::open(compressed::reader(&spec.compression, file)?, &spec.file, limits, model)?;
-        let report = loader.load(&mut documents, &reservation)?;
-        Ok((report, documents.finish()))
-    })
-    .await?;
+    let (report, (detected, mut warnings)) = service
+        .blocking(move || {
+            let _permit = permit;
+            let limits = Limits { max_document_bytes, reserve: &|| reservation.acquire() };
+            let mut documents =
+                Documents::open(compressed::reader(&spec.compression, file)?, &spec.file, limits, model)?;
+            let report = loader.load(&mut documents, &reservation)?;
+            Ok((report, documents.finish()))
+        })
+        .await?;
     warnings.extend(id_warnings(&report, &detected));
     Ok(ImportResult {
         inserted: report.count - report.replaced,

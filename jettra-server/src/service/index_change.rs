@@ -1,7 +1,8 @@
 //! The member `index` of `collMod`, which changes the settings of an index or makes it unique.
 
 use std::sync::Arc;
-use std::time::Instant;
+
+use tokio::time::Instant;
 
 use super::context::{Context, Namespace};
 use super::indexes::{self, CreationStatus};

@@ -1,10 +1,11 @@
 //! Lists, creates and drops indexes.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
+use tokio::time::Instant;
 
 use super::access;
 use super::context::{Context, Namespace};

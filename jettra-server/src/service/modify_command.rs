@@ -6,6 +6,7 @@ use bytes::Bytes;
 
 use super::match_rule::MatchRule;
 use super::parsing::{ParseCost, off_runtime};
+use super::shared::Service;
 use super::update_spec::UpdateSpec;
 use crate::dialect::Change;
 use crate::document::expression::Expression;
@@ -18,11 +19,11 @@ use crate::document::{
 };
 use crate::query::logical::Scan;
 use crate::state::{Access, Edit, Extension, Image, Modify, RULES, State};
-use crate::sys::{clock, random};
 use crate::{feature, query};
 
 /// The inputs of the translation.
 pub(super) struct ModifyBuilder<'a> {
+    pub service: &'a Service,
     pub state: &'a State,
     pub db: &'a DatabaseName,
     pub col: &'a CollectionName,
@@ -33,7 +34,7 @@ pub(super) struct ModifyBuilder<'a> {
 impl ModifyBuilder<'_> {
     /// The command. `found` is the result of a search on this node; without it, `apply` searches.
     pub fn build(&self, found: Option<Access>) -> Option<Modify> {
-        let ModifyBuilder { state, db, col, spec, limit } = *self;
+        let ModifyBuilder { service, state, db, col, spec, limit } = *self;
         let modification = &spec.modification;
         let condition = &modification.condition;
 
@@ -79,7 +80,11 @@ impl ModifyBuilder<'_> {
             filter: filter.into(),
             access,
             update,
-            upsert_id: modification.is_upsert.then(|| DocumentId::generate(spec.model)).transpose().ok()?,
+            upsert_id: modification
+                .is_upsert
+                .then(|| DocumentId::generate(spec.model, service.environment()))
+                .transpose()
+                .ok()?,
             returns: if spec.returning.is_some() { Some(row_image) } else { spec.image },
             max_bson_bytes: limit.max_bson_bytes.filter(|_| limit.feature_level >= feature::BSON_SIZES),
             extension,
@@ -161,9 +166,9 @@ impl ModifyBuilder<'_> {
 
         let mut environment = Environment { now_ms: logged.environment.now_ms, ..Environment::of(collation) };
         if let Some(Change::Pipeline(stages)) = &modification.change {
-            environment.now_ms.get_or_insert_with(clock::now_ms);
+            environment.now_ms.get_or_insert_with(|| self.service.environment().clock.now_ms());
             if json::names(stages).any(|name| name == "$rand") {
-                environment.seed = Some(u64::from_le_bytes(random::bytes()));
+                environment.seed = Some(self.service.environment().random.u64());
             }
         }
 

@@ -6,11 +6,12 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::{Condvar, Mutex};
+use tokio::time::Instant;
 
-use crate::sys::task;
+use crate::sys::environment::{Blocking, Environment};
 
 /// A job that has run this long loses its lane.
 const LONG: Duration = Duration::from_millis(4);
@@ -28,6 +29,9 @@ struct Shared {
     state: Mutex<State>,
     /// One for the idle thread of each lane.
     wakeups: Vec<Condvar>,
+    blocking: Blocking,
+    /// How long an idle thread keeps its lane.
+    linger: Duration,
 }
 
 struct State {
@@ -54,16 +58,20 @@ enum Activity {
     RunningSince(Instant),
 }
 
-impl Default for QueryPool {
-    fn default() -> Self {
-        QueryPool::new(std::thread::available_parallelism().map_or(1, usize::from))
-    }
-}
-
 impl QueryPool {
-    fn new(count: usize) -> Self {
+    pub fn new(environment: &Environment) -> Self {
+        let linger = match environment.blocking {
+            Blocking::Threads => LINGER,
+            // The runner shares the thread of the callers, so no job can arrive while it waits.
+            Blocking::Inline(_) => Duration::ZERO,
+        };
+        QueryPool::with_lanes(environment.host.cores(), linger, environment.blocking.clone())
+    }
+
+    fn with_lanes(count: usize, linger: Duration, blocking: Blocking) -> Self {
         let state = Mutex::new(State { queue: VecDeque::new(), lanes: vec![None; count], numbers: 0 });
-        QueryPool(Arc::new(Shared { state, wakeups: (0..count).map(|_| Condvar::new()).collect() }))
+        let wakeups = (0..count).map(|_| Condvar::new()).collect();
+        QueryPool(Arc::new(Shared { state, wakeups, blocking, linger }))
     }
 
     /// Runs `job` on a thread that may block, and waits for its `result`. Dropping the future drops a job that has not started.
@@ -112,7 +120,7 @@ impl QueryPool {
         state.lanes[lane] = Some(Runner { number, activity: Activity::Starting });
         drop(state);
         let pool = self.clone();
-        task::spawn_blocking(move || {
+        self.0.blocking.spawn(move || {
             while let Some(job) = pool.next_job(lane, number) {
                 job();
             }
@@ -130,7 +138,7 @@ impl QueryPool {
                 return Some(job);
             }
             state.lanes[lane] = Some(Runner { number, activity: Activity::Idle });
-            if self.0.wakeups[lane].wait_for(&mut state, LINGER).timed_out() {
+            if self.0.linger.is_zero() || self.0.wakeups[lane].wait_for(&mut state, self.0.linger).timed_out() {
                 state.lanes[lane].take_if(|runner| runner.activity == Activity::Idle);
             }
         }
@@ -178,6 +186,10 @@ mod tests {
 
     use super::*;
 
+    fn pool(lanes: usize) -> QueryPool {
+        QueryPool::with_lanes(lanes, LINGER, Blocking::Threads)
+    }
+
     async fn result_of<T: Send + 'static>(lanes: &QueryPool, job: impl FnOnce() -> T + Send + 'static) -> Option<T> {
         let (tell, told) = oneshot::channel();
         let done = lanes.run(move || drop(tell.send(job())), told);
@@ -186,7 +198,7 @@ mod tests {
 
     #[tokio::test]
     async fn jobs_that_block_or_die_hold_up_no_other() {
-        let (lanes, all_run) = (QueryPool::new(1), Arc::new(Barrier::new(8)));
+        let (lanes, all_run) = (pool(1), Arc::new(Barrier::new(8)));
         assert_eq!(result_of(&lanes, || panic!("a bug")).await, None::<()>);
         let jobs = vec![all_run; 8].into_iter().map(|all_run| result_of(&lanes, move || all_run.wait()));
         assert!(futures_util::future::join_all(jobs).await.iter().all(Option::is_some));
@@ -194,7 +206,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_lane_serves_jobs_before_and_after_its_thread_has_left() {
-        let pool = QueryPool::new(1);
+        let pool = pool(1);
         for _ in 0..3 {
             for n in 0..100 {
                 assert_eq!(result_of(&pool, move || n).await, Some(n));
@@ -210,7 +222,7 @@ mod tests {
 
     #[tokio::test]
     async fn a_job_that_nobody_waits_for_leaves_the_queue() {
-        let (lanes, held) = (QueryPool::new(0), Arc::new(()));
+        let (lanes, held) = (pool(0), Arc::new(()));
         let own = held.clone();
         tokio::time::timeout(Duration::ZERO, result_of(&lanes, move || drop(own))).await.unwrap_err();
         assert_eq!(Arc::strong_count(&held), 1);

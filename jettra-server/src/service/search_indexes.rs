@@ -1,9 +1,10 @@
 //! The status of vector indexes, and changes of their definitions. They are created and dropped like other indexes.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::Serialize;
+use tokio::time::Instant;
 
 use super::activity::subject::Subject;
 use super::context::{Context, Namespace};

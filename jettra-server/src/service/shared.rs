@@ -1,9 +1,12 @@
 //! The state that all operations of a node share, and their common steps.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
 
 use super::activity::contention_log::Delay;
 use super::activity::tracker::Tracker;
@@ -25,14 +28,14 @@ use super::stream::{self, Limits, Output, Sink, StreamError};
 use crate::auth::Auth;
 use crate::cluster::Cluster;
 use crate::config::Config;
-use crate::document::ValueModel;
 use crate::document::size::DocumentLimit;
+use crate::document::{DocumentId, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::query::memory::{Pool, SpillFile};
 use crate::raft::Committed;
 use crate::state::{Command, Halt, Op, Outcome, State};
-use crate::sys::task;
+use crate::sys::environment::Environment;
 use crate::transaction::Transactions;
 
 /// A node's database service.
@@ -58,6 +61,10 @@ pub struct Service {
     pub(super) relay_budget: ResponseBudget,
     pub(super) activity: Arc<Tracker>,
     pub(super) restores: Restores,
+    /// Distinguishes the staging areas of this run of the node from those of earlier runs.
+    pub(super) run_id: String,
+    /// The members whose lag is exported as a gauge.
+    pub(super) lag_gauges: Mutex<BTreeSet<String>>,
     pub(super) snapshots: Snapshots,
     pub(super) transactions: Transactions,
     pub(super) attempts: Attempts,
@@ -112,9 +119,10 @@ impl Service {
     pub fn new(cluster: Arc<Cluster>, auth: Arc<Auth>, config: Config) -> Arc<Self> {
         let spill = SpillFile::new(config.data_dir.clone(), cluster.disk_reserve());
         let query_memory = Pool::new(config.query_memory_bytes, Some(spill));
+        let environment = cluster.environment();
+
         Arc::new(Service {
             activity: Tracker::new(cluster.clone(), config.slow_query),
-            cluster,
             auth,
             request_budget: Arc::new(Semaphore::new((config.max_in_flight_bytes / 1024).min(Semaphore::MAX_PERMITS))),
             response_budget: ResponseBudget::new(config.max_answer_bytes),
@@ -124,8 +132,10 @@ impl Service {
             statistics: OnceLock::new(),
             relay_budget: ResponseBudget::new(4 * Self::MAX_RELAYED_BYTES),
             restores: Restores::default(),
+            run_id: environment.random.hex::<4>(),
+            lag_gauges: Mutex::default(),
             snapshots: Snapshots::default(),
-            transactions: Transactions::default(),
+            transactions: Transactions::new(environment),
             attempts: Attempts::default(),
             cursors: Registry::default(),
             name_evidence: EvidenceCache::default(),
@@ -133,9 +143,28 @@ impl Service {
             imports: Arc::new(Semaphore::new(limits::IMPORTS)),
             change_readers: Arc::new(Semaphore::new(limits::CHANGE_READERS)),
             scans: Arc::new(Semaphore::new(limits::SCANS)),
-            query_pool: QueryPool::default(),
+            query_pool: QueryPool::new(environment),
+            cluster,
             config,
         })
+    }
+
+    /// The machine on which this node runs.
+    pub fn environment(&self) -> &Environment {
+        self.cluster.environment()
+    }
+
+    /// Generates ids for documents that have none.
+    pub fn id_generator(&self) -> impl Fn(ValueModel) -> Result<DocumentId> + Copy {
+        move |model| DocumentId::generate(model, self.environment())
+    }
+
+    /// Runs `work` where it may block.
+    pub(super) async fn blocking<T: Send + 'static>(
+        &self,
+        work: impl FnOnce() -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        self.environment().blocking.spawn(work).await.map_err(internal)?
     }
 
     /// Waits until this node's state is as recent as the context requires. Returns a log index that a read then reflects.
@@ -162,7 +191,7 @@ impl Service {
         read: impl FnOnce(&State) -> Result<T, Halt> + Send + 'static,
     ) -> Result<T> {
         let state = self.cluster.state()?;
-        blocking(move || read(&state).map_err(internal)).await
+        self.blocking(move || read(&state).map_err(internal)).await
     }
 
     /// Proposes a command under the context's idempotency key and waits until the leader has applied it.
@@ -218,11 +247,6 @@ impl Service {
         let limits = Limits { admission, idle: self.config.send_timeout };
         stream::run((&self.scans, &self.query_pool, &self.response_budget), limits, produce).await
     }
-}
-
-/// Runs `work` on a blocking thread.
-pub(super) async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
-    task::spawn_blocking(work).await.map_err(internal)?
 }
 
 pub(super) fn internal(error: impl std::fmt::Display) -> Error {

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::{ErrorCode, Position};
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};

@@ -2,12 +2,13 @@
 
 use std::borrow::Cow;
 use std::pin::pin;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
 use serde_json::value::RawValue;
+use tokio::time::Instant;
 
 use super::context::Context;
 pub use super::execute::WriteSummary;

@@ -7,12 +7,13 @@
 //! Async tasks produce chunks through a [`Writer`]. Code that reads a collection on a blocking thread uses a [`Sink`].
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::time::Instant;
 
 use crate::error::{Error, Result};
 use crate::service::query_pool::QueryPool;
@@ -95,6 +96,14 @@ impl Writer {
 
     fn is_lost(&self) -> bool {
         self.chunks.is_closed()
+    }
+
+    /// Sends from synchronous code. Blocks only if the queue is full, which a result of one chunk never causes.
+    #[allow(clippy::disallowed_methods, reason = "results of several chunks are not simulated")]
+    fn send_blocking(&self, chunk: Chunk) -> Result<(), StreamError> {
+        let Err(unsent) = self.chunks.try_send(chunk) else { return Ok(()) };
+        let sent = tokio::runtime::Handle::current().block_on(self.send(unsent.into_inner()));
+        sent.map_err(|Disconnected| StreamError::Disconnected)
     }
 
     async fn send(&self, chunk: Chunk) -> Result<(), Disconnected> {
@@ -204,8 +213,7 @@ impl<Head> Sink<Head> {
     }
 
     fn send(&self, chunk: BytesMut) -> Result<(), StreamError> {
-        let put = self.writer.put(chunk.freeze());
-        tokio::runtime::Handle::current().block_on(put).map_err(|Disconnected| StreamError::Disconnected)
+        self.writer.send_blocking(Chunk::Bytes(chunk.freeze()))
     }
 
     fn finish(mut self, written: Result<(), StreamError>) {
@@ -220,10 +228,8 @@ impl<Head> Sink<Head> {
             }
             Ok(())
         });
-        let runtime = tokio::runtime::Handle::current();
-        let ended =
-            ended.and_then(|()| runtime.block_on(self.writer.end()).map_err(|Disconnected| StreamError::Disconnected));
-        // Where it is not ended, the writer has been dropped, and so the client sees the connection break.
+        let ended = ended.and_then(|()| self.writer.send_blocking(Chunk::End));
+        // Without the end, dropping the writer breaks the client's connection.
         match ended {
             Ok(()) => {}
             Err(StreamError::Disconnected) => tracing::debug!("aborted a response: the client stalled or disconnected"),
@@ -268,6 +274,7 @@ mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used)]
 
     use super::*;
+    use crate::sys::environment::Environment;
 
     const LIMITS: Limits = Limits { admission: Duration::from_millis(50), idle: Duration::from_millis(100) };
     /// For those who take what comes, on a machine that may stand still for a moment.
@@ -294,7 +301,8 @@ mod tests {
         limits: Limits,
         write: impl FnOnce(&mut Sink<Head>) -> Result<(), StreamError> + Send + 'static,
     ) -> Result<(Head, ChunkStream)> {
-        let (head, answer) = super::run((permits, &QueryPool::default(), budget), limits, write).await?;
+        let (head, answer) =
+            super::run((permits, &QueryPool::new(&Environment::system()), budget), limits, write).await?;
         Ok(match answer {
             Output::Complete(bytes) => (head, futures_util::stream::iter([Chunk::Bytes(bytes), Chunk::End]).boxed()),
             Output::Stream(chunks) => (head, chunks),

@@ -1,11 +1,12 @@
 //! Follows the inserts of a capped collection. A reader keeps only a position, which is valid on every node.
 
 use std::fmt;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use jettra_client::wire::Position;
+use tokio::time::Instant;
 
 use super::activity::subject::Subject;
 use super::changes::Poller;

@@ -10,7 +10,7 @@ use super::access::CHANGE_SCHEMA;
 use super::contention::{Hints, attempts};
 use super::context::{Context, ReadLevel};
 use super::relay::{Operation, Owner};
-use super::shared::{Service, blocking};
+use super::shared::Service;
 use crate::cluster::{Call, Consistency};
 use crate::document::names::shown;
 use crate::error::{Cause, Error, KeyRejection, Result};
@@ -98,8 +98,9 @@ pub async fn begin(service: &Arc<Service>, context: &Context, options: Options, 
 
     let consensus = service.cluster.consensus()?;
     let (shared, by, state) = (service.clone(), context.call.by.clone(), consensus.state());
-    let begun =
-        blocking(move || shared.transactions.begin(state, by, consensus.id(), shared.cluster.time_ms())).await?;
+    let begun = service
+        .blocking(move || shared.transactions.begin(state, by, consensus.id(), shared.cluster.time_ms()))
+        .await?;
     begun.configure(options);
     service.attempts.register(&begun.id, attempt);
 

@@ -2,9 +2,10 @@
 
 use std::fmt;
 use std::ops::Bound;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use crate::document::{CollectionName, DatabaseName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
@@ -14,7 +15,6 @@ use crate::query::source::Source;
 use crate::service::shared::Service;
 use crate::storage::Order;
 use crate::sys::plural::count_of;
-use crate::sys::task;
 
 /// The longest scan for a report. A larger collection is reported in part.
 const MAX_SCAN: Duration = Duration::from_secs(10);
@@ -54,7 +54,7 @@ impl ExpiryReport {
         let until = Instant::now() + MAX_SCAN.min(time_left / 2);
         let permit = service.scan_permit(crate::limits::SCAN_TURN).await?;
         let (state, now_ms) = (service.cluster.state()?, service.cluster.time_ms());
-        let scan = task::spawn_blocking(move || -> Result<ExpiryReport> {
+        let scan = service.blocking(move || -> Result<ExpiryReport> {
             let _permit = permit;
             let (pin, level) = (state.pin(), state.feature_level());
             let source = Pinned::new(state.collection_at(&db, col.as_str(), &pin), definition.model);
@@ -67,7 +67,7 @@ impl ExpiryReport {
             }
             Ok(ExpiryReport { complete: true, ..report })
         });
-        scan.await.map_err(|error| Error::internal(error.to_string()))?
+        scan.await
     }
 
     fn add(&mut self, definition: &IndexDefinition, document: &[u8], level: u64, now_ms: u64) -> Result<()> {

@@ -7,7 +7,7 @@ use jettra_client::wire::{PastPoint, Undo};
 use super::access::{self, ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, INSERT};
 use super::context::Context;
 use super::restore::{self, RestoreOptions, Restored, parse_point_in_time};
-use super::shared::{Service, blocking};
+use super::shared::Service;
 use crate::auth::Principal;
 use crate::backup::file::moment;
 use crate::cluster::Consistency;
@@ -47,21 +47,23 @@ pub async fn undo(
     let permit = permit.map_err(|_| Error::busy("too many imports and undos are running: try again in a moment"))?;
     let (_waiting, is_cancelled) = Waiting::new();
     let (service, call) = (service.clone(), context.call.clone());
-    blocking(move || {
-        let (_permit, state) = (permit, service.cluster.state()?);
-        check_target(&state, &principal, &options)?;
-        if let When::Time(at_ms) = when {
-            state.check_restore_time(at_ms, state.clock_reading(service.cluster.time_ms()))?;
-        }
+    service
+        .clone()
+        .blocking(move || {
+            let (_permit, state) = (permit, service.cluster.state()?);
+            check_target(&state, &principal, &options)?;
+            if let When::Time(at_ms) = when {
+                state.check_restore_time(at_ms, state.clock_reading(service.cluster.time_ms()))?;
+            }
 
-        let past = state.as_of(when)?;
-        let catalog = past.catalog()?;
-        let from = resolve_source(&past, &catalog, &principal, &source)?;
-        service.cluster.status.audit.job(&call, ("undo", options.to_string()), |steps| {
-            restore::from_window(&service, steps, (&past, catalog), &from, &options, is_cancelled).map(Some)
+            let past = state.as_of(when)?;
+            let catalog = past.catalog()?;
+            let from = resolve_source(&past, &catalog, &principal, &source)?;
+            service.cluster.status.audit.job(&call, ("undo", options.to_string()), |steps| {
+                restore::from_window(&service, steps, (&past, catalog), &from, &options, is_cancelled).map(Some)
+            })
         })
-    })
-    .await
+        .await
 }
 
 /// The destination of the request, if the user may write there.

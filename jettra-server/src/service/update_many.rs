@@ -7,19 +7,19 @@
 
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Instant;
 
 use futures_util::FutureExt as _;
+use tokio::time::Instant;
 
 use super::activity::contention_log::Delay;
 use super::activity::subject::Subject;
 use super::activity::tracker::Tracked;
 use super::contention::statements::Retries;
 use super::context::{Context, Namespace};
-use super::shared::{Service, blocking};
+use super::shared::Service;
 use super::transactional_update::Statement;
 use super::update_spec::{PendingPart, UpdateResult, UpdateSpec};
-use super::update_writes::Gathered;
+use super::update_writes::{Execution, Gathered};
 use super::{access, rules, transactions};
 use crate::query::{Budget, Database};
 
@@ -113,7 +113,7 @@ async fn read_and_propose(
             service.document_limit(context, spec.model)?,
         );
         let (index, task, key) = (entered.pin.index().unwrap_or(0), spec.clone(), context.key()?);
-        let done = blocking(move || {
+        let done = service.blocking(move || {
             let session = entered.session();
             let time = session.update_time(now_ms);
             let statement = Statement { session: &session, namespace: &(db, col), time, budget: &budget, limit };
@@ -174,7 +174,8 @@ async fn attempt(
     let (state, now_ms, budget) =
         (service.cluster.state()?, service.cluster.time_ms(), search_budget(service, context, operation));
     let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.document_limit(context, spec.model)?);
-    let gathered = blocking(move || {
+    let cluster = service.cluster.clone();
+    let gathered = service.blocking(move || {
         let _turn = turn;
         let pin = state.pin();
         if let Some(actual) = state.value_model_at(&place.0, &pin).filter(|actual| *actual != task.model) {
@@ -187,16 +188,9 @@ async fn attempt(
         };
         let database = Database::at(state.clone(), place.0.clone(), pin.clone(), task.model);
         let task = task.collated(database.source(place.1.as_str()).collation());
-        let mut gathered = tracked.run(&budget, || {
-            task.gather(
-                database,
-                &rev_of,
-                &place,
-                UpdateTime::at(now_ms, pin.rev(), state.feature_level()),
-                budget.clone(),
-                limit,
-            )
-        })?;
+        let time = UpdateTime::at(now_ms, pin.rev(), state.feature_level());
+        let execution = Execution { time, budget: &budget, limit, environment: cluster.environment() };
+        let mut gathered = tracked.run(&budget, || task.gather(database, &rev_of, &place, execution))?;
         if state.feature_level() >= feature::TRANSACTIONS {
             gathered.add_checks();
         }

@@ -48,8 +48,9 @@ pub(super) async fn run_found(
     }
 
     let found = Access::Found { id: write.action.id().to_string(), only_since: search.map(|search| search.since) };
-    let command = ModifyBuilder { state: &service.cluster.state()?, db: &write.db, col: &write.col, spec, limit }
-        .build(Some(found));
+    let command =
+        ModifyBuilder { service, state: &service.cluster.state()?, db: &write.db, col: &write.col, spec, limit }
+            .build(Some(found));
     match command {
         Some(command) => propose(service, context, spec, command).await,
         None => Ok(None),
@@ -68,7 +69,7 @@ pub(super) fn prepare(
     }
     let state = &service.cluster.state()?;
     let limit = service.document_limit(context, spec.model)?;
-    let command = ModifyBuilder { state, db, col, spec, limit }.build(None);
+    let command = ModifyBuilder { service, state, db, col, spec, limit }.build(None);
 
     // The streams of one branch are adjacent, and count as one use.
     let mut previous = None;

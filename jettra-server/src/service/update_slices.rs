@@ -3,7 +3,7 @@
 //! The search for a part may sort a whole index range, so parts stay large. Each write is conditional on the revision
 //! that the search read, and so can be committed without the others.
 
-use std::time::Instant;
+use tokio::time::Instant;
 
 use super::activity::contention_log::Delay;
 use super::activity::tracker::Tracked;

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use jettra_client::wire::Position;
 
-use super::documents::fresh_id;
 use super::update_spec::{UpdateSpec, WritePosition};
 use crate::dialect::Change;
 use crate::document::size::DocumentLimit;
@@ -21,6 +20,7 @@ use crate::query::memory::Consumer;
 use crate::query::source::Found;
 use crate::query::{Budget, Database};
 use crate::state::{self, Action, Changes, ChangesLimit, Image, Search, State, Write};
+use crate::sys::environment::Environment;
 
 /// Changes that are looked through at once.
 const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
@@ -42,6 +42,15 @@ pub(super) fn check_count(count: usize) -> Result<()> {
 /// Others have written documents that are meant, too.
 fn overtaken(rev: u64) -> Error {
     Error::conflict("another client wrote a matching document concurrently").because(Cause::RevisionMismatch, rev)
+}
+
+/// The inputs of one execution of an update, other than its data.
+pub(super) struct Execution<'a> {
+    pub time: UpdateTime,
+    pub budget: &'a Budget,
+    pub limit: DocumentLimit,
+    /// Generates the id of an upserted document.
+    pub environment: &'a Environment,
 }
 
 #[derive(Default)]
@@ -90,10 +99,9 @@ impl UpdateSpec {
         database: Database,
         rev_of: &dyn Fn(&str) -> Result<u64>,
         (db, col): &(DatabaseName, CollectionName),
-        time: UpdateTime,
-        budget: Budget,
-        document_limit: DocumentLimit,
+        execution: Execution<'_>,
     ) -> Result<Gathered> {
+        let Execution { time, budget, limit: document_limit, environment } = execution;
         let max_bytes = document_limit.max_bytes;
         let parse = |new: &Bytes, old: Option<&[u8]>| {
             document_limit.check(new, old).and_then(|()| Document::parse_unlimited(new, self.model))
@@ -137,7 +145,7 @@ impl UpdateSpec {
             let changed = editor.as_ref().map(|editor| editor.apply_matched(&found.body, condition.filter(), time));
             let changed = changed.transpose()?.map(Bytes::from);
             if let Some(returning) = &self.returning {
-                gathered.rows.push(returning.row(changed.as_ref().unwrap_or(&found.body), &budget)?);
+                gathered.rows.push(returning.row(changed.as_ref().unwrap_or(&found.body), budget)?);
             }
             gathered.document = match self.image {
                 Some(Image::After) => changed.clone(),
@@ -155,7 +163,7 @@ impl UpdateSpec {
             if matches!(write.action, Action::Check { .. }) {
                 gathered.unchanged.push((write, found.body.len() as u64));
             } else {
-                case_guard.check(self.model.value(&found.body), col, &database, &budget)?;
+                case_guard.check(self.model.value(&found.body), col, &database, budget)?;
                 bytes += write.action.document().map_or(64, Bytes::len);
                 if bytes > max_bytes && !gathered.writes.is_empty() {
                     if let Some(last) = &last {
@@ -186,7 +194,7 @@ impl UpdateSpec {
             && let Some(editor) = &editor
         {
             let body = editor.upserted(condition.filter(), time.after(1))?;
-            let document = parse(&body.into(), None)?.with_own_id(fresh_id)?;
+            let document = parse(&body.into(), None)?.with_own_id(|model| DocumentId::generate(model, environment))?;
             if source.document(document.id.as_str())?.is_some() {
                 return Err(state::upsert_conflict(&document, self.model));
             }

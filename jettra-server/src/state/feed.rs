@@ -3,7 +3,7 @@
 //! The writer looks up the collections of each run and wakes only their subscribers. All others advance their position
 //! without reading the log. The feed holds no changes, so a subscriber that it forgets only has more of the log to read.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::ops::Bound;
 use std::sync::Arc;
 use std::task::{Poll, Waker};
@@ -67,7 +67,7 @@ pub struct ChangeFeed(Mutex<Registry>);
 struct Registry {
     /// Subscribers know of all changes up to this revision.
     published: u64,
-    subscribers: HashMap<u64, Subscriber>,
+    subscribers: BTreeMap<u64, Subscriber>,
     /// The ids of the subscribers, by database and collection.
     by_name: HashMap<String, HashMap<String, BTreeSet<u64>>>,
     last_id: u64,

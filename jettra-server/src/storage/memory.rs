@@ -15,6 +15,12 @@ pub struct MemoryEngine {
     map: RwLock<BTreeMap<Bytes, Bytes>>,
 }
 
+impl Clone for MemoryEngine {
+    fn clone(&self) -> Self {
+        MemoryEngine { map: RwLock::new(self.map.read().clone()) }
+    }
+}
+
 impl Store {
     /// An empty store in memory.
     pub fn in_memory() -> Store {
@@ -58,6 +64,10 @@ impl Engine for MemoryEngine {
             }
         }
         Ok(chunk)
+    }
+
+    fn is_in_memory(&self) -> bool {
+        true
     }
 
     fn path(&self) -> &Path {

@@ -28,19 +28,24 @@
 
 mod batch;
 mod cold;
+#[allow(clippy::disallowed_methods, reason = "the engines on disk are not simulated")]
 mod direct;
+#[allow(clippy::disallowed_methods, reason = "the engines on disk are not simulated")]
 mod fjall;
+#[allow(clippy::disallowed_methods, reason = "the engines on disk are not simulated")]
 mod format;
 mod inline_key;
 pub mod keys;
-#[cfg(test)]
 pub mod memory;
 mod open;
+#[allow(clippy::disallowed_methods, reason = "a simulated store has one core, so it starts no workers")]
 mod parallel;
+#[allow(clippy::disallowed_methods, reason = "the engines on disk are not simulated")]
 mod probe;
 pub mod records;
 mod salvage;
 mod scan;
+#[allow(clippy::disallowed_methods, reason = "the engines on disk are not simulated")]
 mod sled;
 mod sorted;
 mod store;
@@ -244,6 +249,11 @@ pub trait Engine: Send + Sync + 'static {
 
     /// Where it is.
     fn path(&self) -> &Path;
+
+    /// Whether its writes never wait for a device, so that a thread of their own would gain nothing.
+    fn is_in_memory(&self) -> bool {
+        false
+    }
 
     /// Whether a read now would wait for something long, so that it belongs on a thread that may block.
     fn is_busy(&self) -> bool {

@@ -13,10 +13,11 @@
 use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
+use tokio::time::Instant;
 
 use super::batch::{Batch, Write};
 use super::cold::{ColdReads, MAX_OBSERVED_PAIRS};
@@ -139,6 +140,11 @@ impl Store {
         self.keep(self.cold_reads.run(self.engine.is_busy(), || self.engine.get(key)))
     }
 
+    /// See [`Engine::is_in_memory`].
+    pub fn is_in_memory(&self) -> bool {
+        self.engine.is_in_memory()
+    }
+
     /// Whether recent reads have waited for the disk.
     pub fn cold_reads(&self) -> &ColdReads {
         &self.cold_reads
@@ -150,6 +156,7 @@ impl Store {
         self.works()?;
         let delay = self.backlog().delay_per_mib / APPLY_RATE_FACTOR;
         if !delay.is_zero() {
+            #[allow(clippy::disallowed_methods, reason = "only an engine that compacts files asks for a delay")]
             std::thread::sleep(self.throttle.admit(Instant::now(), batch.size(), delay, MAX_APPLY_DELAY));
         }
 

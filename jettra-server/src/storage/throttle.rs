@@ -1,8 +1,9 @@
 //! Slows writes while compaction is behind.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 /// Shorter waits are added up, because a timer cannot keep them.
 const MIN_WAIT: Duration = Duration::from_millis(2);

@@ -3,6 +3,8 @@
 //! A JSON object has it as its last field, a line as its last word. A damaged file is told apart from a whole one
 //! with certainty, and one in which a single bit has changed can be mended: only one such change fits the checksum.
 
+#![allow(clippy::disallowed_methods, reason = "a node reaches the system calls here through its environment")]
+
 use std::io;
 use std::path::Path;
 

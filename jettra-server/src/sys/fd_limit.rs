@@ -3,6 +3,8 @@
 //! The log and the store open files while the node runs: a new piece of the log, a fresh store beside the old one when
 //! a snapshot comes. Where that fails the node has to stop. So connections of clients never get all that there is.
 
+#![allow(clippy::disallowed_methods, reason = "a node reaches the system calls here through its environment")]
+
 use std::io;
 use std::time::{Duration, Instant};
 

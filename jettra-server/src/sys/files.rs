@@ -1,5 +1,7 @@
 //! Small files that must be whole after a crash.
 
+#![allow(clippy::disallowed_methods, reason = "a node reaches the system calls here through its environment")]
+
 use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;

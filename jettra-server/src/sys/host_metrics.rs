@@ -1,5 +1,7 @@
 //! The machine a node runs on: processors, memory, the data directory's disk.
 
+#![allow(clippy::disallowed_methods, reason = "a node reaches the system calls here through its environment")]
+
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 

@@ -1,9 +1,10 @@
 //! What may happen as often as a stranger likes, and is told in the log seldom: with the number of times.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 /// Between two log lines about the same thing.
 pub const APART: Duration = Duration::from_secs(10);

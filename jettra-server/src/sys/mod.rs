@@ -4,6 +4,7 @@ pub mod age_key;
 pub mod blocking;
 pub mod checksummed;
 pub mod clock;
+pub mod environment;
 pub mod fatal;
 pub mod fd_limit;
 pub mod files;

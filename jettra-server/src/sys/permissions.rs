@@ -4,6 +4,8 @@
 //! others can enter is closed before anything in it is used ([`directory`]). So neither can they hold the lock that keeps
 //! two nodes from one directory.
 
+#![allow(clippy::disallowed_methods, reason = "a node reaches the system calls here through its environment")]
+
 use std::fs::{Metadata, Permissions};
 use std::io;
 use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _, PermissionsExt as _};

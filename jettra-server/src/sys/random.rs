@@ -1,13 +1,18 @@
-//! Randomness: the one place that it enters by.
+//! The operating system's randomness. A node draws from its environment instead.
 
-/// `N` random bytes.
+/// Fills `bytes` with random values.
 ///
 /// # Panics
-/// When the operating system has no randomness to give: nothing safe can be done then.
+/// If the operating system provides no randomness, because no secret would be safe.
 #[allow(clippy::expect_used)]
+pub fn fill(bytes: &mut [u8]) {
+    getrandom::fill(bytes).expect("the operating system gives randomness");
+}
+
+/// `N` random bytes.
 pub fn bytes<const N: usize>() -> [u8; N] {
     let mut bytes = [0; N];
-    getrandom::fill(&mut bytes).expect("the operating system gives randomness");
+    fill(&mut bytes);
     bytes
 }
 

@@ -1,8 +1,9 @@
 //! How often something happened within the last minute.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 const SLOTS: usize = 12;
 const SLOT: Duration = Duration::from_secs(5);

@@ -15,7 +15,7 @@ mod check;
 use std::io;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 use std::time::{Duration, SystemTime};
 
 use jettra_client::tls::{certificates, private_key};
@@ -38,6 +38,10 @@ pub const CERT: &str = "cert.pem";
 pub const KEY: &str = "key.pem";
 /// The authority that has signed it.
 pub const CA: &str = "ca.pem";
+
+/// The client of a node without TLS settings. The nodes of a process share it, because parsing the system's CA
+/// certificates is a large part of a start.
+static SYSTEM_CLIENT: LazyLock<Result<ClientConfig, String>> = LazyLock::new(|| client_of(None));
 
 /// The files that a node is configured with.
 #[derive(Debug, Clone)]
@@ -157,6 +161,10 @@ impl Tls {
 
     /// Reads the files again whenever they change, and says so by `changed`.
     pub async fn follow(self: Arc<Self>, changed: impl Fn(&Self) + Send + Sync + 'static) {
+        if self.files.own.is_none() && self.files.ca.is_none() {
+            return;
+        }
+
         let mut tick = tokio::time::interval(LOOK);
         loop {
             tick.tick().await;
@@ -241,7 +249,10 @@ impl Files {
             tls = tls.authority(&pem).map_err(|e| wrong(&e))?;
         }
         let Some((cert, key)) = &self.own else {
-            let client = tls.client_config().map_err(|e| e.to_string())?;
+            let client = match self.ca {
+                Some(_) => tls.client_config().map_err(|e| e.to_string())?,
+                None => SYSTEM_CLIENT.clone()?,
+            };
             let client = Arc::new(client);
             return Ok(Read { stamps, server: None, client, path: TrustPath::default(), chain: Vec::new(), roots });
         };

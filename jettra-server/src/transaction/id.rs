@@ -5,13 +5,15 @@
 
 use uuid::Uuid;
 
+use crate::sys::environment::Random;
+
 /// The bytes that hold the time, most significant first. They avoid the version and variant bits.
 const TIME_BYTES: [usize; 6] = [4, 5, 7, 9, 10, 11];
 const VERSION: u8 = 8;
 
 /// A fresh id for a transaction that begins on this node at `begun_ms`.
-pub(super) fn new(raft_id: u64, begun_ms: u64) -> String {
-    let mut bytes = Uuid::new_v4().into_bytes();
+pub(super) fn new(raft_id: u64, begun_ms: u64, random: &Random) -> String {
+    let mut bytes = random.uuid().into_bytes();
     bytes[..4].copy_from_slice(&(raft_id as u32).to_be_bytes());
     for (place, byte) in TIME_BYTES.into_iter().zip(&begun_ms.to_be_bytes()[2..]) {
         bytes[place] = *byte;

@@ -34,10 +34,11 @@ mod writes;
 
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use tokio::sync::OwnedMutexGuard;
+use tokio::time::Instant;
 
 pub use self::id::{begun_ms, is_on};
 use self::memory::Charge;
@@ -51,6 +52,7 @@ use crate::document::names::shown;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::state::{By, Command, Pin, State};
+use crate::sys::environment::Environment;
 
 /// One that nobody uses ends after so long.
 pub const IDLE: Duration = Duration::from_secs(5 * 60);
@@ -70,12 +72,21 @@ const MOST_REMEMBERED: usize = 50_000;
 const MAX_CLOCK_SKEW_MS: u64 = 10_000;
 
 /// The transactions that this node holds.
-#[derive(Default)]
-pub struct Transactions(Mutex<Held>);
+pub struct Transactions {
+    held: Mutex<Held>,
+    environment: Arc<Environment>,
+}
+
+#[cfg(test)]
+impl Default for Transactions {
+    fn default() -> Self {
+        Transactions::new(&Environment::system())
+    }
+}
 
 #[derive(Default)]
 struct Held {
-    open: HashMap<String, Arc<Transaction>>,
+    open: BTreeMap<String, Arc<Transaction>>,
     ended: HashMap<String, Ended>,
     /// Their ids, the oldest first.
     order: VecDeque<String>,
@@ -123,6 +134,7 @@ pub struct Transaction {
     begun: Instant,
     used: Mutex<Instant>,
     state: State,
+    environment: Arc<Environment>,
     pin: Pin,
     /// Taken by one request after the other.
     turn: Arc<tokio::sync::Mutex<()>>,
@@ -141,12 +153,16 @@ pub enum Commit {
 }
 
 impl Transactions {
+    pub fn new(environment: &Environment) -> Self {
+        Transactions { held: Mutex::default(), environment: Arc::new(environment.clone()) }
+    }
+
     /// Begins one at the newest revision, on the node with this Raft id, whose time is `now_ms`.
     ///
     /// # Errors
     /// `busy` where there are too many.
     pub fn begin(&self, state: State, by: Option<By>, raft_id: u64, now_ms: u64) -> Result<Arc<Transaction>> {
-        let mut held = self.0.lock();
+        let mut held = self.held.lock();
         if held.open.len() >= MOST {
             return Err(Error::busy(format!(
                 "this node has reached its limit of {MOST} open transactions: try again in a moment, or use another \
@@ -163,8 +179,10 @@ impl Transactions {
         }
         let now = Instant::now();
         let work = Work::new(held.memory.sibling());
+        let begun_ms = state.time_ms().max(now_ms.saturating_sub(MAX_CLOCK_SKEW_MS));
         let transaction = Arc::new(Transaction {
-            id: id::new(raft_id, state.time_ms().max(now_ms.saturating_sub(MAX_CLOCK_SKEW_MS))),
+            id: id::new(raft_id, begun_ms, &self.environment.random),
+            environment: self.environment.clone(),
             by,
             begun: now,
             used: Mutex::new(now),
@@ -182,7 +200,7 @@ impl Transactions {
     /// # Errors
     /// `not_found`, with the reason where one is known.
     pub fn find(&self, id: &str, by: Option<&By>) -> Result<Arc<Transaction>> {
-        let held = self.0.lock();
+        let held = self.held.lock();
         // Whether somebody else's is there is nobody's business.
         if let Some(transaction) = held.open.get(id).filter(|transaction| transaction.is_of(by)) {
             *transaction.used.lock() = Instant::now();
@@ -200,7 +218,7 @@ impl Transactions {
     /// # Errors
     /// `busy`.
     pub fn check_room(&self) -> Result<()> {
-        self.0.lock().memory.check_admission()
+        self.held.lock().memory.check_admission()
     }
 
     /// Ends one.
@@ -224,7 +242,7 @@ impl Transactions {
     }
 
     fn note_end(&self, id: &str, why: String, left: Left) {
-        let mut held = self.0.lock();
+        let mut held = self.held.lock();
         if let Some(transaction) = held.open.remove(id) {
             let user = transaction.by.as_ref().map(|by| by.user.to_string());
             held.ended.insert(id.to_owned(), Ended { at: Instant::now(), why, left, user });
@@ -235,24 +253,24 @@ impl Transactions {
 
     /// The revision of one that was committed and had only read.
     pub fn read_at(&self, id: &str) -> Option<u64> {
-        if let Left::Read(rev) = self.0.lock().ended.get(id)?.left { Some(rev) } else { None }
+        if let Left::Read(rev) = self.held.lock().ended.get(id)?.left { Some(rev) } else { None }
     }
 
     /// The revision at which the writes of this user's transaction were applied, if this node remembers it.
     pub fn written_at(&self, id: &str, by: Option<&By>) -> Option<u64> {
-        let held = self.0.lock();
+        let held = self.held.lock();
         let ended = held.ended.get(id).filter(|ended| ended.user.as_deref() == by.map(|by| by.user.as_str()))?;
         if let Left::Written(rev) = ended.left { Some(rev) } else { None }
     }
 
     /// Whether one has ended and is known to have written nothing.
     pub fn has_written_nothing(&self, id: &str) -> bool {
-        self.0.lock().ended.get(id).is_some_and(|ended| matches!(ended.left, Left::Read(_) | Left::Nothing))
+        self.held.lock().ended.get(id).is_some_and(|ended| matches!(ended.left, Left::Read(_) | Left::Nothing))
     }
 
     /// Ends those that have taken too long, or whose user was changed; and forgets why others ended long ago.
     pub fn tidy(&self, is_disk_full: bool, may: impl Fn(&By) -> bool) {
-        let open: Vec<_> = self.0.lock().open.values().cloned().collect();
+        let open: Vec<_> = self.held.lock().open.values().cloned().collect();
         for transaction in open {
             // A statement is still running.
             if transaction.turn.try_lock().is_err() {
@@ -278,22 +296,22 @@ impl Transactions {
                 self.end(&transaction.id, why);
             }
         }
-        self.0.lock().forget(MOST_REMEMBERED);
+        self.held.lock().forget(MOST_REMEMBERED);
     }
 
     /// Whether a transaction is open on this node.
     pub fn is_open(&self, id: &str) -> bool {
-        self.0.lock().open.contains_key(id)
+        self.held.lock().open.contains_key(id)
     }
 
     /// Whether a transaction is open and runs no statement. This does not count as a use.
     pub fn is_idle(&self, id: &str) -> bool {
-        self.0.lock().open.get(id).is_some_and(|open| open.turn.try_lock().is_ok())
+        self.held.lock().open.get(id).is_some_and(|open| open.turn.try_lock().is_ok())
     }
 
     /// How many there are.
     pub fn count(&self) -> usize {
-        self.0.lock().open.len()
+        self.held.lock().open.len()
     }
 }
 
@@ -336,6 +354,7 @@ impl Transaction {
             turn: self.turn.clone().lock_owned().await,
             work: self.work.clone(),
             state: self.state.clone(),
+            environment: self.environment.clone(),
             pin: self.pin.clone(),
         }
     }
@@ -376,6 +395,7 @@ pub struct Entered {
     turn: OwnedMutexGuard<()>,
     work: Arc<Mutex<Work>>,
     state: State,
+    environment: Arc<Environment>,
     /// What it reads.
     pub pin: Pin,
 }

@@ -25,11 +25,13 @@ use crate::state::{
     Action, CollectionView, DeferredUpdate, Definition, Halt, InsertPosition, Pin, RequestKey, State, Write,
     WriteResult,
 };
+use crate::sys::environment::Environment;
 
 /// What a request reads and writes in a transaction, on one thread.
 pub struct Session {
     pub(super) state: State,
     pub pin: Pin,
+    pub environment: Arc<Environment>,
     bypasses_validation: bool,
     pub(super) work: Arc<Mutex<Work>>,
     _turn: OwnedMutexGuard<()>,
@@ -50,6 +52,7 @@ impl Entered {
         Session {
             state: self.state,
             pin: self.pin,
+            environment: self.environment,
             bypasses_validation: self.bypasses_validation,
             work: self.work,
             _turn: self.turn,
@@ -222,7 +225,7 @@ impl Session {
         }
         let validate = |old: Option<&[u8]>| {
             options
-                .validate(old, new, crate::sys::clock::now_ms(), &StepBudget::at_level(self.state.feature_level()))
+                .validate(old, new, self.environment.clock.now_ms(), &StepBudget::at_level(self.state.feature_level()))
                 .map(drop)
         };
         // The previous version joins the read set only if it can excuse the new one.

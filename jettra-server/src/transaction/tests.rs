@@ -312,7 +312,7 @@ async fn index_entries_and_writes_stop_at_the_memory_limit_and_free_their_memory
     };
 
     // Other transactions take all but a few KiB while the statement runs.
-    let mut others = transactions.0.lock().memory.sibling();
+    let mut others = transactions.held.lock().memory.sibling();
     while others.check_growth(4_096).is_ok() {
         others.set(others.bytes() + 1_024);
     }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 
 use crate::cluster::status::changed_definitions;
 use crate::state::State;
-use crate::sys::clock::now_ms;
+use crate::sys::environment::Environment;
 
 #[derive(Default)]
 pub(super) struct DefinitionNotices {
@@ -16,8 +16,8 @@ pub(super) struct DefinitionNotices {
 }
 
 impl DefinitionNotices {
-    pub async fn current(&self, state: &State) -> Vec<Finding> {
-        let definitions = changed_definitions::find(state).await.unwrap_or_else(|error| {
+    pub async fn current(&self, state: &State, environment: &Environment) -> Vec<Finding> {
+        let definitions = changed_definitions::find(state, &environment.blocking).await.unwrap_or_else(|error| {
             tracing::warn!(%error, "failed to check the definitions of views and validators");
             Vec::new()
         });
@@ -26,7 +26,7 @@ impl DefinitionNotices {
         let previous = std::mem::take(&mut *first_seen);
         let mut notices = Vec::new();
         for definition in definitions {
-            let since = previous.get(&definition.collection).copied().unwrap_or_else(now_ms);
+            let since = previous.get(&definition.collection).copied().unwrap_or_else(|| environment.clock.now_ms());
             first_seen.insert(definition.collection.clone(), since);
             notices.push(Finding {
                 since,

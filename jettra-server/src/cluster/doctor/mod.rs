@@ -43,8 +43,7 @@ use super::status::extra_backups::interruptions;
 use super::status::report::Reports;
 use super::status::view::{MemberState, observe};
 use crate::error::Result;
-use crate::raft::Envelope;
-use crate::sys::clock::now_ms;
+use crate::raft::{Consensus, Envelope};
 
 /// How long the leader has to answer.
 const ASK: Duration = Duration::from_secs(2);
@@ -71,12 +70,12 @@ impl Doctor {
 
     /// The response of `GET /api/cluster/doctor`.
     pub async fn report(&self) -> HealthReport {
-        let mut notices = match self.local.lifecycle.running() {
-            Some(consensus) => {
-                [notices::all(&consensus).await, self.definitions.current(&consensus.state()).await].concat()
-            }
-            None => Vec::new(),
-        };
+        let environment = &self.local.environment;
+        let mut notices = Vec::new();
+        if let Some(consensus) = self.local.lifecycle.running() {
+            notices.extend(notices::all(&consensus, environment.clock.now_ms()).await);
+            notices.extend(self.definitions.current(&consensus.state(), environment).await);
+        }
 
         let diagnosis = self.diagnosis().await;
         let members = self.gather().await.members;
@@ -115,92 +114,104 @@ impl Doctor {
         self.first_seen.lock().settle(input.now_ms, findings)
     }
 
+    /// Collects the observations from which the checks derive their findings.
     async fn gather(&self) -> HealthInput {
-        let now_ms = now_ms();
-        let identity = self.local.identity.get();
+        let local = &self.local;
+        let consensus = local.lifecycle.running();
+        let claim = match local.identity.is_member() {
+            true => local.split_brain.fence().cloned(),
+            false => local.split_brain.claim_on_empty_node(),
+        };
         let mut input = HealthInput {
-            now_ms,
-            asked: identity.name.clone(),
-            standing: Standing::Member,
+            now_ms: local.environment.clock.now_ms(),
+            asked: local.name(),
+            standing: self.standing(consensus.is_some(), claim.is_some()),
             leads: false,
             leader: None,
             leaderless_since: None,
             members: Vec::new(),
             alarms: Vec::new(),
             archive_interruptions: 0,
-            claim: match identity.membership {
-                Some(_) => self.local.split_brain.fence().cloned(),
-                None => self.local.split_brain.claim_on_empty_node(),
-            },
-            data_dir: self.local.full_data_dir(),
+            claim,
+            data_dir: local.full_data_dir(),
         };
-        let Some(consensus) = self.local.lifecycle.running() else {
-            input.standing = if identity.membership.is_none() {
-                match self.local.lifecycle.founding_status().filter(|_| input.claim.is_none()) {
-                    Some(reason) => Standing::Founds { reason },
-                    None => Standing::Waits { url: self.local.url().to_owned() },
-                }
-            } else if self.local.lifecycle.is_repairing() {
-                Standing::Repairs
-            } else {
-                Standing::Starts
+
+        // A removed node still runs Raft, but its view of the cluster is outdated.
+        if let Some(consensus) = consensus
+            && matches!(input.standing, Standing::Member | Standing::Alone)
+        {
+            let events = recent_events(&consensus).await;
+            self.add_members(&mut input, &consensus, &events).await;
+            add_alarms(&mut input, &consensus, &events);
+        }
+        input
+    }
+
+    /// This node's relation to its cluster.
+    fn standing(&self, is_raft_running: bool, is_claimed: bool) -> Standing {
+        let local = &self.local;
+        if is_raft_running {
+            return match local.peers.removed_at() {
+                Some(index) => Standing::Removed { index, data_dir: local.full_data_dir() },
+                None if local.options().distributed => Standing::Member,
+                None => Standing::Alone,
             };
-            return input;
-        };
-        if let Some(index) = self.local.peers.removed_at() {
-            input.standing = Standing::Removed { index, data_dir: self.local.full_data_dir() };
-            return input;
         }
-        if !self.local.options().distributed {
-            input.standing = Standing::Alone;
+        if local.identity.is_member() {
+            return if local.lifecycle.is_repairing() { Standing::Repairs } else { Standing::Starts };
         }
-        let (picture, docs, view) = observe(&self.local, &consensus);
+
+        // A founder that an existing cluster claims will join that cluster instead.
+        match local.lifecycle.founding_status() {
+            Some(reason) if !is_claimed => Standing::Founds { reason },
+            _ => Standing::Waits { url: local.url().to_owned() },
+        }
+    }
+
+    /// Adds the leader, and each member's reachability, replication progress and report.
+    async fn add_members(&self, input: &mut HealthInput, consensus: &Consensus, events: &[ClusterEvent]) {
+        let now_ms = input.now_ms;
+        let start_of = |silence: Duration| now_ms.saturating_sub(millis(silence));
+
+        let (picture, docs, view) = observe(&self.local, consensus);
         input.leads = picture.believed == Some(picture.id);
         input.leader = view.leader().map(|leader| leader.id.clone());
         if input.leader.is_none() {
-            let silence = picture.quorum_silence.or(consensus.contact().silence());
-            input.leaderless_since = silence.map(|silence| now_ms.saturating_sub(millis(silence)));
+            input.leaderless_since = picture.quorum_silence.or(consensus.contact().silence()).map(start_of);
         }
-        let reports = self.reports.all(&consensus, &docs).await;
-        let events = recent_events(&consensus).await;
-        let joined = joined(&events);
+
+        let reports = self.reports.all(consensus, &docs).await;
+        let joined = joined(events);
+        let hearing = &self.local.peers.hearing;
         for doc in docs {
-            let told = reports.get(&doc.raft_id);
-            let fact = view.member(doc.raft_id);
-            let heard = fact.is_some_and(MemberState::active);
-            let silence = fact.and_then(|fact| fact.silence).or(self.local.peers.hearing.silence(doc.raft_id));
-            let silent_since = silence.map(|silence| now_ms.saturating_sub(millis(silence)));
-            let silent_since = silent_since.or(told.and_then(|told| told.silent_since));
+            let peer = reports.get(&doc.raft_id);
+            let member = view.member(doc.raft_id);
+            let is_reachable = member.is_some_and(MemberState::active);
+
+            // Replication dates the last contact best, but only on the leader. Other calls are the fallback.
+            let silence = member.and_then(|member| member.silence).or(hearing.silence(doc.raft_id));
+            let silent_since = silence.map(start_of).or(peer.and_then(|peer| peer.silent_since));
+
             input.members.push(MemberHealth {
-                voter: fact.is_some_and(|f| f.voter),
+                voter: member.is_some_and(|member| member.voter),
                 replica: doc.replica,
                 is_member: doc.voter.is_some(),
                 inactive: doc.status == Status::Inactive,
-                heard,
-                silent_since: silent_since.filter(|_| !heard),
+                heard: is_reachable,
+                silent_since: silent_since.filter(|_| !is_reachable),
                 paused: doc.paused,
-                lag: fact.and_then(|f| f.lag).filter(|_| input.leads),
+                lag: member.and_then(|member| member.lag).filter(|_| input.leads),
                 joined_at: joined.get(&doc.id).copied(),
-                report: told.and_then(|t| t.report.clone()),
-                other: self.local.peers.hearing.other(doc.raft_id),
-                incompatible: self.local.peers.hearing.is_incompatible(doc.raft_id),
-                clock_ahead_ms: told.map_or(0, |t| t.clock_ahead_ms),
+                report: peer.and_then(|peer| peer.report.clone()),
+                other: hearing.other(doc.raft_id),
+                incompatible: hearing.is_incompatible(doc.raft_id),
+                clock_ahead_ms: peer.map_or(0, |peer| peer.clock_ahead_ms),
                 last: picture.last,
                 replication: consensus.replication(&picture, doc.raft_id),
                 id: doc.id,
                 url: doc.url,
             });
         }
-        let present: BTreeSet<String> =
-            input.members.iter().filter(|member| member.is_member).map(|member| member.id.clone()).collect();
-        let open = open_alarms(&events).into_iter().filter(|(key, _)| concerns(key, &present));
-        input.alarms = open.map(|(_, event)| event).collect();
-
-        let settings = consensus.state().settings();
-        if settings.is_backup_continuous() {
-            input.archive_interruptions = interruptions(&events, settings.backup_every_ms, now_ms);
-        }
-        input
     }
 
     /// What the leader's doctor tells another node.
@@ -210,6 +221,19 @@ impl Doctor {
     pub async fn examine_for_peer(&self) -> Result<Diagnosis> {
         self.local.consensus()?;
         Ok(self.examine().await)
+    }
+}
+
+/// Adds the open alarms, except those about former members, and the interruptions of the continuous backup.
+fn add_alarms(input: &mut HealthInput, consensus: &Consensus, events: &[ClusterEvent]) {
+    let members = input.members.iter().filter(|member| member.is_member);
+    let names: BTreeSet<String> = members.map(|member| member.id.clone()).collect();
+    let open = open_alarms(events).into_iter().filter(|(key, _)| concerns(key, &names));
+    input.alarms = open.map(|(_, event)| event).collect();
+
+    let settings = consensus.state().settings();
+    if settings.is_backup_continuous() {
+        input.archive_interruptions = interruptions(events, settings.backup_every_ms, input.now_ms);
     }
 }
 

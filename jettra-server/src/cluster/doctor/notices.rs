@@ -10,12 +10,12 @@ use crate::cluster::status::schedule_changes::{incomplete_rotation, reductions};
 use crate::cluster::status::type_losses::{self, TypeLoss};
 use crate::raft::Consensus;
 use crate::state::Settings;
-use crate::sys::clock::now_ms;
 
 /// The notices in this node's copy of the replicated state.
-pub(super) async fn all(consensus: &Consensus) -> Vec<Finding> {
+pub(super) async fn all(consensus: &Consensus, now_ms: u64) -> Vec<Finding> {
     let events = recent_events(consensus).await;
-    let schedule = reduced_schedule(&events).into_iter().chain(old_users_key(&events, &consensus.state().settings()));
+    let schedule =
+        reduced_schedule(&events, now_ms).into_iter().chain(old_users_key(&events, &consensus.state().settings()));
     let types = type_losses::recorded(consensus).await.into_values().map(lost_types);
     let roles = remaining_roles::notice(&consensus.state());
     schedule.chain(types).chain(roles).collect()
@@ -59,8 +59,8 @@ pub(super) fn garbage(member: &MemberHealth) -> Option<Finding> {
     })
 }
 
-fn reduced_schedule(events: &[ClusterEvent]) -> Option<Finding> {
-    let reductions = reductions(events, now_ms());
+fn reduced_schedule(events: &[ClusterEvent], now_ms: u64) -> Option<Finding> {
+    let reductions = reductions(events, now_ms);
 
     Some(Finding {
         since: *reductions.values().min()?,

@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::sys::checksummed;
+use super::json_file;
+use crate::sys::environment::Disk;
 
 /// `members.json`: the members as this node last knew them.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -36,10 +37,16 @@ impl Addresses {
     ///
     /// # Errors
     /// I/O errors; a damaged file.
-    pub fn load(data_dir: &Path) -> io::Result<Option<Addresses>> {
-        let path = path(data_dir);
-        let Some(bytes) = checksummed::bytes_of(&path)? else { return Ok(None) };
-        checksummed::read_json(&bytes).ok_or_else(|| checksummed::damaged(&path)).map(Some)
+    pub fn load(data_dir: &Path, disk: &dyn Disk) -> io::Result<Option<Addresses>> {
+        json_file::read(&path(data_dir), disk)
+    }
+
+    /// Stores the addresses in `data_dir`. Blocks.
+    ///
+    /// # Errors
+    /// I/O errors.
+    pub fn store(&self, data_dir: &Path, disk: &dyn Disk) -> io::Result<()> {
+        json_file::write(&path(data_dir), self, disk)
     }
 
     /// The members other than the one with Raft id `own`.

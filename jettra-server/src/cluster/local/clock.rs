@@ -10,13 +10,13 @@
 //! If most clocks are wrong, cluster time stays ahead after their correction: see [`crate::state::ClockErrors`].
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::node::LocalNode;
 use crate::raft::Picture;
-use crate::sys::clock::now_ms;
 
 /// Clocks of machines that are looked after are never so far apart, in milliseconds.
 pub const MAX_SKEW_MS: u64 = 10_000;
@@ -101,23 +101,28 @@ impl ClusterClock {
 
     /// Computes and caches the median of the voters' clocks, if a majority of them is known.
     pub fn refresh(&self, picture: &Picture) -> Option<u64> {
+        let own = self.local.environment.clock.now_ms();
         let others: Vec<u64> = self.other_clocks(picture).into_iter().map(|(_, clock)| clock).collect();
-        let own = now_ms();
-        let middle = middle_of(own, &others, picture.voters().len());
-        let apart = middle.map_or(0.0, |middle| own.abs_diff(middle) as f64 / 1000.0);
-        metrics::gauge!("jettra_clock_ahead_seconds").set(if middle > Some(own) { -apart } else { apart });
-        *self.readings.looked.lock() = middle.map(|middle| (middle, Instant::now()));
-        middle
+        let median = middle_of(own, &others, picture.voters().len());
+        *self.readings.looked.lock() = median.map(|median| (median, Instant::now()));
+
+        let ahead_ms = median.map_or(0.0, |median| own as f64 - median as f64);
+        metrics::gauge!("jettra_clock_ahead_seconds").set(ahead_ms / 1000.0);
+        median
     }
 
     /// The time in milliseconds since 1970, as most voters' clocks have it.
     pub fn time_ms(&self) -> u64 {
-        let Some(consensus) = self.local.lifecycle.running() else { return now_ms() };
-        let middle = self.readings.middle().or_else(|| self.refresh(&consensus.picture()));
-        time(now_ms(), middle, || match consensus.state().time_ms() {
+        let clock = &self.local.environment.clock;
+        let Some(consensus) = self.local.lifecycle.running() else { return clock.now_ms() };
+        let median = self.readings.middle().or_else(|| self.refresh(&consensus.picture()));
+
+        // Until a majority of the clocks is known, the newest command limits how far this clock can advance the time.
+        let limit = || match consensus.state().time_ms() {
             0 => u64::MAX,
             newest => self.readings.at_most(newest),
-        })
+        };
+        time(clock.now_ms(), median, limit)
     }
 }
 

@@ -2,11 +2,13 @@
 
 use std::cmp::Ordering;
 
-use uuid::{Uuid, Version};
+use uuid::{Builder, Uuid, Version};
+
+use crate::sys::environment::Environment;
 
 /// The id for a cluster that is created now.
-pub fn generate() -> String {
-    Uuid::now_v7().to_string()
+pub fn generate(environment: &Environment) -> String {
+    Builder::from_unix_timestamp_millis(environment.clock.now_ms(), &environment.random.bytes()).into_uuid().to_string()
 }
 
 /// Orders two clusters by creation, if their ids show it. Releases up to 0.2 generated random ids, which count as earlier.

@@ -9,10 +9,10 @@
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Instant;
 
 use jettra_client::wire::ErrorCode;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::disk_pressure::{DiskPressure, DiskState};
 use super::garbage_monitor::GarbageMonitor;
@@ -23,8 +23,6 @@ use crate::error::{Error, Result};
 use crate::raft::{Consensus, ServerState};
 use crate::state::{Op, Settings};
 use crate::storage::{Backlog, Garbage};
-use crate::sys::clock::now_ms;
-use crate::sys::task;
 
 /// What is kept for making room, at most, in bytes: some hundred thousand deletes.
 const LAST: u64 = 32 << 20;
@@ -158,30 +156,28 @@ impl DiskGuard {
         self.disk_free.load(Ordering::Relaxed).saturating_sub(self.reserve())
     }
 
-    /// Looks how much room there is, each second.
+    /// Measures the free space, the compaction backlog and the garbage. Called every second.
     pub async fn refresh(&self, consensus: &Consensus) {
-        let dir = self.local.options().data_dir.clone();
-        let space = task::spawn_blocking(move || crate::sys::host_metrics::disk_space(&dir)).await.ok().flatten();
-        // Where the system does not tell there is nothing to go by.
-        let free = space.filter(|(total, _)| *total > 0).map_or(u64::MAX, |(_, free)| free);
+        let free = match self.local.data_dir.read(|dir, environment| Ok(environment.disk.space(dir))).await {
+            Ok(Some((total, free))) if total > 0 => free,
+            // A file system that does not report its size must not cause writes to be rejected.
+            _ => u64::MAX,
+        };
+        let merge_bytes = self.local.state().map_or(0, |state| state.store().bytes_to_merge());
         let was_full = self.is_full();
         self.disk_free.store(free, Ordering::Relaxed);
-        let merge = self.local.state().map_or(0, |state| state.store().bytes_to_merge());
-        self.merge_bytes.store(merge, Ordering::Relaxed);
-        self.throttle.observe(self.backlog(), now_ms());
+        self.merge_bytes.store(merge_bytes, Ordering::Relaxed);
+
+        let now_ms = self.local.environment.clock.now_ms();
+        let reserve = self.reserve();
+        self.throttle.observe(self.backlog(), now_ms);
         self.observe_pressure(consensus);
-        self.garbage_monitor.observe(self.garbage(), is_almost_full(free, self.reserve()), now_ms());
+        self.garbage_monitor.observe(self.garbage(), is_almost_full(free, reserve), now_ms);
 
         let full = self.is_full();
         if full != was_full {
-            let reserve = self.reserve();
-            tracing::warn!(
-                full,
-                free,
-                reserve,
-                directory = self.local.full_data_dir(),
-                "free disk space crossed the reserve"
-            );
+            let directory = self.local.full_data_dir();
+            tracing::warn!(full, free, reserve, directory, "free disk space crossed the reserve");
         }
     }
 

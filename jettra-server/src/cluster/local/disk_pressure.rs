@@ -3,7 +3,9 @@
 //! Freeing garbage and shortening the log lose nothing, so they start earlier, and count as if they were done. The
 //! decision reads no clock and no disk.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// The head start of the harmless remedies. It covers a checkpoint, and the purge of the log that follows.
 const HEAD_START: Duration = Duration::from_secs(6);

@@ -1,16 +1,15 @@
 //! `founding.json`: the cluster that this node has promised to found with others.
 
-use std::io;
 use std::path::{Path, PathBuf};
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
+use super::data_dir::DataDir;
 use super::identity::Identity;
+use super::json_file;
 use crate::raft::Member;
 use crate::sys::fatal::FatalError;
-use crate::sys::task;
-use crate::sys::{checksummed, files};
 
 /// A new cluster and its first voters.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,7 +32,7 @@ impl FoundingPlan {
 
 /// Owns the promise. A promise is on disk before it becomes visible.
 pub struct PromiseStore {
-    data_dir: PathBuf,
+    data_dir: DataDir,
     plan: Mutex<Option<FoundingPlan>>,
 }
 
@@ -41,18 +40,14 @@ fn path(data_dir: &Path) -> PathBuf {
     data_dir.join("founding.json")
 }
 
-fn read(path: &Path) -> io::Result<Option<FoundingPlan>> {
-    let parse = |bytes: Vec<u8>| checksummed::read_json(&bytes).ok_or_else(|| checksummed::damaged(path));
-    checksummed::bytes_of(path)?.map(parse).transpose()
-}
-
 impl PromiseStore {
     /// Reads the stored promise. Blocks.
     ///
     /// # Errors
     /// The file is unreadable, and the Raft log does not hold the membership yet.
-    pub fn load(data_dir: &Path, identity: &Identity) -> Result<Self, String> {
-        let plan = match read(&path(data_dir)) {
+    pub fn load(data_dir: &DataDir, identity: &Identity) -> Result<Self, String> {
+        let path = path(&data_dir.path);
+        let plan = match json_file::read(&path, &*data_dir.environment.disk) {
             Ok(plan) => plan,
             Err(error) if identity.has_promised => {
                 tracing::warn!(%error, "ignoring founding.json, which this node no longer needs: remove the file");
@@ -61,11 +56,11 @@ impl PromiseStore {
             Err(error) => {
                 return Err(format!(
                     "cannot read {}: {error}: copy the file from another founder, or empty the data directory",
-                    path(data_dir).display()
+                    path.display()
                 ));
             }
         };
-        Ok(PromiseStore { data_dir: data_dir.to_owned(), plan: Mutex::new(plan) })
+        Ok(PromiseStore { data_dir: data_dir.clone(), plan: Mutex::new(plan) })
     }
 
     /// The promised plan.
@@ -86,10 +81,15 @@ impl PromiseStore {
         if self.get().as_ref() == Some(plan) {
             return Ok(());
         }
-        let (path, stored) = (path(&self.data_dir), plan.clone());
-        let written = task::spawn_blocking(move || files::write(&path, &checksummed::json(&stored)?)).await;
-        let written = written.map_err(|e| e.to_string())?;
-        written.map_err(|e| FatalError::io("failed to write founding.json", &e).told(&self.data_dir))?;
+
+        // Other founders act on a promise as soon as they see it, so it must survive a crash by then.
+        let stored = plan.clone();
+        let written = self
+            .data_dir
+            .write(move |dir, environment| json_file::write(&path(dir), &stored, &*environment.disk))
+            .await;
+        written.map_err(|e| FatalError::io("failed to write founding.json", &e).told(&self.data_dir.path))?;
+
         *self.plan.lock() = Some(plan.clone());
         tracing::info!(cluster = plan.cluster_id, "promised to found a cluster");
         Ok(())

@@ -5,6 +5,9 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use super::json_file;
+use crate::sys::environment::{Disk, Environment};
+
 /// Version of the file's form.
 const FORMAT: u32 = 2;
 
@@ -60,26 +63,24 @@ impl Identity {
     /// # Errors
     /// I/O errors; a damaged or newer file; a name that differs from the configured one after the
     /// node has joined a cluster.
-    pub fn load_or_create(data_dir: &Path, configured: Option<&str>) -> io::Result<Self> {
-        let path = path(data_dir);
+    pub fn load_or_create(data_dir: &Path, configured: Option<&str>, environment: &Environment) -> io::Result<Self> {
+        let Environment { disk, random, .. } = environment;
         let invalid = |what: String| io::Error::new(io::ErrorKind::InvalidInput, what);
-        let stored = match crate::sys::checksummed::bytes_of(&path)? {
-            Some(bytes) => {
-                let identity: Identity = crate::sys::checksummed::read_json(&bytes)
-                    .ok_or_else(|| crate::sys::checksummed::damaged(&path))?;
-                identity.check_version(data_dir).map_err(invalid)?;
-                Some(identity)
-            }
-            None => None,
-        };
+
+        let stored: Option<Identity> = json_file::read(&path(data_dir), &**disk)?;
+        if let Some(stored) = &stored {
+            stored.check_version(data_dir, environment.feature_level).map_err(invalid)?;
+        }
         let mut identity = stored.clone().unwrap_or_else(|| Identity {
             format: FORMAT,
-            name: configured.map_or_else(|| format!("node-{}", crate::sys::random::hex::<4>()), str::to_owned),
-            incarnation: crate::sys::random::hex::<16>(),
+            name: configured.map_or_else(|| format!("node-{}", random.hex::<4>()), str::to_owned),
+            incarnation: random.hex::<16>(),
             feature_level: first_level(),
             has_promised: false,
             membership: None,
         });
+
+        // The other members know this node by its name, so the name can change only until it joins.
         if let Some(configured) = configured
             && identity.name != configured
         {
@@ -93,17 +94,18 @@ impl Identity {
             }
             identity.name = configured.to_owned();
         }
+
         if stored.as_ref() != Some(&identity) {
-            identity.store(data_dir)?;
+            identity.store(data_dir, &**disk)?;
         }
         Ok(identity)
     }
 
-    /// Says that this version must not touch `data_dir`, whose identity this is.
+    /// Checks that a version with the `supported` feature level can open `data_dir`, which has this identity.
     ///
     /// # Errors
     /// One line that says which version to start.
-    pub fn check_version(&self, data_dir: &Path) -> Result<(), String> {
+    pub fn check_version(&self, data_dir: &Path, supported: u64) -> Result<(), String> {
         if self.format != FORMAT {
             return Err(format!(
                 "{} has format {}, but this version reads format {FORMAT}: start the version that wrote it",
@@ -111,39 +113,44 @@ impl Identity {
                 self.format
             ));
         }
-        crate::feature::check(self.feature_level, &format!("the data directory {}", data_dir.display()))
+        crate::feature::check_against(
+            self.feature_level,
+            &format!("the data directory {}", data_dir.display()),
+            supported,
+        )
     }
 
     /// Keeps the identity. Blocks until it is on disk.
     ///
     /// # Errors
     /// I/O errors.
-    pub fn store(&self, data_dir: &Path) -> io::Result<()> {
-        crate::sys::files::write(&path(data_dir), &crate::sys::checksummed::json(self)?)
+    pub fn store(&self, data_dir: &Path, disk: &dyn Disk) -> io::Result<()> {
+        json_file::write(&path(data_dir), self, disk)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sys::environment::SystemDisk;
 
     #[test]
     fn a_name_is_made_once_and_kept() {
         let dir = tempfile::tempdir().unwrap();
-        let made = Identity::load_or_create(dir.path(), None).unwrap();
-        assert_eq!(Identity::load_or_create(dir.path(), None).unwrap(), made);
-        let renamed = Identity::load_or_create(dir.path(), Some("node1")).unwrap();
+        let made = Identity::load_or_create(dir.path(), None, &Environment::system()).unwrap();
+        assert_eq!(Identity::load_or_create(dir.path(), None, &Environment::system()).unwrap(), made);
+        let renamed = Identity::load_or_create(dir.path(), Some("node1"), &Environment::system()).unwrap();
         assert_eq!((renamed.name.as_str(), &renamed.incarnation), ("node1", &made.incarnation));
     }
 
     #[test]
     fn a_higher_feature_level_is_refused_and_left_alone() {
         let dir = tempfile::tempdir().unwrap();
-        let mut identity = Identity::load_or_create(dir.path(), None).unwrap();
+        let mut identity = Identity::load_or_create(dir.path(), None, &Environment::system()).unwrap();
         identity.feature_level = crate::feature::LEVEL + 1;
-        identity.store(dir.path()).unwrap();
+        identity.store(dir.path(), &SystemDisk).unwrap();
         let before = std::fs::read(path(dir.path())).unwrap();
-        let refused = Identity::load_or_create(dir.path(), Some("other")).unwrap_err();
+        let refused = Identity::load_or_create(dir.path(), Some("other"), &Environment::system()).unwrap_err();
         assert!(refused.to_string().contains("feature level"), "{refused}");
         assert_eq!(std::fs::read(path(dir.path())).unwrap(), before);
     }
@@ -151,10 +158,10 @@ mod tests {
     #[test]
     fn a_member_keeps_its_name() {
         let dir = tempfile::tempdir().unwrap();
-        let mut identity = Identity::load_or_create(dir.path(), Some("node1")).unwrap();
+        let mut identity = Identity::load_or_create(dir.path(), Some("node1"), &Environment::system()).unwrap();
         identity.membership = Some(Membership { cluster_id: "c".into(), raft_id: 1 });
-        identity.store(dir.path()).unwrap();
-        let refused = Identity::load_or_create(dir.path(), Some("node2")).unwrap_err();
+        identity.store(dir.path(), &SystemDisk).unwrap();
+        let refused = Identity::load_or_create(dir.path(), Some("node2"), &Environment::system()).unwrap_err();
         assert!(refused.to_string().contains("node1"), "{refused}");
     }
 }

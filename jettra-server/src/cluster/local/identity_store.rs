@@ -1,18 +1,16 @@
 //! This node's identity and cluster secrets at run time. A change is on disk before it becomes visible.
 
-use std::path::PathBuf;
-
 use parking_lot::RwLock;
 
+use super::data_dir::DataDir;
 use super::identity::{Identity, Membership, path};
 use super::retired::RetiredMember;
 use crate::peers::{Secret, Secrets};
 use crate::sys::fatal::FatalError;
-use crate::sys::task;
 
 /// Owns the identity and the secrets.
 pub struct IdentityStore {
-    data_dir: PathBuf,
+    data_dir: DataDir,
     identity: RwLock<Identity>,
     /// Serializes changes of the stored identity.
     identity_changes: tokio::sync::Mutex<()>,
@@ -24,7 +22,7 @@ pub struct IdentityStore {
 }
 
 impl IdentityStore {
-    pub fn new(data_dir: PathBuf, identity: Identity, secrets: Option<Secrets>, secret_is_ours: bool) -> Self {
+    pub fn new(data_dir: DataDir, identity: Identity, secrets: Option<Secrets>, secret_is_ours: bool) -> Self {
         IdentityStore {
             data_dir,
             identity: RwLock::new(identity),
@@ -70,8 +68,10 @@ impl IdentityStore {
         let mut identity = self.identity.write();
         let Some(membership) = identity.membership.clone() else { return };
         *self.retired.write() = Some(RetiredMember { identity: identity.clone(), membership, cause });
-        (identity.membership, identity.has_promised) = (None, false);
-        identity.incarnation = crate::sys::random::hex::<16>();
+
+        identity.membership = None;
+        identity.has_promised = false;
+        identity.incarnation = self.data_dir.environment.random.hex::<16>();
     }
 
     /// The membership that this node has given up, while it waits to rejoin.
@@ -88,22 +88,25 @@ impl IdentityStore {
         membership: Membership,
         feature_level: u64,
         secret: Option<Secret>,
-    ) -> std::result::Result<(), String> {
-        let mut identity = self.get();
-        identity.membership = Some(membership);
-        identity.feature_level = feature_level;
-        let (dir, stored, kept) = (self.data_dir.clone(), identity.clone(), secret.clone());
+    ) -> Result<(), String> {
+        let identity = Identity { membership: Some(membership), feature_level, ..self.get() };
         let retired = self.retired.read().clone();
-        let storing = task::spawn_blocking(move || {
-            retired.map_or(Ok(()), |retired| retired.set_aside(&dir))?;
-            // The secret first: a member without one could not be told from a stranger.
-            if let Some(secret) = kept {
-                secret.store(&dir.join("secret"))?;
+
+        // The identity is written last, because it commits the join. A member must neither open the log of its former
+        // Raft id nor lack the secret with which it authenticates.
+        let stored = self.data_dir.write(move |dir, environment| {
+            if let Some(retired) = retired {
+                retired.set_aside(dir, environment)?;
             }
-            stored.store(&dir)
+            if let Some(secret) = &secret {
+                secret.store_in(&dir.join("secret"), &*environment.disk)?;
+            }
+            identity.store(dir, &*environment.disk)?;
+            Ok((identity, secret))
         });
-        let stored = storing.await.map_err(|e| e.to_string())?;
-        stored.map_err(|e| FatalError::io("failed to store the membership", &e).told(&self.data_dir))?;
+        let (identity, secret) =
+            stored.await.map_err(|e| FatalError::io("failed to store the membership", &e).told(&self.data_dir.path))?;
+
         if let Some(secret) = secret {
             *self.secrets.write() = Some(secret.into());
             *self.secret_is_ours.write() = true;
@@ -132,14 +135,17 @@ impl IdentityStore {
         self.update(|identity| identity.has_promised = true).await
     }
 
-    async fn update(&self, change: impl FnOnce(&mut Identity)) -> std::result::Result<(), String> {
+    async fn update(&self, change: impl FnOnce(&mut Identity)) -> Result<(), String> {
         let _one_at_a_time = self.identity_changes.lock().await;
         let mut identity = self.get();
         change(&mut identity);
-        let (dir, stored) = (self.data_dir.clone(), identity.clone());
-        let stored = task::spawn_blocking(move || stored.store(&dir)).await.map_err(|e| e.to_string())?;
-        let what = || format!("failed to write {}", path(&self.data_dir).display());
-        stored.map_err(|e| FatalError::io(what(), &e).told(&self.data_dir))?;
+
+        let stored = identity.clone();
+        if let Err(error) = self.data_dir.write(move |dir, environment| stored.store(dir, &*environment.disk)).await {
+            let dir = &self.data_dir.path;
+            return Err(FatalError::io(format!("failed to write {}", path(dir).display()), &error).told(dir));
+        }
+
         *self.identity.write() = identity;
         Ok(())
     }

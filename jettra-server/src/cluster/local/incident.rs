@@ -7,7 +7,8 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
-use crate::sys::{checksummed, clock, files, random};
+use super::json_file;
+use crate::sys::environment::{Disk, Environment};
 
 /// Characters of a cause that are stored.
 const MAX_CAUSE_CHARS: usize = 400;
@@ -33,24 +34,30 @@ fn path(data_dir: &Path) -> PathBuf {
 
 impl Incident {
     /// The unreported incident, if there is a readable one. Blocks.
-    pub fn load(data_dir: &Path) -> Option<Incident> {
-        checksummed::read_json(&checksummed::bytes_of(&path(data_dir)).ok()??)
+    pub fn load(data_dir: &Path, disk: &dyn Disk) -> Option<Incident> {
+        json_file::read(&path(data_dir), disk).ok()?
     }
 
     /// Changes the unreported incident, or a new one with `cause`, and stores it. Blocks.
     ///
     /// # Errors
     /// I/O errors.
-    pub fn update(data_dir: &Path, cause: &str, change: impl FnOnce(&mut Incident)) -> io::Result<Incident> {
-        let mut incident = Incident::load(data_dir).unwrap_or_else(|| Incident {
-            id: random::hex::<16>(),
+    pub fn update(
+        data_dir: &Path,
+        cause: &str,
+        change: impl FnOnce(&mut Incident),
+        environment: &Environment,
+    ) -> io::Result<Incident> {
+        let mut incident = Incident::load(data_dir, &*environment.disk).unwrap_or_else(|| Incident {
+            id: environment.random.hex::<16>(),
             cause: cause.chars().take(MAX_CAUSE_CHARS).collect(),
-            found_ms: clock::now_ms(),
+            found_ms: environment.clock.now_ms(),
             stops: 0,
             remedy: None,
         });
+
         change(&mut incident);
-        files::write(&path(data_dir), &checksummed::json(&incident)?)?;
+        json_file::write(&path(data_dir), &incident, &*environment.disk)?;
         Ok(incident)
     }
 
@@ -58,16 +65,16 @@ impl Incident {
     ///
     /// # Errors
     /// I/O errors.
-    pub fn record_repair(data_dir: &Path, cause: &str, remedy: &str) -> io::Result<()> {
+    pub fn record_repair(data_dir: &Path, cause: &str, remedy: &str, environment: &Environment) -> io::Result<()> {
         tracing::warn!(cause, remedy, "repaired corruption");
-        Incident::update(data_dir, cause, |incident| incident.remedy = Some(remedy.to_owned())).map(drop)
+        Incident::update(data_dir, cause, |incident| incident.remedy = Some(remedy.to_owned()), environment).map(drop)
     }
 
     /// Removes the incident after it was reported. Blocks.
     ///
     /// # Errors
     /// I/O errors.
-    pub fn clear(data_dir: &Path) -> io::Result<()> {
-        std::fs::remove_file(path(data_dir))
+    pub fn clear(data_dir: &Path, disk: &dyn Disk) -> io::Result<()> {
+        disk.remove_file(&path(data_dir))
     }
 }

@@ -1,16 +1,16 @@
 //! Maintains this node's log and store, and stops the node if either fails.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::disk_guard::{self, DiskGuard};
 use super::lifecycle::Stop;
 use super::node::LocalNode;
 use super::repair::record_corruption;
-use crate::raft::{Consensus, LogStore};
+use crate::raft::{Consensus, LogStore, Picture};
 use crate::sys::fatal::FatalError;
-use crate::sys::fd_limit;
-use crate::sys::task;
 
 /// Bytes of the log behind which a durable point is made, at most: a node that died replays what came since the last
 /// one, and what comes while one is being made. After a load of a million documents on a busy machine nodes were ready in
@@ -21,9 +21,9 @@ const POINT_BYTES: u64 = 32 << 20;
 const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(30);
 const CHECKPOINT_INTERVAL_IF_TIGHT: Duration = Duration::from_secs(5);
 
-/// Lowers `LogRetainBytes` to what the limit of open files allows.
-fn retainable_bytes(configured: u64) -> u64 {
-    let (limit, retained) = (fd_limit::limit(), LogStore::max_retained_bytes(fd_limit::limit()));
+/// Lowers `LogRetainBytes` to what the `limit` of open files allows.
+fn retainable_bytes(configured: u64, limit: usize) -> u64 {
+    let retained = LogStore::max_retained_bytes(limit);
     if retained < configured {
         tracing::warn!(
             limit,
@@ -33,6 +33,16 @@ fn retainable_bytes(configured: u64) -> u64 {
         );
     }
     retained.min(configured)
+}
+
+/// The moment at which the latest checkpoint was requested.
+struct LastCheckpoint {
+    requested: Instant,
+    index: u64,
+    /// The smallest size of the log since then, so that a purge does not hide its growth.
+    log_bytes: u64,
+    /// Whether the entries that the start has replayed still need a checkpoint.
+    has_replayed: bool,
 }
 
 /// The background work on the log and the store.
@@ -46,66 +56,96 @@ impl Maintenance {
         Arc::new(Maintenance { local: local.clone(), disk: disk.clone() })
     }
 
-    /// Each second: the log's mark, durable points by bytes and time, and a look whether Raft lives.
+    /// Every second: checks for fatal errors, stores the watermarks, purges the log and requests a checkpoint if one is due.
     async fn run(self: Arc<Self>, consensus: Arc<Consensus>) {
-        let retain_bytes = retainable_bytes(self.local.options().retain_bytes);
+        let retain_bytes =
+            retainable_bytes(self.local.options().retain_bytes, self.local.environment.host.file_limit());
         let mut tick = tokio::time::interval(Duration::from_secs(1));
-        let mut last_point = Instant::now();
-        let (mut stop, mut disk_then) = (self.local.lifecycle.stopped(), consensus.log().disk_bytes());
-        // What was replayed at the start is not on disk yet.
-        let mut index_then = consensus.picture().snapshot;
-        let mut replayed = consensus.picture().applied > index_then;
+        let mut stop = self.local.lifecycle.stopped();
+
+        let at_start = consensus.picture();
+        let mut last = LastCheckpoint {
+            requested: Instant::now(),
+            index: at_start.snapshot,
+            log_bytes: consensus.log().disk_bytes(),
+            has_replayed: at_start.applied > at_start.snapshot,
+        };
+
         loop {
+            // A failure or a full write buffer holds up all writes, so neither waits for the tick.
             tokio::select! {
                 _ = tick.tick() => {}
-                // At once: until this ends every write is refused.
                 () = consensus.log().failed() => {}
                 () = consensus.store().failed() => {}
                 () = consensus.store().filling() => {}
-                _ = stop.wait_for(|s| *s != Stop::Running) => return,
+                _ = stop.wait_for(|stop| *stop != Stop::Running) => return,
             }
+
             consensus.store().check_storage();
             if let Some(fault) = consensus.failure() {
                 return self.halt(&consensus, &fault).await;
             }
-            let (log, store) = (consensus.log().clone(), consensus.store().clone());
-            let marks = move || log.write_mark().and_then(|()| store.settle(log.first_on_disk()));
-            match task::spawn_blocking(marks).await {
-                Ok(Ok(())) => {}
-                Ok(Err(e)) => {
-                    return self
-                        .local
-                        .lifecycle
-                        .halt(&FatalError::io("failed to write the watermarks of the log and the state", &e));
-                }
-                Err(e) => return self.local.lifecycle.fail(e.to_string()),
+            if let Err(why) = self.store_watermarks(&consensus).await {
+                return self.local.lifecycle.fail(why);
             }
-            if consensus.log().has_durable_record()
-                && let Err(e) = self.local.identity.record_promised().await
-            {
-                return self.local.lifecycle.fail(e);
-            }
-            let picture = consensus.picture();
-            if let Some(fault) = picture.halted.or_else(|| consensus.log().fault()) {
+            let status = consensus.picture();
+            if let Some(fault) = status.halted.clone().or_else(|| consensus.log().fault()) {
                 return self.halt(&consensus, &fault).await;
             }
+
             self.disk.refresh(&consensus).await;
-            let disk = consensus.log().disk_bytes();
-            let wanted = self.disk.wanted_bytes();
-            consensus.bound_log(disk_guard::log_limit(retain_bytes, disk, wanted), self.disk.spare_bytes()).await;
-            disk_then = disk_then.min(disk);
-            let point_bytes = POINT_BYTES.max(self.local.options().storage.buffer_bytes as u64 / 2);
-            let grown = disk.saturating_sub(disk_then) >= point_bytes.min(self.local.options().retain_bytes / 4)
-                || picture.applied.saturating_sub(index_then) >= self.local.options().raft.retain_entries
-                || consensus.state().is_filling()
-                || std::mem::take(&mut replayed);
-            // openraft drops a request while a checkpoint is in progress, so the interval repeats it until one covers everything.
-            let interval = if wanted > 0 { CHECKPOINT_INTERVAL_IF_TIGHT } else { CHECKPOINT_INTERVAL };
-            let due = (grown && picture.snapshot >= index_then) || last_point.elapsed() >= interval;
-            if picture.applied > picture.snapshot && due && consensus.state().can_write() {
-                consensus.durable_point().await;
-                (last_point, disk_then, index_then) = (Instant::now(), disk, picture.applied);
-            }
+            let log_bytes = consensus.log().disk_bytes();
+            let log_limit = disk_guard::log_limit(retain_bytes, log_bytes, self.disk.wanted_bytes());
+            consensus.bound_log(log_limit, self.disk.spare_bytes()).await;
+
+            self.checkpoint_if_due(&consensus, &status, log_bytes, &mut last).await;
+        }
+    }
+
+    /// Records how far the log is durable. With that, the next start tells lost entries from a torn last write.
+    async fn store_watermarks(&self, consensus: &Consensus) -> Result<(), String> {
+        let log = consensus.log().clone();
+        let store = consensus.store().clone();
+        let written = self.local.environment.blocking.spawn_write(move || {
+            log.write_mark()?;
+            store.settle(log.first_on_disk())
+        });
+        if let Err(error) = written.await.map_err(|e| e.to_string())? {
+            let fault = FatalError::io("failed to write the watermarks of the log and the state", &error);
+            return Err(self.local.lifecycle.describe(&fault));
+        }
+
+        // From now on, an empty log means that this node has lost its votes.
+        if consensus.log().has_durable_record() {
+            self.local.identity.record_promised().await?;
+        }
+        Ok(())
+    }
+
+    /// Requests a checkpoint after enough writes or time. It shortens the replay after a crash, and allows a purge.
+    async fn checkpoint_if_due(
+        &self,
+        consensus: &Consensus,
+        status: &Picture,
+        log_bytes: u64,
+        last: &mut LastCheckpoint,
+    ) {
+        let options = self.local.options();
+        let max_growth = POINT_BYTES.max(options.storage.buffer_bytes as u64 / 2).min(options.retain_bytes / 4);
+        last.log_bytes = last.log_bytes.min(log_bytes);
+        let has_grown = log_bytes - last.log_bytes >= max_growth
+            || status.applied.saturating_sub(last.index) >= options.raft.retain_entries
+            || consensus.state().is_filling()
+            || std::mem::take(&mut last.has_replayed);
+
+        // openraft drops a request while a checkpoint is in progress, so the interval repeats it until one covers everything.
+        let is_last_complete = status.snapshot >= last.index;
+        let interval = if self.disk.wanted_bytes() > 0 { CHECKPOINT_INTERVAL_IF_TIGHT } else { CHECKPOINT_INTERVAL };
+        let is_due = (has_grown && is_last_complete) || last.requested.elapsed() >= interval;
+
+        if is_due && status.applied > status.snapshot && consensus.state().can_write() {
+            consensus.durable_point().await;
+            *last = LastCheckpoint { requested: Instant::now(), index: status.applied, log_bytes, has_replayed: false };
         }
     }
 

@@ -12,10 +12,12 @@
 //! - `founding`: the promise to found a cluster
 //! - `timeouts`: time limits that scale with the Raft timing
 //! - `node_url`: the canonical form of a node's URL
+//! - `data_dir`: blocking work on the data directory; `json_file`: the form of its small files
 
 pub mod addresses;
 pub mod clock;
 pub mod cluster_id;
+pub mod data_dir;
 pub mod disk_guard;
 pub mod disk_pressure;
 pub mod founding;
@@ -23,6 +25,7 @@ pub mod garbage_monitor;
 pub mod identity;
 pub mod identity_store;
 pub mod incident;
+mod json_file;
 pub mod lifecycle;
 pub mod maintenance;
 pub mod node;

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jettra_client::wire::ErrorCode;
 
+use super::data_dir::DataDir;
 use super::founding::PromiseStore;
 use super::identity_store::IdentityStore;
 use super::lifecycle::Lifecycle;
@@ -16,6 +17,7 @@ use crate::error::{Error, Result};
 use crate::peers::{NodeInfo, Peers, RPC_VERSION};
 use crate::raft::{Consensus, Member};
 use crate::state::{MemberDoc, State};
+use crate::sys::environment::Environment;
 use crate::sys::fatal::Kind;
 use crate::sys::scheduler::Scheduler;
 use crate::sys::supervise;
@@ -26,6 +28,8 @@ pub struct LocalNode {
     options: Options,
     /// Identifies this process: see [`NodeInfo::instance`].
     instance: String,
+    pub environment: Environment,
+    pub data_dir: DataDir,
     pub identity: IdentityStore,
     pub promise: PromiseStore,
     pub split_brain: SplitBrainGuard,
@@ -43,12 +47,22 @@ impl LocalNode {
         peers: Arc<Peers>,
         tls: Arc<Tls>,
     ) -> std::result::Result<Arc<Self>, String> {
-        let lifecycle = Lifecycle::new(options.data_dir.clone());
-        let promise = PromiseStore::load(&options.data_dir, &identity.get())?;
-        let split_brain = SplitBrainGuard::load(&options.data_dir, &identity.get())?;
-        let instance = crate::sys::random::hex::<8>();
-        let scheduler = Scheduler::new();
-        Ok(Arc::new(LocalNode { options, instance, identity, promise, split_brain, lifecycle, scheduler, peers, tls }))
+        let environment = options.environment.clone();
+        let data_dir = options.directory();
+
+        Ok(Arc::new(LocalNode {
+            instance: environment.random.hex::<8>(),
+            promise: PromiseStore::load(&data_dir, &identity.get())?,
+            split_brain: SplitBrainGuard::load(&data_dir, &identity.get())?,
+            lifecycle: Lifecycle::new(data_dir.path.clone()),
+            scheduler: Scheduler::new(&environment),
+            options,
+            environment,
+            data_dir,
+            identity,
+            peers,
+            tls,
+        }))
     }
 
     /// What the node was configured with.
@@ -91,8 +105,8 @@ impl LocalNode {
             cluster_id: identity.membership.as_ref().map(|m| m.cluster_id.clone()),
             raft_id: identity.membership.as_ref().map(|m| m.raft_id),
             distributed: self.options.distributed,
-            feature_level: crate::feature::supported(),
-            clock_ms: crate::sys::clock::now_ms(),
+            feature_level: self.environment.feature_level,
+            clock_ms: self.environment.clock.now_ms(),
         }
     }
 

@@ -1,14 +1,21 @@
 //! The configuration that the cluster layer needs.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
-use crate::raft::Settings;
+use super::data_dir::DataDir;
+use crate::raft::{Backend, Settings};
 use crate::storage;
+use crate::sys::environment::Environment;
 
 /// What a cluster's node is configured with.
 #[derive(Debug, Clone)]
 pub struct Options {
+    /// The machine on which the node runs.
+    pub environment: Environment,
+    /// Opens the log and the storage engine.
+    pub backend: Arc<dyn Backend>,
     /// Where everything lies.
     pub data_dir: PathBuf,
     /// Where its backups are.
@@ -41,4 +48,10 @@ pub struct Options {
     pub retain_bytes: u64,
     /// URLs of nodes that are asked where nobody else is known, or answers.
     pub peers: Vec<String>,
+}
+
+impl Options {
+    pub(in crate::cluster) fn directory(&self) -> DataDir {
+        DataDir { path: self.data_dir.clone(), environment: self.environment.clone() }
+    }
 }

@@ -12,7 +12,6 @@
 //!
 //! Any member can supply the state, because applied entries are committed.
 
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -22,10 +21,10 @@ use super::addresses::{Address, Addresses};
 use super::identity::Membership;
 use super::incident::Incident;
 use super::node::LocalNode;
+use super::options::Options;
 use crate::peers::Target;
 use crate::raft::{Envelope, LogStore, StateStore, fetch, mark_damaged, snapshot_index_in};
 use crate::sys::fatal::{FatalError, Kind, salvage_steps};
-use crate::sys::task;
 
 /// The first and the longest pause between two rounds of requests. A failed transfer may have read most of the sender's disk.
 const FIRST_PAUSE: Duration = Duration::from_millis(500);
@@ -33,29 +32,39 @@ const MAX_PAUSE: Duration = Duration::from_secs(10);
 /// Restarts within one incident, after which the node exits: repairs evidently do not help.
 const MAX_RESTARTS: u32 = 3;
 
-/// Runs `work` on a blocking thread.
+/// Runs blocking `work` that opens or changes the log or the store.
 pub(super) async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, FatalError> + Send + 'static,
+    local: &LocalNode,
+    work: impl FnOnce(&Options) -> Result<T, FatalError> + Send + 'static,
 ) -> Result<T, FatalError> {
-    task::spawn_blocking(work).await.map_err(|e| FatalError::other(e.to_string()))?
+    let options = local.options().clone();
+    let done = local.environment.blocking.spawn_write(move || work(&options));
+    done.await.map_err(|e| FatalError::other(e.to_string()))?
 }
 
 /// If `fault` is corruption, records it, and requests a restart if the next start can repair it. The caller stops the node.
 pub async fn record_corruption(local: &LocalNode, log: &LogStore, store: &StateStore, fault: &FatalError) {
     let is_in_state = store.fault().as_ref() == Some(fault);
-    if fault.kind() != Kind::Damage || !(is_in_state || log.unread().as_ref() == Some(fault)) {
+    let is_in_log = log.unread().as_ref() == Some(fault);
+    if fault.kind() != Kind::Damage || !(is_in_state || is_in_log) {
         return;
     }
-    let (dir, cause, has_entire_log) = (local.options().data_dir.clone(), fault.to_string(), log.bounds().0 == 0);
-    let record = move || -> io::Result<bool> {
+
+    let cause = fault.to_string();
+    let can_rebuild_from_log = is_in_state && log.bounds().0 == 0;
+    let is_repairable = local.data_dir.write(move |dir, environment| {
         if is_in_state {
-            mark_damaged(&dir.join("state"), &cause)?;
+            mark_damaged(&dir.join("state"), &cause, &*environment.disk)?;
         }
-        let incident = Incident::update(&dir, &cause, |incident| incident.stops += 1)?;
-        let has_peers = Addresses::load(&dir).map_or(true, |known| known.is_some_and(|known| known.members.len() > 1));
-        Ok(incident.stops <= MAX_RESTARTS && (has_peers || is_in_state && has_entire_log))
-    };
-    match task::spawn_blocking(record).await.map_err(io::Error::other).flatten() {
+        let incident = Incident::update(dir, &cause, |incident| incident.stops += 1, environment)?;
+
+        // If the addresses are unreadable, the next start finds out whether there are peers.
+        let addresses = Addresses::load(dir, &*environment.disk);
+        let has_peers = addresses.map_or(true, |known| known.is_some_and(|known| known.members.len() > 1));
+        Ok(incident.stops <= MAX_RESTARTS && (has_peers || can_rebuild_from_log))
+    });
+
+    match is_repairable.await {
         Ok(true) => local.lifecycle.request_restart(),
         Ok(false) => {}
         Err(error) => {
@@ -75,42 +84,58 @@ pub async fn replace_state(
     others: &[Address],
     cause: String,
 ) -> Result<Arc<StateStore>, FatalError> {
-    let options = local.options().clone();
-    let (dir, state_dir) = (options.data_dir.clone(), options.data_dir.join("state"));
-    let (purged, is_alone, marker) = (log.bounds().0.checked_sub(1), others.is_empty(), cause.clone());
-    let (store, required) = blocking(move || {
-        // An installed snapshot was acknowledged to the leader, even if a crash came before the log was purged.
-        let required = purged.max(snapshot_index_in(&state_dir).filter(|_| !is_alone));
-        if required.is_some() && is_alone {
-            return Err(FatalError::new(Kind::Damage, marker));
-        }
-        tracing::error!(cause = marker, "this node's state is corrupt; replacing it");
-        mark_damaged(&state_dir, &marker)
-            .and_then(|()| Incident::update(&options.data_dir, &marker, |_| {}))
-            .map_err(|e| FatalError::io("failed to record the corruption", &e))?;
-        Ok((Arc::new(StateStore::open_beside(&state_dir, &options.storage).map_err(|e| e.fault())?), required))
-    })
-    .await?;
+    let purged = log.bounds().0.checked_sub(1);
+    let is_alone = others.is_empty();
+    let marker = cause.clone();
+    let (store, min_index) = blocking(local, move |options| begin_repair(options, purged, is_alone, &marker)).await?;
     let placeholder = store.generation();
-    let remedy = match required {
+
+    let remedy = match min_index {
         Some(index) => {
-            format!("fetched its state from {}", fetch_state(local, membership, &store, others, index).await?)
+            let source = fetch_state(local, membership, &store, others, index).await?;
+            format!("fetched its state from {source}")
         }
         None => {
             local.lifecycle.set_repairing();
-            let (log, store) = (log.clone(), store.clone());
-            blocking(move || fetch::rebuild(&log, &store)).await?;
+            fetch::rebuild(log, &store).await?;
             "rebuilt its state from its log".to_owned()
         }
     };
-    blocking(move || {
-        store
-            .discard_corrupt(placeholder)
-            .and_then(|()| Incident::record_repair(&dir, &cause, &remedy))
-            .map_err(|e| FatalError::io("failed to finish the repair", &e))?;
+
+    // The corrupt store stays until now, so that it can be salvaged if the repair fails.
+    blocking(local, move |options| {
+        let failed = |e| FatalError::io("failed to finish the repair", &e);
+        store.discard_corrupt(placeholder).map_err(failed)?;
+        Incident::record_repair(&options.data_dir, &cause, &remedy, &options.environment).map_err(failed)?;
         Ok(store)
     })
     .await
+}
+
+/// Marks the state as corrupt and opens an empty store beside it. Also returns the index that a fetched state must
+/// include; `None` if the log, which is purged up to `purged`, can rebuild the state. Blocks.
+fn begin_repair(
+    options: &Options,
+    purged: Option<u64>,
+    is_alone: bool,
+    cause: &str,
+) -> Result<(Arc<StateStore>, Option<u64>), FatalError> {
+    let Options { data_dir, storage, backend, environment, .. } = options;
+    let state_dir = data_dir.join("state");
+    if is_alone && purged.is_some() {
+        return Err(FatalError::new(Kind::Damage, cause.to_owned()));
+    }
+
+    // An installed snapshot was acknowledged to the leader, even if a crash came before the log was purged.
+    let installed = if is_alone { None } else { snapshot_index_in(&state_dir, &*environment.disk) };
+
+    tracing::error!(cause, "this node's state is corrupt; replacing it");
+    let failed = |e| FatalError::io("failed to record the corruption", &e);
+    mark_damaged(&state_dir, cause, &*environment.disk).map_err(failed)?;
+    Incident::update(data_dir, cause, |_| {}, environment).map_err(failed)?;
+
+    let store = StateStore::open_beside(&state_dir, storage, backend, environment).map_err(|e| e.fault())?;
+    Ok((Arc::new(store), purged.max(installed)))
 }
 
 /// Installs the state of another member that has applied `min_index`, and returns that member's name.

@@ -12,7 +12,7 @@ use std::path::Path;
 
 use super::identity::{Identity, Membership};
 use super::incident::Incident;
-use crate::sys::files;
+use crate::sys::environment::{Disk, Environment};
 
 const PREFIX: &str = "before-rejoin-";
 
@@ -30,20 +30,26 @@ impl RetiredMember {
     ///
     /// # Errors
     /// I/O errors.
-    pub fn set_aside(&self, data_dir: &Path) -> io::Result<()> {
+    pub fn set_aside(&self, data_dir: &Path, environment: &Environment) -> io::Result<()> {
+        let disk = &*environment.disk;
+
         // Without this flag, a missing log would look like a first start.
-        Identity { has_promised: true, ..self.identity.clone() }.store(data_dir)?;
+        Identity { has_promised: true, ..self.identity.clone() }.store(data_dir, disk)?;
+
         let name = format!("{PREFIX}{}", self.membership.raft_id);
         let aside = data_dir.join(&name);
-        std::fs::create_dir_all(&aside)?;
-        files::keep_name(&aside)?;
-        self.identity.store(&aside)?;
+        disk.create_dir_all(&aside)?;
+        disk.sync_parent(&aside)?;
+        self.identity.store(&aside, disk)?;
+
         // The log precedes its watermark, without which a corrupt tail would pass as a torn one.
-        for part in ["log", "log.acked", "state"].into_iter().filter(|part| data_dir.join(part).exists()) {
-            files::replace(&data_dir.join(part), &aside.join(part))?;
-            files::keep_name(&aside)?;
+        for part in ["log", "log.acked", "state"].into_iter().filter(|part| disk.exists(&data_dir.join(part))) {
+            disk.rename(&data_dir.join(part), &aside.join(part))?;
+            disk.sync_parent(&aside)?;
         }
-        Incident::record_repair(data_dir, &self.cause, &format!("rejoined as a new member; its old log is in {name}"))
+
+        let remedy = format!("rejoined as a new member; its old log is in {name}");
+        Incident::record_repair(data_dir, &self.cause, &remedy, environment)
     }
 }
 
@@ -51,12 +57,11 @@ impl RetiredMember {
 ///
 /// # Errors
 /// I/O errors.
-pub fn discard_states(data_dir: &Path) -> io::Result<()> {
-    for entry in std::fs::read_dir(data_dir)? {
-        let entry = entry?;
-        let state = entry.path().join("state");
-        if entry.file_name().to_string_lossy().starts_with(PREFIX) && state.is_dir() {
-            std::fs::remove_dir_all(state)?;
+pub fn discard_states(data_dir: &Path, disk: &dyn Disk) -> io::Result<()> {
+    for name in disk.list(data_dir)? {
+        let state = data_dir.join(&name).join("state");
+        if name.starts_with(PREFIX) && disk.is_dir(&state) {
+            disk.remove_dir_all(&state)?;
         }
     }
     Ok(())

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use super::lifecycle::Lifecycle;
 use crate::raft::Consensus;
-use crate::sys::task;
 
 /// A checkpoint takes nine fsyncs in a row. If they average more than this, it would not finish within the time for a shutdown.
 const MAX_FSYNC_FOR_CHECKPOINT: Duration = Duration::from_millis(300);
@@ -14,7 +13,9 @@ const MAX_FSYNC_FOR_CHECKPOINT: Duration = Duration::from_millis(300);
 pub async fn close(lifecycle: &Lifecycle) {
     let Some(consensus) = lifecycle.running() else { return };
     consensus.shutdown().await;
-    std::mem::forget(consensus.state());
+    if !consensus.state().store().is_in_memory() {
+        std::mem::forget(consensus.state());
+    }
 
     tokio::join!(write_checkpoint(&consensus), await_last_upload(lifecycle, &consensus));
     lifecycle.set_closed();
@@ -37,13 +38,11 @@ async fn write_checkpoint(consensus: &Consensus) {
         );
         return;
     }
-    match task::spawn_blocking(move || state.durable_point()).await {
-        Ok(Ok(_)) => {}
-        Ok(Err(e)) => {
-            tracing::warn!(error = %e, "shutdown checkpoint failed; the Raft log will be replayed at the next start")
-        }
-        Err(e) => {
-            tracing::warn!(error = %e, "shutdown checkpoint failed; the Raft log will be replayed at the next start")
-        }
-    }
+
+    let error = match consensus.environment().blocking.spawn_write(move || state.durable_point()).await {
+        Ok(Ok(_)) => return,
+        Ok(Err(halt)) => halt.to_string(),
+        Err(panic) => panic.to_string(),
+    };
+    tracing::warn!(%error, "shutdown checkpoint failed; the Raft log will be replayed at the next start");
 }

@@ -12,20 +12,22 @@
 //! The fence is stored, so it holds after a restart even if the original is down.
 
 use std::cmp::Ordering;
-use std::collections::HashMap;
-use std::path::{Path, PathBuf};
+use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 use super::cluster_id::creation_order;
+use super::data_dir::DataDir;
 use super::identity::Identity;
+use super::json_file;
 use crate::raft::Consensus;
-use crate::sys::task;
-use crate::sys::{checksummed, files};
+use crate::sys::environment::Disk;
 
 /// The Raft id of the node that creates a cluster, or of the first founder.
 pub const FIRST_RAFT_ID: u64 = 1;
@@ -97,13 +99,26 @@ struct StoredFence {
     claim: Claim,
 }
 
+impl StoredFence {
+    /// Stores and logs the fence, and returns its claim. The fence applies even if it cannot be stored. Blocks.
+    fn record(self, data_dir: &Path, disk: &dyn Disk) -> Claim {
+        if let Err(error) = json_file::write(&data_dir.join(FENCE_FILE), &self, disk) {
+            tracing::error!(%error, "failed to write {FENCE_FILE}; the fence will not survive a restart");
+        }
+
+        let Claim { cluster, url, .. } = &self.claim;
+        tracing::error!(original = cluster, url, "this node is in a second cluster and serves no data: run the doctor");
+        self.claim
+    }
+}
+
 /// Records the claims of other clusters, and owns the fence.
 pub struct SplitBrainGuard {
-    path: PathBuf,
+    data_dir: DataDir,
     /// The latest claim from before this node became a member.
     on_empty_node: watch::Sender<Option<Claim>>,
     /// The latest claim on each member, by its Raft id in this cluster.
-    on_members: Mutex<HashMap<u64, (Claim, Instant)>>,
+    on_members: Mutex<BTreeMap<u64, (Claim, Instant)>>,
     fence: Arc<OnceLock<Claim>>,
 }
 
@@ -112,17 +127,22 @@ impl SplitBrainGuard {
     ///
     /// # Errors
     /// The file is unreadable.
-    pub fn load(data_dir: &Path, identity: &Identity) -> Result<Self, String> {
-        let path = data_dir.join(FENCE_FILE);
-        let parse =
-            |bytes: Vec<u8>| checksummed::read_json::<StoredFence>(&bytes).ok_or_else(|| checksummed::damaged(&path));
-        let stored = checksummed::bytes_of(&path).and_then(|bytes| bytes.map(parse).transpose()).map_err(|e| {
+    pub fn load(data_dir: &DataDir, identity: &Identity) -> Result<Self, String> {
+        let path = data_dir.path.join(FENCE_FILE);
+        let stored = json_file::read::<StoredFence>(&path, &*data_dir.environment.disk).map_err(|e| {
             format!("cannot read {}, which marks a second cluster: {e}: move the data directory aside", path.display())
         })?;
-        let own = identity.membership.as_ref().map(|membership| &membership.cluster_id);
-        let stored = stored.filter(|stored| Some(&stored.cluster_id) == own);
-        let fence = Arc::new(stored.map_or_else(OnceLock::new, |stored| OnceLock::from(stored.claim)));
-        Ok(SplitBrainGuard { path, on_empty_node: watch::Sender::new(None), on_members: Mutex::default(), fence })
+
+        let fence = match (stored, &identity.membership) {
+            (Some(stored), Some(own)) if stored.cluster_id == own.cluster_id => OnceLock::from(stored.claim),
+            _ => OnceLock::new(),
+        };
+        Ok(SplitBrainGuard {
+            data_dir: data_dir.clone(),
+            on_empty_node: watch::Sender::new(None),
+            on_members: Mutex::default(),
+            fence: Arc::new(fence),
+        })
     }
 
     /// The claim that has fenced this node.
@@ -151,25 +171,19 @@ impl SplitBrainGuard {
 
     /// Records a claim on `member`, which may be this node, and fences this node if its cluster is a second one.
     pub async fn note_claim_on_member(&self, consensus: &Consensus, member: u64, notice: ClaimNotice) {
-        if self.fence().is_some() || !(notice.is_fenced || self.is_conclusive(consensus, member, &notice.claim)) {
+        if self.fence().is_some() {
             return;
         }
-        let (fence, path) = (self.fence.clone(), self.path.clone());
+        if !notice.is_fenced && !self.is_conclusive(consensus, member, &notice.claim) {
+            return;
+        }
+
+        // Of several concurrent claims, only the one that initializes the fence writes the file.
+        let fence = self.fence.clone();
         let stored = StoredFence { cluster_id: consensus.cluster().to_owned(), claim: notice.claim };
-        let store = move || {
-            if let Err(error) = checksummed::json(&stored).and_then(|bytes| files::write(&path, &bytes)) {
-                tracing::error!(%error, "failed to write {FENCE_FILE}; the fence will not survive a restart");
-            }
-            let Claim { cluster, url, .. } = &stored.claim;
-            tracing::error!(
-                original = cluster,
-                url,
-                "this node is in a second cluster and serves no data: run the doctor"
-            );
-            stored.claim
-        };
-        let fencing = task::spawn_blocking(move || {
-            fence.get_or_init(store);
+        let fencing = self.data_dir.write(move |dir, environment| {
+            fence.get_or_init(|| stored.record(dir, &*environment.disk));
+            Ok(())
         });
         if let Err(error) = fencing.await {
             tracing::error!(%error, "failed to fence this node; the next claim tries again");

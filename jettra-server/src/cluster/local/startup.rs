@@ -12,6 +12,7 @@ use super::node::LocalNode;
 use super::repair::{blocking, fetch_state, replace_state};
 use crate::raft::{LogStore, StateStore, fetch, mark_path};
 use crate::state::Halt;
+use crate::sys::environment::Disk;
 use crate::sys::fatal::{FatalError, Kind};
 
 /// Opens this member's log.
@@ -19,16 +20,21 @@ use crate::sys::fatal::{FatalError, Kind};
 /// # Errors
 /// I/O errors; [`Kind::Damage`] if the log is corrupt or missing.
 pub async fn open_log(local: &LocalNode) -> Result<LogStore, FatalError> {
-    let (options, has_promised) = (local.options().clone(), local.identity.get().has_promised);
-    blocking(move || {
-        if let Some(why) = log_is_gone(&options.data_dir, has_promised) {
+    let has_promised = local.identity.get().has_promised;
+    blocking(local, move |options| {
+        // Opening creates a missing log, which would hide its loss.
+        if let Some(why) = log_is_gone(&options.data_dir, has_promised, &*options.environment.disk) {
             return Err(FatalError::new(Kind::Damage, why));
         }
+
         let dir = options.data_dir.join("log");
-        let log = LogStore::open_retaining(&dir, options.retain_bytes).map_err(|e| match Kind::of(&e) {
+        let opened = LogStore::open_in(&dir, options.retain_bytes, &options.backend, &options.environment);
+        let log = opened.map_err(|e| match Kind::of(&e) {
             Kind::Damage => FatalError::new(Kind::Damage, e.to_string()),
             _ => FatalError::io(format_args!("cannot open the Raft log in {}", dir.display()), &e),
         })?;
+
+        // A node that has forgotten its vote could vote twice in one term.
         if log.is_pristine() && has_promised {
             return Err(FatalError::new(Kind::Damage, log_is_lost(&options.data_dir)));
         }
@@ -39,8 +45,7 @@ pub async fn open_log(local: &LocalNode) -> Result<LogStore, FatalError> {
 
 /// The other members, as this node last knew them.
 pub async fn other_members(local: &LocalNode, membership: &Membership) -> Vec<Address> {
-    let dir = local.options().data_dir.clone();
-    match blocking(move || Addresses::load(&dir).map_err(|e| FatalError::other(e.to_string()))).await {
+    match local.data_dir.read(|dir, environment| Addresses::load(dir, &*environment.disk)).await {
         Ok(known) => known.unwrap_or_default().others(membership.raft_id).cloned().collect(),
         Err(error) => {
             tracing::warn!(%error, "cannot read the members' addresses; the file will be rewritten");
@@ -58,18 +63,26 @@ pub async fn open_state(
     membership: &Membership,
     log: &LogStore,
 ) -> Result<Arc<StateStore>, FatalError> {
-    let (options, others) = (local.options().clone(), other_members(local, membership).await);
-    let store = match blocking(move || Ok(StateStore::open(&options.data_dir.join("state"), &options.storage))).await? {
+    let others = other_members(local, membership).await;
+    let opened = blocking(local, |options| {
+        let dir = options.data_dir.join("state");
+        Ok(StateStore::open_in(&dir, &options.storage, &options.backend, &options.environment))
+    });
+    let store = match opened.await? {
         Ok(store) => Arc::new(store),
         // With an empty log, the unreadable state may be the only evidence that the log is lost.
         Err(halt) if !halt.is_damage() || log.is_pristine() => return Err(halt.fault()),
         Err(Halt::Damage { what }) => replace_state(local, membership, log, &others, what).await?,
         Err(halt) => replace_state(local, membership, log, &others, halt.to_string()).await?,
     };
-    let (first, applied) = (log.bounds().0, store.state().applied().index);
+
+    let applied = store.state().applied().index;
     if log.is_pristine() && applied.is_some() {
         return Err(FatalError::new(Kind::Damage, log_is_lost(&local.options().data_dir)));
     }
+
+    // The log must continue the state without a gap.
+    let (first, _) = log.bounds();
     let next = applied.map_or(0, |index| index + 1);
     if next < first {
         // Corruption does not produce an intact but outdated state: an old copy was put here.
@@ -83,6 +96,8 @@ pub async fn open_state(
         }
         fetch_state(local, membership, &store, &others, first - 1).await?;
     }
+
+    // A fetched state may contain entries of a term that is later than this node's vote.
     if store.has_arrived() {
         let adopted = fetch::adopt_term(log, &store.state(), membership.raft_id).await;
         adopted.map_err(|e| FatalError::io("failed to store the term of the fetched state", &e))?;
@@ -91,11 +106,11 @@ pub async fn open_state(
     Ok(store)
 }
 
-/// Why the member in `data_dir` must not begin with an empty log; looked at before one is made.
-fn log_is_gone(data_dir: &Path, has_promised: bool) -> Option<String> {
+/// The error if the log is missing although `data_dir` shows that there was one.
+fn log_is_gone(data_dir: &Path, has_promised: bool, disk: &dyn Disk) -> Option<String> {
     let log = data_dir.join("log");
-    let has_held = has_promised || mark_path(&log).exists() || data_dir.join("state").join("CURRENT").exists();
-    (!log.is_dir() && has_held).then(|| log_is_lost(data_dir))
+    let had_log = has_promised || disk.exists(&mark_path(&log)) || disk.exists(&data_dir.join("state").join("CURRENT"));
+    (!disk.is_dir(&log) && had_log).then(|| log_is_lost(data_dir))
 }
 
 /// What is said of a log that is not there any more.
@@ -109,20 +124,21 @@ fn log_is_lost(data_dir: &Path) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sys::environment::SystemDisk;
 
     #[test]
     fn a_log_may_be_missing_only_before_anything_was_promised() {
         let dir = tempfile::tempdir().unwrap();
-        assert_eq!(log_is_gone(dir.path(), false), None);
-        assert!(log_is_gone(dir.path(), true).unwrap().contains("is missing"));
+        assert_eq!(log_is_gone(dir.path(), false, &SystemDisk), None);
+        assert!(log_is_gone(dir.path(), true, &SystemDisk).unwrap().contains("is missing"));
         std::fs::write(dir.path().join("log.acked"), "").unwrap();
-        assert!(log_is_gone(dir.path(), false).is_some());
+        assert!(log_is_gone(dir.path(), false, &SystemDisk).is_some());
         std::fs::create_dir(dir.path().join("log")).unwrap();
-        assert_eq!(log_is_gone(dir.path(), true), None);
+        assert_eq!(log_is_gone(dir.path(), true, &SystemDisk), None);
         std::fs::remove_file(dir.path().join("log.acked")).unwrap();
         std::fs::remove_dir(dir.path().join("log")).unwrap();
         std::fs::create_dir(dir.path().join("state")).unwrap();
         std::fs::write(dir.path().join("state/CURRENT"), "").unwrap();
-        assert!(log_is_gone(dir.path(), false).is_some());
+        assert!(log_is_gone(dir.path(), false, &SystemDisk).is_some());
     }
 }

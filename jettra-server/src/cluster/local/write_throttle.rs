@@ -1,9 +1,10 @@
 //! Delays large commands on the leader while its compaction is behind, and reports on any node that writes are slowed.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use crate::storage::{Backlog, Throttle};
 

@@ -1,6 +1,6 @@
 //! Decides whether a caller that has proved the cluster secret may open a session.
 
-use std::net::{IpAddr, SocketAddr, UdpSocket};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,6 +11,7 @@ use crate::cluster::local::split_brain::{Claim, ClaimNotice};
 use crate::error::{Error, Refusal, Result};
 use crate::peers::{ProveRequest, not_let_in};
 use crate::raft::incoming;
+use crate::sys::environment::Network;
 
 /// How long resolving a name may take.
 const RESOLVE: Duration = Duration::from_secs(1);
@@ -121,7 +122,7 @@ impl Admission {
         let is_configured = std::iter::once(&own).chain(&allowed).any(|name| name.host_str() == Some(host));
         let is_ours = is_configured
             || match address {
-                Some(ip) => is_of_this_machine(ip, local),
+                Some(ip) => is_of_this_machine(ip, local, &*self.local.environment.network),
                 None => self.is_name_of_this_machine(url, bare, local).await,
             };
         if !is_ours {
@@ -137,7 +138,8 @@ impl Admission {
         }
         let resolved = tokio::time::timeout(RESOLVE, self.local.peers.resolve(url)).await;
         let Ok(Ok(addresses)) = resolved else { return false };
-        addresses.iter().any(|address| is_of_this_machine(address.to_canonical(), local))
+        let network = &*self.local.environment.network;
+        addresses.iter().any(|address| is_of_this_machine(address.to_canonical(), local, network))
     }
 
     fn note_reached(&self, host: &str) {
@@ -152,19 +154,20 @@ impl Admission {
     }
 }
 
-/// Whether `ip` is an address of this machine: only to one of these a socket can be bound.
-fn is_of_this_machine(ip: IpAddr, local: SocketAddr) -> bool {
-    !ip.is_unspecified() && (ip == local.ip().to_canonical() || UdpSocket::bind((ip, 0)).is_ok())
+/// Whether `ip` is an address of this machine, which has accepted a connection at `local`.
+fn is_of_this_machine(ip: IpAddr, local: SocketAddr, network: &dyn Network) -> bool {
+    !ip.is_unspecified() && (ip == local.ip().to_canonical() || network.is_local(ip))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sys::environment::Environment;
 
     #[test]
     fn an_address_is_of_this_machine_or_not() {
         let local = "192.0.2.7:8080".parse().unwrap();
-        let is = |ip: &str| is_of_this_machine(ip.parse().unwrap(), local);
+        let is = |ip: &str| is_of_this_machine(ip.parse().unwrap(), local, &*Environment::system().network);
         assert!(is("192.0.2.7") && is("127.0.0.1"));
         assert!(!is("192.0.2.8") && !is("0.0.0.0"));
     }

@@ -1,8 +1,9 @@
 //! Evaluates a planned change against the live membership.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 use super::plan::{self, Action, CAUGHT_UP, Verdict};
 use crate::cluster::local::node::LocalNode;

@@ -1,10 +1,11 @@
 //! The state that all membership changes share: their queue, and the nodes that were asked to stop.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::write::Writer;
@@ -23,7 +24,7 @@ const DOWN: Duration = Duration::from_secs(1);
 const GONE_MARGIN: Duration = Duration::from_millis(200);
 
 /// The nodes that were asked to stop lately, and until when that explains whatever is heard of them.
-pub type Stopping = HashMap<u64, Instant>;
+pub type Stopping = BTreeMap<u64, Instant>;
 
 /// Serializes membership changes, and gives them the components that they act through.
 pub struct Changes {

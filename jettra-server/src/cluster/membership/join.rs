@@ -11,6 +11,7 @@ use crate::cluster::local::identity::Membership;
 use crate::cluster::local::lifecycle::Stop;
 use crate::cluster::local::node::LocalNode;
 use crate::error::{Error, Result};
+use crate::feature;
 use crate::peers::{Secret, Target};
 use crate::raft::{Envelope, Member};
 
@@ -48,51 +49,59 @@ pub async fn accept_membership(
     open: impl Future<Output = std::result::Result<(), String>>,
 ) -> Result<Value> {
     let local = &changes.local;
-    let _once = changes.lock_for_join().await;
-    let identity = local.identity.get();
-    let wanted = Membership { cluster_id: call.cluster, raft_id: call.body.raft_id };
-    if let Some(membership) = &identity.membership {
-        if *membership == wanted {
-            if local.lifecycle.running().is_none() {
-                open_or_fail(local, open).await?;
-            }
-            return Ok(json!({"status": "joined"}));
+    let request = call.body;
+    let offered = Membership { cluster_id: call.cluster, raft_id: request.raft_id };
+    let _joining = changes.lock_for_join().await;
+
+    match local.identity.get().membership {
+        // A leader repeats the call if it got no response.
+        Some(own) if own == offered => {}
+        Some(own) => {
+            return Err(Error::conflict(format!(
+                "this node is member {} of cluster {}: remove its data directory before it joins again",
+                own.raft_id, own.cluster_id
+            )));
         }
-        return Err(Error::conflict(format!(
-            "this node is member {} of cluster {}: remove its data directory before it joins again",
-            membership.raft_id, membership.cluster_id
-        )));
+        None => {
+            check_offer(local, &offered, request.feature_level)?;
+
+            // The Raft id must be durable before the node votes or acknowledges an entry under it.
+            let secret = request.secret.as_deref().and_then(Secret::new);
+            local
+                .identity
+                .adopt(offered.clone(), request.feature_level.max(1), secret)
+                .await
+                .map_err(Error::internal)?;
+            let Membership { cluster_id, raft_id } = offered;
+            tracing::info!(cluster = cluster_id, raft_id, leader = request.leader.url, "joining a cluster");
+        }
     }
+
+    if local.lifecycle.running().is_none()
+        && let Err(error) = open.await
+    {
+        local.lifecycle.fail(format!("the node joined, but Raft failed to start: {error}"));
+        return Err(Error::internal(error));
+    }
+    Ok(json!({"status": "joined"}))
+}
+
+/// Checks that this node, which is not a member, may join a cluster at `feature_level` as `offered`.
+fn check_offer(local: &LocalNode, offered: &Membership, feature_level: u64) -> Result<()> {
+    // A retired member has forgotten its votes. Ids only grow, so a higher one was never this node's.
     if let Some(retired) = local.identity.retired_membership()
-        && (retired.cluster_id != wanted.cluster_id || retired.raft_id >= wanted.raft_id)
+        && (retired.cluster_id != offered.cluster_id || retired.raft_id >= offered.raft_id)
     {
         return Err(Error::conflict(format!(
             "this node has the data of member {} of cluster {}, and rejoins only that cluster, with a new Raft id",
             retired.raft_id, retired.cluster_id
         )));
     }
+
     if !local.options().distributed {
         return Err(Error::conflict("this node is standalone: set \"distributed\": true in its config.json"));
     }
-    crate::feature::check(call.body.feature_level, "the cluster").map_err(Error::conflict)?;
-    let secret = call.body.secret.as_deref().and_then(Secret::new);
-    local.identity.adopt(wanted.clone(), call.body.feature_level.max(1), secret).await.map_err(Error::internal)?;
-    tracing::info!(
-        cluster = wanted.cluster_id,
-        raft_id = wanted.raft_id,
-        leader = call.body.leader.url,
-        "joining a cluster"
-    );
-    open_or_fail(local, open).await?;
-    Ok(json!({"status": "joined"}))
-}
-
-async fn open_or_fail(local: &LocalNode, open: impl Future<Output = std::result::Result<(), String>>) -> Result<()> {
-    if let Err(e) = open.await {
-        local.lifecycle.fail(format!("the node joined, but Raft failed to start: {e}"));
-        return Err(Error::internal(e));
-    }
-    Ok(())
+    feature::check_against(feature_level, "the cluster", local.environment.feature_level).map_err(Error::conflict)
 }
 
 /// Asks the configured peers in turn to register this node, as a read replica unless it is to be a `voter`, until it

@@ -1,6 +1,6 @@
 //! Registers nodes that ask to join, in the background.
 
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
@@ -21,7 +21,7 @@ const ASKING: usize = 64;
 pub struct JoinRequests {
     dispatcher: Arc<Dispatcher>,
     /// The URLs being registered.
-    asking: Mutex<HashSet<String>>,
+    asking: Mutex<BTreeSet<String>>,
     /// Limits the log lines about failures.
     unregistered: LogLimiter,
 }

@@ -1,7 +1,9 @@
 //! Transfers leadership away from this node.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::plan::why_not_lead;
 use crate::cluster::local::clock::{ClusterClock, MAX_SKEW_MS};
@@ -11,7 +13,6 @@ use crate::cluster::status::view::MembershipView;
 use crate::error::{Error, Result};
 use crate::raft::{Consensus, NotLeader, Picture, ServerState};
 use crate::state::MemberDoc;
-use crate::sys::clock::now_ms;
 
 /// How long handing over may take.
 const HAND_OVER: Duration = Duration::from_secs(2);
@@ -68,25 +69,25 @@ pub async fn stand_aside(
     Ok(Some(not_leading(consensus).unwrap_or(NotLeader { leader: None })))
 }
 
-/// Hands over where this node leads and most clocks say another time than its own, to a voter whose clock agrees with
-/// them. True where it did.
+/// Transfers leadership if this leader's clock is far from the median of the voters' clocks, and returns whether it did.
 pub async fn transfer_if_skewed(
     clock: &ClusterClock,
     local: &LocalNode,
     consensus: &Arc<Consensus>,
     picture: &Picture,
 ) -> bool {
-    let Some(most) = clock.refresh(picture) else { return false };
-    let (own, others) = (now_ms(), clock.other_clocks(picture));
-    // Of two nobody knows which is right.
-    if others.len() < 2 || own.abs_diff(most) <= MAX_SKEW_MS {
+    let Some(median) = clock.refresh(picture) else { return false };
+    let skew_ms = local.environment.clock.now_ms().abs_diff(median);
+    let others = clock.other_clocks(picture);
+
+    // Two clocks that disagree do not show which one is wrong.
+    if others.len() < 2 || skew_ms <= MAX_SKEW_MS {
         return false;
     }
-    tracing::warn!(
-        apart_ms = own.abs_diff(most),
-        "this node's clock differs from the majority; transferring leadership"
-    );
-    let agrees = |id: u64| others.iter().any(|(other, clock)| *other == id && clock.abs_diff(most) <= MAX_SKEW_MS);
+    tracing::warn!(apart_ms = skew_ms, "this node's clock differs from the majority; transferring leadership");
+
+    // A successor whose clock is also wrong would only pass leadership on.
+    let agrees = |id: u64| others.iter().any(|(other, clock)| *other == id && clock.abs_diff(median) <= MAX_SKEW_MS);
     transfer_leadership_among(local, consensus, HAND_OVER, agrees).await
 }
 

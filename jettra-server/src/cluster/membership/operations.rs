@@ -1,10 +1,11 @@
 //! The leader's side of deregister, stop, pause, resume and transfer.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::{ErrorCode, Quorum, Status};
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::assess::assess;
 use super::changes::Changes;

@@ -61,7 +61,7 @@ pub async fn upgrade(changes: &Changes, consensus: &Consensus, level: Option<u64
         let mut plan =
             json!({"allowed": allowed, "before": level(now), "after": level(then), "reason": reason, "nodes": nodes});
 
-        let definitions = changed_definitions::find(&consensus.state()).await?;
+        let definitions = changed_definitions::find(&consensus.state(), &changes.local.environment.blocking).await?;
         if !definitions.is_empty() {
             plan["changedDefinitions"] = json!(definitions);
         }
@@ -88,7 +88,7 @@ async fn ask_support(local: &LocalNode, consensus: &Consensus) -> Result<Vec<Sup
     let mut asked = tokio::task::JoinSet::new();
     for doc in consensus.state().members() {
         if doc.raft_id == consensus.id() {
-            let own = (env!("CARGO_PKG_VERSION").to_owned(), feature::supported());
+            let own = (env!("CARGO_PKG_VERSION").to_owned(), local.environment.feature_level);
             asked.spawn(async move { Support { id: doc.id, url: doc.url, told: Ok(own) } });
             continue;
         }

@@ -27,7 +27,6 @@ use crate::feature;
 use crate::planted::{self, Bug};
 use crate::raft::{Committed, Consensus};
 use crate::state::{Answer, Command, Head, Models, Op, RequestKey, stamp};
-use crate::sys::task;
 
 /// Commands whose size limits are checked concurrently. Each check may hold several large documents.
 const MAX_PREFLIGHTS: usize = 4;
@@ -135,9 +134,13 @@ impl Writer {
         self.local_outcome(command).await
     }
 
+    /// The outcome that this node's state records for an earlier attempt of `command`.
     async fn local_outcome(&self, command: &Command) -> Option<Committed> {
-        let (state, key, now_ms) = (self.local.state().ok()?, command.request.clone()?, self.clock.time_ms());
-        let read = task::spawn_blocking(move || {
+        let state = self.local.state().ok()?;
+        let key = command.request.clone()?;
+        let now_ms = self.clock.time_ms();
+
+        let read = self.local.environment.blocking.spawn(move || {
             let outcome = state.outcome_of(&key, now_ms).ok()??;
             Some(Committed { index: state.index_of(outcome.rev), outcome, second: None, waited: Duration::ZERO })
         });
@@ -287,8 +290,11 @@ impl Writer {
     async fn preflight_locally(&self, call: &Call, command: &Command) -> Result<()> {
         let permit = tokio::time::timeout(call.left(), self.preflights.clone().acquire_owned()).await;
         let permit = permit.map_err(|_| Error::busy("too many large updates are in progress: try again"))?;
-        let (state, command, now_ms) = (self.local.state()?, command.clone(), self.clock.time_ms());
-        let check = task::spawn_blocking(move || {
+
+        let state = self.local.state()?;
+        let command = command.clone();
+        let now_ms = self.clock.time_ms();
+        let check = self.local.environment.blocking.spawn(move || {
             let _permit = permit;
             // The retry of an applied command only returns the recorded outcome.
             let is_retry = command.request.is_some_and(|key| matches!(state.outcome_of(&key, now_ms), Ok(Some(_))));

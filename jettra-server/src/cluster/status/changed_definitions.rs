@@ -7,15 +7,15 @@ use crate::document::options::CollectionOptions;
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::state::State;
-use crate::sys::task;
+use crate::sys::environment::Blocking;
 
 /// The definitions in one report. Further ones appear as these are rewritten.
 const MAX_DEFINITIONS: usize = 1_000;
 
 /// Searches this node's catalog. A view does not record the release that created it, so new ones are named too.
-pub async fn find(state: &State) -> Result<Vec<ChangedDefinition>> {
+pub async fn find(state: &State, blocking: &Blocking) -> Result<Vec<ChangedDefinition>> {
     let state = state.clone();
-    let search = task::spawn_blocking(move || {
+    let search = blocking.spawn(move || {
         let all = state.all_collection_options();
         let changed = all.iter().filter_map(|(db, col, options)| describe(format!("{db}/{col}"), options));
         changed.take(MAX_DEFINITIONS).collect::<Vec<_>>()

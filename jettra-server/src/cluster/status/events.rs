@@ -15,7 +15,6 @@ use crate::feature;
 use crate::raft::Consensus;
 use crate::state::{Audit, Command, NewEvent, Op, RequestKey};
 use crate::storage::Order;
-use crate::sys::task;
 
 /// How long writing one event may take.
 pub const EVENT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -48,14 +47,17 @@ impl EventLog {
         Arc::new(EventLog { local: local.clone(), writer: writer.clone() })
     }
 
-    /// Writes an event into the journal, wherever the leader is. It is written once, however often it has to be sent;
-    /// where it cannot be written, only the log line is left of it.
+    /// Appends an event through the leader, at most once. If that fails, the event appears only in this node's log.
     pub async fn record(&self, event: NewEvent) {
-        let key = crate::sys::random::hex::<16>();
-        if let Err(e) = self.write(&Call::internal(EVENT_TIMEOUT), key, &event).await {
-            let (kind, event) = (event.kind.as_str(), &event.message);
-            tracing::warn!(event, kind, error = %e, "failed to write to the cluster event log");
+        if let Err(error) = self.write(&Call::internal(EVENT_TIMEOUT), self.new_key(), &event).await {
+            let kind = event.kind.as_str();
+            tracing::warn!(event = event.message, kind, %error, "failed to write to the cluster event log");
         }
+    }
+
+    /// A new idempotency key for [`Self::write`].
+    pub fn new_key(&self) -> String {
+        self.local.environment.random.hex::<16>()
     }
 
     /// Raises an alarm for `node` or for the cluster, unless it is open in `events`.
@@ -103,7 +105,7 @@ impl EventLog {
             action => action,
         };
         let event = self.request_event(principal, verb, target);
-        match self.write(&call, crate::sys::random::hex::<16>(), &event).await {
+        match self.write(&call, self.new_key(), &event).await {
             Err(error) if error.code() == ErrorCode::Busy && call.audit.is_some() => return Err(error),
             Err(error) => tracing::warn!(event = event.message, %error, "failed to write to the cluster event log"),
             Ok(()) => {}
@@ -140,7 +142,8 @@ impl EventLog {
     ) -> Result<Vec<Bytes>> {
         let state = self.local.state()?;
         let EventQuery { after, order, offset, limit } = query;
-        let read = task::spawn_blocking(move || state.events_where(after, order, offset, limit, passes));
+        let blocking = &self.local.environment.blocking;
+        let read = blocking.spawn(move || state.events_where(after, order, offset, limit, passes));
         read.await.map_err(|e| Error::internal(e.to_string()))?.map_err(|e| Error::internal(e.to_string()))
     }
 }
@@ -157,7 +160,7 @@ fn alarm_event(kind: EventKind, alarm: &str, node: Option<&str>, message: &str) 
 /// The newest events, oldest first, as far back as alarms are looked for.
 pub async fn recent_events(consensus: &Consensus) -> Vec<ClusterEvent> {
     let state = consensus.state();
-    match task::spawn_blocking(move || state.newest_events(RECENT)).await {
+    match consensus.environment().blocking.spawn(move || state.newest_events(RECENT)).await {
         Ok(Ok(events)) => events,
         Ok(Err(e)) => {
             tracing::warn!(error = %e, "cannot read the cluster event log");

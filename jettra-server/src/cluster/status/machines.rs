@@ -1,19 +1,18 @@
 //! The host metrics of all members, cached briefly.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::MachineMetrics;
 use parking_lot::Mutex;
 use serde_json::json;
+use tokio::time::Instant;
 
 use super::view::MembershipView;
 use crate::cluster::local::node::LocalNode;
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
-use crate::sys::host_metrics::HostMetrics;
-use crate::sys::task;
 
 /// How long another machine's numbers are shown before they are asked for again.
 const FRESH: Duration = Duration::from_secs(2);
@@ -23,20 +22,18 @@ pub const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 /// Samples this host and fetches the other members' metrics.
 pub struct MachineCache {
     local: Arc<LocalNode>,
-    host: Arc<HostMetrics>,
     /// The metrics of other members by Raft id, and when they were fetched.
-    cache: Mutex<HashMap<u64, (Instant, MachineMetrics)>>,
+    cache: Mutex<BTreeMap<u64, (Instant, MachineMetrics)>>,
 }
 
 impl MachineCache {
-    pub fn new(local: &Arc<LocalNode>, host: Arc<HostMetrics>) -> Arc<Self> {
-        Arc::new(MachineCache { local: local.clone(), host, cache: Mutex::default() })
+    pub fn new(local: &Arc<LocalNode>) -> Arc<Self> {
+        Arc::new(MachineCache { local: local.clone(), cache: Mutex::default() })
     }
 
-    /// This machine's numbers.
+    /// The metrics of this node's host.
     pub async fn own(&self) -> MachineMetrics {
-        let machine = self.host.clone();
-        task::spawn_blocking(move || machine.sample()).await.unwrap_or_default()
+        self.local.data_dir.read(|dir, environment| Ok(environment.host.metrics(dir))).await.unwrap_or_default()
     }
 
     /// The numbers of all members' machines that tell them in time.
@@ -45,9 +42,9 @@ impl MachineCache {
         consensus: &Consensus,
         docs: &[MemberDoc],
         view: &MembershipView,
-    ) -> HashMap<u64, MachineMetrics> {
+    ) -> BTreeMap<u64, MachineMetrics> {
         let mut asked = tokio::task::JoinSet::new();
-        let mut known = HashMap::from([(consensus.id(), self.own().await)]);
+        let mut known = BTreeMap::from([(consensus.id(), self.own().await)]);
         for doc in docs.iter().filter(|doc| doc.raft_id != consensus.id()) {
             if view.member(doc.raft_id).is_none_or(|fact| !fact.active()) {
                 continue;

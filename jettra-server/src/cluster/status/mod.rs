@@ -38,7 +38,6 @@ use self::type_losses::TypeLosses;
 use super::local::disk_guard::DiskGuard;
 use super::local::node::LocalNode;
 use super::routing::write::Writer;
-use crate::sys::host_metrics::HostMetrics;
 use crate::sys::window_counter::WindowCounter;
 
 /// The components that collect and record status.
@@ -57,11 +56,10 @@ impl Monitoring {
         local: &Arc<LocalNode>,
         disk: &Arc<DiskGuard>,
         writer: &Arc<Writer>,
-        host: Arc<HostMetrics>,
         samples: &Samples,
         wrong_passwords: &Arc<WindowCounter>,
     ) -> Self {
-        let machines = MachineCache::new(local, host);
+        let machines = MachineCache::new(local);
         let renderer = Renderer::new(local, &machines, samples.clone());
         let reports = Reports::new(local, disk, &machines, wrong_passwords.clone());
         let (events, audit) = (EventLog::new(local, writer), AuditLog::new(local, writer));

@@ -2,11 +2,12 @@
 
 use std::collections::HashMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use jettra_client::wire::{ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, NodeView, Role};
 use serde_json::json;
+use tokio::time::Instant;
 
 use super::machines::{MachineCache, STATUS_TIMEOUT};
 use super::samples::Samples;
@@ -100,7 +101,7 @@ impl Renderer {
     /// `unavailable` while the node is no member.
     pub async fn federated(&self) -> Result<FederatedView> {
         let seen = self.render(&self.local.consensus()?).await;
-        let now = crate::sys::clock::now_ms();
+        let now = self.local.environment.clock.now_ms();
         let leader = seen.leader().map(|leader| (leader.id.clone(), leader.url.clone())).unzip();
         let node = |node: &NodeView| FederatedNode {
             id: node.id.clone(),

@@ -1,12 +1,14 @@
 //! Each node's health report for the doctor, fetched in parallel and cached briefly.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use tokio::time::Instant;
 
 use super::machines::MachineCache;
 use crate::cluster::local::disk_guard::DiskGuard;
@@ -15,7 +17,6 @@ use crate::cluster::local::node::LocalNode;
 use crate::cluster::local::write_throttle::Slowdown;
 use crate::raft::{Consensus, Envelope};
 use crate::state::MemberDoc;
-use crate::sys::clock::now_ms;
 use crate::sys::window_counter::WindowCounter;
 use crate::tls;
 
@@ -150,7 +151,7 @@ pub struct Reports {
     started: Instant,
     foreign_peers: Mutex<Vec<String>>,
     /// The latest reports by Raft id.
-    cache: Mutex<HashMap<u64, PeerReport>>,
+    cache: Mutex<BTreeMap<u64, PeerReport>>,
 }
 
 impl Reports {
@@ -178,9 +179,9 @@ impl Reports {
         let fsyncs = consensus.as_ref().map(|c| c.log().fsyncs());
         Report {
             version: env!("CARGO_PKG_VERSION").to_owned(),
-            feature_level: crate::feature::supported(),
+            feature_level: self.local.environment.feature_level,
             driver_address: self.local.options().driver_address.clone(),
-            clock_ms: now_ms(),
+            clock_ms: self.local.environment.clock.now_ms(),
             disk_free: machine.disk_free,
             disk_total: machine.disk_total,
             disk_reserve: self.disk.reserve(),
@@ -233,39 +234,41 @@ impl Reports {
         }
     }
 
-    /// What all members tell, this node included, by Raft id. Those that do not answer in time are there too.
+    /// The reports of the members in `docs` and of this node, by Raft id. A member that does not respond has an entry too.
     pub async fn all(&self, consensus: &Consensus, docs: &[MemberDoc]) -> BTreeMap<u64, PeerReport> {
-        let mut asked = tokio::task::JoinSet::new();
-        for doc in docs.iter().filter(|doc| doc.raft_id != consensus.id()) {
-            if self.cache.lock().get(&doc.raft_id).is_some_and(|told| told.asked.elapsed() < FRESH) {
-                continue;
+        let is_cached = |id: u64| self.cache.lock().get(&id).is_some_and(|cached| cached.asked.elapsed() < FRESH);
+        let mut refreshes = Vec::new();
+        for doc in docs {
+            if doc.raft_id != consensus.id() && !is_cached(doc.raft_id) {
+                refreshes.push(self.refresh(consensus, doc));
             }
-            let (id, report) = (doc.raft_id, fetch_report(&self.local, consensus, doc.raft_id, &doc.url));
-            asked.spawn(async move {
-                let (sent, started) = (now_ms(), Instant::now());
-                let report = report.await;
-                // It read its clock about half way.
-                let then = sent + u64::try_from(started.elapsed().as_millis() / 2).unwrap_or(0);
-                (id, report, then)
-            });
         }
-        while let Some(answer) = asked.join_next().await {
-            let Ok((id, report, then)) = answer else { continue };
-            let mut reports = self.cache.lock();
-            let silent_before = reports.get(&id).and_then(|told| told.silent_since);
-            let silent_since = if report.is_some() { None } else { Some(silent_before.unwrap_or(then)) };
-            let ahead = report
-                .as_ref()
-                .map_or(0, |r| i64::try_from(r.clock_ms).unwrap_or(0).saturating_sub(i64::try_from(then).unwrap_or(0)));
-            reports.insert(id, PeerReport { report, clock_ahead_ms: ahead, silent_since, asked: Instant::now() });
-        }
-        let mine =
+        join_all(refreshes).await;
+        let own =
             PeerReport { report: Some(self.own().await), clock_ahead_ms: 0, silent_since: None, asked: Instant::now() };
-        let mut reports = self.cache.lock();
-        reports.retain(|id, _| docs.iter().any(|doc| doc.raft_id == *id));
-        let mut all: BTreeMap<u64, PeerReport> = reports.iter().map(|(id, told)| (*id, told.clone())).collect();
-        all.insert(consensus.id(), mine);
-        all
+
+        let mut cache = self.cache.lock();
+        cache.retain(|id, _| docs.iter().any(|doc| doc.raft_id == *id));
+        let mut reports = cache.clone();
+        reports.insert(consensus.id(), own);
+        reports
+    }
+
+    /// Fetches the report of `member` into the cache.
+    async fn refresh(&self, consensus: &Consensus, member: &MemberDoc) {
+        let sent_ms = self.local.environment.clock.now_ms();
+        let sent = Instant::now();
+        let report = fetch_report(&self.local, consensus, member.raft_id, &member.url).await;
+
+        // The member read its clock at about the middle of the round trip.
+        let read_ms = sent_ms + u64::try_from(sent.elapsed().as_millis() / 2).unwrap_or(0);
+        let signed = |ms: u64| i64::try_from(ms).unwrap_or(0);
+        let clock_ahead_ms = report.as_ref().map_or(0, |report| signed(report.clock_ms) - signed(read_ms));
+
+        let mut cache = self.cache.lock();
+        let first_failure = cache.get(&member.raft_id).and_then(|cached| cached.silent_since).unwrap_or(read_ms);
+        let silent_since = report.is_none().then_some(first_failure);
+        cache.insert(member.raft_id, PeerReport { report, clock_ahead_ms, silent_since, asked: Instant::now() });
     }
 }
 

@@ -3,12 +3,13 @@
 //!
 //! The record is a cluster event, so that every node has it, also after a restart.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::{ClusterEvent, EventKind};
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::events::{EVENT_TIMEOUT, EventLog, recent_events};
 use crate::cluster::local::node::LocalNode;
@@ -17,7 +18,6 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::error::Result;
 use crate::raft::Consensus;
 use crate::state::NewEvent;
-use crate::sys::random;
 use crate::sys::task;
 
 /// The `call` of the event.
@@ -41,7 +41,7 @@ pub struct TypeLosses {
     local: Arc<LocalNode>,
     events: Arc<EventLog>,
     /// When this node last checked the event of a database, by database id.
-    checked: Mutex<HashMap<u64, Instant>>,
+    checked: Mutex<BTreeMap<u64, Instant>>,
 }
 
 impl TypeLosses {
@@ -94,7 +94,7 @@ impl TypeLosses {
             .with("call", CALL)
             .with("collection", collection)
             .with("databaseId", id);
-        self.events.write(&Call::internal(EVENT_TIMEOUT), random::hex::<16>(), &event).await
+        self.events.write(&Call::internal(EVENT_TIMEOUT), self.events.new_key(), &event).await
     }
 }
 

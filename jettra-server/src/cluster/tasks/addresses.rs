@@ -1,15 +1,12 @@
 //! Stores the members' addresses whenever they change.
 
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
-use crate::cluster::local::addresses::{Address, Addresses, path};
+use crate::cluster::local::addresses::{Address, Addresses};
 use crate::raft::Consensus;
-use crate::sys::checksummed;
-use crate::sys::task;
 
 /// How often the members are looked at.
 const EVERY: Duration = Duration::from_secs(1);
@@ -26,19 +23,22 @@ impl PeriodicTask for AddressRecorder {
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
-        let members = consensus.state().members();
-        let mut now: Vec<Address> =
-            members.into_iter().map(|doc| Address { raft_id: doc.raft_id, name: doc.id, url: doc.url }).collect();
-        now.sort_by_key(|member| member.raft_id);
-        let now = Addresses { members: now };
-        if now.members.is_empty() || self.0.as_ref() == Some(&now) {
+        let docs = consensus.state().members().into_iter();
+        let mut members: Vec<Address> =
+            docs.map(|doc| Address { raft_id: doc.raft_id, name: doc.id, url: doc.url }).collect();
+        members.sort_by_key(|member| member.raft_id);
+        let current = Addresses { members };
+
+        // A node that is replaying its log knows no members yet, and must not erase the stored ones.
+        if current.members.is_empty() || self.0.as_ref() == Some(&current) {
             return;
         }
-        let (path, content) = (path(&cx.local.options().data_dir), checksummed::json(&now));
-        let written = task::spawn_blocking(move || crate::sys::files::write(&path, &content?)).await;
-        match written.map_err(io::Error::other).flatten() {
-            Ok(()) => self.0 = Some(now),
-            Err(e) => tracing::warn!(error = %e, "failed to store the members' addresses; retrying"),
+
+        let stored =
+            cx.local.data_dir.write(move |dir, environment| current.store(dir, &*environment.disk).map(|()| current));
+        match stored.await {
+            Ok(stored) => self.0 = Some(stored),
+            Err(error) => tracing::warn!(%error, "failed to store the members' addresses; retrying"),
         }
     }
 }

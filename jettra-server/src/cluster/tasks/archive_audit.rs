@@ -4,9 +4,10 @@
 //! After continuous backup is turned off, only the removal continues, until nothing is left of the archive.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::EventKind;
+use tokio::time::Instant;
 
 use super::backup_view::BackupView;
 use super::context::TaskContext;

@@ -5,9 +5,10 @@
 //! uploads the rest of its backlog. No node relies on a head before it has compared it with its own history.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::archive_audit::report_gap;
 use super::context::TaskContext;
@@ -28,7 +29,6 @@ use crate::raft::{Consensus, ServerState};
 use crate::state::{Backlog, Fingerprint, Halt, Redo, Settings};
 use crate::sys::age_key::Recipients;
 use crate::sys::supervise::contain;
-use crate::sys::task;
 
 const INTERVAL: Duration = Duration::from_secs(2);
 /// A follower uploads once the head has been behind it and unchanged for this long.
@@ -227,7 +227,7 @@ impl Archiver {
         let (now, is_confirmed) = current_point(cx, consensus).await;
         self.has_led |= is_leader && is_confirmed;
         let clock_errors = consensus.state().clock_errors();
-        let Some((records, end)) = self.read_segment(consensus, now).await? else {
+        let Some((records, end)) = self.read_segment(cx, consensus, now).await? else {
             // After the clocks were set back, the head must not go on claiming writes up to a future time.
             let is_outdated = |time: u64| time + IDLE_MS <= now.time || (is_confirmed && now.time + IDLE_MS <= time);
             if let Some(head) = self.head.filter(|head| head.rev == now.rev && is_outdated(head.time)) {
@@ -263,11 +263,16 @@ impl Archiver {
     }
 
     /// The records of the next segment up to `now`, if there are any, and the head after them.
-    async fn read_segment(&self, consensus: &Consensus, now: Point) -> Result<Option<(Vec<Redo>, Head)>, String> {
+    async fn read_segment(
+        &self,
+        cx: &TaskContext,
+        consensus: &Consensus,
+        now: Point,
+    ) -> Result<Option<(Vec<Redo>, Head)>, String> {
         let state = consensus.state();
         let backlog = self.backlog.clone();
         let after = self.archived();
-        blocking(move || {
+        blocking(cx, move || {
             let _no_trim = backlog.lock();
             let records = state.read_backlog(after, now.rev, SEGMENT_BYTES)?;
             let Some(last) = records.last() else { return Ok::<_, Halt>(None) };
@@ -289,14 +294,18 @@ impl Archiver {
 
 /// Deletes the records up to revision `archived`, and those for which there is no space.
 async fn trim(cx: &TaskContext, consensus: &Consensus, backlog: &Arc<Mutex<Backlog>>, archived: u64) {
-    let (backlog, state, missing_bytes) = (backlog.clone(), consensus.state(), cx.disk.deficit_bytes());
+    let backlog = backlog.clone();
+    let state = consensus.state();
+    let missing_bytes = cx.disk.deficit_bytes();
+
     let trim = move || {
         let mut backlog = backlog.lock();
         let max_bytes = log_limit(state.settings().max_backlog_bytes(), backlog.bytes(), missing_bytes);
         *backlog = std::mem::take(&mut *backlog).trim(&state, archived, max_bytes)?;
         Ok::<_, Halt>(backlog.bytes())
     };
-    match blocking(trim).await {
+
+    match blocking(cx, trim).await {
         Ok(bytes) => cx.backups.observed.lock().backlog_bytes = bytes,
         Err(error) => tracing::warn!(error, "failed to trim the backlog of the continuous backup"),
     }
@@ -312,12 +321,14 @@ async fn current_point(cx: &TaskContext, consensus: &Consensus) -> (Point, bool)
 }
 
 async fn check_space(cx: &TaskContext, records: &[Redo]) -> Result<(), String> {
-    let (shelf, bytes) = (cx.backups.clone(), records.iter().map(|record| record.bytes.len() as u64).sum());
-    blocking(move || shelf.space.check(bytes)).await
+    let shelf = cx.backups.clone();
+    let bytes = records.iter().map(|record| record.bytes.len() as u64).sum();
+    blocking(cx, move || shelf.space.check(bytes)).await
 }
 
 async fn blocking<T: Send + 'static, E: ToString>(
+    cx: &TaskContext,
     work: impl FnOnce() -> Result<T, E> + Send + 'static,
 ) -> Result<T, String> {
-    task::spawn_blocking(|| work().map_err(|e| e.to_string())).await.map_err(|e| e.to_string())?
+    cx.blocking().spawn(|| work().map_err(|e| e.to_string())).await.map_err(|e| e.to_string())?
 }

@@ -1,7 +1,9 @@
 //! Exports the ages of backups, and raises the alarm for an unreachable archive. It never waits for a bucket or a backup.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};

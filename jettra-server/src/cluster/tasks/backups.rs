@@ -4,9 +4,10 @@
 //! the next. A failure raises an alarm until a backup succeeds, and is retried after [`RETRY`] at the latest.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::EventKind;
+use tokio::time::Instant;
 
 use super::backup_view::BackupView;
 use super::context::TaskContext;

@@ -1,6 +1,8 @@
 //! The jobs that turn deleted data into free disk space. The budget does not limit them while the disk is low.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::store_job::{Input, Next, POLL, StoreJob};
 use crate::state::{Erasure, Halt, HistorySweep};

@@ -13,6 +13,7 @@ use crate::cluster::routing::write::Writer;
 use crate::cluster::status::events::EventLog;
 use crate::cluster::status::report::Reports;
 use crate::cluster::status::samples::Samples;
+use crate::sys::environment::Blocking;
 
 /// Passed to every run of a task.
 pub struct TaskContext {
@@ -27,4 +28,10 @@ pub struct TaskContext {
     pub doctor: Arc<Doctor>,
     pub samples: Samples,
     pub backups: Arc<Shelf>,
+}
+
+impl TaskContext {
+    pub fn blocking(&self) -> &Blocking {
+        &self.local.environment.blocking
+    }
 }

@@ -5,10 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::{ClusterEvent, EventKind};
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};

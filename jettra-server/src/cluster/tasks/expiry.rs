@@ -1,7 +1,9 @@
 //! Deletes the documents whose TTL has passed.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::indexes::{RUN, propose};
@@ -10,7 +12,6 @@ use crate::feature;
 use crate::raft::Consensus;
 use crate::state::{Op, State};
 use crate::sys::scheduler::{JobKind, LogJob};
-use crate::sys::task;
 
 /// The pause between two searches for expired documents.
 const IDLE: Duration = Duration::from_secs(1);
@@ -46,7 +47,7 @@ impl PeriodicTask for Expiry {
         let due_ms = cx.clock.time_ms().saturating_sub(backlog_ms);
         let state = consensus.state();
         // A store that fails stops the node.
-        if !matches!(task::spawn_blocking(move || state.has_overdue(due_ms)).await, Ok(Ok(true))) {
+        if !matches!(cx.blocking().spawn(move || state.has_overdue(due_ms)).await, Ok(Ok(true))) {
             return self.reset();
         }
 

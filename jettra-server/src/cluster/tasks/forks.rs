@@ -24,7 +24,6 @@ use crate::cluster::status::events::{EVENT_TIMEOUT, recent_events};
 use crate::feature;
 use crate::raft::Consensus;
 use crate::state::{NEW_TIMELINE, NewEvent};
-use crate::sys::task;
 
 const INTERVAL: Duration = Duration::from_secs(10);
 /// How long the doctor reports a fork.
@@ -49,7 +48,7 @@ pub(super) async fn origin(cx: &TaskContext, consensus: &Consensus, head: Head) 
     }
 
     let state = consensus.state();
-    let own = task::spawn_blocking(move || state.fingerprint(head.rev)).await.map_err(|e| e.to_string())?;
+    let own = cx.blocking().spawn(move || state.fingerprint(head.rev)).await.map_err(|e| e.to_string())?;
     match own.map_err(|e| e.to_string())? {
         Some(own) if !own.contradicts(head.fingerprint) => Ok(Origin::Own),
         _ => Ok(Origin::Foreign),

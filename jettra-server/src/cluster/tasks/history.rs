@@ -3,7 +3,9 @@
 //! Shortening cannot be undone, so each member first frees its garbage and its log (see `local::disk_pressure`).
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};

@@ -1,7 +1,9 @@
 //! Advances index builds.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};

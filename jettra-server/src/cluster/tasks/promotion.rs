@@ -3,9 +3,11 @@
 //! It also finishes what another leader left undone: changes of membership between their two steps, voters that are to
 //! be replicas, registrations, moves to another URL.
 
-use std::collections::HashMap;
-use std::sync::{Arc, LazyLock};
-use std::time::{Duration, Instant};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
@@ -34,21 +36,26 @@ const LIMIT: Duration = Duration::from_secs(10);
 /// Lets learners vote, and finishes what was left undone.
 pub(super) struct Promotion {
     /// How often in a row each learner had caught up.
-    ready: HashMap<u64, u32>,
+    ready: BTreeMap<u64, u32>,
     /// When it was last looked for what another leader left undone.
     looked: Instant,
     /// Whether a learner or a change of membership was on its way at the last look.
     busy: bool,
     /// Whether that could not be done: while there is no majority, it is not tried all the time.
     failed: bool,
+    /// Limits the log lines about changes that are retried until there is a majority.
+    failure_log: LogLimiter,
 }
-
-/// What is tried again until there is a majority.
-static UNFINISHED: LazyLock<LogLimiter> = LazyLock::new(LogLimiter::default);
 
 impl Default for Promotion {
     fn default() -> Self {
-        Promotion { ready: HashMap::new(), looked: Instant::now(), busy: false, failed: false }
+        Promotion {
+            ready: BTreeMap::new(),
+            looked: Instant::now(),
+            busy: false,
+            failed: false,
+            failure_log: LogLimiter::default(),
+        }
     }
 }
 
@@ -70,27 +77,30 @@ impl PeriodicTask for Promotion {
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
-        self.go_on(cx, consensus).await;
+        self.advance(cx, consensus).await;
         let picture = consensus.picture();
         self.busy = picture.is_joint() || !joining(&picture, &replicas(consensus)).is_empty();
     }
 }
 
 impl Promotion {
-    async fn go_on(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+    /// Takes the next step towards the membership that the member documents describe.
+    async fn advance(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         self.failed = false;
-        // A change that is under way goes first, before what else may finish it.
-        if consensus.picture().is_joint() {
+
+        // Raft allows one change at a time, so a joint configuration must end first. If the queue is taken, its holder
+        // does that.
+        let picture = consensus.picture();
+        if picture.is_joint() {
             let Some(_queue) = cx.changes.try_lock() else { return };
-            if let Err(e) = finish_joint_change(consensus, LIMIT).await {
-                self.fail("failed to finish a membership change; retrying", e);
+            if let Err(error) = finish_joint_change(consensus, LIMIT).await {
+                self.fail("failed to finish a membership change; retrying", error);
             }
             return;
         }
-        let picture = consensus.picture();
+
+        // A change updates the member document first, and its leader may have failed before it updated Raft.
         let replicas = replicas(consensus);
-        let learners = joining(&picture, &replicas);
-        self.ready.retain(|id, _| learners.contains(id));
         if self.looked.elapsed() >= LOOK {
             finish_registrations(cx, consensus).await;
             for id in picture.voters().into_iter().filter(|id| replicas.contains(id)) {
@@ -98,20 +108,26 @@ impl Promotion {
             }
             self.looked = Instant::now();
         }
-        if learners.is_empty() {
-            return;
+
+        self.promote_one(cx, consensus, &joining(&picture, &replicas)).await;
+    }
+
+    /// Promotes the oldest of the `learners` that keeps up. A voter that lags would delay commits.
+    async fn promote_one(&mut self, cx: &TaskContext, consensus: &Consensus, learners: &[u64]) {
+        self.ready.retain(|id, _| learners.contains(id));
+        for &id in learners {
+            let streak = self.ready.entry(id).or_insert(0);
+            *streak = if is_ready(consensus, id) { *streak + 1 } else { 0 };
         }
-        for id in learners {
-            let times = self.ready.entry(id).or_insert(0);
-            *times = if is_ready(consensus, id) { *times + 1 } else { 0 };
-        }
+
+        let Some((&id, _)) = self.ready.iter().find(|(_, streak)| **streak >= IN_A_ROW) else { return };
         let Some(_queue) = cx.changes.try_lock() else { return };
-        let Some(id) = self.ready.iter().find(|(_, times)| **times >= IN_A_ROW).map(|(id, _)| *id) else { return };
-        // It may have gone since it was looked at, or be a replica now.
-        if is_ready(consensus, id) && !self::replicas(consensus).contains(&id) {
+
+        // Check again under the lock: another change may have removed the learner or made it a read replica.
+        if is_ready(consensus, id) && !replicas(consensus).contains(&id) {
             match consensus.promote(id, LIMIT).await {
                 Ok(()) => tracing::info!(raft_id = id, "promoted a learner to voter"),
-                Err(e) => self.fail("failed to promote a learner; retrying", e),
+                Err(error) => self.fail("failed to promote a learner; retrying", error),
             }
         }
         self.ready.remove(&id);
@@ -119,7 +135,7 @@ impl Promotion {
 
     fn fail(&mut self, what: &'static str, error: Error) {
         self.failed = true;
-        UNFINISHED.tell(move |times| tracing::info!(times, %error, "{what}"));
+        self.failure_log.tell(move |times| tracing::info!(times, %error, "{what}"));
     }
 }
 

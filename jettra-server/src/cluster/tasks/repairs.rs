@@ -15,7 +15,6 @@ use crate::cluster::status::alarms::CORRUPTION;
 use crate::cluster::status::events::EVENT_TIMEOUT;
 use crate::raft::Consensus;
 use crate::state::NewEvent;
-use crate::sys::task;
 
 const RETRY: Duration = Duration::from_secs(1);
 const IDLE: Duration = Duration::from_secs(24 * 60 * 60);
@@ -41,9 +40,11 @@ impl PeriodicTask for RepairReport {
 }
 
 async fn report(cx: &TaskContext) -> io::Result<()> {
-    let dir = cx.local.options().data_dir.clone();
-    let Some(incident) = task::spawn_blocking(move || Incident::load(&dir)).await? else { return Ok(()) };
+    let incident = cx.local.data_dir.read(|dir, environment| Ok(Incident::load(dir, &*environment.disk))).await?;
+    let Some(incident) = incident else { return Ok(()) };
     metrics::gauge!("jettra_corruption_timestamp_seconds").set((incident.found_ms / 1000) as f64);
+
+    // The keys make the events idempotent, so a crash before the incident is cleared reports nothing twice.
     cx.reads.catch_up_once(EVENT_TIMEOUT).await.map_err(io::Error::other)?;
     let name = cx.local.name();
     for (kind, message) in [
@@ -55,6 +56,10 @@ async fn report(cx: &TaskContext) -> io::Result<()> {
         let key = format!("{}-{}", incident.id, kind.as_str());
         cx.events.write(&Call::internal(EVENT_TIMEOUT), key, &event).await.map_err(io::Error::other)?;
     }
-    let dir = cx.local.options().data_dir.clone();
-    task::spawn_blocking(move || discard_states(&dir).and_then(|()| Incident::clear(&dir))).await?
+
+    let cleared = cx.local.data_dir.write(|dir, environment| {
+        discard_states(dir, &*environment.disk)?;
+        Incident::clear(dir, &*environment.disk)
+    });
+    cleared.await
 }

@@ -1,10 +1,11 @@
 //! Applies the member documents on each node. The leader also updates their roles and statuses when these change.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::{Role, Status};
+use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
@@ -87,7 +88,7 @@ impl PeriodicTask for Roles {
 }
 
 /// Since when this leader knows each node, by Raft id: as one that is joining (false), as a member (true).
-type Since = HashMap<u64, (bool, Instant)>;
+type Since = BTreeMap<u64, (bool, Instant)>;
 
 fn note_phases(since: &mut Since, docs: &[MemberDoc]) {
     since.retain(|id, _| docs.iter().any(|doc| doc.raft_id == *id));

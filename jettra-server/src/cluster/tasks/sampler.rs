@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
@@ -61,7 +62,7 @@ impl PeriodicTask for Sampler {
             return;
         }
         cx.clock.refresh(&picture);
-        if let Some(fresh) = ask(cx, consensus, &picture, traffic).await {
+        if let Some(fresh) = fetch_samples(cx, consensus, &picture, traffic).await {
             cx.samples.keep(fresh);
         }
     }
@@ -82,32 +83,37 @@ pub struct SamplesResponse<S> {
     clocks: BTreeMap<u64, u64>,
 }
 
-/// The leader's samples that this node lacks; what it tells of the clocks is noted.
-async fn ask(cx: &TaskContext, consensus: &Consensus, picture: &Picture, traffic: NodeTraffic) -> Option<Vec<Sample>> {
-    let (id, member) =
-        picture.believed.filter(|id| *id != picture.id).and_then(|id| Some((id, picture.member(id)?)))?;
-    let peer = cx.local.peers.member(id, &member.url);
+/// Fetches the samples that this node lacks from the leader, and exchanges clock readings with it.
+async fn fetch_samples(
+    cx: &TaskContext,
+    consensus: &Consensus,
+    picture: &Picture,
+    traffic: NodeTraffic,
+) -> Option<Vec<Sample>> {
+    let leader = picture.believed.filter(|id| *id != picture.id)?;
+    let peer = cx.local.peers.member(leader, &picture.member(leader)?.url);
     let call = Envelope {
         cluster: consensus.cluster().to_owned(),
         from: consensus.id(),
-        to: id,
-        body: json!({"after": cx.samples.newest(), "clock": crate::sys::clock::now_ms(), "traffic": traffic}),
+        to: leader,
+        body: json!({"after": cx.samples.newest(), "clock": cx.local.environment.clock.now_ms(), "traffic": traffic}),
     };
-    let asked = Instant::now();
-    match peer.call_json::<SamplesResponse<Sample>>("/raft/rpc/samples", &call, ASK).await {
-        Ok(told) => {
-            // It read the clocks about half way.
-            let then = asked + asked.elapsed() / 2;
-            cx.local.peers.clocks.note(id, told.clock, then);
-            let others = told.clocks.into_iter().filter(|(other, _)| *other != id && *other != consensus.id());
-            others.for_each(|(other, clock)| cx.local.peers.clocks.note(other, clock, then));
-            Some(told.samples)
-        }
-        Err(e) => {
-            tracing::debug!(error = %e, "failed to fetch samples from the leader");
-            None
+
+    let sent = Instant::now();
+    let response = peer.call_json::<SamplesResponse<Sample>>("/raft/rpc/samples", &call, ASK).await;
+    let response =
+        response.inspect_err(|error| tracing::debug!(%error, "failed to fetch samples from the leader")).ok()?;
+
+    // The leader read the clocks at about the middle of the round trip.
+    let read_at = sent + sent.elapsed() / 2;
+    let clocks = &cx.local.peers.clocks;
+    clocks.note(leader, response.clock, read_at);
+    for (member, clock) in response.clocks {
+        if member != leader && member != consensus.id() {
+            clocks.note(member, clock, read_at);
         }
     }
+    Some(response.samples)
 }
 
 /// Notes the clock of the member that asks for samples after `after`, and gives it those and all clocks.
@@ -115,7 +121,7 @@ pub fn samples_for_peer(cx: &TaskContext, from: u64, after: u64, clock: u64) -> 
     cx.local.peers.clocks.note(from, clock, Instant::now());
     SamplesResponse {
         samples: cx.samples.after(after),
-        clock: crate::sys::clock::now_ms(),
+        clock: cx.local.environment.clock.now_ms(),
         clocks: cx.local.peers.clocks.now(),
     }
 }

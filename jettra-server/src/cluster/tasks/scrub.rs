@@ -1,6 +1,8 @@
 //! Verifies all data on this node's disk once per `scrubIntervalMs`. Corruption starts a repair.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::store_job::{Input, Next, POLL, StoreJob};
 use crate::state::{Halt, SCRUB_STEP, Scrub, Scrubbed, State};
@@ -131,6 +133,7 @@ mod tests {
 
     use super::*;
     use crate::storage::Store;
+    use crate::sys::environment::Environment;
     use crate::sys::scheduler::Scheduler;
 
     const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -146,8 +149,12 @@ mod tests {
     #[test]
     fn a_member_without_data_starts_no_pass() {
         let state = State::open(Arc::new(Store::in_memory())).unwrap();
-        let input =
-            Input { state, job: Scheduler::new().start(JobKind::Scrub, ""), is_disk_tight: false, is_disk_low: false };
+        let input = Input {
+            state,
+            job: Scheduler::new(&Environment::system()).start(JobKind::Scrub, ""),
+            is_disk_tight: false,
+            is_disk_low: false,
+        };
         let mut passes = Passes::default();
         passes.last_step.at -= REST;
 

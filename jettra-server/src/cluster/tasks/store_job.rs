@@ -1,7 +1,9 @@
 //! Runs a recurring job on this node's store: in short slices on a blocking thread, within the scheduler's budget.
 
 use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::context::TaskContext;
 use super::runner::{self, Due, PeriodicTask};
@@ -9,12 +11,13 @@ use crate::raft::Consensus;
 use crate::state::{Halt, State};
 use crate::storage::Store;
 use crate::sys::scheduler::{Job, JobKind};
-use crate::sys::task;
 
 /// The usual pause of a job that has nothing to do.
 pub(super) const POLL: Duration = Duration::from_secs(1);
 /// A slice starts no further step after this time.
 const SLICE: Duration = Duration::from_millis(4);
+/// Ends a slice even if the clock does not advance while it runs.
+const MAX_SLICE_STEPS: usize = 4_096;
 /// The shortest pause while the store delays writes.
 const BUSY_PAUSE: Duration = Duration::from_millis(20);
 
@@ -63,7 +66,10 @@ struct Slices<J> {
 fn run_slice(work: &mut impl StoreJob, input: Input) -> Result<(Option<Job>, Duration), Halt> {
     let started = Instant::now();
     let mut next = work.step(&input)?;
-    while next == Next::Continue && started.elapsed() < SLICE {
+    for _ in 1..MAX_SLICE_STEPS {
+        if next != Next::Continue || started.elapsed() >= SLICE {
+            break;
+        }
         next = work.step(&input)?;
     }
 
@@ -93,7 +99,7 @@ impl<J: StoreJob> PeriodicTask for Slices<J> {
             self.job = None;
             // This may close the replaced store, which blocks.
             let outdated = std::mem::take(&mut self.work);
-            task::spawn_blocking(move || drop(outdated));
+            cx.blocking().spawn(move || drop(outdated));
         }
 
         let job = self.job.take().unwrap_or_else(|| cx.local.scheduler.start(J::KIND, ""));
@@ -101,7 +107,7 @@ impl<J: StoreJob> PeriodicTask for Slices<J> {
             Input { state, job, is_disk_tight: cx.disk.wanted_bytes() > 0, is_disk_low: cx.disk.missing_bytes() > 0 };
         let mut work = std::mem::take(&mut self.work);
         self.pause = POLL;
-        match task::spawn_blocking(move || run_slice(&mut work, input).map(|next| (work, next))).await {
+        match cx.blocking().spawn(move || run_slice(&mut work, input).map(|next| (work, next))).await {
             Ok(Ok((work, (job, pause)))) => {
                 self.work = work;
                 self.job = job;

@@ -6,8 +6,6 @@
 //! Outside the server an id is its JSON, except that a string needs no quotes unless it would read as JSON without them.
 
 use std::borrow::Cow;
-use std::sync::LazyLock;
-use std::sync::atomic::{AtomicU32, Ordering};
 
 use bson::oid::ObjectId;
 
@@ -19,6 +17,7 @@ use crate::document::order_key;
 use crate::document::place::quoted;
 use crate::document::value::Kind;
 use crate::error::{Error, Result, ValueFault};
+use crate::sys::environment::Random;
 use crate::sys::random;
 
 /// The first character of the keys of a type.
@@ -136,13 +135,15 @@ pub(crate) fn for_report<'a>(id: &'a str, document: Option<&[u8]>) -> Cow<'a, st
     for_client(id, document, ValueModel::Bson)
 }
 
-/// A new ObjectId: four bytes of seconds, five that are random for this process, and a counter.
+/// A new ObjectId from the sequence of this process.
 pub(crate) fn new_object_id(now_ms: u64) -> ObjectId {
-    static PROCESS: LazyLock<[u8; 5]> = LazyLock::new(random::bytes);
-    static COUNTER: AtomicU32 = AtomicU32::new(0);
+    object_id(now_ms, &Random::system())
+}
+
+/// A new ObjectId: four bytes of seconds, and the next serial number of `random`.
+pub(crate) fn object_id(now_ms: u64, random: &Random) -> ObjectId {
     let mut bytes = [0; 12];
     bytes[..4].copy_from_slice(&((now_ms / 1_000) as u32).to_be_bytes());
-    bytes[4..9].copy_from_slice(&*PROCESS);
-    bytes[9..].copy_from_slice(&COUNTER.fetch_add(1, Ordering::Relaxed).to_be_bytes()[1..]);
+    bytes[4..].copy_from_slice(&random.serial());
     ObjectId::from_bytes(bytes)
 }

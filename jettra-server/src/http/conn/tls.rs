@@ -6,7 +6,7 @@ use std::sync::Arc;
 use axum::body::Body;
 use axum::http::Response;
 use rustls::ServerConfig;
-use tokio::net::TcpStream;
+use tokio::io::ReadBuf;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
 use tokio_util::either::Either;
@@ -15,11 +15,12 @@ use crate::error::{Error, Refusal};
 use crate::http::response;
 use crate::net::connection::Wire;
 use crate::peers::not_let_in;
+use crate::sys::environment::BoxSocket;
 
 /// The bytes of requests and answers.
-pub type Channel = Either<Wire<TcpStream>, Encrypted>;
+pub type Channel = Either<Wire<BoxSocket>, Encrypted>;
 /// The same, encrypted on their way.
-pub type Encrypted = Box<TlsStream<Wire<TcpStream>>>;
+pub type Encrypted = Box<TlsStream<Wire<BoxSocket>>>;
 
 /// The first byte of a TLS handshake; no request of HTTP begins with it.
 const HANDSHAKE: u8 = 0x16;
@@ -29,13 +30,14 @@ const HANDSHAKE: u8 = 0x16;
 /// # Errors
 /// Those of the connection and of the handshake.
 pub async fn open(
-    stream: TcpStream,
+    stream: BoxSocket,
     tls: Option<Arc<ServerConfig>>,
-    wire: impl FnOnce(TcpStream) -> Wire<TcpStream>,
+    wire: impl FnOnce(BoxSocket) -> Wire<BoxSocket>,
 ) -> io::Result<(Channel, bool)> {
     let Some(tls) = tls else { return Ok((Either::Left(wire(stream)), false)) };
     let mut first = [0];
-    if stream.peek(&mut first).await? > 0 && first != [HANDSHAKE] {
+    let peeked = std::future::poll_fn(|context| stream.poll_peek(context, &mut ReadBuf::new(&mut first))).await?;
+    if peeked > 0 && first != [HANDSHAKE] {
         return Ok((Either::Left(wire(stream)), true));
     }
     let encrypted = TlsAcceptor::from(tls).accept(wire(stream)).await?;

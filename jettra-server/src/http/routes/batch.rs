@@ -17,7 +17,7 @@ use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::limits;
 use crate::service::access::WRITE;
-use crate::service::documents::{self, fresh_id};
+use crate::service::documents;
 use crate::service::{Context, access};
 use crate::state::{Action, Condition, Write};
 
@@ -92,7 +92,7 @@ impl BatchOperation {
                 let document = Document::parse(&json()?, max_bytes, model)?;
                 Action::Save(match &self.id {
                     Some(id) => document.with_client_id(id)?,
-                    None => document.with_own_id(fresh_id)?,
+                    None => document.with_own_id(app.service.id_generator())?,
                 })
             }
             "replace" => Action::Save(Document::parse(&json()?, max_bytes, model)?.with_client_id(text()?)?),

@@ -1,10 +1,11 @@
 //! The options and descriptions of collections, and the tail of a capped collection.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::Serialize;
 use serde_json::value::RawValue;
+use tokio::time::Instant;
 
 use super::queries::find_spec;
 use crate::document::ValueModel;

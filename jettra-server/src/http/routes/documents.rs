@@ -18,7 +18,7 @@ use crate::http::route::{Access, Route, route};
 use crate::limits;
 use crate::service::access;
 use crate::service::access::{READ, WRITE};
-use crate::service::documents::{self, Lookup, Written, fresh_id};
+use crate::service::documents::{self, Lookup, Written};
 use crate::state::{Action, Version, Write};
 
 pub(super) const ROUTES: &[Route] = &[
@@ -68,7 +68,7 @@ async fn write(app: &App, request: &Request, action: Action) -> Result<Written> 
 
 async fn save(app: &Arc<App>, request: &Request) -> Result<Response> {
     let model = model_for_write(app, request).await;
-    let document = document(app, request, model)?.with_own_id(fresh_id)?;
+    let document = document(app, request, model)?.with_own_id(app.service.id_generator())?;
     let written = write(app, request, Action::Save(document)).await?;
     let saved = written.single()?;
     Ok(Response::json(&Saved { id: saved.id.clone(), rev: saved.rev })?.etag(saved.rev).written(&written))
@@ -79,7 +79,7 @@ async fn put(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (document, id) = (document(app, request, model)?, request.query.required("id")?);
     // In a `json` database, a numeric `_id` that spells the id of the request, such as 5 for `id=5`, is stored as that string.
     let numeric = |error| {
-        let own = document.has_numeric_id().then(|| document.clone().with_imported_id(fresh_id).ok());
+        let own = document.has_numeric_id().then(|| document.clone().with_imported_id(app.service.id_generator()).ok());
         own.flatten().filter(|own| own.id.as_str() == id).ok_or(error)
     };
     let document = document.clone().with_client_id(id).or_else(numeric)?;
@@ -108,14 +108,20 @@ async fn bulk(app: &Arc<App>, request: &Request) -> Result<Response> {
     let (db, col) = request.query.namespace()?;
     access::check_write(&request.context.principal, &db, &col)?;
     let model = model_for_write(app, request).await;
-    let documents = bulk_documents(&request.body, app.service.config.max_body_bytes, model)?;
+    let max_bytes = app.service.config.max_body_bytes;
+    let documents = bulk_documents(&request.body, max_bytes, model, app.service.id_generator())?;
     let (ids, written) = documents::save_many(&app.service, &request.context, (db, col), documents).await?;
     let response = Response::json(&BulkSaved { count: ids.len() as u64, ids })?;
     Ok(written.iter().fold(response, Response::written))
 }
 
 /// The documents of a JSON array, or of lines with one each.
-fn bulk_documents(body: &Bytes, max_bytes: usize, model: ValueModel) -> Result<Vec<IdentifiedDocument>> {
+fn bulk_documents(
+    body: &Bytes,
+    max_bytes: usize,
+    model: ValueModel,
+    fresh_id: impl Fn(ValueModel) -> Result<DocumentId> + Copy,
+) -> Result<Vec<IdentifiedDocument>> {
     let is_array = body.iter().find(|b| !b.is_ascii_whitespace()) == Some(&b'[');
     let lines = || body.split(|b| *b == b'\n').map(<[u8]>::trim_ascii).filter(|line| !line.is_empty());
     let invalid = |e| Error::bad_request(format!("the body: {e}"));
@@ -198,14 +204,17 @@ mod tests {
 
     #[test]
     fn bulk_takes_lines_or_an_array() {
+        let fresh_id = |_| Err(Error::internal("every document has an id"));
         let ids = |text: &'static str| -> Vec<String> {
-            let documents = bulk_documents(&Bytes::from_static(text.as_bytes()), 1000, ValueModel::Json).unwrap();
+            let documents =
+                bulk_documents(&Bytes::from_static(text.as_bytes()), 1000, ValueModel::Json, fresh_id).unwrap();
             documents.iter().map(|d| d.id.to_string()).collect()
         };
         assert_eq!(ids("{\"_id\":\"a\"}\n\r\n  {\"_id\":\"b\"}  "), ["a", "b"]);
         assert_eq!(ids(" [ {\"_id\":\"a\"} , {\"_id\":\"b\"} ]"), ["a", "b"]);
         assert!(ids("[]").is_empty() && ids("").is_empty());
-        let wrong = bulk_documents(&Bytes::from_static(b"{\"_id\":\"a\"}\n{]"), 1000, ValueModel::Json).unwrap_err();
+        let wrong =
+            bulk_documents(&Bytes::from_static(b"{\"_id\":\"a\"}\n{]"), 1000, ValueModel::Json, fresh_id).unwrap_err();
         assert!(wrong.message().contains("document 2"), "{wrong}");
     }
 }

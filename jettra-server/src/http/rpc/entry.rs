@@ -23,7 +23,6 @@ use crate::limits;
 use crate::net::connection::{AuthLevel, Connection};
 use crate::peers::{Admitted, LINE, PEER_HEADER, Refused, SEALED, far_end_is_ours, not_let_in};
 use crate::raft::incoming;
-use crate::sys::task;
 
 /// How long somebody without a session may take for a call.
 const STRANGER: Duration = Duration::from_secs(5);
@@ -42,9 +41,10 @@ impl Unauthenticated {
     ///
     /// # Errors
     /// `forbidden` to all others, with what to set.
-    pub(super) async fn is_same_user(&self) -> Result<()> {
+    pub(super) async fn is_same_user(&self, app: &App) -> Result<()> {
         let Ends { peer, local } = self.ends;
-        if task::spawn_blocking(move || far_end_is_ours(peer, local)).await.unwrap_or(false) {
+        let blocking = &app.service.environment().blocking;
+        if blocking.spawn(move || far_end_is_ours(peer, local)).await.unwrap_or(false) {
             return Ok(());
         }
         let message = "without a cluster secret only nodes of the same user on the same machine may do this: \
@@ -242,7 +242,9 @@ async fn answer_stranger(app: &Arc<App>, name: &str, parts: &Parts, body: Body) 
     let stranger = Unauthenticated { ends: ends(parts)? };
     match call.who {
         Audience::Unauthenticated => {}
-        Audience::SameUser if app.service.cluster.local.identity.may_share_secret() => stranger.is_same_user().await?,
+        Audience::SameUser if app.service.cluster.local.identity.may_share_secret() => {
+            stranger.is_same_user(app).await?
+        }
         Audience::SameUser | Audience::Member => return Err(refused(Refused::UnknownSession)),
     }
     let read = tokio::time::timeout(STRANGER, axum::body::to_bytes(body, LITTLE)).await;

@@ -43,7 +43,7 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
         cluster.local.wait_for_membership(WHOSE).await;
     }
     let Some(secrets) = cluster.local.identity.secrets() else {
-        stranger.is_same_user().await?;
+        stranger.is_same_user(app).await?;
         cluster.membership.admission.note_claim(&request).await;
         return json_bytes(&ProveAnswer { proof: String::new(), removed: None, node: own_info(app)? });
     };
@@ -51,7 +51,8 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
         Ok(secret) => secret,
         Err(e) => {
             // This cluster has made its secret itself, so another one that was begun on this machine has another secret.
-            if request.to != 0 && cluster.local.identity.may_share_secret() && stranger.is_same_user().await.is_ok() {
+            if request.to != 0 && cluster.local.identity.may_share_secret() && stranger.is_same_user(app).await.is_ok()
+            {
                 cluster.membership.admission.note_claim(&request).await;
             }
             return Err(e);

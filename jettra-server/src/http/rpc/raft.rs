@@ -9,8 +9,6 @@ use hyper::upgrade::OnUpgrade;
 use hyper_util::rt::TokioIo;
 use hyper_util::server::conn::auto::upgrade::downcast;
 use tokio::io::{ReadHalf, WriteHalf};
-use tokio::net::TcpStream;
-use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
 use tokio_util::either::Either;
 
 use super::entry::Incoming;
@@ -22,6 +20,7 @@ use crate::http::conn::tls::{Channel, Encrypted};
 use crate::limits;
 use crate::peers::{Admitted, Line, Receiver, Sender};
 use crate::raft::{fetch, incoming};
+use crate::sys::environment::BoxSocket;
 
 macro_rules! raft_calls {
     ($($(#[$doc:meta])* $name:ident = $call:literal;)*) => {
@@ -54,29 +53,24 @@ pub(super) async fn append(app: &Arc<App>, by: Admitted, body: Bytes, upgrade: O
 /// Bytes that may stand beside one long command: others, and what tells them apart.
 const BESIDE: usize = 64 << 20;
 
-type Reading = Either<OwnedReadHalf, ReadHalf<Encrypted>>;
-type Writing = Either<OwnedWriteHalf, WriteHalf<Encrypted>>;
+/// The connection of a replication stream, with or without TLS.
+type Transport = Either<BoxSocket, Encrypted>;
 
-/// The connection, once it is the caller's. It belongs to the runtime that this is awaited on.
-async fn line(upgrade: OnUpgrade, by: Admitted) -> Option<Line<Reading, Writing>> {
+/// Takes the connection over from the HTTP server, and moves it to the runtime that awaits this.
+async fn line(upgrade: OnUpgrade, by: Admitted) -> Option<Line<ReadHalf<Transport>, WriteHalf<Transport>>> {
     let upgraded = upgrade.await.ok()?;
     let parts = downcast::<TokioIo<RequestLineFilter<Channel>>>(upgraded).ok()?;
     let (channel, ahead) = parts.io.into_inner().into_parts();
-    let came = [&parts.read_buf[..], &ahead[..]].concat();
-    let (read, write) = match channel {
-        Either::Left(wire) => {
-            let stream = wire.into_stream().into_std().ok()?;
-            let (read, write) = TcpStream::from_std(stream).ok()?.into_split();
-            (Either::Left(read), Either::Left(write))
-        }
-        Either::Right(encrypted) => {
-            let (read, write) = tokio::io::split(encrypted);
-            (Either::Right(read), Either::Right(write))
-        }
+    let buffered = [&parts.read_buf[..], &ahead[..]].concat();
+
+    let transport = match channel {
+        Either::Left(wire) => Either::Left(wire.into_stream().move_to_current_runtime().ok()?),
+        Either::Right(encrypted) => Either::Right(encrypted),
     };
+    let (read, write) = tokio::io::split(transport);
     Some(Line {
         sender: Sender::new(write, by.key.answers(by.sequence)),
-        receiver: Receiver::new(read, by.key.stream(by.sequence), &came, limits::COMMAND + BESIDE),
+        receiver: Receiver::new(read, by.key.stream(by.sequence), &buffered, limits::COMMAND + BESIDE),
     })
 }
 

@@ -2,12 +2,11 @@
 //!
 //! A resume token is a position in the log, so it is valid on every node.
 
-use std::time::Instant;
-
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 use jettra_client::wire::{ErrorCode, Position};
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 use super::change_event::Event;
 use super::{expanded_event, split_event};
@@ -104,8 +103,9 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
 
     let batch = stream.next_events(request, Batch::first(request.server), size, Instant::now()).await?;
     let (token, name) = (stream.token, stream.name());
+    let random = &request.service.environment().random;
     let id = (token.phase != Phase::Invalidated)
-        .then(|| request.server.streams.insert(&request.context, stream))
+        .then(|| request.server.streams.insert(&request.context, stream, random))
         .transpose()?;
     reply(&name, id, batch, token)
 }

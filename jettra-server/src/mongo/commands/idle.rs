@@ -1,8 +1,7 @@
 //! The idle cursors and transactions of this node, as rows of `$currentOp`.
 
-use std::time::Instant;
-
 use serde_json::{Value, json};
+use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::mongo::request::{Request, long};

@@ -1,10 +1,11 @@
 //! Indexes.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bson::{RawBsonRef, RawDocument};
 use jettra_client::wire::ErrorCode;
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use crate::dialect::command::{INDEX_OPTIONS, collation, named_index, parse_index};
 use crate::document::Collation;

@@ -23,7 +23,8 @@ pub fn open(request: &Request<'_>, namespace: String, rows: &[impl AsRef<[u8]>],
     let rows = rows.iter().map(|row| row.as_ref().to_vec()).collect();
     let mut listing = Listing { namespace: namespace.clone(), model, rows };
     let batch = fill(&mut listing, Batch::first(server), size)?;
-    batch.finish(&namespace, Some(server.listings.insert(&request.context, listing)?), b"{}")
+    let random = &request.service.environment().random;
+    batch.finish(&namespace, Some(server.listings.insert(&request.context, listing, random)?), b"{}")
 }
 
 pub fn more(request: &Request<'_>, id: i64, listing: &Mutex<Listing>, size: usize) -> Result<Reply> {

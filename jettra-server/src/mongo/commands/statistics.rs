@@ -107,7 +107,7 @@ pub async fn collection(request: &Request<'_>) -> Result<Reply> {
 }
 
 pub async fn data_size(request: &Request<'_>) -> Result<Reply> {
-    let started = std::time::Instant::now();
+    let started = tokio::time::Instant::now();
     let name = request.fields.first().and_then(|(_, name)| name.as_str());
     let stats = describe_or_empty(request, qualified(name, "dataSize")?).await?;
     let millis = long(started.elapsed().as_millis() as u64);

@@ -1,9 +1,8 @@
 //! Tailable cursors on capped collections.
 
-use std::time::Instant;
-
 use jettra_client::wire::ErrorCode;
 use tokio::sync::Mutex;
+use tokio::time::Instant;
 
 use crate::dialect::Find;
 use crate::document::Collate;
@@ -47,7 +46,8 @@ pub async fn open(request: &Request<'_>, namespace: Namespace, find: Find, size:
         Err(error) if error.code() == ErrorCode::NotFound => false,
         has_documents => has_documents?,
     };
-    let id = stays_open.then(|| request.server.tails.insert(&request.context, cursor)).transpose()?;
+    let random = &request.service.environment().random;
+    let id = stays_open.then(|| request.server.tails.insert(&request.context, cursor, random)).transpose()?;
     batch.finish(&name, id, b"{}")
 }
 

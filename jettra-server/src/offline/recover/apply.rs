@@ -25,6 +25,7 @@ use crate::raft::offline::{self, Beginning};
 use crate::raft::{Member, Position, point_state_to, state_engine};
 use crate::state::{Halt, Importer, State};
 use crate::storage::{Options, Store};
+use crate::sys::environment::{Environment, SystemDisk};
 use crate::sys::{checksummed, fatal};
 
 /// Entries between the end of the old log and the beginning of the new one.
@@ -36,7 +37,7 @@ const CACHE_BYTES: usize = 64 << 20;
 
 /// Recovers from the directory `chosen`.
 pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
-    if super::unfinished(chosen).is_some() {
+    if super::unfinished(chosen, &SystemDisk).is_some() {
         let dir = DataDir::take(chosen)?;
         return switched(&dir);
     }
@@ -170,7 +171,7 @@ pub fn begin_in(dir: &Path, state: State, new: NewCluster) -> Result<(), String>
     let failed = |e: std::io::Error| format!("{}: {e}", dir.display());
     let NewCluster { identity, raft_id, url, at, has_secret } = new;
     let member = Member { name: identity.name.clone(), url: url.clone(), incarnation: identity.incarnation.clone() };
-    let membership = Membership { cluster_id: crate::cluster::cluster_id::generate(), raft_id };
+    let membership = Membership { cluster_id: crate::cluster::cluster_id::generate(&Environment::system()), raft_id };
     let beginning = Beginning {
         at,
         cluster_id: membership.cluster_id.clone(),
@@ -182,7 +183,7 @@ pub fn begin_in(dir: &Path, state: State, new: NewCluster) -> Result<(), String>
     let runtime = runtime.map_err(|e| format!("cannot start threads: {e}: raise the process limit (ulimit -u)"))?;
     runtime.block_on(offline::begin_anew(&state, &dir.join("log"), &beginning))?;
     drop(state);
-    point_state_to(&dir.join("state"), 1).map_err(|e| e.to_string())?;
+    point_state_to(&dir.join("state"), 1, &SystemDisk).map_err(|e| e.to_string())?;
 
     if has_secret {
         Secret::random().store(&dir.join("secret")).map_err(failed)?;
@@ -191,7 +192,7 @@ pub fn begin_in(dir: &Path, state: State, new: NewCluster) -> Result<(), String>
     let known = checksummed::json(&Addresses { members: vec![only] }).map_err(failed)?;
     crate::sys::files::write(&addresses::path(dir), &known).map_err(failed)?;
     let identity = Identity { membership: Some(membership), ..identity };
-    identity.store(dir).map_err(failed)
+    identity.store(dir, &SystemDisk).map_err(failed)
 }
 
 /// Where the new cluster's log begins: a gap behind all that the old one can have given.

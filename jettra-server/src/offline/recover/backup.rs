@@ -23,6 +23,7 @@ use crate::raft::Position;
 use crate::service::restore::parse_point_in_time;
 use crate::state::When;
 use crate::sys::age_key;
+use crate::sys::environment::{Disk, Environment};
 use crate::sys::plural::count_of;
 
 /// Where a state is restored, in the data directory that it is for.
@@ -179,8 +180,8 @@ fn show(manifest: &Manifest, is_readable: bool) {
 }
 
 /// Why no node may start on `dir`: a restore into it was begun and is not finished.
-pub fn unfinished(dir: &Path) -> Option<String> {
-    (dir.join(WORKSHOP).exists() && !dir.join("node.json").exists()).then(|| {
+pub fn unfinished(dir: &Path, disk: &dyn Disk) -> Option<String> {
+    (disk.exists(&dir.join(WORKSHOP)) && !disk.exists(&dir.join("node.json"))).then(|| {
         let dir = dir.display();
         format!(
             "a restore into {dir} is not finished: run jettra-server restore or salvage again, or empty the directory to start \
@@ -311,7 +312,8 @@ fn restored(args: &RestoreArgs) -> Result<(), String> {
     }
     protection::report(&state.settings());
 
-    let mut identity = Identity::load_or_create(&workshop, args.node_id.as_deref()).map_err(failed)?;
+    let mut identity =
+        Identity::load_or_create(&workshop, args.node_id.as_deref(), &Environment::system()).map_err(failed)?;
     identity.feature_level = state.feature_level();
     let last = state.applied().index.unwrap_or(0);
     let at = Position { term: 1, index: crate::offline::recover::behind(last)? };

@@ -9,6 +9,7 @@ use crate::offline::data_dir::DataDir;
 use crate::raft::{Position, StateStore, Survey, offline};
 use crate::state::{Command, Op, State, Write};
 use crate::storage::Options;
+use crate::sys::environment::{Environment, SystemDisk};
 use crate::sys::fatal::{FatalError, Kind};
 use crate::sys::plural::count_of;
 
@@ -40,7 +41,7 @@ pub(super) struct Candidate {
 impl Candidate {
     /// Takes and reads the directory at `path`.
     pub fn read(path: &Path) -> Result<Candidate, String> {
-        if let Some(why) = super::unfinished(path) {
+        if let Some(why) = super::unfinished(path, &SystemDisk) {
             return Err(why);
         }
         let dir = DataDir::take(path)?;
@@ -135,7 +136,7 @@ fn existing_identity(dir: &DataDir) -> Result<Identity, String> {
             path(dir.path()).display()
         ));
     }
-    let read = Identity::load_or_create(dir.path(), None);
+    let read = Identity::load_or_create(dir.path(), None, &Environment::system());
     read.map_err(|e| FatalError::new(Kind::of(&e), e.to_string()).told(dir.path()))
 }
 

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::offline::data_dir::DataDir;
+use crate::sys::environment::Disk;
 use crate::sys::{checksummed, fatal};
 
 /// What is switched, in this order.
@@ -33,8 +34,8 @@ fn note_path(dir: &Path) -> PathBuf {
 }
 
 /// Why nothing else may be done with the data directory at `dir`: a recovery of it was begun and not finished.
-pub fn unfinished(dir: &Path) -> Option<String> {
-    note_path(dir).exists().then(|| {
+pub fn unfinished(dir: &Path, disk: &dyn Disk) -> Option<String> {
+    disk.exists(&note_path(dir)).then(|| {
         format!(
             "the recovery of {} was interrupted: finish it with jettra-server recover --apply {}",
             dir.display(),

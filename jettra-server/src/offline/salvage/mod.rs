@@ -15,6 +15,7 @@ use crate::cluster::identity::{self, Identity};
 use crate::raft::{Position, Survey, offline, state_in_use};
 use crate::state::{SalvagedLog, State, salvage};
 use crate::storage::{Options, Remains, Store, detect_engine};
+use crate::sys::environment::{Environment, SystemDisk};
 use crate::sys::{checksummed, files, stdio};
 
 /// What to salvage, and where to.
@@ -60,7 +61,7 @@ impl Replica {
                 file.display()
             )
         })?;
-        identity.check_version(path)?;
+        identity.check_version(path, crate::feature::supported())?;
         let log = Survey::of(&dir.join("log"), false)
             .map_err(|e| format!("cannot read the log in {}: {e}", path.display()))?;
         Ok(Replica { dir, identity, log })
@@ -78,7 +79,7 @@ impl Replica {
             let oldest = || {
                 std::fs::read_dir(&dir).ok()?.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok()).min()
             };
-            Some(dir.join(state_in_use(&dir).ok().flatten().or_else(oldest)?.to_string()))
+            Some(dir.join(state_in_use(&dir, &SystemDisk).ok().flatten().or_else(oldest)?.to_string()))
         };
         [self.dir.join("state")]
             .into_iter()
@@ -105,7 +106,8 @@ fn create(args: &SalvageArgs) -> Result<Report, String> {
     state.finish_salvage().map_err(|e| e.to_string())?;
     report.finish(&state).map_err(failed)?;
 
-    let mut identity = Identity::load_or_create(&workshop, Some(&first.identity.name)).map_err(failed)?;
+    let mut identity =
+        Identity::load_or_create(&workshop, Some(&first.identity.name), &Environment::system()).map_err(failed)?;
     identity.feature_level = state.feature_level();
     let ends = replicas.iter().filter_map(|replica| replica.log.last_position()).map(|end| end.index);
     let at = Position { term: 1, index: behind(ends.chain(state.applied().index).max().unwrap_or(0))? };

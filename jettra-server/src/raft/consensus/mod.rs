@@ -3,22 +3,25 @@
 //! openraft's errors are converted to API errors here.
 //!
 //! - `propose`: proposals and read indexes
-//! - `membership`: membership changes and leadership transfer
+//! - `membership`: membership changes
+//! - `elections`: pausing and leadership transfer
 //! - `picture`: Raft's status, and whether the known leader is still in contact
 //! - `upkeep`: log retention
 
+mod elections;
 mod membership;
 mod picture;
 mod propose;
 mod upkeep;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Weak};
-use std::time::{Duration, Instant};
+use std::sync::{Arc, Once};
+use std::time::Duration;
 
 use openraft::SnapshotPolicy;
+use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
+use tokio::time::Instant;
 
 pub use self::picture::{Picture, Replication};
 pub use self::propose::{Committed, NotLeader};
@@ -35,12 +38,14 @@ use super::retention::LogGrowth;
 use super::snapshot_sender::SnapshotSender;
 use super::store::StateStore;
 use super::transfers::Transfers;
-use super::types::TypeConfig;
+use super::types::{Runtime, TypeConfig};
 use crate::peers::Peers;
 use crate::planted::{self, Bug};
 use crate::state::State;
+use crate::sys::environment::Environment;
 use crate::sys::fatal::{FatalError, Kind};
 use crate::sys::latencies::Latencies;
+use crate::sys::log_limiter::LogLimiter;
 use crate::sys::scheduler::Scheduler;
 use crate::sys::task;
 
@@ -83,13 +88,18 @@ pub struct Consensus {
     pub(super) peers: Arc<Peers>,
     followers: Arc<Followers>,
     candidates: Arc<Candidates>,
-    /// Until then a node with earlier state votes for nobody, not even itself, and serves no lease read.
-    quiet_until: Instant,
+    /// The end of any promise to a leader that this node made before it started.
+    promised_until: Instant,
     /// The snapshots that this node is sending.
     pub(super) transfers: Arc<Transfers>,
     keeper: LogKeeper,
     /// A paused node votes but does not campaign.
-    paused: Arc<AtomicBool>,
+    paused: Mutex<bool>,
+    /// Signals each change of the vote, role, leader or membership. Closes when Raft's task ends.
+    role_changes: watch::Receiver<()>,
+    /// Limits the log lines of a paused node that campaigns.
+    takeover_log: LogLimiter,
+    stop_logged: Once,
 }
 
 const KIB: usize = 1 << 10;
@@ -108,14 +118,12 @@ impl Consensus {
         peers: Arc<Peers>,
         scheduler: Arc<Scheduler>,
     ) -> std::result::Result<Arc<Self>, FatalError> {
-        let config = Arc::new(raft_config(cluster, settings).validate().map_err(|e| FatalError::other(e.to_string()))?);
-        let had_state = !log.is_pristine();
-        let (applied_tx, applied) = watch::channel(0);
-        let machine = Machine::new(store.clone(), Some(log.clone()), applied_tx);
-        let start = machine.start();
+        let may_have_promised = !log.is_pristine() && !planted::has(Bug::VoteTooEarly);
+        let promised = if may_have_promised { settings.election_max } else { Duration::ZERO };
+
         let transfers = Transfers::new(scheduler);
-        let (followers, candidates) =
-            (Arc::new(Followers::default()), Arc::new(Candidates::new(settings.election_min)));
+        let followers = Arc::new(Followers::default());
+        let candidates = Arc::new(Candidates::new(settings.election_min));
         let network = Network {
             log: log.clone(),
             peers: peers.clone(),
@@ -125,36 +133,19 @@ impl Consensus {
             candidates: candidates.clone(),
             snapshots: SnapshotSender { store: store.clone(), transfers: transfers.clone() },
         };
-        let (failed_log, failed_store) = (log.clone(), store.clone());
-        let fault = |cause: String| {
-            failed_log.fault().or_else(|| failed_store.fault()).unwrap_or_else(|| FatalError::new(Kind::Damage, cause))
-        };
-        let raft =
-            Raft::new(id, config, network, LogStorage(log.clone()), machine).await.map_err(|e| fault(e.to_string()))?;
-        *start.lock() = Start::Over;
-        // A single voter has promised nothing to anyone. The metrics cannot tell: they are empty until Raft's task has run.
-        let voters = raft.with_raft_state(|state| state.membership_state.effective().voter_ids().count());
-        let alone = match tokio::time::timeout(settings.election_max, voters).await {
-            Ok(voters) => voters.map_err(|e| fault(e.to_string()))? <= 1,
-            // Waiting before the first vote is always safe.
-            Err(_) => false,
-        };
-        let waits = had_state && !alone && !planted::has(Bug::VoteTooEarly);
-        let quiet = if waits { settings.election_max } else { Duration::ZERO };
-        let is_paused = store.state().members().iter().any(|m| m.raft_id == id && m.paused);
-        raft.runtime_config().elect(!is_paused && quiet.is_zero());
-        let paused = Arc::new(AtomicBool::new(is_paused));
-        if !quiet.is_zero() {
-            let (raft, paused) = (raft.clone(), paused.clone());
-            task::spawn(async move {
-                tokio::time::sleep(quiet).await;
-                raft.runtime_config().elect(!paused.load(Ordering::Relaxed));
-            });
-        }
+        let (applied_sender, applied) = watch::channel(0);
+        let raft = start_raft(settings, network, &store, applied_sender).await?;
+
+        // The start has replayed the committed entries, which may have paused this node.
+        let is_paused = store.state().members().iter().any(|member| member.raft_id == id && member.paused);
+        let (role_sender, role_changes) = watch::channel(());
         let consensus = Arc::new(Consensus {
             transfers,
-            keeper: LogKeeper::new(settings, &log),
-            paused,
+            keeper: LogKeeper::new(settings, &log, peers.environment()),
+            paused: Mutex::new(is_paused),
+            role_changes,
+            takeover_log: LogLimiter::default(),
+            stop_logged: Once::new(),
             raft,
             store,
             log,
@@ -171,9 +162,16 @@ impl Consensus {
             election_max: settings.election_max,
             lease: lease(settings.heartbeat, settings.election_min),
             contact: Contact::default(),
-            quiet_until: Instant::now() + quiet,
+            promised_until: Instant::now() + promised,
         });
-        task::spawn(send_heartbeats(Arc::downgrade(&consensus), settings.heartbeat));
+        task::spawn(elections::follow_role(Arc::downgrade(&consensus), role_sender));
+
+        // openraft starts with a full lease for the leader in the stored vote.
+        if planted::has(Bug::VoteTooEarly)
+            && let Some(leader) = consensus.picture().leader
+        {
+            consensus.end_promise(leader).await;
+        }
         Ok(consensus)
     }
 
@@ -223,9 +221,14 @@ impl Consensus {
         &self.raft
     }
 
-    /// Whether this node restarted too recently to vote or to serve a lease read.
-    pub fn is_quiet(&self) -> bool {
-        Instant::now() < self.quiet_until
+    /// The machine on which this node runs.
+    pub fn environment(&self) -> &Environment {
+        self.peers.environment()
+    }
+
+    /// Whether this node restarted less than an election timeout ago.
+    pub(super) fn has_recently_restarted(&self) -> bool {
+        Instant::now() < self.promised_until
     }
 
     /// The duration of the read lease: see [`lease`].
@@ -241,10 +244,6 @@ impl Consensus {
     /// The campaigns that this node has recently started or supported.
     pub(super) fn candidates(&self) -> &Candidates {
         &self.candidates
-    }
-
-    pub(super) fn is_paused(&self) -> bool {
-        self.paused.load(Ordering::Relaxed)
     }
 
     /// This node's contact with leaders.
@@ -268,14 +267,14 @@ impl Consensus {
 
     /// Stops Raft and waits until its tasks have ended.
     pub async fn shutdown(&self) {
-        if let Err(e) = self.raft.shutdown().await {
+        if let Err(e) = self.raft.try_shutdown().await {
             tracing::warn!(error = %e, "Raft did not stop cleanly");
         }
         if let Err(e) = self.log.drain().await {
             tracing::debug!(error = %e, "the log has failed before the shutdown");
         }
         let log = self.log.clone();
-        match task::spawn_blocking(move || log.write_mark()).await {
+        match self.environment().blocking.spawn_write(move || log.write_mark()).await {
             Ok(Ok(())) => {}
             Ok(Err(e)) => tracing::warn!(error = %e, "failed to write the durable-log watermark"),
             Err(e) => tracing::warn!(error = %e, "failed to write the durable-log watermark"),
@@ -283,14 +282,29 @@ impl Consensus {
     }
 }
 
-/// Triggers a heartbeat every `interval` until Raft stops. openraft ignores the trigger unless this node leads.
-async fn send_heartbeats(consensus: Weak<Consensus>, interval: Duration) {
-    loop {
-        tokio::time::sleep(interval).await;
-        let Some(consensus) = consensus.upgrade() else { return };
-        if consensus.raft.trigger().heartbeat().await.is_err() {
-            return;
-        }
+/// Replays the committed entries and starts openraft's tasks, with elections turned off.
+async fn start_raft(
+    settings: &Settings,
+    network: Network,
+    store: &Arc<StateStore>,
+    applied: watch::Sender<u64>,
+) -> std::result::Result<Raft, FatalError> {
+    let config = raft_config(&network.cluster, settings).validate().map_err(|e| FatalError::other(e.to_string()))?;
+    let seed = network.peers.environment().random.u64();
+    let log = network.log.clone();
+    let fault =
+        |cause: String| log.fault().or_else(|| store.fault()).unwrap_or_else(|| FatalError::new(Kind::Damage, cause));
+
+    let machine = Machine::new(store.clone(), Some(log.clone()), applied);
+    let phase = machine.start();
+    let starting = Raft::new(network.id, Arc::new(config), network, LogStorage(log.clone()), machine);
+    let raft = Runtime::scope(seed, starting).await.map_err(|e| fault(e.to_string()))?;
+    *phase.lock() = Start::Over;
+
+    // The metrics are empty until Raft's task has run.
+    match tokio::time::timeout(settings.election_max, raft.with_raft_state(|_| ())).await {
+        Ok(Err(e)) => Err(fault(e.to_string())),
+        Ok(Ok(())) | Err(_) => Ok(raft),
     }
 }
 
@@ -299,16 +313,14 @@ async fn send_heartbeats(consensus: Weak<Consensus>, interval: Duration) {
 fn raft_config(cluster: &str, settings: &Settings) -> openraft::Config {
     openraft::Config {
         cluster_name: cluster.to_owned(),
-        // openraft uses this both as the interval and as the timeout of heartbeats, which leaves a long link no margin for
-        // load. It is given the timeout, and `send_heartbeats` keeps the interval.
-        heartbeat_interval: millis(2 * settings.heartbeat).min(millis(settings.election_min) - 1),
+        heartbeat_interval: millis(settings.heartbeat).min(millis(settings.election_min) - 1),
         election_timeout_min: millis(settings.election_min),
         election_timeout_max: millis(settings.election_max),
-        // `Consensus::open` enables elections once it knows that this node may start one.
+        // `elections` sets these two switches for each role.
         enable_elect: false,
         enable_pre_vote: Some(true),
         enable_leader_restore: Some(false),
-        // A leader without a majority pauses its heartbeats, or the followers it still reaches would never vote for
+        // A leader without a majority pauses replication, or the followers it still reaches would never vote for
         // another. They need two timeouts to campaign; the third is for the election.
         quorum_loss_probe_interval: Some(millis(3 * settings.election_max)),
         // A member that has lost acknowledged entries endangers them until it has them again, so it is brought up to date
@@ -323,7 +335,7 @@ fn raft_config(cluster: &str, settings: &Settings) -> openraft::Config {
         snapshot_policy: SnapshotPolicy::Never,
         // `bound_log` decides what is purged.
         max_in_snapshot_log_to_keep: u64::MAX,
-        backoff: "50ms 100ms 200ms ...500ms".to_owned(),
+        backoff: Some("50ms 100ms 200ms ...500ms".to_owned()),
         ..openraft::Config::default()
     }
 }

@@ -1,7 +1,7 @@
 //! Raft's status, and whether the known leader is still in contact.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Once};
+use std::sync::Arc;
 use std::time::Duration;
 
 use openraft::Instant as _;
@@ -114,8 +114,7 @@ impl Consensus {
                 return FatalError::other("the node is shutting down");
             }
             // Thousands of waiting requests may get here.
-            static LOGGED: Once = Once::new();
-            LOGGED.call_once(|| tracing::error!(error = %e, "Raft has stopped"));
+            self.stop_logged.call_once(|| tracing::error!(error = %e, "Raft has stopped"));
             FatalError::other("Raft has stopped: see the node's log")
         })
     }
@@ -123,8 +122,8 @@ impl Consensus {
     /// Waits until Raft's task has ended, and returns the fault if it panicked. A panic leaves the metrics unchanged, so
     /// [`Picture::halted`] does not show it.
     pub async fn wait_for_panic(&self) -> Option<FatalError> {
-        let mut metrics = self.raft.server_metrics();
-        while metrics.changed().await.is_ok() {}
+        let mut changes = self.role_changes.clone();
+        while changes.changed().await.is_ok() {}
         let cause = self.raft.with_raft_state(|_| ()).await.err()?;
         matches!(cause, Fatal::Panicked).then(|| self.fault(&cause))
     }
@@ -158,7 +157,7 @@ impl Consensus {
     }
 
     /// The time since the member `id` was last heard. `acknowledged` is openraft's figure, which counts from when a request
-    /// was sent and ignores late responses.
+    /// was sent.
     fn silence(&self, id: u64, acknowledged: Duration, quorum_silence: Option<Duration>) -> Duration {
         // Heartbeats are paused while the leader has no majority, so other calls are the only evidence then.
         let is_paused = quorum_silence.is_none_or(|silence| silence >= self.election_max);
@@ -206,10 +205,9 @@ impl Consensus {
 
     /// Waits up to `limit` for a change of the vote, role, leader or membership.
     pub async fn changed(&self, limit: Duration) {
-        let mut metrics = self.raft.server_metrics();
-        // A new receiver would report the current value as a change.
-        drop(metrics.borrow_and_update());
-        drop(tokio::time::timeout(limit, metrics.changed()).await);
+        let mut changes = self.role_changes.clone();
+        changes.mark_unchanged();
+        drop(tokio::time::timeout(limit, changes.changed()).await);
     }
 }
 

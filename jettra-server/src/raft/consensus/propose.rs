@@ -1,7 +1,6 @@
 //! Proposals and read indexes.
 
 use std::time::Duration;
-use std::time::Instant;
 
 use bytes::Bytes;
 use openraft::async_runtime::WatchReceiver as _;
@@ -10,6 +9,7 @@ use openraft::impls::ProgressResponder;
 use openraft::{LinearizerOption, ReadPolicy};
 use serde::{Deserialize, Serialize};
 use tokio::sync::OwnedSemaphorePermit;
+use tokio::time::Instant;
 
 use super::{Consensus, KIB};
 use crate::error::{Error, Result};
@@ -111,9 +111,6 @@ impl Consensus {
     /// # Errors
     /// Outer: no majority answered. Inner: this node does not lead.
     pub async fn read_index(&self, lease: bool) -> Result<std::result::Result<u64, NotLeader>> {
-        if lease && self.is_quiet() {
-            return Err(Error::no_leader("this node has just started and holds no lease yet: try again in a moment"));
-        }
         // If the lease has expired, this falls back to a round of heartbeats.
         let how = if lease { LinearizerOption::new(Some(self.lease), true) } else { ReadPolicy::ReadIndex.into() };
         let asked = tokio::time::timeout(limits::LEADER_ROUND, self.raft.get_read_linearizer(how)).await;

@@ -14,8 +14,8 @@ use crate::peers::Target;
 use crate::raft::log::LogStore;
 use crate::raft::retention::{Extent, Limit, LogGrowth, MemberPosition, Resources, Retention};
 use crate::raft::wire::Envelope;
+use crate::sys::environment::Environment;
 use crate::sys::task;
-use crate::sys::{fd_limit, host_metrics};
 
 /// A follower that has been silent for this long is not responsive.
 const MAX_SILENCE: Duration = Duration::from_secs(5);
@@ -37,12 +37,12 @@ pub(super) struct LogKeeper {
 }
 
 impl LogKeeper {
-    pub(super) fn new(settings: &Settings, log: &LogStore) -> Self {
+    pub(super) fn new(settings: &Settings, log: &LogStore, environment: &Environment) -> Self {
         let floor = log.bounds().0.saturating_sub(1);
         LogKeeper {
             retain_entries: settings.retain_entries,
             growth: settings.log_growth,
-            memory_bytes: host_metrics::memory_limit().unwrap_or(0) as u64,
+            memory_bytes: environment.host.memory_limit().unwrap_or(0) as u64,
             chunk_bytes: log.chunk_bytes(),
             floor: Arc::new(AtomicU64::new(floor)),
             inherited_floor: AtomicU64::new(floor),
@@ -69,7 +69,7 @@ impl Consensus {
             if is_leader { self.leader_floor(&retention, &picture) } else { self.follower_floor(&retention, &picture) };
         let upto = retention.purge_point(floor);
         // Raft stalls while the log waits for a file descriptor, so a purge can wait for the next call.
-        if upto <= retention.log.first || fd_limit::are_short() {
+        if upto <= retention.log.first || self.environment().host.lacks_files() {
             return;
         }
         if let Err(e) = self.raft.trigger().purge_log(upto).await {
@@ -96,7 +96,7 @@ impl Consensus {
             data_bytes: if log.bytes > 2 * retain_bytes { state.data_bytes() } else { 0 },
             disk_bytes: spare_bytes.saturating_add(log.bytes),
             memory_bytes: self.keeper.memory_bytes,
-            file_limit: fd_limit::limit() as u64,
+            file_limit: self.environment().host.file_limit() as u64,
             chunk_bytes: self.keeper.chunk_bytes,
         };
         let extended = base.extended(self.keeper.growth, resources);

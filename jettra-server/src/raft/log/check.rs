@@ -8,6 +8,8 @@
 //! The crate cannot tell these cases apart. It would truncate at a flipped bit in a length, and reject a record whose middle
 //! never reached the disk.
 
+#![allow(clippy::disallowed_methods, reason = "the log's files are not simulated")]
+
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -15,7 +17,7 @@ use raft_log::chunked_wal::Config as WalConfig;
 use raft_log::codeq::Decode;
 use raft_log::{ChunkId, RaftLogAction, RaftWalTypes, WALRecord};
 
-use super::LogTypes;
+use super::library::LogTypes;
 
 /// A record of the log's files.
 pub(super) type Record = WALRecord<RaftWalTypes<LogTypes>>;

@@ -8,6 +8,7 @@ use codeq::{Decode, Encode};
 use openraft::EntryPayload;
 
 use super::entry::{Content, LogId, Proposal, Vote};
+use super::json;
 
 /// A log id in the log's files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,7 +83,7 @@ impl Encode for StoredPayload {
         match &self.0 {
             EntryPayload::Blank => encode_bytes(BLANK, &[], w),
             EntryPayload::Normal(p) => encode_bytes(COMMAND, &p.0, w),
-            EntryPayload::Membership(m) => encode_bytes(MEMBERSHIP, &serde_json::to_vec(m)?, w),
+            EntryPayload::Membership(m) => encode_bytes(MEMBERSHIP, &json::encode(m)?, w),
         }
     }
 }
@@ -99,7 +100,7 @@ impl Decode for StoredPayload {
         Ok(StoredPayload(match tag {
             BLANK => EntryPayload::Blank,
             COMMAND => EntryPayload::Normal(Proposal(Bytes::from(bytes))),
-            MEMBERSHIP => EntryPayload::Membership(serde_json::from_slice(&bytes)?),
+            MEMBERSHIP => EntryPayload::Membership(json::decode(&bytes)?),
             other => {
                 return Err(io::Error::new(
                     io::ErrorKind::InvalidData,

@@ -1,8 +1,9 @@
 //! A histogram of the last minute's fsync times.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 /// Time is cut into slots of this length; the last six count.
 const SLOT: Duration = Duration::from_secs(10);

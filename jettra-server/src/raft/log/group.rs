@@ -5,14 +5,12 @@
 
 use std::io;
 use std::sync::{Arc, Weak};
-use std::time::Instant;
 
-use raft_log::RaftLog;
-use raft_log::api::raft_log_writer::RaftLogWriter;
-use tokio::sync::oneshot;
+use tokio::time::Instant;
 
+use super::Shared;
 use super::entry::LogId;
-use super::{LogTypes, Shared};
+use super::wal::{SyncWaiters, Wal};
 use crate::sys::supervise::DropGuard;
 
 /// Called once, when an append is durable or has failed.
@@ -33,7 +31,7 @@ pub struct Waiting {
 /// The log, and the appends that wait for the next fsync.
 pub struct Writer {
     /// The log itself.
-    pub log: RaftLog<LogTypes>,
+    pub log: Box<dyn Wal>,
     /// Whether a commit record was written after the last flush.
     pub has_unflushed_commit: bool,
     waiting: Vec<Waiting>,
@@ -41,7 +39,7 @@ pub struct Writer {
 }
 
 impl Writer {
-    pub fn new(log: RaftLog<LogTypes>) -> Self {
+    pub fn new(log: Box<dyn Wal>) -> Self {
         Writer { log, has_unflushed_commit: false, waiting: Vec::new(), is_flushing: false }
     }
 
@@ -81,19 +79,9 @@ impl Writer {
     /// The error that stopped the writer thread.
     pub fn flush(&mut self, asked: FlushWaiters) -> io::Result<()> {
         self.has_unflushed_commit = false;
-        self.log.flush(true, Some(asked.into())).map_err(|e| self.why_stopped().unwrap_or(e))
-    }
-
-    /// The error that stopped the writer thread. It waits for that thread, so call it only after a rejected or dropped flush,
-    /// and never on that thread.
-    fn why_stopped(&self) -> Option<io::Error> {
-        let why = self.log.wait_worker_idle().err()?;
-        Some(io::Error::other(format!("the log's writer has stopped: {why}")))
+        self.log.sync(Box::new(asked)).map_err(|e| self.log.why_stopped().unwrap_or(e))
     }
 }
-
-/// The callback of a flush, which runs on the writer thread. If that thread exits first, dropping this fails the waiters.
-pub struct Flushed(Option<FlushWaiters>);
 
 /// The waiters of one flush.
 pub enum FlushWaiters {
@@ -107,86 +95,58 @@ pub enum FlushWaiters {
         started: Instant,
     },
     /// A vote, truncation or purge.
-    Wake(oneshot::Sender<io::Result<()>>),
+    Wake(Done),
 }
 
-impl From<FlushWaiters> for Flushed {
-    fn from(asked: FlushWaiters) -> Self {
-        Flushed(Some(asked))
-    }
-}
+impl SyncWaiters for FlushWaiters {
+    fn complete(self: Box<Self>, result: io::Result<()>) {
+        match *self {
+            FlushWaiters::Wake(done) => done(result),
+            FlushWaiters::Group { group, shared, started } => {
+                let Some(shared) = shared.upgrade() else { return };
+                complete_group(group, &shared, started, result);
 
-impl raft_log::Callback for Flushed {
-    fn send(mut self, result: io::Result<()>) {
-        if let Some(asked) = self.0.take() {
-            asked.answer(result);
+                #[allow(clippy::disallowed_methods, reason = "only a writer thread can hold the last reference")]
+                if let Some(last) = Arc::into_inner(shared) {
+                    // Dropping the log joins this thread.
+                    std::thread::spawn(move || drop(last));
+                }
+            }
         }
     }
-}
 
-impl Drop for Flushed {
-    fn drop(&mut self) {
-        let Some(asked) = self.0.take() else { return };
-        // The thread that drops this may hold a lock that the answer needs, so another thread answers.
-        let answer = move || {
-            let why = asked.why_stopped().unwrap_or_else(|| io::Error::other("the log's writer has stopped"));
-            asked.answer(Err(why));
-        };
-        if let Err(e) = std::thread::Builder::new().spawn(answer) {
-            tracing::error!(error = %e, "failed to notify waiting writes that the log has stopped");
-        }
-    }
-}
-
-impl FlushWaiters {
     fn why_stopped(&self) -> Option<io::Error> {
         let FlushWaiters::Group { shared, .. } = self else { return None };
-        shared.upgrade()?.writer.lock().why_stopped()
+        shared.upgrade()?.writer.lock().log.why_stopped()
     }
+}
 
-    fn answer(self, result: io::Result<()>) {
-        let (group, shared, started) = match self {
-            FlushWaiters::Group { group, shared, started } => (group, shared, started),
-            FlushWaiters::Wake(waiter) => {
-                // The waiter may have been canceled.
-                waiter.send(result).ok();
-                return;
-            }
-        };
-        // A panic here must fail the log and the appends that wait for the next flush.
-        let left = shared.clone();
-        let ended = DropGuard::new(move || {
-            if let Some(shared) = left.upgrade() {
-                fail_waiters(&shared);
-            }
-        });
-        metrics::histogram!("jettra_log_fsync_seconds").record(started.elapsed().as_secs_f64());
-        let Some(shared) = shared.upgrade() else { return };
-        shared.fsyncs.record(started.elapsed());
-        let result = shared.note(result);
-        #[cfg(test)]
-        shared.dies_once();
-        tell(group, &shared, &result);
-        let mut writer = shared.writer.lock();
-        writer.is_flushing = false;
-        let failed = match result {
-            Ok(()) if writer.waiting.is_empty() => None,
-            Ok(()) => shared.note(writer.start(&Arc::downgrade(&shared))).err(),
-            Err(e) => Some(e),
-        };
-        if let Some(e) = failed {
-            let left = std::mem::take(&mut writer.waiting);
-            drop(writer);
-            tell(left, &shared, &Err(e));
-        } else {
-            drop(writer);
-        }
-        // Dropping the log joins this thread, so another thread must drop the last reference.
-        ended.done();
-        if let Some(last) = Arc::into_inner(shared) {
-            std::thread::spawn(move || drop(last));
-        }
-    }
+/// Reports the result of an fsync to its appends, and starts the next one for those that have arrived meanwhile.
+fn complete_group(group: Vec<Waiting>, shared: &Arc<Shared>, started: Instant, result: io::Result<()>) {
+    // A panic here must fail the log and the appends that wait for the next flush.
+    let on_panic = DropGuard::new(|| fail_waiters(shared));
+
+    let took = started.elapsed();
+    metrics::histogram!("jettra_log_fsync_seconds").record(took.as_secs_f64());
+    shared.fsyncs.record(took);
+
+    let result = shared.note(result);
+    #[cfg(test)]
+    shared.dies_once();
+    tell(group, shared, &result);
+
+    let mut writer = shared.writer.lock();
+    writer.is_flushing = false;
+    let next = match result {
+        Ok(()) if !writer.waiting.is_empty() => shared.note(writer.start(&Arc::downgrade(shared))),
+        result => result,
+    };
+
+    // A failed fsync may have dropped its pages, so a later one would prove nothing.
+    let failed = if next.is_err() { std::mem::take(&mut writer.waiting) } else { Vec::new() };
+    drop(writer);
+    tell(failed, shared, &next);
+    on_panic.done();
 }
 
 /// Marks the log as failed and fails all waiting appends.

@@ -4,12 +4,12 @@
 //! acknowledged entries. The watermark distinguishes the two. It advances at most once a second and only after its entries
 //! are synced, so it may lag the log but never leads it.
 
-use std::fs::{File, OpenOptions};
+use std::fs::File;
 use std::io;
-use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 use super::entry::LogId;
+use crate::sys::environment::{Disk, InPlaceFile};
 
 const SLOT: usize = 40;
 const MAGIC: u64 = 0x6a65_7474_7261_3031;
@@ -17,16 +17,16 @@ const MAGIC: u64 = 0x6a65_7474_7261_3031;
 /// The mark's file: two slots written in turn, so that a torn write leaves the older one.
 #[derive(Debug)]
 pub struct Mark {
-    file: File,
+    file: Box<dyn InPlaceFile>,
     sequence: u64,
     current: Option<LogId>,
 }
 
 impl Mark {
     /// Opens or creates the watermark. One corrupt slot loses at most the last update; two are an error.
-    pub fn open(path: &Path) -> io::Result<Self> {
-        let file = OpenOptions::new().read(true).write(true).create(true).truncate(false).open(path)?;
-        let (newest, broken) = newest(&file);
+    pub fn open(path: &Path, disk: &dyn Disk) -> io::Result<Self> {
+        let file = disk.open_in_place(path)?;
+        let (newest, broken) = newest(&*file);
         if broken && newest.is_none() {
             return Err(crate::sys::checksummed::damaged(path));
         }
@@ -57,8 +57,7 @@ impl Mark {
 
     fn write(&mut self, id: Option<LogId>) -> io::Result<()> {
         self.sequence += 1;
-        self.file.write_all_at(&encode(self.sequence, id), (self.sequence % 2) * SLOT as u64)?;
-        self.file.sync_data()?;
+        self.file.write_durably_at(&encode(self.sequence, id), (self.sequence % 2) * SLOT as u64)?;
         self.current = id;
         Ok(())
     }
@@ -77,6 +76,7 @@ pub enum Reading {
 ///
 /// # Errors
 /// I/O errors.
+#[allow(clippy::disallowed_methods, reason = "only a survey of the log's files calls this")]
 pub fn read(path: &Path) -> io::Result<Reading> {
     let file = match File::open(path) {
         Ok(file) => file,
@@ -90,11 +90,11 @@ pub fn read(path: &Path) -> io::Result<Reading> {
 }
 
 /// The newer readable slot with its sequence number, and whether a slot is corrupt.
-fn newest(file: &File) -> (Option<(u64, Option<LogId>)>, bool) {
+fn newest(file: &dyn InPlaceFile) -> (Option<(u64, Option<LogId>)>, bool) {
     let (mut newest, mut broken): (Option<(u64, Option<LogId>)>, bool) = (None, false);
     for slot in 0..2u64 {
         let mut bytes = [0u8; SLOT];
-        if file.read_exact_at(&mut bytes, slot * SLOT as u64).is_err() {
+        if file.read_at(&mut bytes, slot * SLOT as u64).is_err() {
             continue;
         }
         match decode(&bytes) {
@@ -139,25 +139,26 @@ fn decode(bytes: &[u8; SLOT]) -> Option<(u64, Option<LogId>)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::sys::environment::SystemDisk;
 
     #[test]
     fn a_torn_write_leaves_the_mark_before_it() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("acked");
-        let mut mark = Mark::open(&path).unwrap();
+        let mut mark = Mark::open(&path, &SystemDisk).unwrap();
         assert_eq!(mark.get(), None);
         mark.set(Some(LogId::new_term_index(1, 7))).unwrap();
         mark.set(Some(LogId::new_term_index(2, 9))).unwrap();
-        assert_eq!(Mark::open(&path).unwrap().get(), Some(LogId::new_term_index(2, 9)));
+        assert_eq!(Mark::open(&path, &SystemDisk).unwrap().get(), Some(LogId::new_term_index(2, 9)));
 
-        let mut mark = Mark::open(&path).unwrap();
+        let mut mark = Mark::open(&path, &SystemDisk).unwrap();
         mark.set(Some(LogId::new_term_index(3, 11))).unwrap();
         let slot = mark.sequence % 2;
-        mark.file.write_all_at(&[0xff; 5], slot * SLOT as u64 + 20).unwrap();
+        mark.file.write_durably_at(&[0xff; 5], slot * SLOT as u64 + 20).unwrap();
         let damaged = std::fs::read(&path).unwrap();
         assert_eq!(read(&path).unwrap(), Reading::Says(Some(LogId::new_term_index(2, 9))));
         assert_eq!(std::fs::read(&path).unwrap(), damaged, "a look changes nothing");
-        assert_eq!(Mark::open(&path).unwrap().get(), Some(LogId::new_term_index(2, 9)));
+        assert_eq!(Mark::open(&path, &SystemDisk).unwrap().get(), Some(LogId::new_term_index(2, 9)));
 
         std::fs::write(&path, [0xff; 2 * SLOT]).unwrap();
         assert_eq!(read(&path).unwrap(), Reading::Lost);

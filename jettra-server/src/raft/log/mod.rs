@@ -1,5 +1,4 @@
-//! The Raft log on disk: the crate `raft-log` (append-only chunks, a CRC per record, one writer
-//! thread that shares an fsync among all that wait). openraft's traits over it are in `raft/log_storage.rs`.
+//! The Raft log, on top of a write-ahead log ([`wal`], [`files`]). openraft's traits for it are in `raft/log_storage.rs`.
 //!
 //! This module adds a cache of the newest entries for replication and apply; the durable position, which checkpoints wait
 //! for; and the watermark ([`mark`]), which distinguishes a torn write from corruption.
@@ -8,37 +7,41 @@ mod check;
 mod chunks;
 mod codec;
 mod entry;
+mod files;
 mod fsyncs;
 mod group;
+pub(super) mod json;
+mod library;
 mod mark;
 mod queue;
 mod read;
 mod recent;
 mod summary;
 mod survey;
+mod wal;
 
-use std::fs::File;
 use std::io;
 use std::ops::RangeInclusive;
-use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
-use raft_log::api::raft_log_writer::RaftLogWriter;
-use raft_log::{RaftLog, Segment};
 use tokio::sync::{Notify, oneshot, watch};
+use tokio::time::Instant;
 
 use self::chunks::Chunks;
-pub(super) use self::codec::{StoredLogId, StoredPayload, StoredVote};
-pub use self::entry::Member;
-pub(super) use self::entry::{Entry, LeaderId, LogId, Proposal, Vote};
+pub(super) use self::codec::StoredPayload;
+#[cfg(any(test, feature = "fuzzing"))]
+pub(super) use self::codec::{StoredLogId, StoredVote};
+pub use self::entry::{Entry, LogId, Member, Vote};
+pub(super) use self::entry::{LeaderId, Proposal};
+pub(super) use self::files::FileWalBackend;
 pub use self::fsyncs::FsyncTimes;
 use self::fsyncs::Fsyncs;
 pub(super) use self::group::Done;
-use self::group::{FlushWaiters, Flushed, Waiting, Writer};
+use self::group::{FlushWaiters, Waiting, Writer};
 use self::mark::Mark;
 pub use self::mark::is_whole as mark_is_whole;
 use self::queue::Queue;
@@ -46,36 +49,16 @@ use self::recent::Recent;
 use self::summary::Summary;
 pub use self::survey::{Position, Survey};
 pub(super) use self::survey::{ends_and, entries_from};
+pub use self::wal::{SyncDriver, SyncWaiters, Wal, WalBackend, WalRecord, WalState};
 use crate::planted::{self, Bug};
+use crate::sys::environment::Environment;
 use crate::sys::fatal::FatalError;
-use crate::sys::task;
 
 /// A chunk is closed at a size between these; purging frees whole chunks. The library holds all of the newest one in memory, and an open
 /// file for each.
 pub(super) const CHUNK_BYTES: RangeInclusive<u64> = 8 << 20..=32 << 20;
 /// The chunk size aims at this many chunks in a full log.
 const RETAINED_CHUNKS: u64 = 32;
-/// Files that are synced concurrently when the log is opened.
-const CONCURRENT_SYNCS: usize = 16;
-
-#[derive(Debug, Default, Clone, PartialEq, Eq)]
-struct LogTypes;
-
-impl raft_log::Types for LogTypes {
-    type LogId = StoredLogId;
-    type LogPayload = StoredPayload;
-    type Vote = StoredVote;
-    type Callback = Flushed;
-    type UserData = ();
-
-    fn log_index(log_id: &StoredLogId) -> u64 {
-        log_id.0.index
-    }
-
-    fn payload_size(payload: &StoredPayload) -> u64 {
-        payload.size() as u64
-    }
-}
 
 /// The log of one node. Clones share it.
 #[derive(Clone)]
@@ -112,6 +95,9 @@ struct Shared {
     fsyncs: Fsyncs,
     chunks: Chunks,
     dir: PathBuf,
+    environment: Environment,
+    /// See [`Wal::sync_driver`].
+    sync_driver: Option<SyncDriver>,
     /// The first error of a write, which ends raft.
     fault: OnceLock<FatalError>,
     /// The first read error. openraft decides whether it is fatal.
@@ -149,41 +135,6 @@ impl LogStore {
     }
 }
 
-/// Makes a file's pages dirty. After a failed fsync they count as clean although the disk lacks them, so a sync would skip
-/// them.
-fn rewrite_in_place(path: &Path) -> io::Result<()> {
-    let file = File::options().read(true).write(true).open(path)?;
-    let (mut piece, mut at) = (vec![0; 1 << 20], 0);
-    loop {
-        match file.read_at(&mut piece, at)? {
-            0 => return Ok(()),
-            read => {
-                file.write_all_at(&piece[..read], at)?;
-                at += read as u64;
-            }
-        }
-    }
-}
-
-/// Syncs the files in `dir`, then `dir` itself. There are dozens, so on a slow disk they must not wait for each other.
-fn sync_files(dir: &Path) -> io::Result<()> {
-    let mut paths = Vec::new();
-    for file in std::fs::read_dir(dir)? {
-        let file = file?;
-        if file.file_type()?.is_file() {
-            paths.push(file.path());
-        }
-    }
-    for paths in paths.chunks(CONCURRENT_SYNCS) {
-        std::thread::scope(|scope| {
-            let spawn = |path| std::thread::Builder::new().spawn_scoped(scope, move || File::open(path)?.sync_all());
-            let syncs = paths.iter().map(spawn).collect::<io::Result<Vec<_>>>()?;
-            syncs.into_iter().try_for_each(|sync| sync.join().map_err(|_| io::Error::other("a sync panicked"))?)
-        })?;
-    }
-    File::open(dir)?.sync_all()
-}
-
 impl LogStore {
     /// The most bytes that a log may retain in a process that can open `file_limit` files. Every chunk stays open, and a log may
     /// grow to several times what it retains.
@@ -204,56 +155,37 @@ impl LogStore {
     /// # Errors
     /// As [`LogStore::open`].
     pub fn open_retaining(dir: &Path, retain_bytes: u64) -> io::Result<Self> {
-        let config = |cut_torn_tail| config(dir, retain_bytes, cut_torn_tail);
-        std::fs::create_dir_all(dir)?;
+        LogStore::open_in(dir, retain_bytes, &Arc::new(FileWalBackend), &Environment::system())
+    }
+
+    /// Like [`LogStore::open_retaining`], on the given machine.
+    pub(crate) fn open_in(
+        dir: &Path,
+        retain_bytes: u64,
+        backend: &Arc<impl WalBackend + ?Sized>,
+        environment: &Environment,
+    ) -> io::Result<Self> {
         // The directory must be durable before the watermark exists: a watermark without a log means that the log is lost.
-        crate::sys::files::keep_name(dir)?;
-        let mark = Mark::open(&mark_path(dir))?;
-        crate::sys::files::keep_name(dir)?;
-        let chunks = check::chunks(dir)?;
-        let purged = check::left_by_purge(&chunks)?;
-        if !(purged.is_empty() && check::last_begins_whole(&chunks)?)
-            && let Some(found) = check::walk(dir, |_, _| {})?.damage()
-        {
-            return Err(damaged(&found, mark.get()));
-        }
-        purged.iter().try_for_each(|chunk| std::fs::remove_file(&chunk.path))?;
-        let log = match open_unlocked(config(false)) {
-            Ok(log) => log,
-            Err(e) if matches!(e.kind(), io::ErrorKind::WouldBlock | io::ErrorKind::AddrInUse) => return Err(e),
-            Err(e) => {
-                // The tail is unreadable. It may be truncated only if it lies after the watermark.
-                let survey = Survey::of(dir, false)?;
-                if let Some(found) = survey.end.damage() {
-                    return Err(damaged(&found, mark.get()));
-                }
-                if survey.last() < mark.get() {
-                    let found = format!("{}: {e}, and it can be read up to {}", dir.display(), show(survey.last()));
-                    return Err(damaged(&found, mark.get()));
-                }
-                tracing::warn!(dir = %dir.display(), error = %e, "truncating the log's last record, which is incomplete and was never acknowledged");
-                if let check::End::Torn { path, at } = &survey.end {
-                    let file = File::options().write(true).open(path)?;
-                    file.set_len(*at)?;
-                    file.sync_all()?;
-                }
-                RaftLog::open(config(true)).map_err(|e| damaged(&format!("{}: {e}", dir.display()), mark.get()))?
-            }
-        };
-        if let Some(newest) = check::chunks(dir)?.pop() {
-            rewrite_in_place(&newest.path)?;
-        }
-        // What this process can read may still be in the page cache only.
-        sync_files(dir)?;
-        let last = last_of(&log);
+        let disk = &*environment.disk;
+        disk.create_dir_all(dir)?;
+        disk.sync_parent(dir)?;
+        let mark = Mark::open(&mark_path(dir), disk)?;
+        disk.sync_parent(dir)?;
+
+        // A leader may have counted the acknowledged entries toward a majority, so a log without them must not be used.
+        let log = backend.open_wal(dir, retain_bytes, mark.get())?;
+        let WalState { vote, purged, last, .. } = log.state();
         if last < mark.get() {
             return Err(damaged(&format!("{} ends at {}", dir.display(), show(last)), mark.get()));
         }
-        let purged = log.log_state().purged().map_or(0, |id| id.0.index + 1);
-        let has_synced = log.log_state().vote().is_some() || purged > 0;
+
+        let purged = purged.map_or(0, |id| id.index + 1);
+        let has_synced = vote.is_some() || purged > 0;
         Ok(LogStore {
             shared: Arc::new(Shared {
-                summary: Mutex::new(Summary::of(&log)),
+                summary: Mutex::new(Summary::of(&*log)),
+                sync_driver: log.sync_driver(),
+                environment: environment.clone(),
                 queue: Queue::default(),
                 writer: Mutex::new(Writer::new(log)),
                 recent: Mutex::new(Recent::default()),
@@ -281,6 +213,13 @@ impl LogStore {
         const LIMIT: Duration = Duration::from_secs(30);
         const POLL: Duration = Duration::from_millis(1);
         let asked = self.ends().1;
+
+        // Without a writer thread, nothing else writes the log while this thread blocks.
+        if let Some(complete_syncs) = &self.shared.sync_driver {
+            self.work_on_queue();
+            complete_syncs();
+        }
+
         // Counts polls instead of time, so that a suspended process does not time out.
         for _ in 0..LIMIT.as_millis() / POLL.as_millis() {
             // The log may be truncated meanwhile. The two locks are taken separately, because an append holds both.
@@ -292,6 +231,7 @@ impl LogStore {
             if let Some(fault) = self.fault() {
                 return Err(io::Error::other(fault.to_string()));
             }
+            #[allow(clippy::disallowed_methods, reason = "only a log with a writer thread has syncs left here")]
             std::thread::sleep(POLL);
         }
         Err(io::Error::new(io::ErrorKind::TimedOut, "the raft log was not on disk within 30 s"))
@@ -337,7 +277,7 @@ impl LogStore {
 
     /// The size at which a chunk is closed.
     pub(super) fn chunk_bytes(&self) -> u64 {
-        self.shared.writer.lock().log.config().wal.chunk_max_size() as u64
+        self.shared.writer.lock().log.max_chunk_bytes()
     }
 
     /// The index of the first entry, and the index after the last.
@@ -376,7 +316,7 @@ impl LogStore {
 
     /// The last entry known to be committed.
     pub(super) fn committed(&self) -> Option<LogId> {
-        self.shared.writer.lock().log.log_state().committed().map(|id| id.0)
+        self.shared.writer.lock().log.state().committed
     }
 
     /// Saves a vote, and returns when it is on disk.
@@ -387,7 +327,7 @@ impl LogStore {
         if planted::has(Bug::ForgetAVote) {
             return Ok(());
         }
-        self.synced(|log| log.save_vote(StoredVote(vote))).await
+        self.write_synced(WalRecord::Vote(vote)).await
     }
 
     /// Notes that entries are committed. It is on disk with the next append or [`LogStore::write_mark`].
@@ -396,41 +336,30 @@ impl LogStore {
     /// I/O errors, which end the log.
     pub(super) fn save_committed(&self, committed: LogId) -> io::Result<()> {
         let writer = &mut *self.shared.writer.lock();
-        let log = &mut writer.log;
-        let known = log.log_state();
+        let known = writer.log.state();
+
         // After a snapshot is installed, the commit index can be ahead of the log. The snapshot records it then.
-        let is_ahead = last_of(log) < Some(committed) || known.committed() >= Some(&StoredLogId(committed));
-        if is_ahead || self.shared.chunks.are_awaited() {
+        let is_news = known.committed < Some(committed) && Some(committed) <= known.last;
+        if !is_news || self.shared.chunks.are_awaited() {
             return Ok(());
         }
+
         writer.has_unflushed_commit = true;
-        self.shared.note(self.shared.chunks.write(log, |log| log.commit(StoredLogId(committed))))
+        self.shared.note(self.shared.chunks.write(&mut *writer.log, WalRecord::Commit(committed)))
     }
 
-    /// Appends entries, and calls `done` when they are durable or have failed.
-    ///
-    /// # Errors
-    /// I/O errors, which are fatal.
-    pub(super) async fn append(&self, entries: Vec<Entry>, done: Done) -> io::Result<()> {
-        let Some(last) = entries.last().map(|e| e.log_id) else {
-            done(Ok(()));
-            return Ok(());
-        };
-        let asked = Instant::now();
-        self.write_entries(&entries).await?;
-        self.shared.recent.lock().push(entries);
-        self.sync_entries(last, done, asked)
-    }
-
-    async fn write_entries(&self, entries: &[Entry]) -> io::Result<()> {
-        let mut left = entries.iter();
-        while left.len() > 0 {
-            self.shared.note(self.shared.chunks.ready(&self.shared.dir).await)?;
-            let mut writer = self.shared.writer.lock();
-            self.shared.note(self.append_some(&mut writer.log, &mut left))?;
-            self.shared.summary.lock().update(&writer.log);
+    /// Writes entries until the log must wait for a new chunk, and returns the remaining ones.
+    fn write_entries<'a>(&self, mut entries: &'a [Entry]) -> io::Result<&'a [Entry]> {
+        let mut writer = self.shared.writer.lock();
+        while !self.shared.chunks.are_awaited()
+            && let Some((entry, rest)) = entries.split_first()
+        {
+            self.shared.note(self.shared.chunks.write(&mut *writer.log, WalRecord::Append(entry.clone())))?;
+            entries = rest;
         }
-        Ok(())
+
+        self.shared.summary.lock().update(&*writer.log);
+        Ok(entries)
     }
 
     /// Calls `done` when the written entries, which end with `last`, are durable.
@@ -444,24 +373,14 @@ impl LogStore {
         self.shared.note(self.shared.writer.lock().commit(waiting, &Arc::downgrade(&self.shared)))
     }
 
-    /// Appends entries from `left` until it is empty or the log must wait for a new chunk.
-    fn append_some(&self, log: &mut RaftLog<LogTypes>, left: &mut std::slice::Iter<'_, Entry>) -> io::Result<()> {
-        while !self.shared.chunks.are_awaited()
-            && let Some(entry) = left.next()
-        {
-            let record = (StoredLogId(entry.log_id), StoredPayload(entry.payload.clone()));
-            self.shared.chunks.write(log, |log| log.append([record]))?;
-        }
-        Ok(())
-    }
-
     /// Durably removes the entries after `last`. The watermark is lowered first.
     ///
     /// # Errors
     /// I/O errors, which end the log.
     pub(super) async fn truncate_after(&self, last: Option<LogId>) -> io::Result<()> {
+        // After a crash, a log that ends before its watermark would count as corrupt.
         let shared = self.shared.clone();
-        let marked = task::spawn_blocking(move || {
+        let marked = self.shared.environment.blocking.spawn_write(move || {
             let mut mark = shared.mark.lock();
             shared.durable.send_modify(|durable| {
                 // Flushes in flight refer to the log before the truncation.
@@ -471,19 +390,17 @@ impl LogStore {
             if mark.get() > last { mark.set(last) } else { Ok(()) }
         });
         self.shared.note(marked.await.map_err(io::Error::other)?)?;
+
         let (first, end) = self.bounds();
         let next = last.map_or(0, |id| id.index + 1).max(first);
         if next >= end {
             return Ok(());
         }
+
         self.shared.recent.lock().cut(next);
         tracing::info!(dir = %self.shared.dir.display(), next, "truncating log entries that conflict with the leader's");
-        let truncate = |log: &mut RaftLog<LogTypes>| {
-            let written = log.truncate(next);
-            self.shared.summary.lock().last = last_of(log);
-            written
-        };
-        self.synced(truncate).await?;
+        self.write_synced(WalRecord::Truncate(next)).await?;
+
         // The sync has also covered all remaining entries.
         self.shared.durable.send_modify(|durable| durable.last = durable.last.max(last));
         Ok(())
@@ -494,10 +411,25 @@ impl LogStore {
     /// # Errors
     /// I/O errors, which end the log.
     pub(super) async fn purge(&self, upto: LogId) -> io::Result<()> {
+        let log = self.clone();
+        let purged = self.shared.environment.blocking.spawn_write(move || log.purge_blocking(upto));
+        purged.await.map_err(io::Error::other)?
+    }
+
+    fn purge_blocking(&self, upto: LogId) -> io::Result<()> {
         self.shared.recent.lock().forget(upto.index);
-        self.shared.note(self.shared.chunks.ready_for_removal(&self.shared.dir).await)?;
-        self.synced(|log| log.purge(StoredLogId(upto))).await?;
+        self.wait_for_chunk()?;
+        // The writer thread exits if it cannot open the directory from which it removes chunks.
+        self.shared.note(self.shared.environment.host.wait_for_files(1))?;
+
+        let (sender, synced) = std::sync::mpsc::channel();
+        self.start_synced_write(WalRecord::Purge(upto), Box::new(move |result| drop(sender.send(result))))?;
+        if let Some(complete_syncs) = &self.shared.sync_driver {
+            complete_syncs();
+        }
+        self.finish_synced_write(synced.recv().ok())?;
         self.shared.purged.fetch_max(upto.index + 1, Ordering::Relaxed);
+
         // A snapshot counts as its entries. This must follow the sync, because the watermark follows `durable`.
         self.shared.durable.send_if_modified(|durable| {
             let raised = durable.last < Some(upto);
@@ -507,18 +439,43 @@ impl LogStore {
         Ok(())
     }
 
-    async fn synced(&self, write: impl FnOnce(&mut RaftLog<LogTypes>) -> io::Result<Segment>) -> io::Result<()> {
-        let (tx, rx) = oneshot::channel();
-        self.shared.note(self.shared.chunks.ready(&self.shared.dir).await)?;
-        let asked = {
-            let mut writer = self.shared.writer.lock();
-            let written = self.shared.chunks.write(&mut writer.log, write);
-            self.shared.summary.lock().update(&writer.log);
-            written.and_then(|()| writer.flush(FlushWaiters::Wake(tx)))
-        };
-        self.shared.note(asked)?;
-        let stopped = |_| Err(io::Error::other("the log's writer has stopped"));
-        self.shared.note(rx.await.unwrap_or_else(stopped))?;
+    /// See [`Chunks::wait`].
+    fn wait_for_chunk(&self) -> io::Result<()> {
+        self.shared.note(self.shared.chunks.wait(&self.shared.dir, &self.shared.environment))
+    }
+
+    /// Writes a record, and returns when it is on disk.
+    async fn write_synced(&self, record: WalRecord) -> io::Result<()> {
+        if self.shared.chunks.are_awaited() {
+            let log = self.clone();
+            let waited = self.shared.environment.blocking.spawn_write(move || log.wait_for_chunk());
+            waited.await.map_err(io::Error::other)??;
+        }
+
+        let (sender, synced) = oneshot::channel();
+        self.start_synced_write(record, Box::new(|result| drop(sender.send(result))))?;
+        self.finish_synced_write(synced.await.ok())
+    }
+
+    fn start_synced_write(&self, record: WalRecord, done: Done) -> io::Result<()> {
+        let is_truncation = matches!(record, WalRecord::Truncate(_));
+        let mut writer = self.shared.writer.lock();
+        self.shared.note(self.shared.chunks.write(&mut *writer.log, record))?;
+
+        let mut summary = self.shared.summary.lock();
+        if is_truncation {
+            // The queue was drained, so no queued entry follows.
+            summary.last = writer.log.state().last;
+        }
+        summary.update(&*writer.log);
+        drop(summary);
+
+        self.shared.note(writer.flush(FlushWaiters::Wake(done)))
+    }
+
+    /// `result` is `None` if the sync was dropped.
+    fn finish_synced_write(&self, result: Option<io::Result<()>>) -> io::Result<()> {
+        self.shared.note(result.unwrap_or_else(|| Err(io::Error::other("the log's writer has stopped"))))?;
         self.shared.has_synced.store(true, Ordering::Release);
         Ok(())
     }
@@ -546,7 +503,7 @@ impl LogStore {
 
         self.drain().await?;
         let log = self.clone();
-        let read = task::spawn_blocking(move || {
+        let read = self.shared.environment.blocking.spawn(move || {
             log.shared.queue.readers.fetch_add(1, Ordering::Relaxed);
             let read = log.read_blocking(start, end, max_bytes);
             log.shared.queue.readers.fetch_sub(1, Ordering::Relaxed);
@@ -559,37 +516,6 @@ impl LogStore {
         }
         read
     }
-}
-
-/// Retries while the writer thread of a log that was just closed still holds the directory's lock.
-fn open_unlocked(config: Arc<raft_log::Config>) -> io::Result<RaftLog<LogTypes>> {
-    for _ in 0..100 {
-        match RaftLog::open(config.clone()) {
-            Err(e) if e.kind() == io::ErrorKind::WouldBlock => std::thread::sleep(Duration::from_millis(20)),
-            opened => return opened,
-        }
-    }
-    RaftLog::open(config)
-}
-
-fn config(dir: &Path, retain_bytes: u64, cut_torn_tail: bool) -> Arc<raft_log::Config> {
-    let mut config = raft_log::Config::new(dir.display());
-    config.wal.chunk_max_size =
-        Some((retain_bytes / RETAINED_CHUNKS).clamp(*CHUNK_BYTES.start(), *CHUNK_BYTES.end()) as usize);
-    config.wal.read_buffer_size = Some(1 << 20);
-    config.wal.truncate_incomplete_record = Some(cut_torn_tail);
-    // `group` batches flushes instead.
-    config.wal.flush_batch_wait = Some(Duration::ZERO);
-    // Raft limits the bytes in flight. The writer thread queues flushes itself, so a limit here could deadlock it.
-    config.wal.flush_queue_max_bytes = Some(usize::MAX / 2);
-    // Payloads are shared with `Recent`; what is older is read from the file.
-    config.log_cache_capacity = Some(1 << 20);
-    Arc::new(config)
-}
-
-fn last_of(log: &RaftLog<LogTypes>) -> Option<LogId> {
-    let state = log.log_state();
-    state.last().max(state.purged()).map(|id| id.0)
 }
 
 fn show(id: Option<LogId>) -> String {

@@ -10,17 +10,14 @@ use std::collections::VecDeque;
 use std::io;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::Instant;
 
 use parking_lot::Mutex;
-use tokio::runtime::Handle;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
-use super::{Done, Entry, LogId, LogStore, StoredPayload, summary};
-use crate::sys::task;
+use super::wal::{RECORD_BYTES, entry_bytes};
+use super::{Done, Entry, LogId, LogStore, summary};
 
-/// An upper limit on the size of a record without its payload.
-const RECORD_BYTES: usize = 40;
 /// An append waits while this many writes are queued. Raft limits the bytes in flight.
 const MAX_QUEUED: usize = 16_384;
 
@@ -38,7 +35,9 @@ enum Write {
 
 #[derive(Default)]
 pub struct Queue {
-    /// `None` unless a thread works on the queue.
+    /// Held by the thread that executes the writes, which keeps them in order.
+    worker: Mutex<()>,
+    /// `None` unless a thread works on the queue or is about to.
     writes: Mutex<Option<VecDeque<Write>>>,
     /// The reads from disk in progress.
     pub readers: AtomicUsize,
@@ -61,22 +60,30 @@ impl Queue {
 }
 
 impl LogStore {
-    /// [`LogStore::append`] without waiting for the disk.
+    /// Appends entries without waiting for the disk, and calls `done` when they are durable or have failed.
     pub(in crate::raft) async fn submit_append(&self, entries: Vec<Entry>, done: Done) -> io::Result<()> {
         self.check_fault()?;
-        let bytes = entries.iter().map(|entry| StoredPayload(entry.payload.clone()).size() + RECORD_BYTES).sum();
-        if entries.is_empty() || self.reserve(bytes) {
-            return self.append(entries, done).await;
+        let Some(last) = entries.last().map(|entry| entry.log_id) else {
+            done(Ok(()));
+            return Ok(());
+        };
+        let asked = Instant::now();
+
+        let fits = self.reserve(entries.iter().map(entry_bytes).sum());
+        let unwritten = if fits { self.write_entries(&entries)? } else { &entries[..] };
+        if unwritten.is_empty() {
+            self.shared.recent.lock().push(entries);
+            return self.sync_entries(last, done, asked);
         }
+
         if self.shared.queue.is_full() {
             self.drain().await?;
         }
 
         // Queued first, so that a reader who knows of the entries can wait for them.
-        let last = entries.last().map(|entry| entry.log_id);
-        self.enqueue(Write::Append { entries: entries.clone(), done, asked: Instant::now() });
+        self.enqueue(Write::Append { entries: unwritten.to_vec(), done, asked });
         self.shared.recent.lock().push(entries);
-        self.shared.summary.lock().last = last;
+        self.shared.summary.lock().last = Some(last);
         Ok(())
     }
 
@@ -138,28 +145,35 @@ impl LogStore {
         let mut writes = self.shared.queue.writes.lock();
         if writes.is_none() {
             let log = self.clone();
-            task::spawn_blocking(move || log.work_on_queue());
+            self.shared.environment.blocking.spawn_write(move || log.work_on_queue());
         }
         writes.get_or_insert_default().push_back(write);
     }
 
-    fn work_on_queue(&self) {
+    /// Executes writes until the queue is empty. Blocks for the disk, but never for a task.
+    pub(super) fn work_on_queue(&self) {
+        let _worker = self.shared.queue.worker.lock();
         while let Some(write) = self.shared.queue.pop() {
-            let result = catch_unwind(AssertUnwindSafe(|| Handle::current().block_on(self.execute(write))));
+            let result = catch_unwind(AssertUnwindSafe(|| self.execute(write)));
             // The recorded error fails all later writes and stops the node.
             drop(self.shared.note(result.unwrap_or_else(|_| Err(io::Error::other("a write panicked")))));
         }
     }
 
-    async fn execute(&self, write: Write) -> io::Result<()> {
+    fn write_all_entries(&self, mut entries: &[Entry]) -> io::Result<()> {
+        self.check_fault()?;
+        while !entries.is_empty() {
+            self.wait_for_chunk()?;
+            entries = self.write_entries(entries)?;
+        }
+        Ok(())
+    }
+
+    fn execute(&self, write: Write) -> io::Result<()> {
         match write {
             Write::Append { entries, done, asked } => {
                 let Some(last) = entries.last().map(|entry| entry.log_id) else { return Ok(()) };
-                let written = match self.check_fault() {
-                    Ok(()) => self.write_entries(&entries).await,
-                    failed => failed,
-                };
-                match written {
+                match self.write_all_entries(&entries) {
                     Ok(()) => self.sync_entries(last, done, asked)?,
                     failed => done(failed),
                 }
@@ -167,12 +181,12 @@ impl LogStore {
             Write::Commit(committed) => self.check_fault().and_then(|()| self.save_committed(committed))?,
             Write::Purge(upto) => {
                 self.check_fault()?;
-                self.purge(upto).await?;
+                self.purge_blocking(upto)?;
             }
             Write::Barrier(barrier) => drop(barrier),
         }
 
-        let left = summary::chunk_bytes_left(&self.shared.writer.lock().log);
+        let left = summary::chunk_bytes_left(&*self.shared.writer.lock().log);
         self.shared.summary.lock().chunk_bytes_left = left;
         Ok(())
     }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use raft_log::codeq::Decode as _;
 use raft_log::{RaftLogAction, WALRecord};
@@ -51,7 +51,7 @@ impl Reading {
 /// A failed read, and the path of the chunk that was open at that moment.
 struct Miss {
     error: io::Error,
-    open_chunk: String,
+    open_chunk: Option<PathBuf>,
 }
 
 impl LogStore {
@@ -86,7 +86,9 @@ impl LogStore {
         let Err(Miss { error, open_chunk }) = self.read_through_library(&mut reading) else {
             return Ok(reading.entries);
         };
-        let mut found = entries_in(Path::new(&open_chunk), reading.next)?;
+
+        let Some(open_chunk) = open_chunk else { return Err(error) };
+        let mut found = entries_in(&open_chunk, reading.next)?;
         if !found.contains_key(&reading.next) {
             return Err(error);
         }
@@ -103,10 +105,8 @@ impl LogStore {
         while !reading.is_done() {
             let log = &self.shared.writer.lock().log;
             let to = reading.end.min(reading.next + READ_ENTRIES);
-            for found in log.read(reading.next, to) {
-                let open_chunk = || log.config().wal.chunk_path(log.stat().open_chunk.chunk_id);
-                let (id, payload) = found.map_err(|error| Miss { error, open_chunk: open_chunk() })?;
-                reading.add(Entry { log_id: id.0, payload: payload.0 });
+            for found in log.read(reading.next..to) {
+                reading.add(found.map_err(|error| Miss { error, open_chunk: log.open_chunk_path() })?);
                 if reading.is_done() {
                     return Ok(());
                 }
@@ -119,6 +119,7 @@ impl LogStore {
 
 /// The entries from index `first` on that the chunk at `path` appends and does not truncate again. A record at the end may still
 /// be in the middle of being written.
+#[allow(clippy::disallowed_methods, reason = "the log's files are not simulated")]
 fn entries_in(path: &Path, first: u64) -> io::Result<BTreeMap<u64, Entry>> {
     let bytes = crate::sys::fd_limit::patiently(|| std::fs::read(path))?;
     let (mut rest, mut entries) = (&bytes[..], BTreeMap::new());
@@ -151,7 +152,7 @@ mod tests {
 
     async fn append(log: &LogStore, entries: Vec<Entry>) {
         let (written, done) = tokio::sync::oneshot::channel();
-        log.append(entries, Box::new(|result| written.send(result).unwrap())).await.unwrap();
+        log.submit_append(entries, Box::new(|result| written.send(result).unwrap())).await.unwrap();
         done.await.unwrap().unwrap();
     }
 
@@ -168,7 +169,7 @@ mod tests {
         append(&log, megabytes(3, 4..5)).await;
         let expected = [megabytes(1, 0..4), megabytes(3, 4..5)].concat();
         let check = |log: LogStore| {
-            let is_evicted = log.shared.writer.lock().log.read(1, 2).any(|entry| entry.is_err());
+            let is_evicted = log.shared.writer.lock().log.read(1..2).any(|entry| entry.is_err());
             assert!(is_evicted, "the library can read the entry, so the fallback is no longer needed");
             assert!(log.read_blocking(0, 5, usize::MAX).unwrap() == expected);
             assert!(log.read_blocking(1, 5, 2 << 20).unwrap() == expected[1..3]);

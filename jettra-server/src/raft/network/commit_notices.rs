@@ -26,8 +26,7 @@ pub struct CommitNotices {
 }
 
 impl CommitNotices {
-    /// The next request to send. No request may be in flight: openraft would credit its response to a waiting notice, and
-    /// confirm reads with that later time.
+    /// The next request to send, when none is in flight.
     pub async fn next(&mut self, input: &mut (impl FusedStream<Item = Request> + Unpin)) -> Option<Request> {
         let idle_since = Instant::now();
         let request = input.next().await?;

@@ -5,43 +5,46 @@ mod pipeline;
 
 use std::future::Future;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use futures_util::Stream;
+use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
 use jettra_client::wire::ErrorCode;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::RPCOption;
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse,
-    VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, ConflictHint, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use openraft::{OptionalSend, RaftNetworkFactory, RaftNetworkV2};
 use parking_lot::Mutex;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use tokio::time::Instant;
 
-use super::append_stream::AppendStream;
+use super::append_stream::{AppendStream, ENTRIES_TIMEOUT, HEARTBEAT_TIMEOUT};
 use super::batch_limit::BatchLimit;
 use super::candidates::Candidates;
 use super::followers::{Follower, Followers};
-use super::log::LogStore;
-use super::log::{LogId, Member, Vote};
+use super::log::{LeaderId, LogId, LogStore, Member, Vote};
 use super::machine::{SnapshotData, SnapshotOf};
+use super::messages::{self, AppendResponse};
 use super::snapshot;
 use super::snapshot_sender::SnapshotSender;
 use super::types::TypeConfig;
 use super::wire::Envelope;
 use crate::error::Refusal;
 use crate::peers::{Peer, PeerError, Peers, Target};
-use futures_util::Stream;
-use futures_util::future::BoxFuture;
-use futures_util::stream::BoxStream;
-use openraft::raft::StreamAppendResult;
 
 type RpcError = RPCError<TypeConfig>;
 
 /// The pause after a snapshot that failed midway doubles from this value, because every attempt is expensive.
 const MIN_SNAPSHOT_PAUSE: Duration = Duration::from_millis(250);
 const MAX_SNAPSHOT_PAUSE: Duration = Duration::from_secs(8);
+
+/// A vote waits for an fsync, and counts for as long as the campaign lasts. It may take this many election timeouts.
+const VOTE_TIMEOUT_FACTOR: u32 = 4;
 
 /// Makes a client for each peer.
 #[derive(Clone)]
@@ -60,12 +63,23 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     type Network = Connection;
 
     async fn new_client(&mut self, target: u64, node: &Member) -> Connection {
+        self.connection(target, node, ENTRIES_TIMEOUT)
+    }
+
+    async fn new_heartbeat_client(&mut self, target: u64, node: &Member) -> Connection {
+        self.connection(target, node, HEARTBEAT_TIMEOUT)
+    }
+}
+
+impl Network {
+    fn connection(&self, target: u64, node: &Member, append_timeout: Duration) -> Connection {
+        let follower = self.followers.get(target);
         Connection {
             network: self.clone(),
             peer: self.peers.get(&Target { url: node.url.clone(), raft_id: target }),
             head: Envelope { cluster: self.cluster.clone(), from: self.id, to: target, body: () },
-            follower: self.followers.get(target),
-            stream: Mutex::default(),
+            stream: Mutex::new(AppendStream::new(follower.clone(), append_timeout)),
+            follower,
             batch_limit: BatchLimit::default(),
             reported: None,
             snapshot_pause: Duration::ZERO,
@@ -86,6 +100,17 @@ pub(super) struct Connection {
     /// The last matching entry that this connection has reported to openraft.
     reported: Option<LogId>,
     snapshot_pause: Duration,
+}
+
+/// An append request that waits for its response.
+struct Sent {
+    leader: LeaderId,
+    prev: Option<LogId>,
+    last: Option<LogId>,
+    /// The size of its commands.
+    bytes: usize,
+    /// Whether the follower had acknowledged `prev` when the request was sent.
+    follows_match: bool,
 }
 
 impl Connection {
@@ -115,24 +140,42 @@ impl Connection {
         rpc_error(e)
     }
 
-    /// Records the response to a request that ends at `last`. `was_confirmed` says that the follower had acknowledged the
-    /// entry before it.
-    fn note(
-        &mut self,
-        response: &AppendEntriesResponse<TypeConfig>,
-        (vote, last): (Vote, Option<LogId>),
-        was_confirmed: bool,
-    ) {
-        if response.is_success() {
-            self.reported = last;
-            self.follower.note_match(*vote.leader_id(), last);
-        } else if response.is_conflict() && was_confirmed {
-            tracing::error!(
-                raft_id = self.head.to,
-                "a member has lost log entries that it had acknowledged; they are being replicated again"
-            );
-            self.follower.note_reversion();
+    /// Describes `request`, which carries `bytes` of commands and is about to be sent.
+    fn describe(&self, request: &AppendEntriesRequest<TypeConfig>, bytes: usize) -> Sent {
+        let leader = *request.vote.leader_id();
+        let prev = request.prev_log_id;
+        Sent { leader, prev, last: request.last_log_id(), bytes, follows_match: prev <= self.follower.matched(leader) }
+    }
+
+    /// Records the follower's response to `sent`, and converts it for openraft.
+    ///
+    /// openraft counts every result as contact with the follower, and confirms reads with it. A result must therefore never
+    /// be inferred without a response.
+    fn complete(&mut self, sent: &Sent, response: AppendResponse) -> Result<AppendResult<TypeConfig>, RpcError> {
+        self.network.peers.hearing.note(self.head.to);
+        let mut result =
+            response.into_result(sent.prev, sent.last).map_err(|e| RPCError::Unreachable(Unreachable::new(&e)))?;
+
+        match &mut result {
+            Ok(_) => {
+                self.reported = sent.last;
+                self.follower.note_match(sent.leader, sent.last);
+            }
+            Err(AppendError::Conflict { .. }) if sent.follows_match => {
+                tracing::error!(
+                    raft_id = self.head.to,
+                    "a member has lost log entries that it had acknowledged; they are being replicated again"
+                );
+                self.follower.note_reversion();
+            }
+            // The follower's vote has shown where its log ends, which saves a binary search with a round trip per step. A
+            // hint only selects the next probe, so an outdated one is safe.
+            Err(AppendError::Conflict { hint, .. }) => {
+                *hint = self.follower.take_log_end(sent.leader).map(|end| ConflictHint::new(vec![end]));
+            }
+            Err(AppendError::HigherVote(_)) => {}
         }
+        Ok(result)
     }
 
     /// Sends `request`, which carries `bytes` of commands. Fails as soon as its entries are to be purged, which makes
@@ -141,14 +184,16 @@ impl Connection {
         &mut self,
         request: &AppendEntriesRequest<TypeConfig>,
         bytes: usize,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        let (peer, started) = (self.peer(), Instant::now());
+    ) -> Result<AppendResponse, RpcError> {
+        let peer = self.peer();
+        let started = Instant::now();
         let stream = self.stream.get_mut();
         let exchange = async {
             stream.reset_if_stale(&peer);
-            stream.submit(&peer, &self.head, &self.follower, request, bytes).await?;
-            stream.receive(&peer, &self.follower, 1, (Instant::now(), bytes)).await
+            stream.submit(&peer, &self.head, request, bytes).await?;
+            stream.receive(&peer, Instant::now(), bytes).await
         };
+
         let first = request.entries.first().map(|entry| entry.log_id.index);
         let response = tokio::select! {
             biased;
@@ -158,9 +203,9 @@ impl Connection {
             }
             response = exchange => response,
         };
+
         let response = response.map_err(|e| self.failed(&peer, e))?;
         self.batch_limit.record(bytes, started.elapsed());
-        self.network.peers.hearing.note(self.head.to);
         Ok(response)
     }
 }
@@ -184,30 +229,21 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         &mut self,
         mut rpc: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, RpcError> {
-        let (leader, prev) = (*rpc.vote.leader_id(), rpc.prev_log_id);
-        let confirmed = self.follower.matched(leader);
-        // A new leader finds the end of each follower's log by binary search, one round trip per step. A step whose result
-        // is known from the follower's vote is answered here. openraft does not count a response that accepts no entry as
-        // contact with the follower, so this cannot confirm a read.
-        if !rpc.entries.is_empty() && self.reported < prev && prev <= confirmed {
-            self.reported = prev;
-            return Ok(AppendEntriesResponse::PartialSuccess(prev));
-        }
+    ) -> Result<AppendResult<TypeConfig>, RpcError> {
+        // The result names the last entry that was sent, and openraft continues after it.
         let (count, bytes) = self.batch_limit.fit(&rpc.entries);
-        let is_partial = count < rpc.entries.len();
         rpc.entries.truncate(count);
-        let last = rpc.entries.last().map(|entry| entry.log_id).or(prev);
+
+        let sent = self.describe(&rpc, bytes);
         let response = self.send(&rpc, bytes).await?;
-        self.note(&response, (rpc.vote, last), prev <= confirmed);
-        Ok(if is_partial && response.is_success() { AppendEntriesResponse::PartialSuccess(last) } else { response })
+        self.complete(&sent, response)
     }
 
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
         option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>, RpcError>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, RpcError>>, RpcError>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
@@ -219,13 +255,12 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         rpc: VoteRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
-        let response: VoteResponse<TypeConfig> = self.call("/raft/rpc/vote", &rpc, option.hard_ttl()).await?;
-        // The log of a node that votes for this one is not longer, so it is a prefix if both end in the same term.
-        let term = |id: Option<LogId>| id.map(|id| id.committed_leader_id().term);
-        if response.vote_granted && term(response.last_log_id) == term(rpc.last_log_id) {
-            self.follower.note_match(*rpc.vote.leader_id(), response.last_log_id);
-        }
-        Ok(response)
+        let request = messages::VoteRequest::from(rpc);
+        let timeout = VOTE_TIMEOUT_FACTOR * option.hard_ttl();
+        let response: messages::VoteResponse = self.call("/raft/rpc/vote", request, timeout).await?;
+
+        self.follower.note_log_end(*request.vote.leader_id(), response.last_log_id);
+        Ok(response.into())
     }
 
     async fn pre_vote(
@@ -234,7 +269,10 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         option: RPCOption,
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         self.network.candidates.note_pre_vote(&rpc);
-        self.call("/raft/rpc/pre-vote", rpc, option.hard_ttl()).await
+
+        let request = messages::VoteRequest::from(rpc);
+        let response: messages::VoteResponse = self.call("/raft/rpc/pre-vote", request, option.hard_ttl()).await?;
+        Ok(response.into())
     }
 
     async fn transfer_leader(
@@ -242,7 +280,9 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         req: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        self.call("/raft/rpc/transfer", req, option.hard_ttl()).await
+        let request = messages::TransferRequest::from(req);
+        let response: messages::TransferResponse = self.call("/raft/rpc/transfer", request, option.hard_ttl()).await?;
+        Ok(response.map_err(Into::into))
     }
 
     async fn full_snapshot(
@@ -256,37 +296,39 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             let e = std::io::Error::other("only a pinned view can be sent");
             return Err(StreamingError::Unreachable(Unreachable::new(&e)));
         };
-        let (peer, last, pause) = (self.peer(), snapshot.meta.last_log_id, self.snapshot_pause);
+        let peer = self.peer();
+        let last = snapshot.meta.last_log_id;
         let head = self.envelope(snapshot::Head::new(vote, snapshot.meta, self.network.snapshots.size().await));
         let head = serde_json::to_vec(&head).map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
+
         let mut cancel = std::pin::pin!(cancel);
         let started = Instant::now();
         let sent = tokio::select! {
             closed = &mut cancel => return Err(StreamingError::Closed(closed)),
             sent = self.network.snapshots.send(&peer, &self.follower, &head, view) => sent,
         };
-        let failure = match sent {
-            Ok(response) => {
-                tracing::info!(
-                    to = self.head.to,
-                    seconds = started.elapsed().as_secs_f64(),
-                    "the snapshot is installed"
-                );
-                let response: SnapshotResponse<TypeConfig> =
-                    serde_json::from_slice(&response).map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
-                if response.vote == vote {
-                    self.follower.note_match(*vote.leader_id(), last);
+
+        let response = match sent {
+            Ok(response) => response,
+            Err(failure) => {
+                if failure.was_started {
+                    let pause = self.snapshot_pause;
+                    self.snapshot_pause = (2 * pause).clamp(MIN_SNAPSHOT_PAUSE, MAX_SNAPSHOT_PAUSE);
+                    if let Ok(closed) = tokio::time::timeout(pause, cancel).await {
+                        return Err(StreamingError::Closed(closed));
+                    }
                 }
-                return Ok(response);
+                return Err(StreamingError::Unreachable(Unreachable::new(&failure.error)));
             }
-            Err(failure) => failure,
         };
-        if failure.was_started {
-            self.snapshot_pause = (2 * pause).clamp(MIN_SNAPSHOT_PAUSE, MAX_SNAPSHOT_PAUSE);
-            if let Ok(closed) = tokio::time::timeout(pause, cancel).await {
-                return Err(StreamingError::Closed(closed));
-            }
+
+        // Any other vote is a later one, and makes this leader step down.
+        let response: messages::SnapshotResponse =
+            serde_json::from_slice(&response).map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
+        if response.vote == vote {
+            tracing::info!(to = self.head.to, seconds = started.elapsed().as_secs_f64(), "the snapshot is installed");
+            self.follower.note_match(*vote.leader_id(), last);
         }
-        Err(StreamingError::Unreachable(Unreachable::new(&failure.error)))
+        Ok(SnapshotResponse::new(response.vote))
     }
 }

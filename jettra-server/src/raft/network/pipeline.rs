@@ -2,22 +2,19 @@
 //!
 //! On a short link, and for probes and large requests, one request is in flight at a time, and the entries that arrive
 //! meanwhile share the next one.
-//!
-//! openraft credits a response to the latest request that ends at the same entry, and confirms reads with that request's
-//! sending time. A further request is therefore taken only when the log has new entries. If it has none after all, the
-//! earlier response is withheld and the later one stands for both.
 
 use std::collections::VecDeque;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
 use openraft::RaftNetworkV2;
 use openraft::network::RPCOption;
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult};
+use tokio::time::Instant;
 
 use super::commit_notices::CommitNotices;
-use super::{Connection, LogId, RpcError, TypeConfig, Vote};
+use super::{Connection, LogId, RpcError, Sent, TypeConfig};
 
 type Request = AppendEntriesRequest<TypeConfig>;
 
@@ -31,19 +28,16 @@ const MAX_BYTES: usize = 60 << 10;
 /// The interval at which the log is checked for new entries while requests are in flight.
 const POLL: Duration = Duration::from_millis(1);
 
-/// A request that waits for its response.
-struct Sent {
-    vote: Vote,
-    prev: Option<LogId>,
-    last: Option<LogId>,
-    bytes: usize,
+/// The result of a request that openraft made for the entries up to `requested`.
+struct Completion {
+    requested: Option<LogId>,
+    result: AppendResult<TypeConfig>,
 }
 
-impl Sent {
-    fn of(request: &Request, bytes: usize) -> Sent {
-        let last = request.entries.last().map(|entry| entry.log_id).or(request.prev_log_id);
-        Sent { vote: request.vote, prev: request.prev_log_id, last, bytes }
-    }
+enum Event {
+    Request(Request),
+    Response(Completion),
+    InputEnded,
 }
 
 struct Pipeline<'s, S> {
@@ -65,7 +59,7 @@ pub(super) fn run<'s, S>(
     connection: &'s mut Connection,
     input: S,
     option: RPCOption,
-) -> BoxStream<'s, Result<StreamAppendResult<TypeConfig>, RpcError>>
+) -> BoxStream<'s, Result<AppendResult<TypeConfig>, RpcError>>
 where
     S: Stream<Item = Request> + Send + Unpin + 'static,
 {
@@ -82,44 +76,43 @@ where
     };
     Box::pin(futures_util::stream::unfold(Some(pipeline), |pipeline| async {
         let mut pipeline = pipeline?;
-        Some(match pipeline.next_response().await? {
-            Ok((sent, response)) => {
-                let result = response.into_stream_result(sent.prev, sent.last);
-                let goes_on = result.as_ref().is_ok_and(|matching| *matching == sent.last);
-                (Ok(result), goes_on.then_some(pipeline))
+        match pipeline.next_completion().await {
+            Ok(Some(Completion { requested, result })) => {
+                // Each request continues the previous one, so the follower would reject all that follow a gap.
+                let is_complete = result == Ok(requested);
+                Some((Ok(result), is_complete.then_some(pipeline)))
             }
-            Err(error) => (Err(error), None),
-        })
+            Ok(None) => None,
+            Err(error) => Some((Err(error), None)),
+        }
     }))
 }
 
 impl<S: Stream<Item = Request> + Unpin> Pipeline<'_, S> {
-    async fn next_response(&mut self) -> Option<Result<(Sent, AppendEntriesResponse<TypeConfig>), RpcError>> {
+    /// Sends requests until the oldest one has a result. Returns `None` after the last result.
+    async fn next_completion(&mut self) -> Result<Option<Completion>, RpcError> {
         loop {
-            let request = match (self.in_flight.is_empty(), self.held.take_if(|_| self.in_flight.is_empty())) {
-                (_, Some(request)) => request,
-                (true, None) => self.notices.next(&mut self.input).await?,
-                (false, None) => match self.response_or_request().await {
-                    Ok(Event::Request(request)) => request,
-                    Ok(Event::Response(sent, response)) => return Some(Ok((sent, response))),
-                    Ok(Event::None) => continue,
-                    Err(error) => return Some(Err(error)),
-                },
-            };
-            match self.pacing(&request) {
-                Some((interval, bytes)) => {
-                    if let Err(error) = self.submit(&request, interval, bytes).await {
-                        return Some(Err(error));
-                    }
+            let request = if !self.in_flight.is_empty() {
+                match self.response_or_request().await? {
+                    Event::Request(request) => request,
+                    Event::Response(completion) => return Ok(Some(completion)),
+                    Event::InputEnded => continue,
                 }
+            } else if let Some(request) = self.held.take() {
+                request
+            } else if let Some(request) = self.notices.next(&mut self.input).await {
+                request
+            } else {
+                return Ok(None);
+            };
+            debug_assert!(self.held.is_none(), "requests must be sent in order");
+
+            match self.pacing(&request) {
+                Some((interval, bytes)) => self.submit(&request, interval, bytes).await?,
                 None if self.in_flight.is_empty() => {
-                    let sent = Sent::of(&request, 0);
-                    return Some(
-                        self.connection
-                            .append_entries(request, self.option.clone())
-                            .await
-                            .map(|response| (sent, response)),
-                    );
+                    let requested = request.last_log_id();
+                    let result = self.connection.append_entries(request, self.option.clone()).await?;
+                    return Ok(Some(Completion { requested, result }));
                 }
                 None => self.held = Some(request),
             }
@@ -138,62 +131,53 @@ impl<S: Stream<Item = Request> + Unpin> Pipeline<'_, S> {
     }
 
     async fn submit(&mut self, request: &Request, interval: Duration, bytes: usize) -> Result<(), RpcError> {
-        let (peer, connection) = (self.connection.peer(), &mut *self.connection);
+        let connection = &mut *self.connection;
+        let peer = connection.peer();
         if self.in_flight.is_empty() {
             connection.stream.get_mut().reset_if_stale(&peer);
         }
-        let written =
-            connection.stream.get_mut().submit(&peer, &connection.head, &connection.follower, request, bytes).await;
+
+        let sent = connection.describe(request, bytes);
+        let written = connection.stream.get_mut().submit(&peer, &connection.head, request, bytes).await;
         written.map_err(|e| connection.failed(&peer, e))?;
+
         if self.in_flight.is_empty() {
             self.waiting_since = Instant::now();
         }
         if !request.entries.is_empty() {
             self.next_send = Instant::now() + interval;
         }
-        self.in_flight.push_back(Sent::of(request, bytes));
+        self.in_flight.push_back(sent);
         Ok(())
     }
 
     /// Waits for the oldest response, or for a request that may follow those in flight.
     async fn response_or_request(&mut self) -> Result<Event, RpcError> {
-        let (peer, connection) = (self.connection.peer(), &mut *self.connection);
+        let connection = &mut *self.connection;
+        let peer = connection.peer();
+
+        // Without new entries, a request would only carry the commit index and take a place in the pipeline.
         let next_index = self.in_flight.back().and_then(|sent| sent.last).map_or(0, |last| last.index + 1);
         let may_send = self.held.is_none() && self.in_flight.len() < MAX_IN_FLIGHT && !self.input.is_done();
         let request = async {
-            tokio::time::sleep_until(self.next_send.into()).await;
+            tokio::time::sleep_until(self.next_send).await;
             while connection.network.log.bounds().1 <= next_index {
                 tokio::time::sleep(POLL).await;
             }
             self.input.next().await
         };
-        let wait = (self.waiting_since, self.in_flight.front().map_or(0, |sent| sent.bytes));
+
+        let bytes = self.in_flight.front().map_or(0, |sent| sent.bytes);
         let response = tokio::select! {
             biased;
-            response = connection.stream.get_mut().receive(&peer, &connection.follower, self.in_flight.len(), wait) => response,
-            request = request, if may_send => return Ok(request.map_or(Event::None, Event::Request)),
+            response = connection.stream.get_mut().receive(&peer, self.waiting_since, bytes) => response,
+            request = request, if may_send => return Ok(request.map_or(Event::InputEnded, Event::Request)),
         };
         let response = response.map_err(|e| connection.failed(&peer, e))?;
-        let Some(sent) = self.in_flight.pop_front() else { return Ok(Event::None) };
-        self.waiting_since = Instant::now();
-        connection.network.peers.hearing.note(connection.head.to);
-        connection.note(
-            &response,
-            (sent.vote, sent.last),
-            sent.prev <= connection.follower.matched(*sent.vote.leader_id()),
-        );
-        let next_last =
-            self.in_flight.front().map(|next| next.last).or(self.held.as_ref().map(|next| Sent::of(next, 0).last));
-        Ok(if response.is_success() && next_last == Some(sent.last) {
-            Event::None
-        } else {
-            Event::Response(sent, response)
-        })
-    }
-}
 
-enum Event {
-    Request(Request),
-    Response(Sent, AppendEntriesResponse<TypeConfig>),
-    None,
+        // The follower responds in the order of the requests.
+        let Some(sent) = self.in_flight.pop_front() else { unreachable!("a response needs a request") };
+        self.waiting_since = Instant::now();
+        Ok(Event::Response(Completion { requested: sent.last, result: connection.complete(&sent, response)? }))
+    }
 }

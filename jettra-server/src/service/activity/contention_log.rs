@@ -1,13 +1,12 @@
 //! The conflicts and waiting time of this node's requests, summed by shape.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jettra_client::wire::{ContendedQuery, QueryShape};
 use parking_lot::Mutex;
 
 use crate::limits;
-use crate::sys::clock;
 
 /// The cost of contention to one request.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -18,11 +17,11 @@ pub struct Delay {
 }
 
 #[derive(Default)]
-pub struct ContentionLog(Mutex<HashMap<QueryShape, ContendedQuery>>);
+pub struct ContentionLog(Mutex<BTreeMap<QueryShape, ContendedQuery>>);
 
 impl ContentionLog {
     /// Adds a request. A new shape in a full log replaces the one that was seen least recently.
-    pub fn record(&self, query: QueryShape, delay: Delay) {
+    pub fn record(&self, query: QueryShape, delay: Delay, now_ms: u64) {
         if delay.conflicts > 0 {
             metrics::counter!("jettra_conflicts_total", "kind" => query.kind.clone()).increment(delay.conflicts);
         }
@@ -33,7 +32,7 @@ impl ContentionLog {
         request.waited_ms = (delay.waited.as_secs_f64() * 1e3).round() as u64;
         request.waits = u64::from(request.waited_ms > 0);
         request.max_waited_ms = request.waited_ms;
-        request.last_seen = clock::now_ms();
+        request.last_seen = now_ms;
 
         let mut entries = self.0.lock();
         if let Some(totals) = entries.get_mut(&request.query) {

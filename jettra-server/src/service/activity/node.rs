@@ -14,7 +14,7 @@ use crate::error::{Cause, Error, Result};
 use crate::service::context::{Context, Namespace};
 use crate::service::relay::call_member;
 use crate::service::sessions::{SessionSet, SessionUse};
-use crate::service::shared::{Service, blocking};
+use crate::service::shared::Service;
 use crate::state::{Index, MemberDoc, State};
 use crate::sys::scheduler::{JobStatus, Scheduler};
 use crate::{feature, limits};
@@ -87,7 +87,7 @@ pub async fn respond(service: &Service, request: Request) -> Result<Response> {
     let scheduler = service.cluster.local.scheduler.clone();
     let owner = service.session_owner.get().and_then(Weak::upgrade);
     let for_owner = request.clone();
-    let mut response = blocking(move || Ok(response(&tracker, &scheduler, &state, &node, request))).await?;
+    let mut response = service.blocking(move || Ok(response(&tracker, &scheduler, &state, &node, request))).await?;
 
     match (for_owner, owner) {
         // A rollback waits for the running statement, so that is killed first.

@@ -1,10 +1,11 @@
 //! The slow queries of this node, summed by shape.
 
-use std::collections::HashMap;
-use std::time::{Duration, Instant};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use jettra_client::wire::{QueryShape, SlowQuery, SuggestedIndex};
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::document::{CollectionName, DatabaseName};
 use crate::limits;
@@ -16,7 +17,7 @@ const MAX_LINES_PER_SECOND: u64 = 10;
 
 #[derive(Default)]
 pub struct SlowLog {
-    entries: Mutex<HashMap<QueryShape, Entry>>,
+    entries: Mutex<BTreeMap<QueryShape, Entry>>,
     /// The start of the current second, and the slow queries in it.
     lines: Mutex<Option<(Instant, u64)>>,
 }

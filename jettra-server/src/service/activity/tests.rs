@@ -116,7 +116,7 @@ fn a_full_log_evicts_the_shape_that_was_seen_least_recently() {
 
 #[test]
 fn only_the_counters_of_dropped_indexes_are_removed() {
-    let counters = IndexCounters::default();
+    let counters = IndexCounters::new(crate::sys::environment::WallClock::system());
     [1, 2, 2].into_iter().for_each(|index| counters.count(index));
     counters.synchronize(|| [2, 3].into());
     assert_eq!([1, 2, 3].map(|index| counters.get(index).0), [0, 2, 0]);

@@ -4,10 +4,11 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::sync::{Arc, OnceLock, Weak};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::{ErrorCode, QueryShape, RunningOperation, SlowQuery};
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::contention_log::{ContentionLog, Delay};
 use super::index_usage::IndexCounters;
@@ -22,7 +23,6 @@ use crate::query::advice::is_wasteful;
 use crate::service::context::Context;
 use crate::service::sessions::SessionId;
 use crate::state::CatalogVersion;
-use crate::sys::{clock, random};
 
 /// A node's running operations, and the records of those that have ended.
 pub struct Tracker {
@@ -42,16 +42,21 @@ pub struct Tracker {
 impl Tracker {
     /// An operation that takes at least `threshold` is slow.
     pub fn new(cluster: Arc<Cluster>, threshold: Duration) -> Arc<Self> {
+        let environment = cluster.environment();
         Arc::new(Tracker {
-            cluster,
             threshold,
-            next_number: AtomicU64::new(u32::from_le_bytes(random::bytes()).into()),
+            next_number: AtomicU64::new(u32::from_le_bytes(environment.random.bytes()).into()),
             running: Mutex::default(),
             slow_log: SlowLog::default(),
             contention: ContentionLog::default(),
-            indexes: IndexCounters::default(),
+            indexes: IndexCounters::new(environment.clock.clone()),
             catalog: Mutex::default(),
+            cluster,
         })
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.cluster.environment().clock.now_ms()
     }
 
     /// Lists an operation until the result and its clones are dropped.
@@ -89,7 +94,7 @@ impl Tracker {
                 "slow wait for a lease"
             );
         }
-        self.contention.record(query, delay);
+        self.contention.record(query, delay, self.now_ms());
     }
 
     /// Oldest first.
@@ -274,7 +279,7 @@ impl Tracked {
         run.max_ms = run.total_ms;
         Examined { keys: run.keys_examined, documents: run.documents_examined } = self.progress.lock().examined();
         run.returned = self.returned.load(Relaxed);
-        run.last_seen = clock::now_ms();
+        run.last_seen = self.tracker.now_ms();
         let (outcome, counter) = match ending {
             Ending::Completed => ("ok", &mut run.count),
             Ending::Killed => ("killed", &mut run.killed),
@@ -323,7 +328,7 @@ impl Drop for Tracked {
 
         let delay = self.progress.get_mut().delay;
         if delay != Delay::default() {
-            self.tracker.contention.record(self.shape(), delay);
+            self.tracker.contention.record(self.shape(), delay, self.tracker.now_ms());
         }
 
         let (elapsed, ending) = (self.started.elapsed(), self.progress.get_mut().ending);

@@ -5,7 +5,6 @@ mod settle;
 
 use std::collections::HashSet;
 use std::sync::Arc;
-use std::time::Instant;
 
 use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
@@ -13,6 +12,7 @@ use serde::Serialize;
 use serde_json::value::RawValue;
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
 pub(super) use self::reservation::Reservation;
@@ -25,7 +25,6 @@ use crate::feature;
 use crate::formats::documents::{Entry, SyntaxError};
 use crate::formats::encoding::NOT_TEXT;
 use crate::raft::Committed;
-use crate::service::documents::fresh_id;
 use crate::service::job::{JobWriter, StepSize};
 use crate::service::rules::create_needed_indexes;
 use crate::service::shared::Service;
@@ -230,6 +229,7 @@ impl Loader {
             }
         })?;
         self.report.numeric_ids += u64::from(document.has_numeric_id());
+        let fresh_id = self.service.id_generator();
         let document =
             if needs_fresh_id { document.with_id(fresh_id(self.model)?) } else { document.with_imported_id(fresh_id) }?;
         if self.mode == Mode::Merge && self.model.is_bson() {
@@ -265,7 +265,7 @@ impl Loader {
             options.validate(
                 old.as_deref(),
                 &json,
-                crate::sys::clock::now_ms(),
+                self.service.environment().clock.now_ms(),
                 &StepBudget::at_level(state.feature_level()),
             )?;
         }
@@ -302,6 +302,7 @@ impl Loader {
     }
 
     /// Waits for what is being written, and writes nothing more.
+    #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
     pub(super) fn give_up(mut self) {
         if let Some((_, written)) = self.under_way.take() {
             Handle::current().block_on(written).ok();
@@ -371,6 +372,7 @@ impl Loader {
     }
 
     /// What writes the batch.
+    #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
     fn op_of(&self, batch: &[Lined]) -> Result<Op> {
         let (level, are_rules) = (self.service.cluster.state()?.feature_level(), self.place.1.as_str() == RULES);
         if self.mode == Mode::Upsert && level >= feature::BULK && !are_rules && !self.is_unordered {
@@ -395,6 +397,7 @@ impl Loader {
     }
 
     /// Counts the documents that `op` will replace, unless its result will.
+    #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
     fn count_existing(&self, op: &Op, batch: &[Lined]) -> Result<u64> {
         let ((db, col), state) = (&self.place, self.service.cluster.state()?);
         match op {

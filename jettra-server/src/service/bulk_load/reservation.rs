@@ -4,9 +4,10 @@
 
 use std::cell::RefCell;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::Instant;
 
 use crate::error::{Error, Result};
 use crate::service::shared::Service;
@@ -39,6 +40,7 @@ impl Reservation {
 
     /// Blocks until the memory is reserved. All of it is taken at once, so imports cannot wait for each other in a cycle.
     /// The budget is polled, because a queued waiter would make ordinary requests fail until it is served.
+    #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
     pub(in crate::service) fn acquire(&self) -> Result<()> {
         let deadline = Instant::now() + MAX_WAIT;
         while !self.is_held() {

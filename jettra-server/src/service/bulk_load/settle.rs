@@ -22,6 +22,7 @@ type Waiting = VecDeque<(Lined, Option<Error>)>;
 
 impl Loader {
     /// Waits until the batch under way is written. What keeps it from that is told or passed over, and the rest written.
+    #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
     pub(super) fn settle(&mut self) -> Result<()> {
         let Some((mut batch, mut written)) = self.under_way.take() else { return Ok(()) };
         let (mut waiting, mut refused) = (Waiting::new(), 0);

@@ -1,9 +1,10 @@
 //! The lease of a transaction: taken before its snapshot, and ended by its commit or its rollback.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use tokio::time::Instant;
 
 use super::registry::{Attempt, Hints};
 use super::retries::{ConflictNotice, Loss};

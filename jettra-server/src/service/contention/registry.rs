@@ -1,9 +1,9 @@
 //! The attempts of this node's open transactions.
 
-use std::collections::HashMap;
-use std::time::Instant;
+use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::retries::{ConflictNotice, Notices};
 use super::turns::{FirstWrite, Turns};
@@ -23,7 +23,7 @@ pub struct Hints {
 #[derive(Default)]
 pub struct Attempts {
     /// By transaction id.
-    pub(super) open: Mutex<HashMap<String, Attempt>>,
+    pub(super) open: Mutex<BTreeMap<String, Attempt>>,
     pub(super) notices: Mutex<Notices>,
     pub(super) turns: Mutex<Turns>,
 }

@@ -1,10 +1,11 @@
 //! The conflicts of transactions, remembered for their next attempts.
 
 use std::collections::VecDeque;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::QueryShape;
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use crate::cluster::Claims;
 use crate::error::Error;

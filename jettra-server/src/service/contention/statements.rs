@@ -1,6 +1,8 @@
 //! The retries of a write that is computed from a read and proposed as an `amend`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use crate::cluster::{Call, Claims, Lease};
 use crate::document::{CollectionName, DatabaseName};

@@ -4,10 +4,11 @@
 //! - Conflicts in other collections cannot be predicted, but they grow with concurrency. If they are frequent,
 //!   transactions that begin with the same shape share a number of turns, called lanes, which adapts to their rate.
 
-use std::collections::HashMap;
-use std::time::{Duration, Instant};
+use std::collections::BTreeMap;
+use std::time::Duration;
 
 use jettra_client::wire::QueryShape;
+use tokio::time::Instant;
 
 use crate::cluster::Claims;
 
@@ -40,9 +41,9 @@ pub struct FirstWrite {
 #[derive(Default)]
 pub(super) struct Turns {
     /// By [`FirstWrite::key`].
-    statements: HashMap<u64, LastConflict>,
+    statements: BTreeMap<u64, LastConflict>,
     /// By [`FirstWrite::shape`].
-    shapes: HashMap<u64, (LastConflict, Lanes)>,
+    shapes: BTreeMap<u64, (LastConflict, Lanes)>,
 }
 
 struct LastConflict {

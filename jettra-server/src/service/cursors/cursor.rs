@@ -37,6 +37,7 @@ pub(super) enum Rest {
 }
 
 impl Drop for Cursor {
+    #[allow(clippy::disallowed_methods, reason = "spilling is not simulated")]
     fn drop(&mut self) {
         if let Rest::Suspended(query, _) = std::mem::replace(&mut self.rest, Rest::None)
             && let Ok(runtime) = tokio::runtime::Handle::try_current()

@@ -9,9 +9,10 @@ pub(super) mod expiry;
 pub(super) mod registry;
 
 use std::collections::VecDeque;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::time::Instant;
 
 use self::cursor::{Cursor, Rest};
 pub use self::registry::{IdleCursor, Registry};
@@ -148,7 +149,7 @@ async fn start(
     started.await?.try_map(|mut cursor| {
         cursor.deliver(size, sink)?;
         let stays_open = !is_single_batch && !cursor.is_exhausted();
-        stays_open.then(|| service.cursors.insert(context, cursor)).transpose()
+        stays_open.then(|| service.cursors.insert(context, cursor, &service.environment().random)).transpose()
     })
 }
 

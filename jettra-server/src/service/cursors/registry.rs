@@ -1,22 +1,24 @@
 //! The open cursors of a node, limited in number and idle time.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::auth::Principal;
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::service::context::Context;
 use crate::service::sessions::{SessionId, SessionSet};
+use crate::sys::environment::Random;
 
 /// A cursor keeps dropped data from being freed, so on a full disk it may be this old at most.
 const MAX_AGE_ON_FULL_DISK: Duration = Duration::from_secs(20);
 
 /// Cursors by id. Each is visible only to the user who opened it.
-pub struct Registry<T>(Mutex<HashMap<i64, Slot<T>>>);
+pub struct Registry<T>(Mutex<BTreeMap<i64, Slot<T>>>);
 
 struct Slot<T> {
     user: String,
@@ -46,7 +48,7 @@ impl<T> Registry<T> {
     ///
     /// # Errors
     /// `busy` at the limit of the node or of the user.
-    pub fn insert(&self, context: &Context, cursor: T) -> Result<i64> {
+    pub fn insert(&self, context: &Context, cursor: T, random: &Random) -> Result<i64> {
         let principal = &context.principal;
         let mut slots = self.0.lock();
         let share = limits::CURSORS / 4 * 3;
@@ -58,7 +60,9 @@ impl<T> Registry<T> {
                 limits::CURSORS
             )));
         }
-        let (id, now) = (i64::from_le_bytes(crate::sys::random::bytes()) & i64::MAX | 1 << 62, Instant::now());
+
+        let id = i64::from_le_bytes(random.bytes()) & i64::MAX | 1 << 62;
+        let now = Instant::now();
         let user = principal.name.clone();
         let cursor = Arc::new(cursor.into());
         slots.insert(id, Slot { user, session: context.session, opened: now, used: now, cursor });

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 
 use crate::dialect::{InsertSelect, Returning};
-use crate::document::{Collate, CollectionName, DatabaseName, Document, ValueModel};
+use crate::document::{Collate, CollectionName, DatabaseName, Document, DocumentId, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::exec::{self, Executor};
 use crate::service::activity::subject::Subject;
@@ -16,6 +16,7 @@ use crate::service::query::view::{self, Scope};
 use crate::service::shared::Service;
 use crate::service::{access, transactions, update_writes};
 use crate::state::{Action, CLUSTERNODES, Condition, Write};
+use crate::sys::environment::Environment;
 
 /// A statement with its destination.
 struct Insertion {
@@ -79,7 +80,9 @@ async fn read(service: &Service, context: &Context, insertion: Insertion) -> Res
     let scope = Scope::parsed_in(insertion.model, (insertion.db.clone(), CollectionName::parse(CLUSTERNODES)?));
     let subject = Subject::Select(insertion.statement.select.clone());
 
-    let batch = view::compute(service, &context, scope, subject, move |_, executor| insertion.batch(executor));
+    let environment = service.environment().clone();
+    let batch =
+        view::compute(service, &context, scope, subject, move |_, executor| insertion.batch(executor, &environment));
     Ok(batch.await?.value)
 }
 
@@ -94,13 +97,14 @@ async fn was_applied(service: &Service, context: &Context) -> Result<bool> {
 }
 
 impl Insertion {
-    fn batch(mut self, executor: &Executor) -> Result<Batch> {
+    fn batch(mut self, executor: &Executor, environment: &Environment) -> Result<Batch> {
         let col = &self.statement.collection;
         let condition = (!self.statement.is_replacing).then_some(Condition::Absent);
         if let Some(returning) = &mut self.returning {
             returning.collate(&executor.default_collation(col.as_str()));
         }
 
+        let fresh_id = |model| DocumentId::generate(model, environment);
         let mut batch = Batch::default();
         let mut bytes = 0;
         for row in exec::run(self.statement.select.plan(executor)?, executor)? {
@@ -110,7 +114,7 @@ impl Insertion {
             self.check_size(bytes)?;
             executor.budget.take(json.len(), "the documents of INSERT")?;
 
-            let document = Document::parse(&json, self.max_bytes, self.model)?.with_own_id(documents::fresh_id)?;
+            let document = Document::parse(&json, self.max_bytes, self.model)?.with_own_id(fresh_id)?;
             if let Some(returning) = &self.returning {
                 batch.rows.push(returning.row(&document.json, &executor.budget)?);
             }

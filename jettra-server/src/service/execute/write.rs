@@ -185,7 +185,8 @@ async fn save(
     }
     let texts: Vec<Bytes> = texts.into_iter().map(Bytes::from).collect();
     let parse = |json| Document::parse(json, service.config.max_body_bytes, model);
-    let saved = texts.iter().map(|json| parse(json)?.with_own_id(documents::fresh_id)).collect::<Result<Vec<_>>>()?;
+    let saved =
+        texts.iter().map(|json| parse(json)?.with_own_id(service.id_generator())).collect::<Result<Vec<_>>>()?;
     let rows_of = |documents: &[IdentifiedDocument]| {
         let budget = Budget::standalone(|| Ok(()));
         let rows = |list: &Returning| {

@@ -1,10 +1,11 @@
 //! Proposes the commands of a job from a blocking thread, each exactly once, through changes of leader and overload.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::ErrorCode;
 use tokio::runtime::Handle;
+use tokio::time::Instant;
 
 use crate::cluster::{Call, Cluster};
 use crate::error::Result;
@@ -34,11 +35,12 @@ pub struct JobWriter {
 
 impl JobWriter {
     pub fn new(cluster: &Arc<Cluster>) -> Self {
-        let session = uuid::Uuid::new_v4().to_string();
+        let session = cluster.environment().random.uuid().to_string();
         JobWriter { cluster: cluster.clone(), session, sequence: 0, runtime: Handle::current() }
     }
 
     /// Blocks briefly if the write buffer is nearly full, because a full one stalls all writers.
+    #[allow(clippy::disallowed_methods, reason = "bulk jobs are not simulated")]
     pub fn throttle(&self) -> Result<()> {
         let state = self.cluster.state()?;
         let deadline = Instant::now() + MAX_THROTTLE;
@@ -49,6 +51,7 @@ impl JobWriter {
     }
 
     /// Blocks until the command is applied. `key` identifies it across retries of the client's request.
+    #[allow(clippy::disallowed_methods, reason = "bulk jobs are not simulated")]
     pub fn write(&mut self, call: &Call, op: Op, key: Option<RequestKey>) -> Result<Committed> {
         let proposal = self.proposal(call, op, key);
         self.runtime.block_on(proposal)

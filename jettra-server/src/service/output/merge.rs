@@ -7,10 +7,9 @@
 //! results in its outcome, and the retry skips them only if it has produced the same ones. The request's own key records
 //! the completion.
 
-use std::time::Instant;
-
 use bytes::Bytes;
 use jettra_client::wire::ErrorCode;
+use tokio::time::Instant;
 
 use super::merge_batch;
 use super::writer::{MAX_STEP, Writer, fill};

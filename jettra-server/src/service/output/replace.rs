@@ -9,7 +9,6 @@ use crate::document::sort::NaturalOrder;
 use crate::error::{CollectionFault, Result};
 use crate::query::Budget;
 use crate::query::source::Items;
-use crate::service::restore::new_staging_name;
 use crate::state::{Action, CollectionAction, CollectionView, Condition, HistoryOp, Op, Write};
 
 pub(super) fn run(writer: &mut Writer, rows: Items<Bytes>, budget: &Budget) -> Result<()> {
@@ -50,7 +49,7 @@ pub(super) fn swap_in(
     action: impl FnOnce(String, u64) -> CollectionAction,
 ) -> Result<()> {
     let (db, name) = writer.namespace.clone();
-    let staging = CollectionName::parse(&new_staging_name(writer.cluster.consensus()?.id()))?;
+    let staging = CollectionName::parse(&writer.staging_name)?;
     let validator_level = target.options().and_then(|options| options.validator_level());
     let create = Op::Collection {
         db: db.clone(),

@@ -16,6 +16,7 @@ use crate::query::Budget;
 use crate::query::source::Items;
 use crate::service::context::{Context, Namespace};
 use crate::service::job::{JobWriter, StepSize, step_call};
+use crate::service::restore::new_staging_name;
 use crate::service::shared::{Service, internal};
 use crate::state::{Op, Outcome, Pin, RequestKey, State};
 
@@ -33,6 +34,8 @@ pub(super) struct Writer {
     pub key: Option<RequestKey>,
     /// The log index that reflects everything so far.
     pub index: u64,
+    /// The collection in which a replacement of the target is built.
+    pub staging_name: String,
     limit: DocumentLimit,
     /// The models that the request has assumed, as opposed to those of the target.
     request_models: AssumedModels,
@@ -53,6 +56,7 @@ impl Writer {
             model,
             key: context.key()?,
             index: 0,
+            staging_name: new_staging_name(service)?,
             limit: service.document_limit(context, model)?,
             request_models: context.call.models.clone(),
             job: JobWriter::new(&service.cluster),
@@ -62,6 +66,7 @@ impl Writer {
     }
 
     /// The state with every write that has been acknowledged.
+    #[allow(clippy::disallowed_methods, reason = "output stages are not simulated")]
     pub fn snapshot(&mut self) -> Result<(State, Pin)> {
         let call = step_call(&self.call);
         self.index = self.runtime.block_on(self.cluster.ready_to_read(&call, Consistency::Linearizable, None))?;
@@ -119,6 +124,7 @@ impl Writer {
 
     /// Queues for a lease on the target after a step has had `conflicts`, and has taken `attempt` the last time. Returns
     /// whether it was granted.
+    #[allow(clippy::disallowed_methods, reason = "output stages are not simulated")]
     pub fn wait_for_turn(&mut self, conflicts: u32, attempt: Duration, budget: &Budget) -> Result<bool> {
         debug_assert!(self.lease.is_none(), "a holder never waits for another lease");
         if self.cluster.state()?.feature_level() < feature::LEASES {
@@ -144,7 +150,8 @@ impl Writer {
 
     /// A result as it is stored. It gets an `_id` if it has none.
     pub fn document(&self, row: &Bytes) -> Result<IdentifiedDocument> {
-        let document = Document::parse_unlimited(row, self.model)?.with_imported_id(DocumentId::generate)?;
+        let fresh_id = |model| DocumentId::generate(model, self.cluster.environment());
+        let document = Document::parse_unlimited(row, self.model)?.with_imported_id(fresh_id)?;
         self.limit.check(&document.json, None).map(|()| document)
     }
 }

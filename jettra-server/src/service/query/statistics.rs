@@ -1,7 +1,8 @@
 //! Lets a running plan read `$collStats` and `$indexStats`.
 
 use std::sync::Arc;
-use std::time::Instant;
+
+use tokio::time::Instant;
 
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Error;
@@ -11,6 +12,7 @@ use crate::service::context::Context;
 use crate::service::shared::Service;
 
 /// `None` in a transaction, whose snapshot has no statistics.
+#[allow(clippy::disallowed_methods, reason = "statistics stages are not simulated")]
 pub(super) fn reporter(service: &Service, context: &Context, db: &DatabaseName) -> Option<Arc<Reporter>> {
     let source = service.statistics.get().filter(|_| context.transaction.is_none())?.clone();
     let timeout = service.config.request_timeout;

@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 use std::pin::pin;
 use std::sync::Arc;
-use std::time::Instant;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use jettra_client::wire::ErrorCode;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::rows::{QueryResult, ReadPosition};
 use crate::document::ValueModel;

@@ -1,10 +1,11 @@
 //! The messages of the `transaction` call between nodes.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
+use tokio::time::Instant;
 
 use crate::auth::{ALL_DATABASES, Principal, Role, RoleGrant, Roles};
 use crate::cluster::Call;

@@ -1,5 +1,6 @@
 //! The sending side: finds the node that owns a transaction and calls it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -8,6 +9,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use super::messages::{Caller, Operation, Request};
+use crate::cluster::Cluster;
 use crate::error::{Error, Result};
 use crate::peers::PeerError;
 use crate::raft::{Envelope, refuses};
@@ -30,6 +32,7 @@ pub fn owner(service: &Service, context: &Context) -> Option<Box<Owner>> {
 pub struct Owner {
     pub member: MemberDoc,
     pub transaction: String,
+    cluster: Arc<Cluster>,
 }
 
 impl Owner {
@@ -37,7 +40,7 @@ impl Owner {
     pub fn of(service: &Service, id: &str) -> Option<Box<Owner>> {
         let consensus = service.cluster.running().filter(|consensus| !transaction::is_on(id, consensus.id()))?;
         let member = consensus.state().members().into_iter().find(|member| transaction::is_on(id, member.raft_id))?;
-        Some(Box::new(Owner { member, transaction: id.to_owned() }))
+        Some(Box::new(Owner { member, transaction: id.to_owned(), cluster: service.cluster.clone() }))
     }
 
     /// Runs an operation other than a commit or a rollback on the owner. The future is boxed to keep those of local
@@ -91,7 +94,8 @@ impl Owner {
 
     /// Whether `error` occurred because the owner's process is no longer running.
     async fn has_exited(&self, error: &Error) -> bool {
-        matches!(error.code(), ErrorCode::Unavailable | ErrorCode::Timeout) && refuses(&self.member.url).await
+        matches!(error.code(), ErrorCode::Unavailable | ErrorCode::Timeout)
+            && refuses(&self.member.url, self.cluster.environment()).await
     }
 
     pub(in crate::service) fn transaction_lost(&self) -> Error {

@@ -59,6 +59,7 @@ impl Job<'_> {
         })
     }
 
+    #[allow(clippy::disallowed_methods, reason = "restores are not simulated")]
     fn location(&self, choice: &ArchiveChoice) -> Result<PathBuf> {
         let cluster = &self.service.cluster;
         let Some(folder) = &choice.folder else {

@@ -1,16 +1,14 @@
 //! Removal of staging areas whose restore failed or was interrupted.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use crate::cluster::{Call, Stop};
 use crate::document::DatabaseName;
+use crate::error::Result;
 use crate::raft::Consensus;
 use crate::service::shared::Service;
 use crate::state::{Command, Op, RESTORING, staging_name};
-
-/// Identifies this process in staging names.
-static PROCESS: LazyLock<String> = LazyLock::new(crate::sys::random::hex::<4>);
 
 /// The interval between two checks for abandoned staging areas.
 const INTERVAL: Duration = Duration::from_secs(10);
@@ -18,8 +16,9 @@ const INTERVAL: Duration = Duration::from_secs(10);
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A fresh staging name for a restore run by this process.
-pub(in crate::service) fn new_staging_name(raft_id: u64) -> String {
-    format!("{RESTORING}{raft_id}.{}{}", *PROCESS, crate::sys::random::hex::<4>())
+pub(in crate::service) fn new_staging_name(service: &Service) -> Result<String> {
+    let raft_id = service.cluster.consensus()?.id();
+    Ok(format!("{RESTORING}{raft_id}.{}{}", service.run_id, service.environment().random.hex::<4>()))
 }
 
 /// Drops a staging area with the node's own authority, since the caller's may have been revoked.
@@ -51,7 +50,7 @@ async fn clear_once(service: &Arc<Service>, consensus: &Consensus) {
     let (state, own) = (consensus.state(), consensus.id());
     let is_leader = consensus.picture().leader == Some(own);
     let is_abandoned = |name: &str| match staging_name(name) {
-        Some((node, suffix)) if node == own => !suffix.starts_with(&*PROCESS),
+        Some((node, suffix)) if node == own => !suffix.starts_with(&service.run_id),
         Some((node, _)) => is_leader && !state.has_member(node),
         None => false,
     };

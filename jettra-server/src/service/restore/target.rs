@@ -115,7 +115,7 @@ impl Target {
 
         // Documents may predate the validator of their collection.
         let call = Call { models: AssumedModels::with_default(model), bypasses_validation: true, ..call };
-        let name = cleanup::new_staging_name(service.cluster.consensus()?.id());
+        let name = cleanup::new_staging_name(&service)?;
         let expires = service.cluster.state()?.feature_level() < feature::VERIFIED_RESTORES;
         let staging = match &options.collection {
             Some((_, to)) => {
@@ -340,6 +340,7 @@ impl Target {
     }
 
     /// The contents of the staging area, including every write acknowledged so far.
+    #[allow(clippy::disallowed_methods, reason = "restores are not simulated")]
     fn contents(&self) -> Result<StagingContents> {
         let call = step_call(&self.call);
         Handle::current().block_on(self.service.cluster.ready_to_read(&call, Consistency::Linearizable, None))?;
@@ -401,6 +402,7 @@ impl Target {
     }
 
     /// Inserts the rules into the live database in one command, because no collection can be renamed to `_rules`.
+    #[allow(clippy::disallowed_methods, reason = "restores are not simulated")]
     fn insert_live_rules(&mut self) -> Result<Outcome> {
         let col = CollectionName::parse(RULES)?;
         let insert = |(_, document)| Write {
@@ -447,6 +449,7 @@ impl Target {
     }
 
     /// Waits for an index build. If the build fails, the index is dropped and the inner error says why.
+    #[allow(clippy::disallowed_methods, reason = "restores are not simulated")]
     fn await_build(&mut self, col: &CollectionName, name: &str) -> Result<Result<(), String>> {
         loop {
             self.check_wanted()?;
@@ -485,6 +488,7 @@ impl Target {
     }
 
     /// Drops the staging area.
+    #[allow(clippy::disallowed_methods, reason = "restores are not simulated")]
     pub fn give_up(mut self) {
         if let Some((_, loader)) = self.loader.take() {
             loader.give_up();
@@ -498,6 +502,7 @@ impl Target {
 }
 
 /// Checks that a database can take a collection of the value model `model`.
+#[allow(clippy::disallowed_methods, reason = "restores are not simulated")]
 fn prepare_database(service: &Service, call: &Call, db: &DatabaseName, model: ValueModel) -> Result<()> {
     // Below `CARRIED_MODELS`, a database that is created along with its first collection would be `json`.
     if !model.is_json() {

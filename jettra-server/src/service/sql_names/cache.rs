@@ -4,9 +4,10 @@
 //! probe has an allowance of documents per period. Once that is spent, its evidence is reused until the period ends.
 
 use std::collections::HashMap;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use crate::dialect::diagnostics::{Evidence, Probe};
 

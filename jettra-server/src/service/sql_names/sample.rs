@@ -3,9 +3,10 @@
 use std::cell::Cell;
 use std::ops::Bound::Unbounded;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use bytes::Bytes;
+use tokio::time::Instant;
 
 use crate::dialect::diagnostics::{Evidence, Probe};
 use crate::document::{Filter, ValueModel};

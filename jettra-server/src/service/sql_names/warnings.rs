@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Instant;
 
 use futures_util::FutureExt as _;
+use tokio::time::Instant;
 
 use super::cache::Version;
 use super::sample::{self, Findings};
@@ -14,7 +14,7 @@ use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::query::Database;
 use crate::service::context::Context;
-use crate::service::shared::{Service, blocking};
+use crate::service::shared::Service;
 use crate::service::{access, system_views, transactions};
 use crate::state::{Pin, State};
 
@@ -140,7 +140,7 @@ impl NameCheck<'_> {
         let model = self.model;
         let notations = self.service.notations();
 
-        let sampled = blocking(move || {
+        let sampled = self.service.blocking(move || {
             let pin = snapshot.unwrap_or_else(|| state.pin());
             let version = version_of(&state, &db, &name, &pin);
             let model = state.value_model_at(&db, &pin).unwrap_or(model);
@@ -180,7 +180,8 @@ impl NameCheck<'_> {
 
             let probes = observed.evidence.iter().filter(|(probe, _)| probe.collection == *name);
             let mut findings: Findings = probes.map(|(probe, evidence)| (probe.clone(), evidence.clone())).collect();
-            let sampled = blocking(move || sample::of_own_writes(&*source, &mut findings).map(|()| findings));
+            let sampled =
+                self.service.blocking(move || sample::of_own_writes(&*source, &mut findings).map(|()| findings));
             observed.evidence.extend(sampled.await?);
         }
         Ok(observed)

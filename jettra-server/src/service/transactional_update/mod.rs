@@ -6,13 +6,13 @@
 mod tests;
 
 use std::cell::RefCell;
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
 use super::context::Namespace;
 use super::update_spec::UpdateSpec;
-use super::update_writes::Gathered;
+use super::update_writes::{Execution, Gathered};
 use crate::dialect::Condition;
 use crate::document::path_set::PathSet;
 use crate::document::size::DocumentLimit;
@@ -49,17 +49,22 @@ impl Applied {
 }
 
 /// The ids of the matched documents, each with its position from 1 on.
-type Matches = HashMap<String, u64>;
+type Matches = BTreeMap<String, u64>;
 
 impl Statement<'_> {
     /// Finds the documents and adds their new versions to the transaction. Blocks.
     pub fn run(&self, spec: &UpdateSpec) -> Result<Applied> {
-        let Statement { session, namespace, .. } = *self;
+        let Statement { session, namespace, time, budget, limit } = *self;
         let database = session.database(namespace.0.clone(), spec.model);
         let collation = spec.modification.collation(|| database.source(namespace.1.as_str()).collation());
         let spec = spec.collated(collation.clone());
         let gather = |rev_of: &dyn Fn(&str) -> Result<u64>| {
-            spec.gather(database, rev_of, namespace, self.time, self.budget.clone(), self.limit)
+            spec.gather(
+                database,
+                rev_of,
+                namespace,
+                Execution { time, budget, limit, environment: &session.environment },
+            )
         };
 
         let update = spec.editor().ok().flatten().filter(|update| !update.is_replacement() && !update.is_pipeline());

@@ -13,7 +13,7 @@ use jettra_client::wire::Position;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::state::{Changed, Changes, Halt};
-use crate::sys::task;
+use crate::sys::environment::Blocking;
 
 /// Steps that are read at a time. Each holds its documents twice for a moment.
 const READERS: usize = 2;
@@ -38,6 +38,7 @@ pub(super) struct Memory {
     pressing: AtomicUsize,
     /// Encodes a change as an event.
     encode: fn(&Changed) -> Bytes,
+    blocking: Blocking,
 }
 
 /// Changes as events.
@@ -90,19 +91,19 @@ impl Drop for Pressing<'_> {
 #[cfg(test)]
 impl Default for Memory {
     fn default() -> Self {
-        Memory::new(|changed| changed.doc.clone().unwrap_or_default())
+        Memory::new(|changed| changed.doc.clone().unwrap_or_default(), Blocking::Threads)
     }
 }
 
 impl Memory {
-    pub fn new(encode: fn(&Changed) -> Bytes) -> Self {
-        Memory::with_limits(encode, HELD, PATIENCE)
+    pub fn new(encode: fn(&Changed) -> Bytes, blocking: Blocking) -> Self {
+        Memory::with_limits(encode, HELD, PATIENCE, blocking)
     }
 
-    fn with_limits(encode: fn(&Changed) -> Bytes, room: u32, patience: Duration) -> Self {
+    fn with_limits(encode: fn(&Changed) -> Bytes, room: u32, patience: Duration, blocking: Blocking) -> Self {
         let held = Arc::new(Semaphore::new(room as usize));
         let (readers, filters) = (Arc::new(Semaphore::new(READERS)), Arc::new(Semaphore::new(FILTERS)));
-        Memory { readers, filters, held, room, patience, pressing: AtomicUsize::new(0), encode }
+        Memory { readers, filters, held, room, patience, pressing: AtomicUsize::new(0), encode, blocking }
     }
 
     /// Whether somebody waits for long.
@@ -157,7 +158,7 @@ impl Turn {
     /// Reads beside the async threads, and keeps what was read as texts.
     pub async fn read(self, read: impl FnOnce() -> Result<Changes, Halt> + Send + 'static) -> Result<Step, String> {
         // The turn goes along, so that it is not over before the reading is.
-        let written = task::spawn_blocking(move || {
+        let written = self.memory.blocking.clone().spawn(move || {
             let step = read().map(|changes| match changes {
                 Changes::Run { changes, through } => Step::Run {
                     events: changes.into_iter().map(|changed| self.memory.event(changed)).collect(),
@@ -213,7 +214,7 @@ mod tests {
 
     #[tokio::test]
     async fn large_events_count_until_the_last_piece_of_them_is_let_go() {
-        let memory = Arc::new(Memory::with_limits(Memory::default().encode, 1 << 20, SHORT));
+        let memory = Arc::new(Memory::with_limits(Memory::default().encode, 1 << 20, SHORT, Blocking::Threads));
         let mut slow = read(&memory, &[600_000, 10]).await;
         assert!(memory.held.available_permits() < 500_000);
         let mut next = tokio::spawn({

@@ -38,6 +38,8 @@ use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::state::State;
+use crate::sys::environment::Environment;
+use crate::sys::log_limiter::LogLimiter;
 use crate::sys::task;
 
 /// The changes that a client wants.
@@ -58,14 +60,21 @@ pub struct Watches {
     permits: Arc<Semaphore>,
     broadcast: Arc<Broadcast>,
     memory: Arc<Memory>,
+    disconnect_log: LogLimiter,
 }
 
 impl Watches {
     /// Watchers may use half of the node's connections.
-    pub fn new(format: &'static EventFormat, max_connections: usize) -> Self {
+    pub fn new(format: &'static EventFormat, max_connections: usize, environment: &Environment) -> Self {
         let permits = Arc::new(Semaphore::new((max_connections / 2).clamp(1, limits::WATCHERS)));
-        let memory = Arc::new(Memory::new(format.change));
-        Watches { format, permits, broadcast: Arc::new(Broadcast::new(memory.clone())), memory }
+        let memory = Arc::new(Memory::new(format.change, environment.blocking.clone()));
+        Watches {
+            format,
+            permits,
+            broadcast: Arc::new(Broadcast::new(memory.clone())),
+            memory,
+            disconnect_log: LogLimiter::default(),
+        }
     }
 
     /// Opens a change stream. Returns its events and the log index at which it was opened.
@@ -107,6 +116,7 @@ impl Watches {
             filter: filter.map(Arc::new),
             grant: Grant::of_stream(&context.principal),
             position,
+            disconnect_log: self.disconnect_log.clone(),
             last_sent: None,
             outbox: outbox.clone(),
             _permits: (permit, quota),

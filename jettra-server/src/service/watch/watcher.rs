@@ -1,6 +1,6 @@
 //! The task that serves one change stream.
 
-use std::sync::{Arc, LazyLock};
+use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -22,14 +22,11 @@ use crate::service::change_selection::Selection;
 use crate::service::quotas::QuotaPermit;
 use crate::state::{ChangesLimit, State};
 use crate::sys::log_limiter::LogLimiter;
-use crate::sys::task;
 
 /// A client that leaves an event unread for this long is disconnected if other watchers wait for memory.
 const SLOW: Duration = Duration::from_secs(20);
 /// The amount that one watcher reads per step.
 const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 64 << 10 };
-
-static DISCONNECTED: LazyLock<LogLimiter> = LazyLock::new(LogLimiter::default);
 
 /// One client's watch, at work.
 pub(super) struct Watcher {
@@ -46,6 +43,7 @@ pub(super) struct Watcher {
     /// When something was last told; nothing yet, where it is none.
     pub last_sent: Option<Instant>,
     pub outbox: Arc<Outbox>,
+    pub disconnect_log: LogLimiter,
     pub _permits: (OwnedSemaphorePermit, QuotaPermit),
 }
 
@@ -95,7 +93,7 @@ impl Watcher {
             End::Lagging => {
                 let (user, position) = (self.grant.user().to_owned(), self.position.to_string());
                 // It may come back at once, and do so again.
-                DISCONNECTED.tell(move |times| {
+                self.disconnect_log.tell(move |times| {
                     tracing::info!(times, user, position, "disconnected a watcher that reads too slowly");
                 });
                 outbox.cut(Bytes::from_static(self.format.lagging));
@@ -203,7 +201,7 @@ impl Watcher {
             let (places, format) = (self.memory.filters.clone(), self.format);
             let place = self.telling_progress(places.acquire_owned()).await?.map_err(|_| End::Closed)?;
             // A filter may take long, and the async threads are those of all.
-            let filtered = task::spawn_blocking(move || {
+            let filtered = self.cluster.environment().blocking.spawn(move || {
                 let _place = place;
                 events.retain_mut(|event| {
                     // A document that is deleted or no longer retained may have matched.

@@ -59,7 +59,9 @@ pub(super) fn entry(stage: &mut Stage<'_>, index: u64, payload: &Payload<'_>) ->
     Ok(match payload {
         Payload::Blank => {
             #[cfg(feature = "planted-bugs")]
-            crate::planted::note_leader(stage.rev);
+            if crate::planted::has(crate::planted::Bug::ForgetARequest) {
+                stage.meta.forgotten_before = stage.rev;
+            }
             Outcome::of(stage.rev, Ok(Answer::None))
         }
         Payload::Command(bytes) => command(stage, index, bytes)?,

@@ -152,10 +152,7 @@ fn by_key(stage: &mut Stage<'_>, id: String, hash: RequestHash<'_>, head: &Head,
     let known = stage.live(queue.records, &id)?;
     let is_new = known.is_none();
     #[cfg(feature = "planted-bugs")]
-    let known = known.filter(|record| {
-        !crate::planted::has(crate::planted::Bug::ForgetARequest)
-            || !crate::planted::is_of_an_earlier_leader(record.rev)
-    });
+    let known = known.filter(|record| record.rev >= stage.meta.forgotten_before);
     if let Some(record) = known.filter(|record| !has_expired(record, ttl_ms, stage.present_ms())) {
         let doc: RequestDoc = system::parse(record.body().map_or(&[], |body| body), "a request's record")?;
         return match hash.check(&doc.hash) {

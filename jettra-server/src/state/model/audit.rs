@@ -11,7 +11,7 @@ pub const MAX_ENTRIES: u64 = 100_000;
 pub const MAX_BYTES: u64 = 64 << 20;
 
 /// The class of an audit entry.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum AuditKind {
     Change,

@@ -37,6 +37,9 @@ pub struct Meta {
     pub position: SmallVec<[u8; 16]>,
     /// The last applied Raft membership, encoded.
     pub membership: Option<Bytes>,
+    /// The revision below which the injected bug `forget-a-request` ignores requests. It is not stored.
+    #[cfg(feature = "planted-bugs")]
+    pub forgotten_before: u64,
 }
 
 impl Meta {
@@ -102,6 +105,8 @@ impl Meta {
         };
         let has_membership = *bytes.get(behind)? == 1;
         Some(Meta {
+            #[cfg(feature = "planted-bugs")]
+            forgotten_before: 0,
             index: if bytes[1] == 1 { Some(number(0)?) } else { None },
             base: number(1)?,
             time_ms: number(2)?,

@@ -106,6 +106,15 @@ impl Output {
         self.store.compress_writes(true)?;
         self.store.apply(batch)?;
 
+        self.start_checkpoint()
+    }
+
+    #[allow(clippy::disallowed_methods, reason = "only a real engine gets a thread")]
+    fn start_checkpoint(&mut self) -> Result<(), Halt> {
+        if self.store.is_in_memory() {
+            return Ok(self.store.durable_point()?);
+        }
+
         let store = Arc::clone(&self.store);
         match std::thread::Builder::new().name("import".to_owned()).spawn(move || store.durable_point()) {
             Ok(thread) => self.writing = Some(thread),

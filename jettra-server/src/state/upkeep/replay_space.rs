@@ -23,6 +23,7 @@ impl State {
 
     /// Removes expired history, released collections and overwritten documents from the disk. No node may use the
     /// state. Blocks.
+    #[allow(clippy::disallowed_methods, reason = "offline restores are not simulated")]
     pub(super) fn free_replay_space(&self) -> Result<(), Halt> {
         while self.reclaim_owed()? > 0 {}
         let mut sweep = HistorySweep::without_routine_work();

@@ -32,7 +32,8 @@ impl Cores {
     /// The workers of one scan. Its consumer, or the memory, cannot keep up with more.
     pub const MAX_WORKERS: usize = 7;
 
-    pub(super) fn new(total: usize) -> Cores {
+    /// With a `total` of 1, no scan starts a thread.
+    pub fn new(total: usize) -> Cores {
         Cores { total, queries: Arc::default(), workers: Arc::default(), active_workers: Arc::default() }
     }
 

@@ -13,15 +13,15 @@ mod log_steps;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use nix::sys::resource::{UsageWho, getrusage};
-use nix::sys::time::TimeValLike as _;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use self::budget::Claim;
 pub use self::kind::JobKind;
 pub use self::log_steps::LogJob;
+use crate::sys::environment::{Blocking, Environment};
 
 /// The shortest period over which loads are measured.
 const PERIOD: Duration = Duration::from_millis(200);
@@ -29,6 +29,7 @@ const PERIOD: Duration = Duration::from_millis(200);
 /// The background jobs of one node.
 #[derive(Debug)]
 pub struct Scheduler {
+    blocking: Blocking,
     cores: f64,
     /// The reads that this node has served or confirmed.
     reads: AtomicU64,
@@ -69,17 +70,18 @@ pub struct JobStatus {
 }
 
 impl Scheduler {
-    pub fn new() -> Arc<Self> {
-        let cores = std::thread::available_parallelism().map_or(1, usize::from) as f64;
+    pub fn new(environment: &Environment) -> Arc<Self> {
+        let Environment { blocking, host, .. } = environment;
+        let cores = host.cores() as f64;
         let table = Table {
             jobs: BTreeMap::new(),
             next_id: 0,
             budget: cores,
             period_start: Instant::now(),
-            cpu_at_start: process_cpu_time(),
+            cpu_at_start: blocking.process_cpu_time(),
             period_work: Duration::ZERO,
         };
-        Arc::new(Scheduler { cores, reads: AtomicU64::new(0), table: Mutex::new(table) })
+        Arc::new(Scheduler { blocking: blocking.clone(), cores, reads: AtomicU64::new(0), table: Mutex::new(table) })
     }
 
     /// Registers a job until the result is dropped. `subject` tells the operator what it works on.
@@ -122,20 +124,20 @@ impl Scheduler {
     /// The cores that jobs may currently use together.
     fn budget(&self) -> f64 {
         let mut table = self.table.lock();
-        table.measure(self.cores);
+        table.measure(self.cores, &self.blocking);
         table.budget
     }
 }
 
 impl Table {
     /// Ends the period if it is over, and derives the next budget from it.
-    fn measure(&mut self, cores: f64) {
+    fn measure(&mut self, cores: f64, blocking: &Blocking) {
         let elapsed = self.period_start.elapsed();
         if elapsed < PERIOD {
             return;
         }
 
-        let cpu = process_cpu_time();
+        let cpu = blocking.process_cpu_time();
         let process_load = cpu.saturating_sub(self.cpu_at_start).div_duration_f64(elapsed);
         let job_load = std::mem::take(&mut self.period_work).div_duration_f64(elapsed);
         self.budget = budget::spare_cores(cores, process_load, job_load);
@@ -146,11 +148,6 @@ impl Table {
         self.period_start += elapsed;
         self.cpu_at_start = cpu;
     }
-}
-
-fn process_cpu_time() -> Duration {
-    let Ok(usage) = getrusage(UsageWho::RUSAGE_SELF) else { return Duration::ZERO };
-    Duration::from_micros((usage.user_time() + usage.system_time()).num_microseconds().unsigned_abs())
 }
 
 /// A job in progress.
@@ -170,7 +167,7 @@ impl Job {
         entry.period_work += worked;
         let urgency = entry.urgency;
         table.period_work += worked;
-        table.measure(self.scheduler.cores);
+        table.measure(self.scheduler.cores, &self.scheduler.blocking);
 
         let others = table.jobs.iter().filter(|(id, entry)| **id != self.id && entry.load > 0.0);
         let claim = Claim {

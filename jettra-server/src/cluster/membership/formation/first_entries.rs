@@ -8,7 +8,6 @@ use crate::cluster::local::split_brain::FIRST_RAFT_ID;
 use crate::cluster::membership::changes::Changes;
 use crate::raft::{Consensus, ServerState};
 use crate::state::{Op, Settings};
-use crate::sys::task;
 
 const RETRY: Duration = Duration::from_millis(50);
 
@@ -25,9 +24,10 @@ pub async fn initialize(local: &LocalNode, consensus: &Consensus) -> Result<bool
         _ => return Ok(false),
     };
     consensus.initialize((FIRST_RAFT_ID..).zip(founders).collect()).await?;
+
     // The note that the log has entries must not reach the disk before they do.
     let log = consensus.log().clone();
-    let synced = task::spawn_blocking(move || log.wait_durable()).await.map_err(|e| e.to_string())?;
+    let synced = local.environment.blocking.spawn_write(move || log.wait_durable()).await.map_err(|e| e.to_string())?;
     synced.map_err(|e| e.to_string())?;
     local.identity.record_promised().await?;
     Ok(true)
@@ -42,9 +42,10 @@ pub async fn assign_identity(changes: Arc<Changes>) {
             consensus.changed(RETRY).await;
             continue;
         }
+
         let op = Op::ClusterInit {
             cluster_id: consensus.cluster().to_owned(),
-            token_key: crate::sys::random::bytes::<32>().to_vec(),
+            token_key: changes.local.environment.random.bytes::<32>().to_vec(),
             settings: Settings::default(),
             feature_level: changes.local.identity.get().feature_level,
         };

@@ -119,8 +119,10 @@ async fn check_founder(survey: &Survey, url: &str, status: &FormationStatus) -> 
 
 /// The step after every peer has confirmed that it is empty.
 fn step_among_empty(local: &LocalNode, others: &[FormationStatus]) -> Step {
-    let own = local.member();
-    let mut founders: Vec<Member> = others.iter().map(|status| status.node.clone()).chain([own.clone()]).collect();
+    let environment = &local.environment;
+
+    // Sorting by name gives all founders the same list, and with it the same Raft ids.
+    let mut founders: Vec<Member> = others.iter().map(|status| status.node.clone()).chain([local.member()]).collect();
     founders.sort_by(|a, b| a.name.cmp(&b.name));
     if let Some(pair) = founders.windows(2).find(|pair| pair[0].name == pair[1].name) {
         return Step::Wait(format!("two founders have the NodeID {:?}: give each its own", pair[0].name));
@@ -129,7 +131,10 @@ fn step_among_empty(local: &LocalNode, others: &[FormationStatus]) -> Step {
     if founders.len() != expected {
         return Step::Wait(format!("Peers does not name {expected} different founders that include this node"));
     }
-    let feature_level = others.iter().map(|status| status.feature_level).fold(crate::feature::supported(), u64::min);
+
+    // Only the first founder proposes, so plans do not compete. `first` is `None` on that node. A plan is outdated
+    // once a founder is emptied or changes its version.
+    let feature_level = others.iter().map(|status| status.feature_level).fold(environment.feature_level, u64::min);
     let is_current = |plan: &FoundingPlan| plan.founders == founders && plan.feature_level == feature_level;
     let promised = local.promise.get();
     let first = others.iter().find(|status| founders.first() == Some(&status.node));
@@ -137,18 +142,22 @@ fn step_among_empty(local: &LocalNode, others: &[FormationStatus]) -> Step {
     let plan = match (proposed, first) {
         (Some(plan), _) => plan,
         (None, Some(first)) => return wait_for_promise(first),
-        (None, None) => FoundingPlan { cluster_id: cluster_id::generate(), feature_level, founders },
+        (None, None) => FoundingPlan { cluster_id: cluster_id::generate(environment), feature_level, founders },
     };
+
+    // No founder becomes a member until every promise is durable.
     if promised.as_ref() != Some(&plan) {
         return Step::Promise(plan);
     }
     if let Some(missing) = others.iter().find(|status| status.plan != promised) {
         return wait_for_promise(missing);
     }
+
+    // Without a configured secret, the first founder generates one, and the others receive it in their next survey.
     match first {
         _ if !local.identity.may_share_secret() => Step::Found(plan, None),
         Some(first) => Step::Wait(format!("{} has not generated the cluster secret yet", first.node.url)),
-        None => Step::Found(plan, Some(Secret::random().reveal().to_owned())),
+        None => Step::Found(plan, Some(Secret::random_in(&environment.random).reveal().to_owned())),
     }
 }
 

@@ -111,23 +111,28 @@ impl Survey {
     pub fn respond(&self, request: &FormationRequest) -> FormationStatus {
         let local = &self.local;
         let membership = local.identity.get().membership;
+
         let mut contacts = Vec::new();
         if membership.is_none() && matches!(request.phase, Phase::Candidate | Phase::Creating) {
             // Before the phase is read: either the caller sees `Creating`, or this node's last survey includes the caller.
             self.add_contact(&request.node.url);
             contacts = self.contacts();
         }
+
         let (phase, plan) = match &membership {
             Some(membership) => (Phase::Member, local.promise.of_cluster(&membership.cluster_id)),
             None => (self.phase(), local.promise.get()),
         };
+
+        // No leader sends a founder its membership, so it learns a generated secret here.
         let is_founder = plan.as_ref().is_some_and(|plan| plan.raft_id_of(&request.node).is_some());
         let shares = membership.is_some() && is_founder && local.identity.may_share_secret();
         let secret = local.identity.secrets().filter(|_| shares).map(|secrets| secrets.now.reveal().to_owned());
+
         FormationStatus {
             node: local.member(),
             phase,
-            feature_level: crate::feature::supported(),
+            feature_level: local.environment.feature_level,
             plan,
             contacts,
             secret,

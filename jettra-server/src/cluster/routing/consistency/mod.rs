@@ -9,9 +9,10 @@ mod rounds;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use jettra_client::wire::ErrorCode;
+use tokio::time::Instant;
 
 use self::rounds::ReadRounds;
 use super::call::Call;

@@ -1,12 +1,13 @@
 //! The leader's side: makes requests wait as the table decides, and expires leases.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 use super::claims::Claims;
 use super::table::{LeaseId, Table, Ticket};
@@ -38,7 +39,7 @@ pub struct Gate {
 #[derive(Default)]
 struct Queue {
     table: Table,
-    waiters: HashMap<Ticket, oneshot::Sender<()>>,
+    waiters: BTreeMap<Ticket, oneshot::Sender<()>>,
 }
 
 impl Queue {
@@ -141,7 +142,8 @@ impl Gate {
         let db = modify.db.as_str();
         let col = modify.col.as_str();
         let leased = self.queue.lock().table.leased_documents(db, col).take(targets::MAX_TESTED).cloned().collect();
-        Claims::all_except(db, col, targets::unaffected(consensus.state(), modify, leased).await)
+        let unaffected = targets::unaffected(consensus.state(), modify, leased, &self.local.environment.blocking).await;
+        Claims::all_except(db, col, unaffected)
     }
 
     /// A lease must outlast the way to its holder and back, and a repetition of the holder's last attempt.

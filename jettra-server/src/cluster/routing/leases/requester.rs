@@ -1,7 +1,9 @@
 //! Acquires and releases leases, on the leader or through a follower.
 
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 use super::claims::Claims;
 use super::gate::{Gate, MAX_TERM};
@@ -11,7 +13,6 @@ use crate::cluster::routing::call::Call;
 use crate::cluster::routing::forward::{Forwarder, Reached};
 use crate::cluster::routing::messages::{Forwarded, LeaseRequest, Namespace, Work};
 use crate::raft::Consensus;
-use crate::sys::random;
 
 /// A node's access to the leases of the current leader.
 pub struct Leases {
@@ -44,7 +45,7 @@ impl Leases {
         attempt: Duration,
     ) -> Option<Lease> {
         let started = Instant::now();
-        let id = LeaseId(u64::from_le_bytes(random::bytes()));
+        let id = LeaseId(self.local.environment.random.u64());
         let request = &LeaseRequest { id, claims: claims.limited(), conflicts, attempt_ms: attempt.as_millis() as u64 };
         let renewed = call.renewed(&self.local.state().ok()?);
         let call = renewed.as_deref().unwrap_or(call);

@@ -5,19 +5,24 @@ use std::collections::BTreeSet;
 use crate::document::filter::MeteredFilter;
 use crate::document::steps::StepBudget;
 use crate::state::{Modify, State};
-use crate::sys::task;
+use crate::sys::environment::Blocking;
 
 /// The leased documents that are tested for one command. It waits for the leases on any further ones.
 pub(super) const MAX_TESTED: usize = 64;
 
 /// The documents among `leased` that do not match the command's filter now. A wrong prediction costs a holder a retry.
-pub(super) async fn unaffected(state: State, modify: &Modify, mut leased: BTreeSet<String>) -> BTreeSet<String> {
+pub(super) async fn unaffected(
+    state: State,
+    modify: &Modify,
+    mut leased: BTreeSet<String>,
+    blocking: &Blocking,
+) -> BTreeSet<String> {
     if leased.is_empty() {
         return leased;
     }
 
     let modify = modify.clone();
-    let test = task::spawn_blocking(move || {
+    let test = blocking.spawn(move || {
         let level = state.feature_level();
         let budget = StepBudget::at_level(level);
         let environment = modify.extension.map(|extension| extension.environment).unwrap_or_default();

@@ -9,7 +9,7 @@ use crate::state::{Audit, AuditKind};
 const MAX_TEXT_CHARS: usize = 256;
 
 /// The port on which a request arrived.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Protocol {
     Http,
     Mongo,
@@ -34,7 +34,7 @@ pub struct Actor<'a> {
 }
 
 /// An event without its time. Equal events are counted together.
-#[derive(Debug, Clone, PartialEq, Eq, Hash)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct AccessEvent {
     pub(super) kind: AuditKind,
     pub(super) user: String,

@@ -16,7 +16,6 @@ use crate::cluster::status::events::EVENT_TIMEOUT;
 use crate::error::Result;
 use crate::feature;
 use crate::state::{Audit, AuditEvent, Command, Op, RequestKey};
-use crate::sys::random;
 
 const TICK: Duration = Duration::from_secs(1);
 /// The entries in one command.
@@ -92,7 +91,8 @@ impl AccessLog {
 
         for batch in due.chunks(MAX_BATCH) {
             let principal = NODE_PRINCIPAL.to_owned();
-            let key = RequestKey::Key { principal, key: random::hex::<16>(), hash: String::new() };
+            let key =
+                RequestKey::Key { principal, key: self.local.environment.random.hex::<16>(), hash: String::new() };
             let command = Command { request: Some(key), op: Op::AuditEvents(batch.to_vec()) };
             self.backlog.lock().push_back(Arc::new(command));
         }

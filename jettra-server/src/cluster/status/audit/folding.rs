@@ -3,7 +3,7 @@
 //! A new group of equal events is due at the next tick, and then at doubling intervals. If a kind has too many groups,
 //! further events lose their address and target, and finally their user. This module has no clock.
 
-use std::collections::HashMap;
+use std::collections::BTreeMap;
 
 use super::access_event::AccessEvent;
 use crate::state::{Audit, AuditEvent, AuditKind};
@@ -19,7 +19,7 @@ const SEVERAL: &str = "*";
 
 /// The recent events of a node.
 #[derive(Default)]
-pub(super) struct Groups(HashMap<AuditKind, HashMap<AccessEvent, Group>>);
+pub(super) struct Groups(BTreeMap<AuditKind, BTreeMap<AccessEvent, Group>>);
 
 #[derive(Default)]
 struct Group {
@@ -55,7 +55,7 @@ impl Groups {
 
     /// Makes all counted events due at the next tick.
     pub fn expedite(&mut self) {
-        self.0.values_mut().flat_map(HashMap::values_mut).for_each(|group| group.interval = 0);
+        self.0.values_mut().flat_map(BTreeMap::values_mut).for_each(|group| group.interval = 0);
     }
 
     /// Advances by one tick, and returns the entries that are due, oldest first.
@@ -122,7 +122,7 @@ mod tests {
         }
 
         assert_eq!(counts, [1, 2, 4, 8, 16, 32, 60, 60, 17]);
-        assert!(groups.0.values().all(HashMap::is_empty));
+        assert!(groups.0.values().all(BTreeMap::is_empty));
     }
 
     #[test]

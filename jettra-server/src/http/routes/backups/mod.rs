@@ -87,7 +87,7 @@ async fn verify(app: &Arc<App>, request: &Request) -> Result<Response> {
     match peers::locate_or_fetch(&app.service, request, request.query.required("file")?).await? {
         Location::Local(backup) => {
             let identities = private_keys(request, None)?;
-            let (manifest, warning) = backup.verify(identities).await?;
+            let (manifest, warning) = backup.verify(&app.service, identities).await?;
 
             let mut body = json!({ "status": "verified", "documents": manifest.documents, "rev": manifest.rev });
             if let Some(warning) = warning {

@@ -1,5 +1,7 @@
 //! Backup files on other nodes, reached through the proxy.
 
+#![allow(clippy::disallowed_methods, reason = "backups are not simulated")]
+
 use std::sync::Arc;
 use std::time::Duration;
 

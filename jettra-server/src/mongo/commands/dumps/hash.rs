@@ -17,7 +17,7 @@ use crate::mongo::request::{Reply, Request};
 use crate::service::{access, system_views};
 
 pub async fn db_hash(request: &Request<'_>) -> Result<Reply> {
-    let started = std::time::Instant::now();
+    let started = tokio::time::Instant::now();
     let db = request.database()?;
     access::check_read(&request.context.principal, &db)?;
 

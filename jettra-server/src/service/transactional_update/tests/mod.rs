@@ -129,7 +129,11 @@ impl Replica {
 
     fn save(&self, json: Vec<u8>) -> Action {
         let document = Document::parse(&json.into(), MAX_BYTES, self.model).unwrap();
-        Action::Save(document.with_own_id(DocumentId::generate).unwrap())
+        Action::Save(
+            document
+                .with_own_id(|model| DocumentId::generate(model, &crate::sys::environment::Environment::system()))
+                .unwrap(),
+        )
     }
 
     fn run_parsed(&self, session: &Session, operation: Operation<'_>) -> Result<String> {

@@ -1,0 +1,72 @@
+//! The cores, memory and file descriptors of a node.
+
+#![allow(clippy::disallowed_methods, reason = "this is the system's implementation of the host")]
+
+use std::io;
+use std::path::Path;
+use std::sync::OnceLock;
+
+use jettra_client::wire::MachineMetrics;
+
+use crate::sys::fd_limit;
+use crate::sys::host_metrics::{self, HostMetrics};
+
+/// The resources of a machine, and their usage.
+pub trait Host: Send + Sync {
+    /// The number of cores that the node may use; at least 1.
+    fn cores(&self) -> usize;
+
+    /// The bytes of memory that the node may use, if that is known.
+    fn memory_limit(&self) -> Option<usize>;
+
+    /// The bytes of memory that the node uses, if that is known.
+    fn resident_bytes(&self) -> Option<u64>;
+
+    /// The number of files that the node may have open.
+    fn file_limit(&self) -> usize;
+
+    /// Whether no file can be opened at the moment.
+    fn lacks_files(&self) -> bool;
+
+    /// Blocks until `count` more files can be opened, and fails if that takes too long.
+    fn wait_for_files(&self, count: usize) -> io::Result<()>;
+
+    /// The usage of the machine and of the disk that holds `data_dir`, which must be the same in every call. Blocks.
+    fn metrics(&self, data_dir: &Path) -> MachineMetrics;
+}
+
+/// The machine on which this process runs.
+#[derive(Default)]
+pub struct SystemHost {
+    sampler: OnceLock<HostMetrics>,
+}
+
+impl Host for SystemHost {
+    fn cores(&self) -> usize {
+        std::thread::available_parallelism().map_or(1, usize::from)
+    }
+
+    fn memory_limit(&self) -> Option<usize> {
+        host_metrics::memory_limit()
+    }
+
+    fn resident_bytes(&self) -> Option<u64> {
+        host_metrics::resident_bytes()
+    }
+
+    fn file_limit(&self) -> usize {
+        fd_limit::limit()
+    }
+
+    fn lacks_files(&self) -> bool {
+        fd_limit::are_short()
+    }
+
+    fn wait_for_files(&self, count: usize) -> io::Result<()> {
+        fd_limit::wait_for(count)
+    }
+
+    fn metrics(&self, data_dir: &Path) -> MachineMetrics {
+        self.sampler.get_or_init(|| HostMetrics::new(data_dir)).sample()
+    }
+}
