@@ -14,9 +14,10 @@
 //! - A node does not vote while a lease that it granted may hold, even after a restart, unless that leader transfers
 //!   leadership or campaigns again.
 //!
-//! The algorithm is that of Ongaro's dissertation, *Consensus: Bridging Theory and Practice* (2014), with pre-vote, joint
-//! consensus, read indexes and leadership transfer. `openraft::docs` describes the library's variant and its storage
-//! contract, which `suite` tests.
+//! The algorithm is that of Ongaro's dissertation, *Consensus: Bridging Theory and Practice* (2014), with pre-vote, read
+//! indexes and leadership transfer. A membership change adds or removes one voter in one entry. Releases up to 0.4 use joint
+//! consensus instead, and any leader can finish such a change. `openraft::docs` describes the library's variant and its
+//! storage contract, which `suite` tests.
 //!
 //! # Layout
 //!
@@ -26,8 +27,9 @@
 //! - `store`, `machine`: the state on disk, and openraft's state machine over it; `prefetch`: its parallel reads
 //! - `network`, [`incoming`]: outgoing and incoming calls; `wire`, `messages`: their encoding
 //! - `append_stream`, `appends`: the two ends of a replication stream; `batch_limit`, `followers`: its size and progress
-//! - `apply_backlog`: back-pressure from a follower that applies slowly
-//! - `snapshot`, `snapshot_sender`, `snapshot_receiver`, `transfers`: the format, the two ends and the accounting of snapshots
+//! - `apply_backlog`: back-pressure from a follower that applies slowly; `deferred`: the memory limit of unapplied entries
+//! - `snapshot`, `transfers`: the format and the accounting of snapshots
+//! - `snapshot_producer`, `snapshot_sender`, `snapshot_receiver`: the stages of their transfer
 //! - `retention`: how much of the log is kept
 //! - [`fetch`]: replaces a corrupt or lost state
 //! - `voting`: a voter's side of elections
@@ -42,6 +44,7 @@ mod batch_limit;
 mod candidates;
 mod consensus;
 mod contact;
+mod deferred;
 pub mod fetch;
 mod followers;
 #[cfg(any(test, feature = "fuzzing"))]
@@ -59,6 +62,7 @@ mod prefetch;
 mod released_forms;
 mod retention;
 mod snapshot;
+mod snapshot_producer;
 mod snapshot_receiver;
 mod snapshot_sender;
 mod store;

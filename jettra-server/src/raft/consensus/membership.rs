@@ -100,7 +100,7 @@ impl Consensus {
             return Err(Error::no_leader("no majority confirmed the new leader in time: try again"));
         }
 
-        // A change may have two steps. Its own task finishes them even if the caller has gone.
+        // The change runs in its own task, so that it finishes even if the caller has gone.
         let changed = tokio::time::timeout_at(deadline, task::spawn(change)).await;
         let changed = changed.map_err(|_| Error::in_doubt("no majority confirmed the membership change in time"))?;
         match changed.map_err(|_| Error::in_doubt("the membership task failed: see the node's log"))? {
