@@ -1,0 +1,152 @@
+//! The write-ahead log. A task of the node takes the place of the writer thread.
+
+use std::collections::VecDeque;
+use std::io;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::{Arc, OnceLock};
+
+use jettra_server::environment::{Entry, LogId, SyncDriver, SyncWaiters, Wal, WalBackend, WalRecord, WalState};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+use super::device::Handle;
+use super::records::{LogContent, LogFile};
+use super::volume::{Inode, Node, Volume};
+
+/// Writes near the end of a chunk take the node's queue. Small chunks make that frequent.
+const CHUNK_BYTES: [u64; 3] = [16 << 10, 64 << 10, 8 << 20];
+
+impl WalBackend for Handle {
+    fn open_wal(&self, dir: &Path, _retain_bytes: u64, _acknowledged: Option<LogId>) -> io::Result<Box<dyn Wal>> {
+        let inode = self.open(&dir.join("records"), Node::Log(LogFile::default()))?;
+        let mut volume = self.update()?;
+        volume.sync(dir)?;
+        let file = log_file(&mut volume, inode);
+        file.sync(file.end());
+        if let Some(vote) = file.durable.state.vote {
+            self.record("vote-recovered", vote);
+        }
+
+        let writer = Arc::new(Writer {
+            handle: self.clone(),
+            inode,
+            requests: Mutex::default(),
+            requested: Notify::new(),
+            failure: OnceLock::new(),
+        });
+        tokio::spawn(writer.clone().run());
+
+        let max_chunk_bytes = *self.rng().pick(&CHUNK_BYTES);
+        Ok(Box::new(OpenLog { content: file.durable.clone(), writer, max_chunk_bytes, open_chunk_bytes: 0 }))
+    }
+}
+
+fn log_file(volume: &mut Volume, inode: Inode) -> &mut LogFile {
+    let Node::Log(file) = volume.node(inode) else { panic!("inode {inode} is not a log") };
+    file
+}
+
+struct OpenLog {
+    /// Includes the unsynced records.
+    content: LogContent,
+    writer: Arc<Writer>,
+    max_chunk_bytes: u64,
+    open_chunk_bytes: u64,
+}
+
+impl Wal for OpenLog {
+    fn write(&mut self, record: WalRecord) -> io::Result<()> {
+        let handle = &self.writer.handle;
+        let mut volume = handle.cached()?;
+        self.content.apply(record.clone())?;
+        self.open_chunk_bytes = (self.open_chunk_bytes + record.bytes() as u64) % self.max_chunk_bytes;
+
+        match &record {
+            WalRecord::Vote(vote) => handle.record("vote", vote),
+            WalRecord::Truncate(index) => handle.record("truncate", format_args!("from {index}")),
+            WalRecord::Purge(id) => handle.record("purge", format_args!("up to {id}")),
+            WalRecord::Append(_) | WalRecord::Commit(_) => {}
+        }
+        log_file(&mut volume, self.writer.inode).push(record);
+        Ok(())
+    }
+
+    fn sync(&mut self, waiters: Box<dyn SyncWaiters>) -> io::Result<()> {
+        let end = log_file(&mut *self.writer.handle.cached()?, self.writer.inode).end();
+        self.writer.requests.lock().push_back(SyncRequest { end, waiters });
+        self.writer.requested.notify_one();
+        Ok(())
+    }
+
+    fn read(&self, indexes: Range<u64>) -> Box<dyn Iterator<Item = io::Result<Entry>> + '_> {
+        Box::new(self.content.entries.range(indexes).map(|(_, entry)| Ok(entry.clone())))
+    }
+
+    fn state(&self) -> WalState {
+        self.content.state
+    }
+
+    fn disk_bytes(&self) -> u64 {
+        self.content.bytes
+    }
+
+    fn max_chunk_bytes(&self) -> u64 {
+        self.max_chunk_bytes
+    }
+
+    fn open_chunk_bytes(&self) -> u64 {
+        self.open_chunk_bytes
+    }
+
+    fn sync_driver(&self) -> Option<SyncDriver> {
+        let writer = self.writer.clone();
+        Some(Box::new(move || while writer.complete_next() {}))
+    }
+}
+
+struct SyncRequest {
+    /// A sync covers only the records that precede its request.
+    end: usize,
+    waiters: Box<dyn SyncWaiters>,
+}
+
+/// Completes the syncs of one log in order.
+struct Writer {
+    handle: Handle,
+    inode: Inode,
+    requests: Mutex<VecDeque<SyncRequest>>,
+    requested: Notify,
+    /// The first error. The real writer thread ends with it, so no later sync succeeds.
+    failure: OnceLock<io::Error>,
+}
+
+impl Writer {
+    async fn run(self: Arc<Self>) {
+        loop {
+            self.requested.notified().await;
+            while !self.requests.lock().is_empty() {
+                self.handle.wait_for_sync().await;
+                self.complete_next();
+            }
+        }
+    }
+
+    /// Returns whether there was a request.
+    fn complete_next(&self) -> bool {
+        let Some(request) = self.requests.lock().pop_front() else { return false };
+        let result = self.sync(request.end).map_err(|error| io::Error::new(error.kind(), error.to_string()));
+        request.waiters.complete(result);
+        true
+    }
+
+    fn sync(&self, end: usize) -> Result<(), &io::Error> {
+        if let Some(failure) = self.failure.get() {
+            return Err(failure);
+        }
+
+        let mut volume = self.handle.allocate().map_err(|error| self.failure.get_or_init(|| error))?;
+        log_file(&mut volume, self.inode).sync(end);
+        Ok(())
+    }
+}
