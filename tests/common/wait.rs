@@ -1,4 +1,6 @@
-use std::time::{Duration, Instant};
+use std::time::Duration;
+
+use tokio::time::Instant;
 
 /// Tests read better in seconds.
 pub const SECOND: Duration = Duration::from_secs(1);

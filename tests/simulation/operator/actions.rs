@@ -6,7 +6,7 @@ use jettra_server::feature;
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
-use super::api::{Member, change, in_service, leader, members};
+use super::api::{Member, change, leader, members};
 use super::formation::update_peers;
 use crate::world::{Machine, Rng, World};
 
@@ -60,7 +60,7 @@ impl Action {
 
 /// Attempts `action` once. It may be rejected, or still be in progress afterwards.
 pub async fn perform(world: &World, action: Action, rng: Rng) {
-    let machines = in_service(world);
+    let machines = world.members();
     let running: Vec<Machine> = machines.iter().filter(|machine| machine.is_running()).cloned().collect();
     let via = rng.pick(if running.is_empty() { &machines } else { &running }).clone();
 
@@ -99,7 +99,7 @@ impl Operator<'_> {
 
     /// Adds a voter or a read replica, by the API or by its own configuration.
     async fn register(&self) {
-        let others = in_service(self.world);
+        let others = self.world.members();
         if self.world.settings().standalone || others.len() >= MAX_MEMBERS {
             return;
         }
@@ -156,7 +156,7 @@ impl Operator<'_> {
 
     /// Restarts one node, or all of them, on another port. There are few ports, so nodes also return to former URLs.
     async fn change_url(&self) {
-        let movers = if self.rng.percent(15) { in_service(self.world) } else { vec![self.target.clone()] };
+        let movers = if self.rng.percent(15) { self.world.members() } else { vec![self.target.clone()] };
         for machine in &movers {
             machine.set_port(*self.rng.pick(&[8080, 8081, 8082, 8083]));
             self.world.trace().record(Some(machine.id()), "operator-move", machine.url());
@@ -173,7 +173,7 @@ impl Operator<'_> {
 
     /// Installs the newest version on one node after the other, and raises the feature level.
     async fn upgrade(&self) {
-        for machine in in_service(self.world) {
+        for machine in self.world.members() {
             if machine.feature_level() == feature::LEVEL {
                 continue;
             }

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::api::in_service;
 use super::settling::settle;
 use crate::world::{ADMIN_PASSWORD, Machine, World};
 
@@ -24,6 +23,13 @@ pub async fn form(world: &World) {
         first.set("Bootstrap", true);
         // A node without peers waits until `settle` registers it.
         machines.iter().filter(|_| rng.percent(50)).for_each(|machine| machine.unset("Peers"));
+
+        // Often the first node serves alone for a while.
+        if rng.percent(60) {
+            first.start().await;
+            log_in(world, &first).await;
+            tokio::time::sleep(Duration::from_millis(500)).await;
+        }
     }
 
     rng.shuffle(&mut machines);
@@ -46,7 +52,7 @@ pub fn update_peers(world: &World) {
         return;
     }
 
-    let machines = in_service(world);
+    let machines = world.members();
     let urls: Vec<String> = machines.iter().map(Machine::url).collect();
     for machine in machines {
         machine.set("Peers", urls.clone());

@@ -28,7 +28,7 @@ pub async fn settle(world: &World) {
 
 /// Takes one step. The error describes what is still wrong.
 async fn reconcile(world: &World) -> Result<(), String> {
-    let machines = in_service(world);
+    let machines = world.members();
     for machine in &machines {
         machine.start().await;
     }

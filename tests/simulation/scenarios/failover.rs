@@ -1,0 +1,44 @@
+//! Writes continue exactly while a majority runs.
+
+use super::harness::{Cluster, Writers, simulate};
+
+#[test]
+fn a_frozen_leader_is_replaced_and_comes_back_as_a_follower() {
+    simulate(async |world| {
+        let cluster = Cluster::start(&world, 3).await;
+        let writers = Writers::start(&cluster);
+        let leader = cluster.leader().await;
+        writers.go_on(20).await;
+
+        cluster.nodes[leader].pause();
+        let successor = cluster.leader_other_than(leader).await;
+        writers.go_on(20).await;
+
+        cluster.nodes[leader].resume();
+        cluster.settled().await;
+        writers.go_on(20).await;
+        assert_eq!(cluster.leader().await, successor);
+        writers.verify(&cluster).await;
+    });
+}
+
+#[test]
+fn writes_stop_without_a_majority_and_resume_with_one() {
+    simulate(async |world| {
+        let cluster = Cluster::start(&world, 3).await;
+        let survivor = cluster.leader().await;
+        let others: Vec<usize> = cluster.followers().await;
+        for place in &others {
+            cluster.nodes[*place].kill().await;
+        }
+        let node = &cluster.nodes[survivor];
+        let refused = node.post("/api/doc?db=proof&col=writes&timeout=3", r#"{"_id":"alone"}"#).await;
+        assert!(matches!(refused.status, 503 | 504), "{}", refused.shown());
+
+        cluster.nodes[others[0]].restart().await;
+        cluster.leader().await;
+        cluster.nodes[survivor].post("/api/doc?db=proof&col=writes", r#"{"_id":"together"}"#).await.ok();
+        let read = cluster.nodes[others[0]].get("/api/doc?db=proof&col=writes&id=together").await;
+        assert_eq!(read.ok()["_id"], "together");
+    });
+}

@@ -1,0 +1,12 @@
+//! Scripted runs, for behaviour that depends only on the cluster's timers, messages and syncs.
+//!
+//! Tests that need a real engine, the MongoDB port, metrics or a generated cluster secret are in `tests/system/cluster/`.
+
+mod elections;
+mod failover;
+mod formation;
+mod harness;
+mod health;
+mod membership;
+mod slow_setup;
+mod stale_reads;
