@@ -134,7 +134,7 @@ impl Operator<'_> {
     }
 
     async fn stop(&self) {
-        self.target.expect_exit();
+        self.target.expect_stop();
         if self.call("stop").await {
             timeout(EXIT_WAIT, self.target.exited()).await.ok();
             sleep(self.rng.millis(0..=2_000)).await;

@@ -1,0 +1,71 @@
+//! The sums over the runs of a campaign.
+
+use std::collections::BTreeMap;
+use std::fmt::{self, Display};
+use std::time::Duration;
+
+use nix::sys::resource::{UsageWho, getrusage};
+use nix::sys::time::TimeValLike as _;
+
+use crate::runner::Outcome;
+
+#[derive(Default)]
+pub struct Totals {
+    runs: u64,
+    simulated: Duration,
+    cpu_seconds: f64,
+    faults: BTreeMap<String, u64>,
+    actions: BTreeMap<String, u64>,
+    events: BTreeMap<String, u64>,
+}
+
+impl Totals {
+    /// Executes a run and adds it. The CPU time is that of the process, so it includes concurrent tests.
+    pub fn measure(&mut self, execute: impl FnOnce() -> Outcome) -> Outcome {
+        let cpu_before = cpu_seconds();
+        let outcome = execute();
+        self.cpu_seconds += cpu_seconds() - cpu_before;
+        self.simulated += outcome.elapsed;
+        self.runs += 1;
+
+        for (kind, count) in &outcome.recording.counts {
+            *self.events.entry((*kind).to_owned()).or_default() += count;
+        }
+        for event in &outcome.recording.events {
+            let by_kind = match event.kind {
+                "fault" => &mut self.faults,
+                "action" => &mut self.actions,
+                _ => continue,
+            };
+            // The detail starts with the fault's number and kind.
+            *by_kind.entry(event.detail.split(' ').nth(1).unwrap().to_owned()).or_default() += 1;
+        }
+        outcome
+    }
+
+    pub fn count(&self, event: &str) -> u64 {
+        self.events.get(event).copied().unwrap_or(0)
+    }
+}
+
+impl Display for Totals {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for (title, counts) in
+            [("faults", &self.faults), ("operator actions", &self.actions), ("coverage", &self.events)]
+        {
+            writeln!(formatter, "{title}:")?;
+            for (name, count) in counts {
+                writeln!(formatter, "{count:>9} {name}")?;
+            }
+        }
+
+        let simulated = self.simulated.as_secs_f64();
+        writeln!(formatter, "{} runs, {} faults, {simulated:.0} simulated seconds", self.runs, self.count("fault"))?;
+        write!(formatter, "{:.1} simulated seconds per CPU second", simulated / self.cpu_seconds)
+    }
+}
+
+fn cpu_seconds() -> f64 {
+    let usage = getrusage(UsageWho::RUSAGE_SELF).unwrap();
+    (usage.user_time() + usage.system_time()).num_microseconds() as f64 / 1e6
+}

@@ -1,0 +1,156 @@
+//! The table of fault kinds, and the selection of some of them by name.
+
+use std::str::FromStr;
+
+use crate::liveness::Condition;
+use crate::operator::Action;
+
+/// The mechanism of a fault. The function that injects it describes it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Effect {
+    Kill,
+    PowerLoss,
+    ClusterPowerLoss,
+    RestartedVoters,
+    Freeze,
+    Starvation,
+    BusyHost,
+    ClockSkew,
+    ClockJump,
+    SlowDisk,
+    HungDisk,
+    FullDisk,
+    DiskError,
+    Isolation,
+    Split,
+    BrokenLink,
+    OneWayLoss,
+    InboundFirewall,
+    OutboundFirewall,
+    SlowConnect,
+    SlowLink,
+    Reset,
+    Emptied,
+    RolledBack,
+    RolledBackFounder,
+    CopiedNode,
+    CopiedCluster,
+    Operator(Action),
+}
+
+/// The part of a run in which a kind occurs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Phase {
+    /// From the first client request to the last check.
+    Background,
+    /// For a limited time, on any machines, while clients run.
+    Transient,
+    /// On a minority, while liveness is checked. The victim is then in this condition.
+    Lasting(Condition),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Kind {
+    pub name: &'static str,
+    pub effect: Effect,
+    pub phase: Phase,
+    /// The relative frequency within the phase.
+    pub weight: usize,
+}
+
+const fn transient(name: &'static str, effect: Effect, weight: usize) -> Kind {
+    Kind { name, effect, phase: Phase::Transient, weight }
+}
+
+const fn lasting(name: &'static str, effect: Effect, condition: Condition) -> Kind {
+    Kind { name, effect, phase: Phase::Lasting(condition), weight: 1 }
+}
+
+/// The kinds that the product must survive.
+const DEFAULT: &[Kind] = &[
+    Kind { name: "busy-host", effect: Effect::BusyHost, phase: Phase::Background, weight: 1 },
+    transient("kill", Effect::Kill, 8),
+    transient("power-loss", Effect::PowerLoss, 8),
+    transient("cluster-power-loss", Effect::ClusterPowerLoss, 2),
+    transient("restarted-voters", Effect::RestartedVoters, 2),
+    transient("freeze", Effect::Freeze, 5),
+    transient("starvation", Effect::Starvation, 4),
+    transient("clock-skew", Effect::ClockSkew, 3),
+    transient("clock-jump", Effect::ClockJump, 2),
+    transient("slow-disk", Effect::SlowDisk, 5),
+    transient("hung-disk", Effect::HungDisk, 4),
+    transient("full-disk", Effect::FullDisk, 3),
+    transient("disk-error", Effect::DiskError, 3),
+    transient("isolation", Effect::Isolation, 5),
+    transient("split", Effect::Split, 3),
+    transient("broken-link", Effect::BrokenLink, 4),
+    transient("one-way-loss", Effect::OneWayLoss, 4),
+    transient("inbound-firewall", Effect::InboundFirewall, 3),
+    transient("outbound-firewall", Effect::OutboundFirewall, 3),
+    transient("slow-connect", Effect::SlowConnect, 3),
+    transient("slow-link", Effect::SlowLink, 4),
+    transient("reset", Effect::Reset, 5),
+    transient("emptied", Effect::Emptied, 3),
+    transient("rolled-back", Effect::RolledBack, 5),
+    lasting("lasting-kill", Effect::Kill, Condition::Broken),
+    lasting("lasting-power-loss", Effect::PowerLoss, Condition::Broken),
+    lasting("lasting-freeze", Effect::Freeze, Condition::Broken),
+    lasting("lasting-isolation", Effect::Isolation, Condition::Broken),
+    lasting("lasting-one-way-loss", Effect::OneWayLoss, Condition::Broken),
+    lasting("lasting-broken-link", Effect::BrokenLink, Condition::Impaired),
+    lasting("lasting-slow-connect", Effect::SlowConnect, Condition::Impaired),
+    lasting("lasting-slow-disk", Effect::SlowDisk, Condition::Impaired),
+    lasting("lasting-full-disk", Effect::FullDisk, Condition::Impaired),
+    lasting("lasting-clock-jump", Effect::ClockJump, Condition::Impaired),
+];
+
+/// The kinds that the product does not survive yet. `campaign::known_defects` shows that they are detected.
+const KNOWN_DEFECTS: &[Kind] = &[
+    lasting("lasting-hung-disk", Effect::HungDisk, Condition::Broken),
+    lasting("lasting-inbound-firewall", Effect::InboundFirewall, Condition::Impaired),
+    lasting("lasting-outbound-firewall", Effect::OutboundFirewall, Condition::Impaired),
+    lasting("rolled-back-founder", Effect::RolledBackFounder, Condition::Impaired),
+    lasting("copied-node", Effect::CopiedNode, Condition::Sound),
+    lasting("copied-cluster", Effect::CopiedCluster, Condition::Sound),
+];
+
+/// The kinds from which seeds may draw. Its text is a list of names and of `default`, `all`, `operator` and `none`.
+#[derive(Debug, Clone)]
+pub struct Selection {
+    pub text: String,
+    pub kinds: Vec<Kind>,
+}
+
+impl Default for Selection {
+    fn default() -> Self {
+        "default".parse().unwrap()
+    }
+}
+
+impl FromStr for Selection {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let actions: Vec<Kind> =
+            Action::ALL.iter().map(|action| transient(action.name(), Effect::Operator(*action), 2)).collect();
+        let all = [DEFAULT, &actions, KNOWN_DEFECTS].concat();
+
+        let mut kinds = Vec::new();
+        for name in text.split(',') {
+            match name {
+                "none" => {}
+                "all" => kinds.extend(&all),
+                "default" => kinds.extend(DEFAULT.iter().chain(&actions)),
+                "operator" => kinds.extend(&actions),
+                _ => {
+                    let Some(kind) = all.iter().find(|kind| kind.name == name) else {
+                        let names: Vec<&str> = all.iter().map(|kind| kind.name).collect();
+                        return Err(format!("unknown kind {name:?}: choose from {}", names.join(", ")));
+                    };
+                    kinds.push(*kind);
+                }
+            }
+        }
+        Ok(Selection { text: text.to_owned(), kinds })
+    }
+}

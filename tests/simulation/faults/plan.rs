@@ -1,0 +1,124 @@
+//! Draws the faults of a run in advance, so that a failing run can be repeated with fewer of them.
+
+use std::fmt::{self, Display};
+use std::time::Duration;
+
+use super::kinds::{Kind, Phase};
+use crate::world::Rng;
+
+/// Events of the trace after which a node is most vulnerable.
+const MOMENTS: [&str; 11] = [
+    "burst",
+    "burst",
+    "vote",
+    "vote",
+    "election",
+    "start",
+    "truncate",
+    "checkpoint",
+    "purge",
+    "snapshot-begin",
+    "snapshot-installed",
+];
+
+/// Five voters tolerate two lasting faults.
+const LASTING_FAULTS: usize = 2;
+
+/// How the victim is chosen when the fault is due.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Target {
+    Any,
+    Leader,
+    Follower,
+    /// The machine of the next event of this kind, right after the event.
+    After(&'static str),
+    /// The leader, right after the next event of this kind on any machine.
+    LeaderAfter(&'static str),
+}
+
+/// An entry of the plan.
+#[derive(Debug, Clone, Copy)]
+pub struct Fault {
+    /// The position in the complete plan. It also names the fault's random stream.
+    pub number: usize,
+    pub kind: Kind,
+    pub target: Target,
+    /// The delay after the start of the phase.
+    pub delay: Duration,
+    /// `None` for a fault that remains until its phase ends.
+    pub duration: Option<Duration>,
+}
+
+impl Display for Fault {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "#{} {}", self.number, self.kind.name)
+    }
+}
+
+/// Draws a plan whose transient faults start within `length`.
+pub fn draw(rng: &Rng, kinds: &[Kind], length: Duration) -> Vec<Fault> {
+    let mut plan = Vec::new();
+    let mut add =
+        |kind, target, delay, duration| plan.push(Fault { number: plan.len(), kind, target, delay, duration });
+
+    for kind in kinds {
+        if kind.phase == Phase::Background && rng.percent(15) {
+            add(*kind, Target::Any, Duration::ZERO, None);
+        }
+    }
+
+    let pool = draw_transient_pool(rng, kinds);
+    let mut delay = draw_gap(rng);
+    while delay < length && !pool.is_empty() {
+        add(*rng.pick(&pool), draw_target(rng), delay, Some(draw_duration(rng)));
+        delay += draw_gap(rng);
+    }
+
+    let lasting: Vec<Kind> = kinds.iter().copied().filter(|kind| matches!(kind.phase, Phase::Lasting(_))).collect();
+    if !lasting.is_empty() {
+        for _ in 0..LASTING_FAULTS {
+            add(*rng.pick(&lasting), *rng.pick(&[Target::Leader, Target::Any]), Duration::ZERO, None);
+        }
+    }
+    plan
+}
+
+/// A random subset of the transient kinds, each repeated by its weight. If every run had all kinds, crashes would keep
+/// resetting the states that the other kinds build up.
+fn draw_transient_pool(rng: &Rng, kinds: &[Kind]) -> Vec<Kind> {
+    let mut enabled: Vec<Kind> = kinds.iter().copied().filter(|kind| kind.phase == Phase::Transient).collect();
+    rng.shuffle(&mut enabled);
+    enabled.truncate(enabled.len().div_ceil(*rng.pick(&[1, 2, 2, 4])));
+
+    enabled.into_iter().flat_map(|kind| std::iter::repeat_n(kind, kind.weight)).collect()
+}
+
+/// Faults come in bursts, with pauses in which clients make progress.
+fn draw_gap(rng: &Rng) -> Duration {
+    match rng.below(10) {
+        0..4 => rng.millis(0..=100),
+        4..9 => rng.millis(100..=1200),
+        _ => rng.millis(2000..=5000),
+    }
+}
+
+/// From less than a round trip to several election timeouts.
+fn draw_duration(rng: &Rng) -> Duration {
+    match rng.below(10) {
+        0..2 => rng.millis(1..=30),
+        2..5 => rng.millis(30..=500),
+        5..9 => rng.millis(500..=3000),
+        _ => rng.millis(3000..=10_000),
+    }
+}
+
+fn draw_target(rng: &Rng) -> Target {
+    let moment = *rng.pick(&MOMENTS);
+    match rng.below(10) {
+        0..2 => Target::Leader,
+        2..5 => Target::Follower,
+        5 => Target::Any,
+        6..9 => Target::After(moment),
+        _ => Target::LeaderAfter(moment),
+    }
+}

@@ -1,0 +1,102 @@
+//! Crashes and starvation.
+
+use futures_util::future::join_all;
+use tokio::time::sleep;
+
+use super::injection::{Injection, names, restart};
+use super::links::partition;
+use crate::world::Machine;
+
+pub async fn kill(cx: &Injection) -> Option<()> {
+    let _process = cx.claim_process(&cx.victim)?;
+    cx.victim.kill().await;
+    cx.hold("").await;
+    restart(&cx.victim).await;
+    Some(())
+}
+
+pub async fn power_loss(cx: &Injection) -> Option<()> {
+    let _process = cx.claim_process(&cx.victim)?;
+    cx.victim.power_off().await;
+    cx.hold("").await;
+    restart(&cx.victim).await;
+    Some(())
+}
+
+/// All machines lose power in the same tick. They return one by one, so any majority may elect the next leader.
+pub async fn cluster_power_loss(cx: &Injection) -> Option<()> {
+    let claim = |machine: Machine| Some((cx.claim_process(&machine)?, machine));
+    let (_processes, mut machines): (Vec<_>, Vec<_>) = cx.world.members().into_iter().filter_map(claim).unzip();
+    if machines.is_empty() {
+        return None;
+    }
+
+    join_all(machines.iter().map(Machine::power_off)).await;
+    cx.hold(names(&machines)).await;
+
+    cx.rng.shuffle(&mut machines);
+    for machine in &machines {
+        restart(machine).await;
+        cx.pause(cx.rng.millis(0..=500)).await;
+    }
+    Some(())
+}
+
+/// One node loses the victim and campaigns. Then the rest lose the victim too and restart, which erases the lease that
+/// they had granted it.
+pub async fn restarted_voters(cx: &Injection) -> Option<()> {
+    let candidate = cx.peer.clone()?;
+    let mut voters = cx.others().filter(|others| others.len() > 1)?;
+    voters.retain(|machine| machine.id() != candidate.id());
+    let election_timeout = cx.victim.config().election_max;
+
+    cx.announce(format!("{} campaigns", candidate.name()));
+    let _first_cut = partition(cx, &cx.victim, &[candidate]);
+    cx.pause(2 * election_timeout + cx.rng.millis(0..=500)).await;
+
+    let _second_cut = partition(cx, &cx.victim, &voters);
+    let restarts = voters.iter().map(async |machine| {
+        let Some(_process) = cx.claim_process(machine) else { return };
+        machine.kill().await;
+        restart(machine).await;
+    });
+    join_all(restarts).await;
+    cx.pause(election_timeout).await;
+    Some(())
+}
+
+/// The process is not scheduled at all.
+pub async fn freeze(cx: &Injection) -> Option<()> {
+    let _frozen = cx.victim.freeze();
+    cx.hold("").await;
+    Some(())
+}
+
+/// The process runs only in short slices.
+pub async fn starvation(cx: &Injection) -> Option<()> {
+    starve(cx, std::slice::from_ref(&cx.victim), cx.rng.range(20..=1000)).await
+}
+
+/// All nodes share an overloaded host, but their delays stay below the heartbeat interval.
+pub async fn busy_host(cx: &Injection) -> Option<()> {
+    let heartbeat_ms = cx.victim.config().heartbeat.as_millis() as u64;
+    starve(cx, &cx.world.members(), heartbeat_ms / 2).await
+}
+
+async fn starve(cx: &Injection, machines: &[Machine], max_wait_ms: u64) -> Option<()> {
+    let schedules = machines.iter().map(async |machine| {
+        while !cx.phase_end.is_cancelled() {
+            let frozen = machine.freeze();
+            sleep(cx.rng.millis(1..=max_wait_ms)).await;
+            drop(frozen);
+            sleep(cx.rng.millis(1..=10)).await;
+        }
+    });
+
+    tokio::select! {
+        biased;
+        () = cx.hold(format!("waits of up to {max_wait_ms} ms")) => {}
+        _ = join_all(schedules) => {}
+    }
+    Some(())
+}

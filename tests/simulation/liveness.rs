@@ -1,0 +1,152 @@
+//! Liveness and truth: sound nodes serve, and the others do not claim to.
+
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use serde_json::json;
+use tokio::time::sleep;
+
+use crate::world::{Machine, World};
+
+/// The longest time for which a node of a sound, connected majority may fail to serve. A node that fails for longer
+/// must not be ready, and no doctor may call the cluster healthy.
+pub const MAX_OUTAGE: Duration = Duration::from_secs(10);
+
+/// The time in which every member must be ready and serve once all faults have healed. It includes restarts, snapshots
+/// and the replacement of an emptied member.
+pub const MAX_RECOVERY: Duration = Duration::from_secs(30);
+
+/// How long the cluster is observed under lasting faults.
+const OBSERVATION: Duration = Duration::from_secs(15);
+
+const PROBE_INTERVAL: Duration = Duration::from_millis(500);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The state of a machine under lasting faults.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Condition {
+    /// It must serve.
+    Sound,
+    /// It may serve or not, and its readiness must say which.
+    Impaired,
+    /// Like `Impaired`, but it cannot store new entries, so the doctor must report a problem even if it serves.
+    Broken,
+}
+
+/// Writes and then reads through one node.
+pub async fn probe(world: &World, machine: &Machine, timeout: Duration) -> Result<(), String> {
+    let url = format!("{}/api/doc?db=probe&col=probes", machine.url());
+    let document = json!({ "_id": machine.name(), "at": world.time().unix_ms() });
+    let written = world.http().request("POST", &url).json(&document).timeout(timeout).send().await;
+    match written {
+        Ok(response) if response.status < 300 => {}
+        Ok(response) => return Err(format!("write: {} {}", response.status, response.text())),
+        Err(error) => return Err(format!("write: {error}")),
+    }
+
+    get(world, &format!("{url}&id={}", machine.name()), timeout).await.map(drop)
+}
+
+/// The body of a successful response.
+async fn get(world: &World, url: &str, timeout: Duration) -> Result<String, String> {
+    match world.http().request("GET", url).timeout(timeout).send().await {
+        Ok(response) if response.status == 200 => Ok(response.text()),
+        Ok(response) => Err(format!("{url}: {} {:?}", response.status, response.text())),
+        Err(error) => Err(format!("{url}: {error}")),
+    }
+}
+
+pub async fn readiness(world: &World, machine: &Machine) -> Result<(), String> {
+    get(world, &format!("{}/readyz", machine.url()), PROBE_TIMEOUT).await.map(drop)
+}
+
+/// Checks that every member is ready and serves within [`MAX_RECOVERY`] after `healed_at`.
+pub async fn check_recovery(world: &World, healed_at: Duration) {
+    let recover = async |machine: Machine| {
+        loop {
+            let result = match readiness(world, &machine).await {
+                Ok(()) => probe(world, &machine, PROBE_TIMEOUT).await,
+                unready => unready,
+            };
+            let Err(error) = result else { return };
+
+            if world.now() > healed_at + MAX_RECOVERY {
+                let name = machine.name();
+                return world
+                    .fail("recovery", format!("{name} fails {MAX_RECOVERY:?} after all faults healed: {error}"));
+            }
+            sleep(PROBE_INTERVAL).await;
+        }
+    };
+    join_all(world.members().into_iter().map(recover)).await;
+}
+
+/// Checks a cluster whose faults remain, but leave a sound and connected majority.
+pub async fn check_under_faults(world: &World, machines: &[(Machine, Condition)]) {
+    let outages = join_all(machines.iter().map(|(machine, _)| find_outage(world, machine))).await;
+
+    // Liveness comes first: an outage of the majority also explains the failures of the other nodes.
+    for ((_, condition), outage) in machines.iter().zip(&outages) {
+        if let (Condition::Sound, Some(outage)) = (condition, outage) {
+            return world.fail("liveness", format!("{outage}, although it belongs to a sound majority"));
+        }
+    }
+
+    for ((machine, condition), outage) in machines.iter().zip(&outages) {
+        if let Some(outage) = outage {
+            check_outage_is_reported(world, machine, outage).await;
+        } else if *condition == Condition::Broken {
+            check_doctors(world, &format!("{} cannot store entries", machine.name())).await;
+        }
+    }
+}
+
+/// Probes a node until it serves after the end of the observation. Describes an outage that is too long.
+async fn find_outage(world: &World, machine: &Machine) -> Option<String> {
+    let end = world.now() + OBSERVATION;
+    let mut served_at = world.now();
+
+    while served_at < end {
+        let sent_at = world.now();
+        match probe(world, machine, PROBE_TIMEOUT).await {
+            Ok(()) => served_at = world.now(),
+            Err(error) if sent_at > served_at + MAX_OUTAGE => {
+                return Some(format!("{} has not served for {MAX_OUTAGE:?} ({error})", machine.name()));
+            }
+            Err(_) => {}
+        }
+        sleep(PROBE_INTERVAL).await;
+    }
+    None
+}
+
+async fn check_outage_is_reported(world: &World, machine: &Machine, problem: &str) {
+    world.trace().count("outage-examined");
+    let claim = if readiness(world, machine).await.is_ok() {
+        "it is ready".to_owned()
+    } else if let Some(doctor) = find_healthy_doctor(world).await {
+        format!("the doctor of {} is healthy", doctor.name())
+    } else {
+        return;
+    };
+
+    // The claim is true if the node is only slow, or has just recovered.
+    if probe(world, machine, MAX_OUTAGE).await.is_err() {
+        world.fail("truth", format!("{problem}, but {claim}"));
+    }
+}
+
+async fn check_doctors(world: &World, problem: &str) {
+    if let Some(doctor) = find_healthy_doctor(world).await {
+        world.fail("truth", format!("{problem}, but the doctor of {} is healthy", doctor.name()));
+    }
+}
+
+async fn find_healthy_doctor(world: &World) -> Option<Machine> {
+    let verdicts = world.members().into_iter().map(async |machine| {
+        let report = get(world, &format!("{}/api/cluster/doctor", machine.url()), 2 * PROBE_TIMEOUT).await.ok()?;
+        let report: serde_json::Value = serde_json::from_str(&report).unwrap();
+        report["healthy"].as_bool().unwrap().then_some(machine)
+    });
+    join_all(verdicts).await.into_iter().flatten().next()
+}

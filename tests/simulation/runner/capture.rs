@@ -1,0 +1,93 @@
+//! Routes log events and panics to the trace of the run that caused them.
+//!
+//! The subscriber and the panic hook belong to the whole test process. Each run has its own thread, so they find the
+//! run through thread-locals.
+
+use std::cell::{Cell, OnceCell};
+use std::fmt::{Debug, Write as _};
+use std::sync::Once;
+
+use tracing::field::Field;
+use tracing_subscriber::filter::Targets;
+use tracing_subscriber::layer::{Context, Layer, SubscriberExt as _};
+
+use crate::knobs;
+use crate::world::{MachineId, Trace, machine_name};
+
+/// A node logs this message, from this module, once for each term in which it leads.
+const LEADER_MESSAGE: &str = "this node is the leader";
+const LEADER_TARGET: &str = "jettra_server::cluster::tasks::roles";
+
+/// Faults and checks depend on the messages of these modules, so they are always captured.
+const OBSERVED_TARGETS: [&str; 3] =
+    [LEADER_TARGET, "jettra_server::cluster::tasks::digests", "jettra_server::raft::consensus::elections"];
+
+thread_local! {
+    static TRACE: OnceCell<Trace> = const { OnceCell::new() };
+    static MACHINE: Cell<Option<MachineId>> = const { Cell::new(None) };
+}
+
+/// Captures for the rest of this thread's life.
+pub fn start(trace: Trace) {
+    static INSTALL: Once = Once::new();
+    INSTALL.call_once(|| {
+        install_subscriber();
+        install_panic_hook();
+    });
+    TRACE.with(|slot| slot.set(trace)).unwrap();
+}
+
+/// Attributes the following events to a machine, or to the driver.
+pub fn switch_to(machine: Option<MachineId>) {
+    MACHINE.set(machine);
+}
+
+fn current_trace() -> Option<Trace> {
+    TRACE.try_with(|slot| slot.get().cloned()).ok().flatten()
+}
+
+fn install_subscriber() {
+    let requested = knobs::get::<Targets>("LOG").unwrap_or_default();
+
+    // turmoil would log each tick.
+    let filter = requested
+        .with_targets(OBSERVED_TARGETS.map(|target| (target, tracing::Level::INFO)))
+        .with_target("turmoil", tracing::Level::WARN);
+    tracing::subscriber::set_global_default(tracing_subscriber::registry().with(TraceLayer).with(filter)).unwrap();
+}
+
+/// Fails the run on any panic, even one that the node catches.
+fn install_panic_hook() {
+    let default_hook = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        let Some(trace) = current_trace() else { return default_hook(panic) };
+        if !trace.has_failed() && std::env::var_os("RUST_BACKTRACE").is_some_and(|value| value != "0") {
+            default_hook(panic);
+        }
+
+        let message = panic.to_string().replacen('\n', " ", 1);
+        match MACHINE.get() {
+            Some(id) => trace.fail("panic", format!("{}: {message}", machine_name(id))),
+            None => trace.fail("assertion", message),
+        }
+    }));
+}
+
+struct TraceLayer;
+
+impl<S: tracing::Subscriber> Layer<S> for TraceLayer {
+    fn on_event(&self, event: &tracing::Event<'_>, _: Context<'_, S>) {
+        let Some(trace) = current_trace() else { return };
+
+        let mut line = String::new();
+        event.record(&mut |field: &Field, value: &dyn Debug| match field.name() {
+            "message" => write!(line, "{value:?} ").unwrap(),
+            name => write!(line, "{name}={value:?} ").unwrap(),
+        });
+
+        match line.strip_prefix(LEADER_MESSAGE).filter(|_| event.metadata().target() == LEADER_TARGET) {
+            Some(term) => trace.record(MACHINE.get(), "election", term.trim()),
+            None => trace.note(MACHINE.get(), event.metadata().level().as_str(), line.trim_end()),
+        }
+    }
+}

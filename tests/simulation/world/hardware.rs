@@ -1,0 +1,14 @@
+//! The parts of the world that a machine's devices use.
+
+use super::rng::Rng;
+use super::time::Time;
+use super::trace::{MachineId, Trace};
+
+#[derive(Debug, Clone)]
+pub struct Hardware {
+    pub id: MachineId,
+    pub name: String,
+    pub rng: Rng,
+    pub time: Time,
+    pub trace: Trace,
+}

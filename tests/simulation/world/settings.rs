@@ -1,0 +1,89 @@
+//! The conditions that hold for a whole run.
+
+use std::fmt::{self, Display};
+use std::ops::RangeInclusive;
+
+use jettra_server::feature;
+use serde_json::{Map, Value};
+
+use super::rng::Rng;
+
+pub const ADMIN_PASSWORD: &str = "simulated password";
+pub const CLUSTER_SECRET: &str = "the secret of a simulated cluster";
+pub const DATA_DIR: &str = "/simulated/data";
+
+#[derive(Debug, Clone)]
+pub struct Settings {
+    /// The number of voters at the start.
+    pub nodes: usize,
+    /// Whether the cluster forms with `BootstrapExpect`, and not with `Bootstrap` on `n1`.
+    pub founders: bool,
+    /// Whether the only node runs without `distributed`.
+    pub standalone: bool,
+    /// The level that each machine supports at first.
+    pub feature_level: u64,
+    /// The one-way delay of the network in milliseconds.
+    pub latency: RangeInclusive<u64>,
+    /// The duration of an fsync in milliseconds.
+    pub sync_latency: RangeInclusive<u64>,
+    /// Keys of `config.json` for all machines.
+    pub config: Map<String, Value>,
+}
+
+impl Settings {
+    /// A cluster with the default configuration on a fast network and fast disks.
+    pub fn new(nodes: usize) -> Self {
+        Settings {
+            nodes,
+            founders: false,
+            standalone: false,
+            feature_level: feature::LEVEL,
+            latency: 1..=2,
+            sync_latency: 1..=3,
+            config: Map::new(),
+        }
+    }
+
+    pub fn with(mut self, key: &str, value: impl Into<Value>) -> Self {
+        self.config.insert(key.to_owned(), value.into());
+        self
+    }
+
+    /// The settings of a random run.
+    pub fn draw(rng: &Rng) -> Self {
+        let nodes = *rng.pick(&[1, 2, 3, 3, 3, 3, 3, 4, 5, 5]);
+
+        // Short timings fit more elections into a run. The latencies stay within what the timings support.
+        let heartbeat_ms = *rng.pick(&[50, 100, 100, 250, 250]);
+        let max_latency = *rng.pick(&[1, 3, heartbeat_ms / 10, heartbeat_ms * 3 / 10]);
+        let max_sync_latency = *rng.pick(&[2, 10, 30, heartbeat_ms / 2]);
+
+        let settings = Settings {
+            founders: nodes > 1 && rng.percent(50),
+            standalone: nodes == 1 && rng.percent(30),
+            feature_level: feature::LEVEL - u64::from(rng.percent(25)),
+            latency: rng.range(1..=max_latency)..=max_latency,
+            sync_latency: 1..=max_sync_latency,
+            ..Settings::new(nodes)
+        };
+
+        // With a short log, a node that misses a few seconds needs a snapshot.
+        settings
+            .with("HeartbeatMs", heartbeat_ms)
+            .with("LogRetainEntries", *rng.pick(&[2, 5, 10, 20, 50, 100_000]))
+            .with("DrainMs", *rng.pick(&[0, 200, 2000]))
+    }
+}
+
+impl Display for Settings {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Settings { nodes, feature_level, latency, sync_latency, .. } = self;
+        let formation = match (self.standalone, self.founders) {
+            (true, _) => "standalone",
+            (false, true) => "founders",
+            (false, false) => "bootstrap",
+        };
+        write!(formatter, "{nodes} nodes ({formation}), level {feature_level}, ")?;
+        write!(formatter, "latency {latency:?} ms, fsync {sync_latency:?} ms, {}", Value::from(self.config.clone()))
+    }
+}
