@@ -1,5 +1,6 @@
 //! Clusters that mix a release with this version. No timing is configured, so each runs with its own defaults.
 
+mod consensus;
 mod load;
 mod mongo;
 mod network;
