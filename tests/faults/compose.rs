@@ -15,7 +15,7 @@ use crate::common::{self, Node, eventually};
 use crate::environment::separate;
 use crate::machines;
 use crate::network::Network;
-use crate::seed::Seed;
+use crate::workload::seed::Seed;
 
 const COMPOSE: &str = include_str!("../../packaging/compose.yaml");
 const PASSWORD: &str = "correct horse";

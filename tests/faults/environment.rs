@@ -6,8 +6,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::network::{Hold, Links, Pair, Quality};
-use crate::seed::Seed;
 use crate::workload;
+use crate::workload::seed::Seed;
 
 const MIB: u64 = 1 << 20;
 

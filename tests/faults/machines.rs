@@ -14,8 +14,9 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
 use crate::common::{self, Answer, Http, LIMIT, Node, Whereabouts, eventually, send};
-use crate::directory::{Directory, Target};
 use crate::network::Network;
+use crate::transport::Connector;
+use crate::workload::directory::{Directory, Target};
 
 const PASSWORD: &str = "correct horse";
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
@@ -96,7 +97,7 @@ impl Machines {
     ) -> Self {
         let authorization = base64::engine::general_purpose::STANDARD.encode(format!("admin:{PASSWORD}"));
         let authorization = format!("Basic {authorization}");
-        let directory = Directory::new(Some(authorization.clone()));
+        let directory = Directory::new(Connector, Some(authorization.clone()));
         let mut all = Vec::new();
         for place in 0..count {
             let name = format!("node{}", place + 1);

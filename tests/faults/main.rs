@@ -6,8 +6,6 @@
 //!
 //! # Layout
 //!
-//! - `seed`: everything that is left to chance, from one number
-//! - `directory`: what clients know of the nodes
 //! - `apart`: the harness in namespaces of its own
 //! - `network`: the network between nodes, which does what it is told: of packets, or of streams
 //! - `machines`: the nodes of a run; `places`: what single ones have for themselves
@@ -20,11 +18,10 @@
 //! - `run`: a cluster, clients, faults from a seed, and what must hold in the end
 //! - `report`: what a run says; `figures`: what many say together
 //! - `planted`: bugs on purpose, which must be found
-//! - `history`: what was asked and answered, and what watchers were told; `updates`: the same for counters and jobs
-//! - `clients`: who asks, one kind a file; `watchers`: who is told changes; `workload`: all of them at work
+//! - `workload`: the clients and checks that the simulator shares; `transport`: their sockets
+//! - `clients`: the other clients; `digests`: the final comparison of the nodes
 //! - `archive`: continuous backup to S3, and its checks
-//! - `ending`: what all nodes hold in the end
-//! - `checks`: what must hold of a history, one check a file
+//! - `checks`: tests of the checks
 //! - `small`, `compose`, `restarted_voter`: single scenarios; `measurements`: failover times
 #![allow(clippy::unwrap_used, clippy::expect_used)]
 
@@ -35,6 +32,8 @@ mod mongo;
 #[path = "../common/s3.rs"]
 #[allow(dead_code, reason = "shared with the system tests")]
 mod s3;
+#[path = "../workload/mod.rs"]
+mod workload;
 
 mod apart;
 mod archive;
@@ -42,12 +41,10 @@ mod availability;
 mod checks;
 mod clients;
 mod compose;
-mod directory;
-mod ending;
+mod digests;
 mod environment;
 mod faults;
 mod figures;
-mod history;
 mod liveness;
 mod machines;
 mod measurements;
@@ -59,13 +56,10 @@ mod report;
 mod resources;
 mod restarted_voter;
 mod run;
-mod seed;
 mod small;
 mod starvation;
 mod timeline;
-mod updates;
-mod watchers;
-mod workload;
+mod transport;
 mod world;
 
 use std::time::Duration;

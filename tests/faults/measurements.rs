@@ -14,7 +14,7 @@ use crate::environment::{Environment, separate};
 use crate::machines::{Machine, Machines};
 use crate::network::{Network, Pair};
 use crate::places::fsync_file;
-use crate::seed::Seed;
+use crate::workload::seed::Seed;
 use crate::{apart, setting};
 
 const VOTERS: usize = 3;

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use crate::common::{Node, faketime, slow_fsync_library};
 use crate::environment::{Environment, TIGHT_RESERVE_MIB};
-use crate::seed::Seed;
+use crate::workload::seed::Seed;
 
 /// The size of the small disk in MiB, and how much is added for each minute of a run because the state grows.
 const SMALL_MIB: u64 = 384;

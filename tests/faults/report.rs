@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::availability::Outages;
-use crate::checks::Report;
 use crate::environment::Environment;
 use crate::resources::Usage;
+use crate::workload::checks::Report;
 
 /// What happened in a run, and what does not hold.
 pub struct Verdict {

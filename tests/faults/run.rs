@@ -13,10 +13,9 @@ use tokio::task::JoinSet;
 
 use crate::archive::{Archive, Policy};
 use crate::availability::Outages;
-use crate::checks::{self, check};
-use crate::clients::{backups, indexed, prepare_updates};
+use crate::clients::{self, backups, prepare_updates};
 use crate::common::{LIMIT, Node, eventually, free_ports};
-use crate::ending::Final;
+use crate::digests;
 use crate::environment::{Environment, fsync_delays};
 use crate::faults::{self, Aim, Fault};
 use crate::liveness;
@@ -25,9 +24,12 @@ use crate::network::Network;
 use crate::places::Places;
 use crate::report::Verdict;
 use crate::resources::{self, Usage};
-use crate::seed::Seed;
 use crate::timeline::{Entry, Timeline};
-use crate::workload::{self, Workload};
+use crate::workload;
+use crate::workload::checks::{self, check};
+use crate::workload::clients::indexed;
+use crate::workload::ending::Final;
+use crate::workload::seed::Seed;
 use crate::world::{Claim, World};
 
 /// How a run is to be.
@@ -161,7 +163,8 @@ impl Run {
         let kinds: Vec<_> = faults::all().into_iter().filter(|kind| possible(&**kind)).collect();
         assert!(!kinds.is_empty(), "none of these faults is possible here: {:?}", options.only);
         let workload = workload::Options { updates, ..environment.workload() };
-        let clients = Workload::start(&world.machines.directory, &seed.fork("workload"), workload);
+        let clients =
+            workload::Running::start(&world.machines.directory, &seed.fork("workload"), workload, clients::start);
         let verdict = Verdict {
             environment,
             seed: options.seed,
@@ -396,7 +399,8 @@ impl Run {
     /// What clients saw.
     async fn found(&self, clients: workload::Running) -> checks::Report {
         let history = clients.stop().await;
-        let end = Final::gather(&self.world.machines.directory, &history).await;
+        let mut end = Final::gather(&self.world.machines.directory, &history).await;
+        end.digests = digests::compare(&self.world.machines.directory).await;
         check(&history, &end)
     }
 

@@ -5,19 +5,22 @@ use std::time::{Duration, Instant};
 
 use serde_json::json;
 
-use crate::checks::check;
-use crate::clients::{indexed, prepare_updates};
+use crate::clients::{self, prepare_updates};
 use crate::common::{Cluster, LIMIT, Node, SECOND, eventually, member_config};
-use crate::directory::{Directory, Target};
-use crate::ending::Final;
-use crate::history::History;
+use crate::digests;
 use crate::network::Network;
-use crate::seed::Seed;
-use crate::workload::{Options, Running, Workload};
+use crate::transport::Connector;
+use crate::workload::checks::check;
+use crate::workload::clients::indexed;
+use crate::workload::directory::{Directory, Target};
+use crate::workload::ending::Final;
+use crate::workload::history::History;
+use crate::workload::seed::Seed;
+use crate::workload::{Options, Running};
 
 /// What clients know of a cluster.
 fn directory(cluster: &Cluster) -> Directory {
-    let directory = Directory::default();
+    let directory = Directory::new(Connector, None);
     let target = |node: &Node| Target { name: node.id.clone(), url: node.url(), mongo_address: node.mongo_address() };
     directory.set(cluster.nodes.iter().map(target).collect());
     directory
@@ -37,10 +40,12 @@ async fn run(cluster: &mut Cluster, seed: u64, faults: impl AsyncFnOnce(&mut Clu
     let directory = directory(cluster);
     indexed::make(&directory).await;
     prepare_updates(&directory).await;
-    let running = Workload::start(&directory, &Seed::new(seed), Options { updates: true, ..Options::default() });
+    let running =
+        Running::start(&directory, &Seed::new(seed), Options { updates: true, ..Options::default() }, clients::start);
     faults(cluster, &running).await;
     let history = running.stop().await;
-    let end = Final::gather(&directory, &history).await;
+    let mut end = Final::gather(&directory, &history).await;
+    end.digests = digests::compare(&directory).await;
     (history, end)
 }
 

@@ -28,7 +28,7 @@ mod common;
 #[path = "../common/peer.rs"]
 #[allow(dead_code)]
 mod peer;
-#[path = "../faults/seed.rs"]
+#[path = "../workload/seed.rs"]
 #[allow(dead_code)]
 mod seed;
 

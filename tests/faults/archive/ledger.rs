@@ -8,10 +8,10 @@ use reqwest::Method;
 use serde_json::{Value, json};
 
 use super::{POLL_INTERVAL, request};
-use crate::clients::{Http, Sent, send};
 use crate::common::{LIMIT, eventually};
 use crate::machines::Machines;
-use crate::seed::Seed;
+use crate::workload::clients::{Http, Sent, send};
+use crate::workload::seed::Seed;
 
 pub const COLLECTION: &str = "db=ledger&col=entries";
 const DOCUMENTS: usize = 100;
@@ -32,7 +32,7 @@ pub struct Ledger {
 impl Ledger {
     /// Appends entries until it is canceled.
     pub async fn write(&self, machines: &Machines) {
-        let http = Http::new();
+        let http = Http::new(&machines.directory);
         for machine in machines.all.iter().cycle() {
             // After a failure, the next node gets the same entry under the same key.
             drop(self.append(machines, &http, &machine.url()).await);
@@ -61,7 +61,7 @@ impl Ledger {
 
     /// Completes the entry that was in flight, and returns the revision of that last one.
     pub async fn close(&self, machines: &Machines) -> u64 {
-        let http = Http::new();
+        let http = Http::new(&machines.directory);
         let url = machines.all[0].url();
         eventually(LIMIT, "the last entry is written", async || self.append(machines, &http, &url).await).await;
         *self.revisions.lock().unwrap().last().unwrap()

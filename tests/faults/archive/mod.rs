@@ -21,7 +21,7 @@ use crate::common::{LIMIT, Node, eventually};
 use crate::machines::Machines;
 use crate::network::Gateway;
 use crate::s3::S3Server;
-use crate::seed::Seed;
+use crate::workload::seed::Seed;
 
 pub const SCHEDULE: &str = "/api/backup/schedule";
 const URL: &str = "s3://backups/run";

@@ -9,7 +9,7 @@ use super::ledger::{self, COLLECTION, Point};
 use crate::common::Node;
 use crate::machines::program;
 use crate::s3::S3Server;
-use crate::seed::Seed;
+use crate::workload::seed::Seed;
 
 const SAMPLES_PER_PERIOD: usize = 4;
 

@@ -1,107 +1,53 @@
-//! A counter includes each acknowledged increment once, each one with an unknown outcome at most once, and no other.
+//! The check of counters.
 
-use std::collections::{BTreeMap, HashMap};
+use crate::workload::checks::Verdict;
+use crate::workload::checks::counter::exactly_once;
+use crate::workload::history::Protocol;
+use crate::workload::updates::{Counter, Increment, Reply, Request, Updates};
 
-use super::Verdict;
-use crate::history::Protocol;
-use crate::updates::{Counter, Increment, Reply, Updates};
+const DONE: Reply<Option<u64>> = Reply::Done(None);
+const UNKNOWN: Reply<Option<u64>> = Reply::Unknown(String::new());
+const REJECTED: Reply<Option<u64>> = Reply::Rejected(String::new());
 
-pub fn exactly_once(updates: &Updates, protocol: Protocol) -> Verdict {
-    let Some(counter) = updates.counters.get(&protocol) else {
-        return Verdict::Unknown("no node returned the counter at the end".to_owned());
-    };
-    let increments: Vec<&Increment> = updates.increments.iter().filter(|one| one.protocol == protocol).collect();
-    let checked = check_series(&increments, counter).and_then(|()| check_returned_totals(&increments, counter));
-    checked.map_or_else(Verdict::False, |()| Verdict::True)
+/// Checks increments, given by series and reply, against the stored value of each series and the stored total.
+fn holds(replies: &[(u64, Reply<Option<u64>>)], series: &[(u64, u64)], total: u64) -> bool {
+    let protocol = Protocol::Mongo;
+    let increments = replies.iter().map(|(series, reply)| Increment {
+        protocol,
+        series: *series,
+        request: Request { tag: 0, start: 0, end: 0, reply: reply.clone() },
+    });
+    let counters = [(protocol, Counter { total, series: series.iter().copied().collect() })].into();
+    let updates = Updates { increments: increments.collect(), counters, ..Updates::default() };
+    assert!(matches!(exactly_once(&updates, Protocol::Http), Verdict::Unknown(_)));
+    exactly_once(&updates, protocol) == Verdict::True
 }
 
-fn check_series(increments: &[&Increment], counter: &Counter) -> Result<(), String> {
-    // The acknowledged and the unknown increments of each series, including one that only the counter has.
-    let mut counts: BTreeMap<u64, (u64, u64)> = counter.series.keys().map(|series| (*series, (0, 0))).collect();
-    for increment in increments {
-        let (acknowledged, unknown) = counts.entry(increment.series).or_default();
-        match increment.request.reply {
-            Reply::Done(_) => *acknowledged += 1,
-            Reply::Unknown(_) => *unknown += 1,
-            Reply::Rejected(_) => {}
-            Reply::Invalid(_) => return Err(format!("invalid response: {increment:?}")),
-        }
-    }
-    for (series, (acknowledged, unknown)) in counts {
-        let stored = counter.series.get(&series).copied().unwrap_or(0);
-        if !(acknowledged..=acknowledged + unknown).contains(&stored) {
-            return Err(format!(
-                "series {series} is {stored} after {acknowledged} acknowledged and {unknown} unknown increments"
-            ));
-        }
-    }
-    let sum: u64 = counter.series.values().sum();
-    if sum == counter.total { Ok(()) } else { Err(format!("the series add up to {sum}, not to {}", counter.total)) }
+#[test]
+fn a_lost_doubled_or_rejected_increment_is_found() {
+    let replies = [(1, DONE), (1, REJECTED), (1, DONE)];
+    assert!(holds(&replies, &[(1, 2)], 2));
+    assert!(!holds(&replies, &[(1, 1)], 1));
+    assert!(!holds(&replies, &[(1, 3)], 3));
+    assert!(!holds(&replies, &[], 0));
+    assert!(!holds(&replies, &[(1, 2), (2, 1)], 3));
+    assert!(!holds(&replies, &[(1, 2)], 3));
 }
 
-fn check_returned_totals(increments: &[&Increment], counter: &Counter) -> Result<(), String> {
-    let mut by_total = HashMap::new();
-    for increment in increments {
-        let Reply::Done(Some(total)) = increment.request.reply else { continue };
-        if !(1..=counter.total).contains(&total) {
-            return Err(format!("the counter ends at {} and never had the total of {increment:?}", counter.total));
-        }
-        if let Some(other) = by_total.insert(total, increment) {
-            return Err(format!("two increments returned the same total:\n  {other:?}\n  {increment:?}"));
-        }
-    }
-    Ok(())
+#[test]
+fn an_unknown_increment_counts_at_most_once_and_hides_nothing_in_another_series() {
+    let replies = [(1, UNKNOWN), (2, DONE)];
+    assert!(holds(&replies, &[(2, 1)], 1));
+    assert!(holds(&replies, &[(1, 1), (2, 1)], 2));
+    assert!(!holds(&replies, &[(1, 2), (2, 1)], 3));
+    assert!(!holds(&replies, &[(2, 2)], 2));
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::updates::Request;
-
-    const DONE: Reply<Option<u64>> = Reply::Done(None);
-    const UNKNOWN: Reply<Option<u64>> = Reply::Unknown(String::new());
-    const REJECTED: Reply<Option<u64>> = Reply::Rejected(String::new());
-
-    /// Checks increments, given by series and reply, against the stored value of each series and the stored total.
-    fn holds(replies: &[(u64, Reply<Option<u64>>)], series: &[(u64, u64)], total: u64) -> bool {
-        let protocol = Protocol::Mongo;
-        let increments = replies.iter().map(|(series, reply)| Increment {
-            protocol,
-            series: *series,
-            request: Request { tag: 0, start: 0, end: 0, reply: reply.clone() },
-        });
-        let counters = [(protocol, Counter { total, series: series.iter().copied().collect() })].into();
-        let updates = Updates { increments: increments.collect(), counters, ..Updates::default() };
-        assert!(matches!(exactly_once(&updates, Protocol::Http), Verdict::Unknown(_)));
-        exactly_once(&updates, protocol) == Verdict::True
-    }
-
-    #[test]
-    fn a_lost_doubled_or_rejected_increment_is_found() {
-        let replies = [(1, DONE), (1, REJECTED), (1, DONE)];
-        assert!(holds(&replies, &[(1, 2)], 2));
-        assert!(!holds(&replies, &[(1, 1)], 1));
-        assert!(!holds(&replies, &[(1, 3)], 3));
-        assert!(!holds(&replies, &[], 0));
-        assert!(!holds(&replies, &[(1, 2), (2, 1)], 3));
-        assert!(!holds(&replies, &[(1, 2)], 3));
-    }
-
-    #[test]
-    fn an_unknown_increment_counts_at_most_once_and_hides_nothing_in_another_series() {
-        let replies = [(1, UNKNOWN), (2, DONE)];
-        assert!(holds(&replies, &[(2, 1)], 1));
-        assert!(holds(&replies, &[(1, 1), (2, 1)], 2));
-        assert!(!holds(&replies, &[(1, 2), (2, 1)], 3));
-        assert!(!holds(&replies, &[(2, 2)], 2));
-    }
-
-    #[test]
-    fn an_impossible_response_is_found() {
-        let returning = |total| [(1, Reply::Done(Some(1))), (1, Reply::Done(Some(total)))];
-        assert!(holds(&returning(2), &[(1, 2)], 2));
-        assert!(!holds(&returning(1), &[(1, 2)], 2));
-        assert!(!holds(&returning(3), &[(1, 2)], 2));
-        assert!(!holds(&[(1, Reply::Invalid(String::new()))], &[], 0));
-    }
+#[test]
+fn an_impossible_response_is_found() {
+    let returning = |total| [(1, Reply::Done(Some(1))), (1, Reply::Done(Some(total)))];
+    assert!(holds(&returning(2), &[(1, 2)], 2));
+    assert!(!holds(&returning(1), &[(1, 2)], 2));
+    assert!(!holds(&returning(3), &[(1, 2)], 2));
+    assert!(!holds(&[(1, Reply::Invalid(String::new()))], &[], 0));
 }

@@ -1,163 +1,129 @@
-//! What must hold of a history: one check a file.
+//! Each check finds what it is for, and only that.
 
-mod agreement;
 mod counter;
-mod feed;
-mod groups;
-mod linearizable;
-mod local;
-mod minimise;
-mod once;
-mod order;
+mod linear;
+mod others;
 mod queue;
-mod scenarios;
-mod search;
-#[cfg(test)]
-mod tests;
-mod timeline;
+mod seed;
+mod simulation;
 mod transactions;
-mod views;
 
-use std::fmt;
+use jettra_client::wire::Position;
 
-use self::timeline::Timeline;
+use crate::workload::checks::{Report, Verdict, check};
+use crate::workload::ending::Final;
+use crate::workload::history::{Call, Change, Content, Event, Feed, Fresh, History, Name, Op, Outcome, Told, Way};
 
-use crate::ending::Final;
-use crate::history::{End, History, Outcome, Protocol, Receipt, ScenarioKind};
-use crate::updates::Reply;
+/// The one document of most stories.
+const DOCUMENT: u32 = 0;
+/// A group of two documents.
+const GROUP: u32 = 1;
 
-/// Whether something holds.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Verdict {
-    True,
-    /// It does not; the smallest story of it.
-    False(String),
-    /// Nobody can say, and why.
-    Unknown(String),
-}
+/// A history that is written by hand: times in milliseconds.
+struct Story(History);
 
-/// What all checks say.
-#[derive(Debug, Clone)]
-pub struct Report {
-    pub checks: Vec<(&'static str, Verdict)>,
-    pub operations: usize,
-    pub unknown: usize,
-    pub refused: usize,
-    pub changes: usize,
-    pub transactions: usize,
-    /// Transactions that have written.
-    pub committed: usize,
-    /// Those of them whose clients never learned it.
-    pub unanswered: usize,
-    /// How often each kind of scenario was played to its end.
-    pub scenarios: Vec<(ScenarioKind, usize)>,
-    /// Acknowledged operations of each workload that needs a recent server; empty if those were left out.
-    pub acknowledged: Vec<(&'static str, usize)>,
-}
-
-impl Report {
-    /// Whether everything holds: nothing is refuted, and nothing unknown.
-    pub fn holds(&self) -> bool {
-        self.checks.iter().all(|(_, verdict)| *verdict == Verdict::True)
+impl Story {
+    fn new() -> Self {
+        let mut history = History::empty();
+        history.names = vec![
+            Name { collection: "documents".to_owned(), id: "a".to_owned(), members: 0 },
+            Name { collection: "groups-0".to_owned(), id: "g".to_owned(), members: 2 },
+        ];
+        Story(history)
     }
 
-    /// The workloads that never succeeded, so that their checks prove nothing.
-    pub fn idle_workloads(&self) -> impl Iterator<Item = &'static str> {
-        self.acknowledged.iter().filter(|(_, count)| *count == 0).map(|(name, _)| *name)
+    fn on(mut self, key: u32, at: (u64, u64), op: Op, outcome: Outcome) -> Self {
+        let client = u32::try_from(self.0.calls.len() + 1).unwrap();
+        let (start, end) = (at.0 * 1_000, at.1 * 1_000);
+        let node = "node1".into();
+        let call = Call { client, key, node, way: Way::Plain, connection: 0, op, start, end, outcome };
+        self.0.calls.push(call);
+        self.0.calls.sort_by_key(|call| call.start);
+        self
     }
-}
 
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let share = |part: usize| 100.0 * part as f64 / self.operations.max(1) as f64;
-        let (unknown, refused) = (share(self.unknown), share(self.refused));
-        writeln!(
-            f,
-            "{} operations, of which {} ({unknown:.2} %) unknown and {} ({refused:.2} %) refused; {} changes told",
-            self.operations, self.unknown, self.refused, self.changes
-        )?;
-        let Report { transactions, committed, unanswered, .. } = self;
-        writeln!(f, "{transactions} transactions, of which {committed} have written, {unanswered} without an answer")?;
-        writeln!(f, "scenarios judged: {:?}", self.scenarios)?;
-        if self.acknowledged.is_empty() {
-            writeln!(f, "left out: counters, the job queue and MongoDB clients")?;
-        } else {
-            writeln!(f, "acknowledged: {:?}", self.acknowledged)?;
+    fn call(self, at: (u64, u64), op: Op, outcome: Outcome) -> Self {
+        self.on(DOCUMENT, at, op, outcome)
+    }
+
+    /// The last one went over a connection of its own.
+    fn over(mut self, connection: u32) -> Self {
+        self.0.calls.last_mut().unwrap().connection = connection;
+        self
+    }
+
+    /// What the watcher of a node was told.
+    fn told(mut self, node: &str, events: &[Event]) -> Self {
+        self.0.feeds.push(Feed { node: node.into(), events: events.to_vec(), is_gone: false });
+        self
+    }
+
+    fn last(mut self, rev: u64) -> Self {
+        self.0.last = Some(rev);
+        self
+    }
+
+    fn report(&self) -> Report {
+        check(&self.0, &Final::default())
+    }
+
+    fn verdict(&self, name: &str) -> Verdict {
+        let report = self.report();
+        let found = report.checks.into_iter().find(|(check, _)| check.starts_with(name));
+        found.unwrap_or_else(|| panic!("no check {name}")).1
+    }
+
+    #[track_caller]
+    fn holds(&self, name: &str) {
+        assert_eq!(self.verdict(name), Verdict::True);
+    }
+
+    /// The check finds it, and its story says all of this.
+    #[track_caller]
+    fn refuted(&self, name: &str, says: &[&str]) {
+        let Verdict::False(story) = self.verdict(name) else {
+            panic!("{name} did not find it: {:?}", self.verdict(name))
+        };
+        for part in says {
+            assert!(story.contains(part), "no {part:?} in\n{story}");
         }
-        for (name, verdict) in &self.checks {
-            match verdict {
-                Verdict::True => writeln!(f, "  true     {name}")?,
-                Verdict::Unknown(why) => writeln!(f, "  unknown  {name}: {why}")?,
-                Verdict::False(story) => writeln!(f, "  FALSE    {name}:\n{story}")?,
-            }
-        }
-        Ok(())
     }
 }
 
-/// Checks everything.
-pub fn check(history: &History, end: &Final) -> Report {
-    let timeline = Timeline::of(history);
-    let (linearizable, lease) = linearizable::linearizable(history);
-    let count = |is: fn(&Outcome) -> bool| history.calls.iter().filter(|call| is(&call.outcome)).count();
-    let committed = history.transactions.iter().filter(|done| matches!(done.receipt, Receipt::At(_)));
-    let mut report = Report {
-        checks: vec![
-            ("each document is linearizable", linearizable),
-            ("reads by lease are linearizable while clocks are honest", lease),
-            ("revisions go upwards with time", order::order(history)),
-            ("groups are seen whole", groups::groups(history)),
-            ("answers are such as there may be", groups::answers(history)),
-            ("local reads never go back on one connection", local::monotonic(history, &timeline)),
-            ("min_index is honoured", local::min_index(history)),
-            ("all watchers are told the same, once and in order", feed::alike(history, &timeline)),
-            ("the feed is what was acknowledged", feed::equals(history, &timeline)),
-            ("each write is applied once", once::once(history, &timeline)),
-            ("transactions are serializable, by their revisions", transactions::serializable(history)),
-            ("index ranges prevent write skew with arrays", scenarios::hold(history, ScenarioKind::Arrays)),
-            ("a restore is all or nothing", scenarios::hold(history, ScenarioKind::Restores)),
-            ("the last scheduled backup is intact", scenarios::hold(history, ScenarioKind::Backups)),
-            ("a late copy of a write has no effect", scenarios::hold(history, ScenarioKind::LateCopies)),
-            ("a recreated database keeps BSON types", scenarios::hold(history, ScenarioKind::Recreations)),
-            ("each read is a state that there was", views::views(history, &timeline)),
-            ("all nodes hold the same in the end", agreement::agreement(history, &timeline, end)),
-        ],
-        operations: history.calls.len(),
-        unknown: count(|outcome| matches!(outcome, Outcome::Unknown(_))),
-        refused: count(|outcome| matches!(outcome, Outcome::Refused(_))),
-        changes: timeline.changes.len(),
-        transactions: history.transactions.len(),
-        committed: committed.clone().count(),
-        unanswered: committed.filter(|done| done.outcome == End::Unknown).count(),
-        scenarios: ScenarioKind::ALL
-            .into_iter()
-            .filter(|kind| history.updates.is_some() || !kind.needs_mongo_port())
-            .map(|kind| (kind, history.scenarios.iter().filter(|one| one.kind == kind).count()))
-            .collect(),
-        acknowledged: acknowledged(history),
-    };
-    if let Some(updates) = &history.updates {
-        report.checks.extend([
-            ("each increment over HTTP counts once", counter::exactly_once(updates, Protocol::Http)),
-            ("each retryable increment over MongoDB counts once", counter::exactly_once(updates, Protocol::Mongo)),
-            ("no job is claimed twice or lost", queue::exactly_once(updates)),
-        ]);
-    }
-    report
+fn saved(tag: u64) -> Option<Content> {
+    Some(Content { saved: tag, patched: 0 })
 }
 
-fn acknowledged(history: &History) -> Vec<(&'static str, usize)> {
-    let Some(updates) = &history.updates else { return Vec::new() };
-    let increments = |protocol| {
-        let increments = updates.increments.iter().filter(|increment| increment.protocol == protocol);
-        increments.filter(|increment| matches!(increment.request.reply, Reply::Done(_))).count()
-    };
-    let claims = updates.claims.iter().filter(|claim| matches!(claim.reply, Reply::Done(Some(_))));
-    let commits = history.transactions.iter().filter(|done| done.outcome == End::Acknowledged);
-    vec![
-        ("HTTP increments", increments(Protocol::Http)),
-        ("MongoDB increments", increments(Protocol::Mongo)),
-        ("job claims", claims.count()),
-        ("MongoDB commits", commits.filter(|done| !done.writes.is_empty()).count()),
-    ]
+fn written(rev: u64) -> Outcome {
+    Outcome::Written { rev: Some(rev), index: Some(rev) }
+}
+
+fn seen(content: Option<Content>, rev: u64) -> Outcome {
+    Outcome::Seen { content, rev: content.map(|_| rev), index: Some(rev) }
+}
+
+fn unknown() -> Outcome {
+    Outcome::Unknown("no answer".to_owned())
+}
+
+const READ: Op = Op::Read { fresh: Fresh::Linearizable, min_index: None };
+const LEASE: Op = Op::Read { fresh: Fresh::Lease, min_index: None };
+const LOCAL: Op = Op::Read { fresh: Fresh::Local, min_index: None };
+
+fn change(rev: u64, what: Told) -> Event {
+    Event::Change(Change { position: Position { rev, n: 0 }, key: DOCUMENT, member: 0, what })
+}
+
+fn of_group(rev: u64, member: u8, tag: u64) -> Event {
+    let position = Position { rev, n: u32::from(member) };
+    let what = Told::Saved(Content { saved: tag, patched: 0 });
+    Event::Change(Change { position, key: GROUP, member, what })
+}
+
+fn told_save(rev: u64, tag: u64) -> Event {
+    change(rev, Told::Saved(Content { saved: tag, patched: 0 }))
+}
+
+fn progress(rev: u64) -> Event {
+    Event::Progress(Position::after(rev))
 }

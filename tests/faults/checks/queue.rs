@@ -1,166 +1,66 @@
-//! No job is handed out twice or lost, and the queue is not reported empty while a job waits.
+//! The check of the job queue.
 
-use std::collections::HashMap;
+use crate::workload::checks::Verdict;
+use crate::workload::checks::queue::exactly_once;
+use crate::workload::updates::{Job, Reply, Request, Updates};
 
-use super::Verdict;
-use crate::updates::{Claim, Job, Reply, Submission, Updates};
-
-pub fn exactly_once(updates: &Updates) -> Verdict {
-    let Some(jobs) = &updates.jobs else { return Verdict::Unknown("no node returned the jobs at the end".to_owned()) };
-    let queue = Queue {
-        updates,
-        jobs: jobs.iter().map(|job| (job.number, job)).collect(),
-        submissions: updates.submissions.iter().map(|submission| (submission.tag, submission)).collect(),
-        claims: updates.claims.iter().map(|claim| (claim.tag, claim)).collect(),
-    };
-    let checked = queue.check_replies().and_then(|()| queue.check_jobs()).and_then(|()| queue.check_empty_replies());
-    checked.map_or_else(Verdict::False, |()| Verdict::True)
+/// A request that runs alone, at the time of its tag.
+fn request<T>(tag: u64, reply: Reply<T>) -> Request<T> {
+    Request { tag, start: 10 * tag, end: 10 * tag + 5, reply }
 }
 
-/// The history, with jobs by number and requests by tag.
-struct Queue<'a> {
-    updates: &'a Updates,
-    jobs: HashMap<u64, &'a Job>,
-    submissions: HashMap<u64, &'a Submission>,
-    claims: HashMap<u64, &'a Claim>,
+/// Checks claims against the stored jobs, given as number, claim and count of claims. Jobs 1 and 2 were
+/// acknowledged, 3 was rejected, and the outcome of 4 is unknown.
+fn check(claims: &[(u64, Reply<Option<u64>>)], jobs: &[(u64, u64, u64)]) -> Verdict {
+    let replies = [Reply::Done(()), Reply::Done(()), Reply::Rejected(String::new()), Reply::Unknown(String::new())];
+    exactly_once(&Updates {
+        submissions: (1..).zip(replies).map(|(tag, reply)| request(tag, reply)).collect(),
+        claims: claims.iter().map(|(tag, reply)| request(*tag, reply.clone())).collect(),
+        jobs: Some(jobs.iter().map(|&(number, claim, claims)| Job { number, claim, claims }).collect()),
+        ..Updates::default()
+    })
 }
 
-impl Queue<'_> {
-    /// Every acknowledged request has had its effect.
-    fn check_replies(&self) -> Result<(), String> {
-        for submission in &self.updates.submissions {
-            match submission.reply {
-                Reply::Done(()) if !self.jobs.contains_key(&submission.tag) => {
-                    return Err(format!("a job is lost: {submission:?}"));
-                }
-                Reply::Invalid(_) => return Err(format!("invalid response: {submission:?}")),
-                _ => {}
-            }
-        }
-        for claim in &self.updates.claims {
-            match claim.reply {
-                Reply::Done(Some(number)) if self.jobs.get(&number).is_none_or(|job| job.claim != claim.tag) => {
-                    return Err(format!(
-                        "a claim does not hold its job: {claim:?}; stored: {:?}",
-                        self.jobs.get(&number)
-                    ));
-                }
-                Reply::Invalid(_) => return Err(format!("invalid response: {claim:?}")),
-                _ => {}
-            }
-        }
-        Ok(())
-    }
-
-    /// Every stored job is explained by requests.
-    fn check_jobs(&self) -> Result<(), String> {
-        let mut by_claim = HashMap::new();
-        for job in self.jobs.values() {
-            let submission = self.submissions.get(&job.number);
-            if submission.is_none_or(|submission| matches!(submission.reply, Reply::Rejected(_))) {
-                return Err(format!("{job:?} exists although its submission is {submission:?}"));
-            }
-            if job.claims != u64::from(job.claim != 0) {
-                return Err(format!("a job was handed out {} times: {job:?}", job.claims));
-            }
-            if job.claim == 0 {
-                continue;
-            }
-            let claim = self.claims.get(&job.claim);
-            let has_worker = claim.is_some_and(|claim| {
-                claim.reply == Reply::Done(Some(job.number)) || matches!(claim.reply, Reply::Unknown(_))
-            });
-            if !has_worker {
-                return Err(format!("{job:?} was taken by a claim that did not return it: {claim:?}"));
-            }
-            if let Some(other) = by_claim.insert(job.claim, job) {
-                return Err(format!("one claim took two jobs: {other:?} and {job:?}"));
-            }
-        }
-        Ok(())
-    }
-
-    /// No claim that found nothing ran entirely between a job's submission and the start of the claim that took it.
-    fn check_empty_replies(&self) -> Result<(), String> {
-        let mut empty: Vec<&Claim> =
-            self.updates.claims.iter().filter(|claim| claim.reply == Reply::Done(None)).collect();
-        empty.sort_by_key(|claim| claim.start);
-        for submission in self.updates.submissions.iter().filter(|submission| submission.reply == Reply::Done(())) {
-            let job = self.jobs[&submission.tag];
-            let waits_until = self.claims.get(&job.claim).map_or(u64::MAX, |claim| claim.start);
-            let later = &empty[empty.partition_point(|claim| claim.start <= submission.end)..];
-            let mut during = later.iter().take_while(|claim| claim.start < waits_until);
-            if let Some(claim) = during.find(|claim| claim.end < waits_until) {
-                return Err(format!("{claim:?} found the queue empty while {job:?} waited, after {submission:?}"));
-            }
-        }
-        Ok(())
-    }
+#[track_caller]
+fn assert_refuted(verdict: &Verdict, reason: &str) {
+    assert!(matches!(verdict, Verdict::False(story) if story.contains(reason)), "{verdict:?}");
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::updates::Request;
+fn took(tag: u64, job: u64) -> (u64, Reply<Option<u64>>) {
+    (tag, Reply::Done(Some(job)))
+}
 
-    /// A request that runs alone, at the time of its tag.
-    fn request<T>(tag: u64, reply: Reply<T>) -> Request<T> {
-        Request { tag, start: 10 * tag, end: 10 * tag + 5, reply }
-    }
+fn unknown(tag: u64) -> (u64, Reply<Option<u64>>) {
+    (tag, Reply::Unknown(String::new()))
+}
 
-    /// Checks claims against the stored jobs, given as number, claim and count of claims. Jobs 1 and 2 were
-    /// acknowledged, 3 was rejected, and the outcome of 4 is unknown.
-    fn check(claims: &[(u64, Reply<Option<u64>>)], jobs: &[(u64, u64, u64)]) -> Verdict {
-        let replies = [Reply::Done(()), Reply::Done(()), Reply::Rejected(String::new()), Reply::Unknown(String::new())];
-        exactly_once(&Updates {
-            submissions: (1..).zip(replies).map(|(tag, reply)| request(tag, reply)).collect(),
-            claims: claims.iter().map(|(tag, reply)| request(*tag, reply.clone())).collect(),
-            jobs: Some(jobs.iter().map(|&(number, claim, claims)| Job { number, claim, claims }).collect()),
-            ..Updates::default()
-        })
-    }
+#[test]
+fn requests_with_unknown_outcomes_may_or_may_not_take_effect() {
+    assert_eq!(check(&[took(5, 1), unknown(6)], &[(1, 5, 1), (2, 0, 0)]), Verdict::True);
+    assert_eq!(check(&[took(5, 1), unknown(6)], &[(1, 5, 1), (2, 6, 1), (4, 0, 0)]), Verdict::True);
+}
 
-    #[track_caller]
-    fn assert_refuted(verdict: &Verdict, reason: &str) {
-        assert!(matches!(verdict, Verdict::False(story) if story.contains(reason)), "{verdict:?}");
-    }
+#[test]
+fn a_job_that_is_handed_out_twice_is_found() {
+    assert_refuted(&check(&[took(5, 1), took(6, 1)], &[(1, 6, 1), (2, 0, 0)]), "does not hold its job");
+    assert_refuted(&check(&[unknown(5), took(6, 1)], &[(1, 6, 2), (2, 0, 0)]), "handed out 2 times");
+}
 
-    fn took(tag: u64, job: u64) -> (u64, Reply<Option<u64>>) {
-        (tag, Reply::Done(Some(job)))
-    }
+#[test]
+fn a_lost_or_rejected_job_is_found() {
+    assert_refuted(&check(&[], &[(1, 0, 0)]), "is lost");
+    assert_refuted(&check(&[], &[(1, 0, 0), (2, 0, 0), (3, 0, 0)]), "exists although");
+}
 
-    fn unknown(tag: u64) -> (u64, Reply<Option<u64>>) {
-        (tag, Reply::Unknown(String::new()))
-    }
+#[test]
+fn a_retry_that_takes_a_second_job_is_found() {
+    assert_refuted(&check(&[took(5, 2)], &[(1, 5, 1), (2, 5, 1)]), "did not return it");
+    assert_refuted(&check(&[unknown(5)], &[(1, 5, 1), (2, 5, 1)]), "took two jobs");
+}
 
-    #[test]
-    fn requests_with_unknown_outcomes_may_or_may_not_take_effect() {
-        assert_eq!(check(&[took(5, 1), unknown(6)], &[(1, 5, 1), (2, 0, 0)]), Verdict::True);
-        assert_eq!(check(&[took(5, 1), unknown(6)], &[(1, 5, 1), (2, 6, 1), (4, 0, 0)]), Verdict::True);
-    }
-
-    #[test]
-    fn a_job_that_is_handed_out_twice_is_found() {
-        assert_refuted(&check(&[took(5, 1), took(6, 1)], &[(1, 6, 1), (2, 0, 0)]), "does not hold its job");
-        assert_refuted(&check(&[unknown(5), took(6, 1)], &[(1, 6, 2), (2, 0, 0)]), "handed out 2 times");
-    }
-
-    #[test]
-    fn a_lost_or_rejected_job_is_found() {
-        assert_refuted(&check(&[], &[(1, 0, 0)]), "is lost");
-        assert_refuted(&check(&[], &[(1, 0, 0), (2, 0, 0), (3, 0, 0)]), "exists although");
-    }
-
-    #[test]
-    fn a_retry_that_takes_a_second_job_is_found() {
-        assert_refuted(&check(&[took(5, 2)], &[(1, 5, 1), (2, 5, 1)]), "did not return it");
-        assert_refuted(&check(&[unknown(5)], &[(1, 5, 1), (2, 5, 1)]), "took two jobs");
-    }
-
-    #[test]
-    fn an_empty_reply_while_a_job_waits_is_found() {
-        let jobs = [(1, 5, 1), (2, 7, 1)];
-        assert_eq!(check(&[took(5, 1), took(7, 2), (8, Reply::Done(None))], &jobs), Verdict::True);
-        assert_refuted(&check(&[took(5, 1), (6, Reply::Done(None)), took(7, 2)], &jobs), "found the queue empty");
-    }
+#[test]
+fn an_empty_reply_while_a_job_waits_is_found() {
+    let jobs = [(1, 5, 1), (2, 7, 1)];
+    assert_eq!(check(&[took(5, 1), took(7, 2), (8, Reply::Done(None))], &jobs), Verdict::True);
+    assert_refuted(&check(&[took(5, 1), (6, Reply::Done(None)), took(7, 2)], &jobs), "found the queue empty");
 }

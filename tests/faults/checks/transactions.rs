@@ -1,186 +1,94 @@
-//! Transactions are as if one had come after the other, in the order of their revisions: each has read what those before it have
-//! left. Nothing is guessed: receipts tell which have happened, and where.
+//! The check of serializability.
 
-use std::collections::BTreeSet;
+use crate::workload::checks::Verdict;
+use crate::workload::checks::transactions::serializable;
+use crate::workload::history::{ACCOUNTS, End, History, Protocol, Read, Receipt, Row, Rows, Transacted};
 
-use super::Verdict;
-use crate::history::{ACCOUNTS, End, History, Protocol, Read, Receipt, Rows, Transacted};
-
-/// Where a transaction's reads must be true. At one revision, the commit comes before those who begin there.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Moment {
-    Commit,
-    /// Of all, also of those that lose or are given up.
-    Beginning,
+fn row(by: u64) -> Row {
+    Row { by, ..Row::default() }
 }
 
-pub fn serializable(history: &History) -> Verdict {
-    let databases: BTreeSet<&str> = history.transactions.iter().map(|done| done.database).collect();
-    let mut verdicts = databases.into_iter().map(|database| serializable_in(history, database));
-    verdicts.find(|verdict| *verdict != Verdict::True).unwrap_or(Verdict::True)
-}
-
-fn serializable_in(history: &History, database: &str) -> Verdict {
-    let mut moments = Vec::new();
-    for done in history.transactions.iter().filter(|done| done.database == database) {
-        moments.push((done.since, Moment::Beginning, done));
-        match (done.outcome, done.receipt) {
-            (End::Committed(rev), _) if done.writes.is_empty() && rev != done.since => {
-                return Verdict::False(format!("it has only read, and does not stand at its beginning: {done:?}"));
-            }
-            _ if done.writes.is_empty() => {}
-            (_, Receipt::Unknown) => return Verdict::Unknown("no node told of the receipts in the end".to_owned()),
-            (End::Not | End::Unknown, Receipt::Absent) => {}
-            (told, Receipt::At(rev))
-                if matches!(told, End::Unknown | End::Acknowledged) || told == End::Committed(rev) =>
-            {
-                moments.push((rev, Moment::Commit, done));
-            }
-            _ => return Verdict::False(format!("its client was not told what has happened: {done:?}")),
-        }
-    }
-    moments.sort_by_key(|(rev, moment, _)| (*rev, *moment));
-    let mut rows = Rows::new();
-    // Transactions for which `since` is only a lower bound, and whose snapshot must be a later state.
-    let mut unplaced: Vec<&Transacted> = Vec::new();
-    for (rev, moment, done) in moments {
-        if !has_read(done, &rows) {
-            if moment == Moment::Beginning && done.protocol == Protocol::Mongo {
-                unplaced.push(done);
-                continue;
-            }
-            return Verdict::False(format!("{moment:?} at revision {rev} of {done:?}\nthere was {rows:?}"));
-        }
-        if moment == Moment::Commit {
-            carry_out(done, &mut rows);
-            unplaced.retain(|other| !has_read(other, &rows));
-            let sum: i64 = rows.values().filter(|row| row.group == ACCOUNTS).map(|row| row.money).sum();
-            if sum != 0 {
-                return Verdict::False(format!("the accounts add up to {sum} after {done:?}"));
-            }
-        }
-    }
-    match unplaced.first() {
-        Some(done) => {
-            Verdict::False(format!("no state from revision {} on explains the reads of {done:?}", done.since))
-        }
-        None => Verdict::True,
+/// It began at `since`, read whose writes some documents had, and was committed at `rev`, which is its number too.
+fn done(since: u64, rev: u64, reads: &[(&str, Option<u64>)], writes: &[&str]) -> Transacted {
+    Transacted {
+        tag: rev,
+        since,
+        reads: reads.iter().map(|(id, by)| Read::One((*id).to_owned(), by.map(row))).collect(),
+        writes: writes.iter().map(|id| ((*id).to_owned(), Some(row(rev)))).collect(),
+        outcome: End::Committed(rev),
+        receipt: Receipt::At(rev),
+        ..Transacted::default()
     }
 }
 
-fn has_read(done: &Transacted, rows: &Rows) -> bool {
-    done.reads.iter().all(|read| agrees(read, rows))
-}
-
-fn agrees(read: &Read, rows: &Rows) -> bool {
-    match read {
-        Read::One(id, row) => rows.get(id) == row.as_ref(),
-        Read::Many(group, found) => {
-            rows.iter().filter(|(_, row)| group.is_none_or(|group| row.group == group)).eq(found)
-        }
+fn holds(transactions: &[&Transacted]) -> bool {
+    let transactions = transactions.iter().copied().cloned().collect();
+    match serializable(&History { transactions, ..History::empty() }) {
+        Verdict::Unknown(why) => panic!("{why}"),
+        verdict => verdict == Verdict::True,
     }
 }
 
-fn carry_out(done: &Transacted, rows: &mut Rows) {
-    for (id, row) in &done.writes {
-        match row {
-            Some(row) => rows.insert(id.clone(), row.clone()),
-            None => rows.remove(id),
-        };
-    }
+#[test]
+fn write_skew_and_phantoms_are_found_also_beside_an_unknown_outcome() {
+    let first = done(1, 5, &[("b", None)], &["a"]);
+    let never = Transacted { outcome: End::Unknown, receipt: Receipt::Absent, ..done(1, 3, &[], &["a"]) };
+    assert!(holds(&[&done(5, 7, &[("a", Some(5))], &["b"]), &first, &never]));
+    assert!(!holds(&[&done(1, 7, &[("a", None)], &["b"]), &first, &never]));
+    let found_none =
+        |group| Transacted { reads: vec![Read::Many(Some(group), Rows::new())], ..done(1, 7, &[], &["b"]) };
+    assert!(holds(&[&first, &found_none(1)]));
+    assert!(!holds(&[&first, &found_none(0)]));
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::history::Row;
+#[test]
+fn an_unanswered_commit_stands_where_its_receipt_is_and_not_where_it_is_first_read() {
+    let unanswered = Transacted { outcome: End::Unknown, ..done(1, 3, &[], &["a", "b"]) };
+    let over_half_of_it = done(1, 5, &[], &["a"]);
+    assert!(holds(&[&unanswered, &over_half_of_it, &done(5, 5, &[("a", Some(5)), ("b", Some(3))], &[])]));
+    assert!(!holds(&[&unanswered, &over_half_of_it, &done(5, 5, &[("a", Some(3)), ("b", Some(3))], &[])]));
+}
 
-    fn row(by: u64) -> Row {
-        Row { by, ..Row::default() }
-    }
+#[test]
+fn what_a_client_is_told_has_happened() {
+    let first = done(1, 5, &[], &["a"]);
+    assert!(!holds(&[&Transacted { outcome: End::Not, ..first.clone() }]));
+    assert!(!holds(&[&Transacted { receipt: Receipt::Absent, ..first.clone() }]));
+    assert!(!holds(&[&Transacted { receipt: Receipt::At(6), ..first }]));
+}
 
-    /// It began at `since`, read whose writes some documents had, and was committed at `rev`, which is its number too.
-    fn done(since: u64, rev: u64, reads: &[(&str, Option<u64>)], writes: &[&str]) -> Transacted {
-        Transacted {
-            tag: rev,
-            since,
-            reads: reads.iter().map(|(id, by)| Read::One((*id).to_owned(), by.map(row))).collect(),
-            writes: writes.iter().map(|id| ((*id).to_owned(), Some(row(rev)))).collect(),
-            outcome: End::Committed(rev),
-            receipt: Receipt::At(rev),
-            ..Transacted::default()
-        }
-    }
+#[test]
+fn one_that_loses_has_read_a_state_that_there_was() {
+    let lost = |by| Transacted { outcome: End::Not, receipt: Receipt::Absent, ..done(1, 7, &[("a", by)], &["b"]) };
+    assert!(holds(&[&done(1, 5, &[], &["a"]), &lost(None)]));
+    assert!(!holds(&[&done(1, 5, &[], &["a"]), &lost(Some(5))]));
+}
 
-    fn holds(transactions: &[&Transacted]) -> bool {
-        let transactions = transactions.iter().copied().cloned().collect();
-        match serializable(&History { transactions, ..History::empty() }) {
-            Verdict::Unknown(why) => panic!("{why}"),
-            verdict => verdict == Verdict::True,
-        }
-    }
+fn over_mongo(done: Transacted) -> Transacted {
+    Transacted { protocol: Protocol::Mongo, outcome: End::Acknowledged, ..done }
+}
 
-    #[test]
-    fn write_skew_and_phantoms_are_found_also_beside_an_unknown_outcome() {
-        let first = done(1, 5, &[("b", None)], &["a"]);
-        let never = Transacted { outcome: End::Unknown, receipt: Receipt::Absent, ..done(1, 3, &[], &["a"]) };
-        assert!(holds(&[&done(5, 7, &[("a", Some(5))], &["b"]), &first, &never]));
-        assert!(!holds(&[&done(1, 7, &[("a", None)], &["b"]), &first, &never]));
-        let found_none =
-            |group| Transacted { reads: vec![Read::Many(Some(group), Rows::new())], ..done(1, 7, &[], &["b"]) };
-        assert!(holds(&[&first, &found_none(1)]));
-        assert!(!holds(&[&first, &found_none(0)]));
-    }
+#[test]
+fn a_mongodb_transaction_reads_one_state_that_is_not_older_than_its_start() {
+    let (first, second) = (done(1, 3, &[], &["a", "b"]), done(3, 5, &[], &["a", "b"]));
+    let reader = |since, a, b| over_mongo(done(since, 9, &[("a", Some(a)), ("b", Some(b))], &[]));
+    assert!(holds(&[&first, &second, &reader(1, 3, 3), &reader(1, 5, 5)]));
+    assert!(!holds(&[&first, &second, &reader(1, 3, 5)]));
+    assert!(!holds(&[&first, &second, &reader(5, 3, 3)]));
+}
 
-    #[test]
-    fn an_unanswered_commit_stands_where_its_receipt_is_and_not_where_it_is_first_read() {
-        let unanswered = Transacted { outcome: End::Unknown, ..done(1, 3, &[], &["a", "b"]) };
-        let over_half_of_it = done(1, 5, &[], &["a"]);
-        assert!(holds(&[&unanswered, &over_half_of_it, &done(5, 5, &[("a", Some(5)), ("b", Some(3))], &[])]));
-        assert!(!holds(&[&unanswered, &over_half_of_it, &done(5, 5, &[("a", Some(3)), ("b", Some(3))], &[])]));
-    }
+#[test]
+fn write_skew_and_a_lost_commit_are_found_over_mongodb() {
+    let first = over_mongo(done(1, 5, &[("b", None)], &["a"]));
+    let skewed = over_mongo(done(1, 7, &[("a", None)], &["b"]));
+    assert!(holds(&[&first, &over_mongo(done(1, 7, &[("a", Some(5))], &["b"]))]));
+    assert!(!holds(&[&first, &skewed]));
+    assert!(holds(&[&first, &Transacted { database: "other", ..skewed }]));
+    assert!(!holds(&[&Transacted { receipt: Receipt::Absent, ..first }]));
+}
 
-    #[test]
-    fn what_a_client_is_told_has_happened() {
-        let first = done(1, 5, &[], &["a"]);
-        assert!(!holds(&[&Transacted { outcome: End::Not, ..first.clone() }]));
-        assert!(!holds(&[&Transacted { receipt: Receipt::Absent, ..first.clone() }]));
-        assert!(!holds(&[&Transacted { receipt: Receipt::At(6), ..first }]));
-    }
-
-    #[test]
-    fn one_that_loses_has_read_a_state_that_there_was() {
-        let lost = |by| Transacted { outcome: End::Not, receipt: Receipt::Absent, ..done(1, 7, &[("a", by)], &["b"]) };
-        assert!(holds(&[&done(1, 5, &[], &["a"]), &lost(None)]));
-        assert!(!holds(&[&done(1, 5, &[], &["a"]), &lost(Some(5))]));
-    }
-
-    fn over_mongo(done: Transacted) -> Transacted {
-        Transacted { protocol: Protocol::Mongo, outcome: End::Acknowledged, ..done }
-    }
-
-    #[test]
-    fn a_mongodb_transaction_reads_one_state_that_is_not_older_than_its_start() {
-        let (first, second) = (done(1, 3, &[], &["a", "b"]), done(3, 5, &[], &["a", "b"]));
-        let reader = |since, a, b| over_mongo(done(since, 9, &[("a", Some(a)), ("b", Some(b))], &[]));
-        assert!(holds(&[&first, &second, &reader(1, 3, 3), &reader(1, 5, 5)]));
-        assert!(!holds(&[&first, &second, &reader(1, 3, 5)]));
-        assert!(!holds(&[&first, &second, &reader(5, 3, 3)]));
-    }
-
-    #[test]
-    fn write_skew_and_a_lost_commit_are_found_over_mongodb() {
-        let first = over_mongo(done(1, 5, &[("b", None)], &["a"]));
-        let skewed = over_mongo(done(1, 7, &[("a", None)], &["b"]));
-        assert!(holds(&[&first, &over_mongo(done(1, 7, &[("a", Some(5))], &["b"]))]));
-        assert!(!holds(&[&first, &skewed]));
-        assert!(holds(&[&first, &Transacted { database: "other", ..skewed }]));
-        assert!(!holds(&[&Transacted { receipt: Receipt::Absent, ..first }]));
-    }
-
-    #[test]
-    fn money_comes_from_somewhere() {
-        let writes = vec![("a".to_owned(), Some(Row { group: ACCOUNTS, money: 1, ..row(5) }))];
-        assert!(!holds(&[&Transacted { writes, ..done(1, 5, &[], &[]) }]));
-    }
+#[test]
+fn money_comes_from_somewhere() {
+    let writes = vec![("a".to_owned(), Some(Row { group: ACCOUNTS, money: 1, ..row(5) }))];
+    assert!(!holds(&[&Transacted { writes, ..done(1, 5, &[], &[]) }]));
 }

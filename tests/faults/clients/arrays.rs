@@ -8,8 +8,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{Client, Desk};
-use crate::history::ScenarioKind;
+use crate::workload::clients::{Client, Desk};
+use crate::workload::history::ScenarioKind;
 
 const DATABASE: &str = "arrays";
 const RANGE: &str = r#"filter={"hour":{"$gte":9,"$lte":12}}"#;

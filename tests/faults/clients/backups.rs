@@ -5,10 +5,10 @@ use std::time::{Duration, Instant, UNIX_EPOCH};
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{Client, Desk};
-use crate::history::ScenarioKind;
 use crate::machines::Machine;
 use crate::workload::Options;
+use crate::workload::clients::{Client, Desk};
+use crate::workload::history::ScenarioKind;
 
 const SCHEDULE: &str = "/api/backup/schedule";
 

@@ -5,10 +5,10 @@ use std::time::Duration;
 use bson::{Document, doc};
 
 use super::mongo::{DATABASE, Session};
-use super::{Client, Desk, retry};
-use crate::history::ScenarioKind;
 use crate::mongo::{code, retryable};
-use crate::updates::Reply;
+use crate::workload::clients::{Client, Desk, retry};
+use crate::workload::history::ScenarioKind;
+use crate::workload::updates::Reply;
 
 const COLLECTION: &str = "late";
 

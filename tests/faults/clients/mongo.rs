@@ -7,16 +7,16 @@ use std::collections::HashMap;
 use bson::{Bson, Document, doc};
 use serde_json::{Value, json};
 
-use super::retry::Retryable;
-use super::wire::{self, PATIENCE};
-use super::{Desk, transactions};
 use crate::common::{LIMIT, eventually};
-use crate::directory::{Directory, Target};
 use crate::mongo::{self, Connection, code};
-use crate::updates::Reply;
+use crate::workload::clients::retry::Retryable;
+use crate::workload::clients::wire::{self, PATIENCE};
+use crate::workload::clients::{Desk, counter, transactions};
+use crate::workload::directory::{Directory, Target};
+use crate::workload::updates::Reply;
 
 /// The database with the `bson` value model.
-pub const DATABASE: &str = "mongo";
+pub const DATABASE: &str = counter::MONGO_DATABASE;
 
 /// Errors for which the harness's writes give no reason.
 const UNEXPECTED: [i64; 5] =

@@ -7,9 +7,9 @@ use bson::{DateTime, doc};
 use serde_json::json;
 
 use super::mongo::Session;
-use super::{Client, Desk};
-use crate::history::ScenarioKind;
 use crate::mongo::code;
+use crate::workload::clients::{Client, Desk};
+use crate::workload::history::ScenarioKind;
 
 pub struct Recreations(pub Session);
 

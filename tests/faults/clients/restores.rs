@@ -9,8 +9,8 @@ use std::time::Duration;
 use reqwest::Method;
 use serde_json::{Value, json};
 
-use super::{Client, Desk};
-use crate::history::ScenarioKind;
+use crate::workload::clients::{Client, Desk};
+use crate::workload::history::ScenarioKind;
 
 const TARGET: &str = "restored";
 /// Each generation is written to a database of its own, so that a late write cannot change a later one.

@@ -5,10 +5,10 @@ use std::time::Duration;
 use jettra_client::{Consistency, Error, JettraClient, ReadOptions, WriteOptions};
 use serde_json::json;
 
-use super::wire;
-use super::{Client, Desk};
-use crate::directory::{Directory, Target};
-use crate::history::{Fresh, Key, Name, Op, Outcome, Way};
+use crate::workload::clients::wire;
+use crate::workload::clients::{Client, Desk};
+use crate::workload::directory::{Directory, Target};
+use crate::workload::history::{Fresh, Key, Name, Op, Outcome, Way};
 
 pub struct Session {
     lane: Option<usize>,

@@ -9,8 +9,8 @@ use std::time::Instant;
 use super::membership::patience;
 use super::{Aim, Deed, Fault, millis, seconds, start};
 use crate::machines::Machine;
-use crate::seed::Seed;
 use crate::timeline::Entry;
+use crate::workload::seed::Seed;
 use crate::world::{Claim, Need, World};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,8 +7,8 @@ use serde_json::{Value, json};
 
 use super::{Aim, Deed, Fault, Which, millis, seconds, start};
 use crate::machines::Machine;
-use crate::seed::Seed;
 use crate::timeline::Entry;
+use crate::workload::seed::Seed;
 use crate::world::{Claim, World};
 
 /// How long it may take until the cluster does what it is told, while other faults go on and end.

@@ -27,8 +27,8 @@ use std::time::{Duration, Instant};
 use futures_util::future::BoxFuture;
 
 use crate::machines::{Leader, Machine};
-use crate::seed::Seed;
 use crate::timeline::Entry;
+use crate::workload::seed::Seed;
 use crate::world::{Claim, Need, World};
 
 /// One kind of fault.

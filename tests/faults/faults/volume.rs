@@ -14,8 +14,8 @@ use crate::common::Answer;
 use crate::environment::{SLOW_LINK_RATE, throttle};
 use crate::machines::Machine;
 use crate::network::Pair;
-use crate::seed::Seed;
 use crate::timeline::Entry;
+use crate::workload::seed::Seed;
 use crate::world::{Claim, Need, World};
 
 const DOCUMENT_BYTES: u64 = 256 << 10;

@@ -2,7 +2,7 @@
 
 use super::{Aim, Deed, Fault, millis, seconds};
 use crate::network::{Pair, Quality};
-use crate::seed::Seed;
+use crate::workload::seed::Seed;
 use crate::world::Claim;
 
 /// A way to be bad.

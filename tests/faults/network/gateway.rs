@@ -10,7 +10,7 @@ use super::links::{Links, Pair};
 use super::proxies::until;
 use super::space::harness_address;
 use super::stream::{Way, carry};
-use crate::seed::Seed;
+use crate::workload::seed::Seed;
 
 /// One proxy for each node of a network of packets. In its links, the server has the place after the last node.
 pub struct Gateway {

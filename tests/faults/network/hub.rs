@@ -10,7 +10,7 @@ use tun_rs::{InterruptEvent, SyncDevice};
 
 use super::links::{Fate, Links, Quality};
 use super::space::{MTU, Space, place_of};
-use crate::seed::Seed;
+use crate::workload::seed::Seed;
 
 /// Takes the packets that nodes send and passes them on: a thread for each node, and one for those that are late.
 pub struct Hub {

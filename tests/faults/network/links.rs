@@ -2,7 +2,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use crate::seed::Seed;
+use crate::workload::seed::Seed;
 
 /// From one place to another; the way back is a pair of its own.
 pub type Pair = (usize, usize);

@@ -28,7 +28,7 @@ pub use gateway::Gateway;
 pub use links::{Hold, Links, Pair, Quality};
 
 use crate::common::Node;
-use crate::seed::Seed;
+use crate::workload::seed::Seed;
 use hub::Hub;
 use proxies::Proxies;
 

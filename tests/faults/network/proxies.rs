@@ -16,7 +16,7 @@ use super::caller::Caller;
 use super::links::Links;
 use super::stream::{Way, carry};
 use crate::common::{Whereabouts, free_ports};
-use crate::seed::Seed;
+use crate::workload::seed::Seed;
 
 /// How often it is looked whether a node that did not listen does.
 const LOOK: Duration = Duration::from_millis(5);

@@ -13,7 +13,7 @@ use tokio::sync::mpsc;
 
 use super::links::{Fate, Links, Pair};
 use super::space::MTU;
-use crate::seed::Seed;
+use crate::workload::seed::Seed;
 
 /// After this time Linux repeats what was not acknowledged.
 pub const REPEATED: Duration = Duration::from_millis(200);

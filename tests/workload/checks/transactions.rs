@@ -1,0 +1,91 @@
+//! Transactions are as if one had come after the other, in the order of their revisions: each has read what those before it have
+//! left. Nothing is guessed: receipts tell which have happened, and where.
+
+use std::collections::BTreeSet;
+
+use super::Verdict;
+use crate::workload::history::{ACCOUNTS, End, History, Protocol, Read, Receipt, Rows, Transacted};
+
+/// Where a transaction's reads must be true. At one revision, the commit comes before those who begin there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Moment {
+    Commit,
+    /// Of all, also of those that lose or are given up.
+    Beginning,
+}
+
+pub fn serializable(history: &History) -> Verdict {
+    let databases: BTreeSet<&str> = history.transactions.iter().map(|done| done.database).collect();
+    let mut verdicts = databases.into_iter().map(|database| serializable_in(history, database));
+    verdicts.find(|verdict| *verdict != Verdict::True).unwrap_or(Verdict::True)
+}
+
+fn serializable_in(history: &History, database: &str) -> Verdict {
+    let mut moments = Vec::new();
+    for done in history.transactions.iter().filter(|done| done.database == database) {
+        moments.push((done.since, Moment::Beginning, done));
+        match (done.outcome, done.receipt) {
+            (End::Committed(rev), _) if done.writes.is_empty() && rev != done.since => {
+                return Verdict::False(format!("it has only read, and does not stand at its beginning: {done:?}"));
+            }
+            _ if done.writes.is_empty() => {}
+            (_, Receipt::Unknown) => return Verdict::Unknown("no node told of the receipts in the end".to_owned()),
+            (End::Not | End::Unknown, Receipt::Absent) => {}
+            (told, Receipt::At(rev))
+                if matches!(told, End::Unknown | End::Acknowledged) || told == End::Committed(rev) =>
+            {
+                moments.push((rev, Moment::Commit, done));
+            }
+            _ => return Verdict::False(format!("its client was not told what has happened: {done:?}")),
+        }
+    }
+    moments.sort_by_key(|(rev, moment, _)| (*rev, *moment));
+    let mut rows = Rows::new();
+    // Transactions for which `since` is only a lower bound, and whose snapshot must be a later state.
+    let mut unplaced: Vec<&Transacted> = Vec::new();
+    for (rev, moment, done) in moments {
+        if !has_read(done, &rows) {
+            if moment == Moment::Beginning && done.protocol == Protocol::Mongo {
+                unplaced.push(done);
+                continue;
+            }
+            return Verdict::False(format!("{moment:?} at revision {rev} of {done:?}\nthere was {rows:?}"));
+        }
+        if moment == Moment::Commit {
+            carry_out(done, &mut rows);
+            unplaced.retain(|other| !has_read(other, &rows));
+            let sum: i64 = rows.values().filter(|row| row.group == ACCOUNTS).map(|row| row.money).sum();
+            if sum != 0 {
+                return Verdict::False(format!("the accounts add up to {sum} after {done:?}"));
+            }
+        }
+    }
+    match unplaced.first() {
+        Some(done) => {
+            Verdict::False(format!("no state from revision {} on explains the reads of {done:?}", done.since))
+        }
+        None => Verdict::True,
+    }
+}
+
+fn has_read(done: &Transacted, rows: &Rows) -> bool {
+    done.reads.iter().all(|read| agrees(read, rows))
+}
+
+fn agrees(read: &Read, rows: &Rows) -> bool {
+    match read {
+        Read::One(id, row) => rows.get(id) == row.as_ref(),
+        Read::Many(group, found) => {
+            rows.iter().filter(|(_, row)| group.is_none_or(|group| row.group == group)).eq(found)
+        }
+    }
+}
+
+fn carry_out(done: &Transacted, rows: &mut Rows) {
+    for (id, row) in &done.writes {
+        match row {
+            Some(row) => rows.insert(id.clone(), row.clone()),
+            None => rows.remove(id),
+        };
+    }
+}

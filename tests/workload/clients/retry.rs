@@ -1,0 +1,129 @@
+//! Writes that must be applied once although they are retried on other nodes, and their HTTP form.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use reqwest::Method;
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::Desk;
+use super::wire::{self, LIMIT, Sent};
+use crate::workload::directory::Target;
+use crate::workload::history::Way;
+use crate::workload::updates::{Reply, Request};
+
+/// The database of the HTTP counter and the job queue.
+pub const DATABASE: &str = "updates";
+/// How long a write is retried.
+const PATIENCE: Duration = Duration::from_secs(20);
+
+/// A write that carries the same identity in every attempt.
+pub trait Retryable: Send {
+    fn attempt(&mut self, desk: &Desk, target: &Target) -> impl Future<Output = Reply<Value>> + Send;
+}
+
+/// Sends `write` to one node after the other until one acknowledges it, and sometimes once more after that. `parse`
+/// extracts the result from the response, or returns `None` if the response is invalid.
+pub async fn apply<T>(
+    desk: &mut Desk,
+    tag: u64,
+    write: &mut impl Retryable,
+    parse: impl FnOnce(&Value) -> Option<T>,
+) -> Request<T> {
+    let start = desk.work.now();
+    let mut reply = settle(desk, write).await;
+    let end = desk.work.now();
+    if let Reply::Done(first) = &reply
+        && desk.seed.chance(15)
+        && let Some(target) = desk.node()
+    {
+        match write.attempt(desk, &target).await {
+            Reply::Done(again) if again != *first => {
+                reply = Reply::Invalid(format!("{first}, then {again} for a retry"))
+            }
+            Reply::Invalid(why) => reply = Reply::Invalid(format!("{first}, then {why} for a retry")),
+            _ => {}
+        }
+    }
+    desk.work.operations.fetch_add(1, Ordering::Relaxed);
+    let reply = match reply {
+        Reply::Done(response) => parse(&response).map_or_else(|| Reply::Invalid(response.to_string()), Reply::Done),
+        Reply::Rejected(why) => Reply::Rejected(why),
+        Reply::Unknown(why) => Reply::Unknown(why),
+        Reply::Invalid(why) => Reply::Invalid(why),
+    };
+    Request { tag, start, end, reply }
+}
+
+async fn settle(desk: &mut Desk, write: &mut impl Retryable) -> Reply<Value> {
+    let give_up = Instant::now() + PATIENCE;
+    let longest_pause = desk.work.retry_pause();
+    let mut outcome = Reply::Rejected("no node".to_owned());
+    let mut next = desk.node();
+    while let Some(target) = next {
+        match write.attempt(desk, &target).await {
+            settled @ (Reply::Done(_) | Reply::Invalid(_)) => return settled,
+            // A rejection says nothing about earlier attempts.
+            Reply::Rejected(_) if matches!(outcome, Reply::Unknown(_)) => {}
+            failed => outcome = failed,
+        }
+        if Instant::now() > give_up || desk.work.is_over() {
+            break;
+        }
+        tokio::time::sleep(desk.seed.between(Duration::from_millis(5), longest_pause)).await;
+        next = desk.node_after(&target.name);
+    }
+    outcome
+}
+
+/// Gives the commands of one HTTP client their `Idempotency-Key` or `Jettra-Session` header.
+pub struct Commands {
+    way: Way,
+    sequence: u64,
+}
+
+impl Commands {
+    pub fn new(way: Way) -> Self {
+        Commands { way, sequence: 0 }
+    }
+
+    /// The client's next command, in mongosh syntax.
+    pub fn command(&mut self, desk: &Desk, text: &str) -> Command {
+        self.sequence += 1;
+        let (client, sequence) = (format!("{}-client-{}", desk.work.run, desk.number), self.sequence);
+        let header = if self.way == Way::Session {
+            ("Jettra-Session", format!("{client};{sequence};{}", sequence - 1))
+        } else {
+            ("Idempotency-Key", format!("{client}-{sequence}"))
+        };
+        Command { header, body: json!({ "command": text }).to_string() }
+    }
+}
+
+/// A request to `POST /api/command`.
+pub struct Command {
+    header: (&'static str, String),
+    body: String,
+}
+
+impl Retryable for Command {
+    async fn attempt(&mut self, desk: &Desk, target: &Target) -> Reply<Value> {
+        let url = format!("{}/api/command?db={DATABASE}&{LIMIT}", target.url);
+        let request = desk.http.request(&desk.work.directory, Method::POST, &url);
+        let answer = match wire::send(request.header(self.header.0, &self.header.1).body(self.body.clone())).await {
+            Sent::Answer(answer) => answer,
+            Sent::Never(why) => return Reply::Rejected(why),
+            Sent::Lost(why) => return Reply::Unknown(why),
+        };
+        if answer.status == 200 {
+            return answer.success().map_or_else(Reply::Invalid, Reply::Done);
+        }
+        match answer.error_code().as_str() {
+            "timeout" | "internal" => Reply::Unknown(answer.shown()),
+            // The state machine evaluates these commands, so they never conflict.
+            "conflict" | "bad_request" | "not_found" => Reply::Invalid(answer.shown()),
+            _ => Reply::Rejected(answer.shown()),
+        }
+    }
+}

@@ -1,0 +1,110 @@
+//! Transactions over HTTP.
+
+use std::time::Duration;
+
+use reqwest::Method;
+use serde_json::{Value, json};
+
+use super::{COLLECTION, DATABASE, Pattern, Transport, index, row, rows, run};
+use crate::workload::clients::wire::{self, LIMIT, Sent};
+use crate::workload::clients::{Client, Desk};
+use crate::workload::history::{End, Row, Rows, Transacted};
+
+/// The longest pause of a slow transaction before a read. Its node compacts or installs a snapshot meanwhile.
+const THINKING: Duration = Duration::from_secs(4);
+
+pub struct Transactions {
+    pattern: Pattern,
+    has_index: bool,
+    is_slow: bool,
+}
+
+impl Transactions {
+    pub fn quick(pattern: Pattern) -> Self {
+        Transactions { pattern, has_index: false, is_slow: false }
+    }
+
+    pub fn slow() -> Self {
+        Transactions { pattern: Pattern::Mixed, has_index: false, is_slow: true }
+    }
+}
+
+/// Sends one request and returns its result or its error, which is `null` if there was no response.
+async fn ask(desk: &Desk, url: &str, method: Method, path: &str, body: String) -> Result<Value, Value> {
+    let request = desk.http.request(&desk.work.directory, method, &format!("{url}{path}&{LIMIT}")).body(body);
+    let Sent::Answer(answer) = wire::send(request).await else { return Err(Value::Null) };
+    answer.success().map_err(|_| serde_json::from_str::<Value>(&answer.body).unwrap_or_default()["error"].clone())
+}
+
+impl Client for Transactions {
+    async fn step(&mut self, desk: &mut Desk) {
+        let Some(url) = desk.node().map(|target| target.url) else { return };
+        if !self.has_index {
+            self.has_index = ask(desk, &url, Method::POST, "/api/index?", index().to_string()).await.is_ok();
+        }
+        let start = desk.work.now();
+        let Ok(begun) = ask(desk, &url, Method::POST, "/api/tx/begin?", String::new()).await else { return };
+        let (id, since) = (begun["txID"].as_str().unwrap().to_owned(), begun["rev"].as_u64().unwrap());
+        let done = Transacted { tag: desk.work.tag(), start, database: DATABASE, since, ..Transacted::default() };
+        run(desk, &mut Transaction { url, id, is_slow: self.is_slow }, self.pattern, done).await;
+    }
+}
+
+struct Transaction {
+    url: String,
+    id: String,
+    is_slow: bool,
+}
+
+impl Transaction {
+    async fn ask(&self, desk: &mut Desk, method: Method, path: &str, body: String) -> Result<Value, Value> {
+        // Another node relays the request to the owner.
+        let relay = if desk.seed.chance(15) { desk.node() } else { None };
+        let url = relay.as_ref().map_or(&self.url, |node| &node.url);
+        ask(desk, url, method, &format!("/api/{path}&db={DATABASE}&tx={}", self.id), body).await
+    }
+
+    async fn read(&self, desk: &mut Desk, path: &str) -> Result<Value, Value> {
+        if self.is_slow && !desk.work.is_over() {
+            tokio::time::sleep(desk.seed.between(Duration::ZERO, THINKING)).await;
+        }
+        self.ask(desk, Method::GET, path, String::new()).await
+    }
+}
+
+impl Transport for Transaction {
+    async fn get(&mut self, desk: &mut Desk, id: &str) -> Option<Option<Row>> {
+        match self.read(desk, &format!("doc?col={COLLECTION}&id={id}")).await {
+            Ok(document) => Some(Some(row(&document))),
+            // With `txID`, the error is about the transaction.
+            Err(error) if error["code"] == "not_found" && error["txID"].is_null() => Some(None),
+            Err(_) => None,
+        }
+    }
+
+    async fn find(&mut self, desk: &mut Desk, group: Option<usize>) -> Option<Rows> {
+        let filter = group.map(|group| format!("&filter=%7B%22group%22:{group}%7D")).unwrap_or_default();
+        rows(&self.read(desk, &format!("query?col={COLLECTION}{filter}")).await.ok()?)
+    }
+
+    async fn put(&mut self, desk: &mut Desk, col: &str, id: &str, row: Option<&Row>) -> Option<()> {
+        let (method, body) = row.map_or((Method::DELETE, String::new()), |row| (Method::PUT, json!(row).to_string()));
+        self.ask(desk, method, &format!("doc?col={col}&id={id}"), body).await.ok().map(drop)
+    }
+
+    async fn commit(&mut self, desk: &mut Desk, attempts: usize) -> End {
+        let path = format!("/api/tx/commit?txID={}", self.id);
+        for _ in 0..attempts {
+            match ask(desk, &self.url, Method::POST, &path, String::new()).await {
+                Ok(answer) => return End::Committed(answer["rev"].as_u64().unwrap()),
+                // Both mean that nothing was written.
+                Err(error) if error["code"] == "conflict" || error["code"] == "not_found" => return End::Not,
+                Err(_) => tokio::time::sleep(Duration::from_millis(300)).await,
+            }
+            if let Some(other) = desk.node() {
+                self.url = other.url;
+            }
+        }
+        End::Unknown
+    }
+}

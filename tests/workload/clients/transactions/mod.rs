@@ -1,0 +1,235 @@
+//! Transactions that read some documents and write others, so that the wrong order shows: each write carries its transaction's
+//! number, and each transaction remembers what it has read. One that writes also writes a receipt, which nobody changes: that tells
+//! in the end whether it has happened, and at which revision, whatever its client was told.
+//!
+//! This file chooses the reads and writes; a [`Transport`] sends them.
+
+mod http;
+
+use std::sync::atomic::Ordering;
+
+use serde_json::{Value, json};
+
+pub use self::http::Transactions;
+use super::Desk;
+use super::wire::{self, Http};
+use crate::workload::history::{ACCOUNTS, End, Read, Receipt, Row, Rows, Transacted};
+use crate::workload::work::Work;
+
+/// They have a database of their own: watchers are told the others' changes.
+pub const DATABASE: &str = "transactions";
+/// The collection of the rows, which has an index on `group`.
+pub const COLLECTION: &str = "c";
+const RECEIPTS: &str = "receipts";
+/// Documents of a group.
+const MEMBERS: usize = 3;
+/// The groups below this one are for any use.
+const FREE: usize = ACCOUNTS;
+/// The group of the lists, and how many of its last items each keeps.
+const LISTS: usize = ACCOUNTS + 1;
+const ITEMS: usize = 8;
+const COMMIT_ATTEMPTS: usize = 12;
+
+/// The index of [`DATABASE`], as the body of `POST /api/index`.
+pub fn index() -> Value {
+    json!({ "database": DATABASE, "collection": COLLECTION, "field": "group" })
+}
+
+/// The reads and writes of a transaction.
+#[derive(Clone, Copy)]
+pub enum Pattern {
+    /// Any of several anomalies' patterns, or random operations.
+    Mixed,
+    /// Reads one range and inserts into it or deletes from it, so any two concurrent transactions conflict.
+    Toggle,
+}
+
+/// The operations of one open transaction. Each returns `None` if it failed.
+pub trait Transport: Send {
+    fn get(&mut self, desk: &mut Desk, id: &str) -> impl Future<Output = Option<Option<Row>>> + Send;
+
+    /// Finds the rows of a group by the index, or all rows.
+    fn find(&mut self, desk: &mut Desk, group: Option<usize>) -> impl Future<Output = Option<Rows>> + Send;
+
+    /// Saves a row, or deletes the document if `row` is `None`.
+    fn put(
+        &mut self,
+        desk: &mut Desk,
+        col: &str,
+        id: &str,
+        row: Option<&Row>,
+    ) -> impl Future<Output = Option<()>> + Send;
+
+    /// Sends the commit up to `attempts` times: first to the transaction's node, then to any node.
+    fn commit(&mut self, desk: &mut Desk, attempts: usize) -> impl Future<Output = End> + Send;
+}
+
+/// Runs a transaction that has begun, and records it. Returns whether it got as far as its commit.
+pub async fn run(desk: &mut Desk, transport: &mut impl Transport, pattern: Pattern, done: Transacted) -> bool {
+    let mut open = Open { desk, transport, done };
+    let is_complete = open.work(pattern).await.is_some();
+    let Open { desk, transport, mut done } = open;
+    if is_complete {
+        // Some clients never retry.
+        let attempts = if desk.seed.chance(25) { 1 } else { COMMIT_ATTEMPTS };
+        done.outcome = transport.commit(desk, attempts).await;
+    }
+    done.end = desk.work.now();
+    desk.work.operations.fetch_add(1, Ordering::Relaxed);
+    desk.book.transactions.push(done);
+    is_complete
+}
+
+/// An open transaction. An operation that fails returns `None`, and the transaction is then never committed.
+struct Open<'a, T> {
+    desk: &'a mut Desk,
+    transport: &'a mut T,
+    done: Transacted,
+}
+
+/// A group, and a member of it.
+type Place = (usize, usize);
+
+fn id((group, member): Place) -> String {
+    format!("{group}-{member}")
+}
+
+fn receipt_id(tag: u64) -> String {
+    format!("tx-{tag}")
+}
+
+impl<T: Transport> Open<'_, T> {
+    async fn work(&mut self, pattern: Pattern) -> Option<()> {
+        match (pattern, self.desk.seed.below(8)) {
+            (Pattern::Toggle, _) => self.toggle().await?,
+            (_, 0) => self.transfer().await?,
+            (_, 1) => self.write_skew().await?,
+            (_, 2) => self.phantom().await?,
+            (_, 3) => self.append().await?,
+            _ => self.anything().await?,
+        }
+        if !self.done.writes.is_empty() {
+            self.transport.put(self.desk, RECEIPTS, &receipt_id(self.done.tag), Some(&Row::default())).await?;
+        }
+        Some(())
+    }
+
+    /// Money goes from one account to another. One that is not there has none, and debts are allowed: the sum is always 0.
+    async fn transfer(&mut self) -> Option<()> {
+        let (from, to) = self.pair(ACCOUNTS);
+        let amount = 1 + self.desk.seed.below(100) as i64;
+        for (account, more) in [(from, -amount), (to, amount)] {
+            let money = self.read(account).await?.unwrap_or_default().money + more;
+            self.write(account, Some(Row { money, ..Row::default() })).await?;
+        }
+        Some(())
+    }
+
+    /// One of two may leave where both are there.
+    async fn write_skew(&mut self) -> Option<()> {
+        let (own, other) = self.pair(0);
+        let there = [self.read(own).await?, self.read(other).await?];
+        self.write(own, there.contains(&None).then(Row::default)).await
+    }
+
+    /// One may enter a group that is empty.
+    async fn phantom(&mut self) -> Option<()> {
+        let (own, _) = self.pair(1);
+        let is_empty = self.query(Some(own.0)).await?.is_empty();
+        self.write(own, is_empty.then(Row::default)).await
+    }
+
+    async fn toggle(&mut self) -> Option<()> {
+        let (own, _) = self.pair(2);
+        let is_absent = !self.query(Some(own.0)).await?.contains_key(&id(own));
+        self.write(own, is_absent.then(Row::default)).await
+    }
+
+    async fn append(&mut self) -> Option<()> {
+        let (place, _) = self.pair(LISTS);
+        let mut list = self.read(place).await?.unwrap_or_default().list;
+        list.push(self.done.tag);
+        list.drain(..list.len().saturating_sub(ITEMS));
+        self.write(place, Some(Row { list, ..Row::default() })).await
+    }
+
+    /// Reads, then writes that have nothing to do with them, or none.
+    async fn anything(&mut self) -> Option<()> {
+        for _ in 0..=self.desk.seed.below(2) {
+            let place = (self.desk.seed.below(LISTS + 1), self.desk.seed.below(MEMBERS));
+            match self.desk.seed.below(4) {
+                0 | 1 => drop(self.read(place).await?),
+                2 => drop(self.query(Some(place.0)).await?),
+                _ => drop(self.query(None).await?),
+            }
+        }
+        for _ in 0..self.desk.seed.below(3) {
+            let place = (self.desk.seed.below(FREE), self.desk.seed.below(MEMBERS));
+            let row = self.desk.seed.chance(80).then(Row::default);
+            self.write(place, row).await?;
+        }
+        Some(())
+    }
+
+    /// Two members of a group.
+    fn pair(&mut self, group: usize) -> (Place, Place) {
+        let one = self.desk.seed.below(MEMBERS);
+        ((group, one), (group, (one + 1 + self.desk.seed.below(MEMBERS - 1)) % MEMBERS))
+    }
+
+    async fn read(&mut self, place: Place) -> Option<Option<Row>> {
+        let row = self.transport.get(self.desk, &id(place)).await?;
+        self.done.reads.push(Read::One(id(place), row.clone()));
+        Some(row)
+    }
+
+    /// A group, by the index; or all documents.
+    async fn query(&mut self, group: Option<usize>) -> Option<Rows> {
+        let found = self.transport.find(self.desk, group).await?;
+        self.done.reads.push(Read::Many(group, found.clone()));
+        Some(found)
+    }
+
+    /// Saves a document, or deletes it.
+    async fn write(&mut self, place: Place, row: Option<Row>) -> Option<()> {
+        let row = row.map(|row| Row { group: place.0, by: self.done.tag, ..row });
+        self.transport.put(self.desk, COLLECTION, &id(place), row.as_ref()).await?;
+        self.done.writes.push((id(place), row));
+        Some(())
+    }
+}
+
+fn row(document: &Value) -> Row {
+    serde::Deserialize::deserialize(document).unwrap_or_else(|_| panic!("no transaction wrote {document}"))
+}
+
+/// The rows in an array of documents.
+pub fn rows(documents: &Value) -> Option<Rows> {
+    let with_id = |document: &Value| (document["_id"].as_str().unwrap().to_owned(), row(document));
+    Some(documents.as_array()?.iter().map(with_id).collect())
+}
+
+/// Looks for the receipts of those that wrote, once nobody writes any more.
+pub async fn find_receipts(work: &Work, transactions: &mut [Transacted]) {
+    let http = Http::new(&work.directory);
+    let mut writers: Vec<_> = transactions.iter_mut().filter(|done| !done.writes.is_empty()).collect();
+    // Several at a time, because each read takes a round trip to a majority.
+    for batch in writers.chunks_mut(8) {
+        let receipts = futures_util::future::join_all(batch.iter().map(|done| receipt(work, &http, done))).await;
+        for (done, receipt) in batch.iter_mut().zip(&receipts) {
+            done.receipt = *receipt;
+        }
+        if receipts.contains(&Receipt::Unknown) {
+            return;
+        }
+    }
+}
+
+async fn receipt(work: &Work, http: &Http, done: &Transacted) -> Receipt {
+    let path = format!("/api/doc?db={}&col={RECEIPTS}&id={}", done.database, receipt_id(done.tag));
+    match wire::final_read(http, &work.directory, &path).await {
+        Some(answer) if answer.status == 200 => Receipt::At(wire::etag(&answer).unwrap()),
+        Some(_) => Receipt::Absent,
+        None => Receipt::Unknown,
+    }
+}
