@@ -1,0 +1,116 @@
+//! The workloads and their clients. Each seed omits some workloads and favours others.
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::sync::watch;
+use tokio::task::{JoinHandle, spawn_local};
+use tokio::time::timeout;
+
+use super::bursts::{Burst, Bursts};
+use super::expiry::Expiry;
+use super::{indexes, stale_reads};
+use crate::workload::Work;
+use crate::workload::clients::counter::Counter;
+use crate::workload::clients::keyed::Keyed;
+use crate::workload::clients::local::Local;
+use crate::workload::clients::plain::Plain;
+use crate::workload::clients::readers::Reader;
+use crate::workload::clients::retry::Commands;
+use crate::workload::clients::transactions::{Pattern, Transactions};
+use crate::workload::clients::wire::PATIENCE;
+use crate::workload::clients::{Book, Client, Desk, groups, queue};
+use crate::workload::history::Way;
+use crate::workload::seed::Seed;
+use crate::world::World;
+
+/// Starts all clients. Each waits for the bursts of its workload.
+pub fn start(
+    world: &World,
+    work: &Arc<Work>,
+    seed: &Seed,
+    bursts: &mut Bursts,
+    expiry: &Rc<Expiry>,
+) -> Vec<JoinHandle<Book>> {
+    let mut team = Team { work, seed, tasks: Vec::new() };
+
+    let documents = bursts.add("documents", &[2, 4, 8]);
+    team.add(&documents, Plain::on(0));
+    team.add(&documents, Plain::on(0));
+    team.add(&documents, Keyed::on(0));
+    team.add(&documents, Keyed::on_cold());
+    for target in work.directory.targets() {
+        team.add(&documents, Reader::of(0));
+        team.add(&documents, Local::of(target.name));
+    }
+
+    let reads = bursts.add("stale-reads", &[0, 2, 4]);
+    for _ in 0..3 {
+        let world = world.clone();
+        team.spawn(&reads, async move |desk| stale_reads::step(&world, desk).await);
+    }
+
+    let batches = bursts.add("batches", &[0, 0, 1]);
+    for way in [Way::Plain, Way::Keyed] {
+        team.add(&batches, groups::Writer::of(0, way));
+        team.add(&batches, groups::Reader::of(0));
+    }
+
+    let transactions = bursts.add("transactions", &[0, 1, 3]);
+    let phantoms = bursts.add("phantoms", &[0, 1, 1]);
+    team.add(&transactions, Transactions::slow());
+    for _ in 0..3 {
+        team.add(&transactions, Transactions::quick(Pattern::Mixed));
+        team.add(&phantoms, Transactions::quick(Pattern::Toggle));
+    }
+
+    let updates = bursts.add("updates", &[0, 1, 4]);
+    for way in [Way::Keyed, Way::Session] {
+        team.add(&updates, Counter::over(Commands::new(way)));
+        team.add(&updates, queue::Worker::new(way));
+    }
+
+    let builds = bursts.add("indexes", &[0, 1, 3]);
+    for _ in 0..3 {
+        let world = world.clone();
+        team.spawn(&builds, async move |desk| timeout(PATIENCE, indexes::step(&world, desk)).await.unwrap_or(()));
+    }
+
+    let expiry = expiry.clone();
+    team.spawn(&bursts.add("expiry", &[0, 1, 3]), async move |desk| {
+        timeout(PATIENCE, expiry.step(desk)).await.unwrap_or(())
+    });
+    team.tasks
+}
+
+/// The clients that have been started.
+struct Team<'a> {
+    work: &'a Arc<Work>,
+    seed: &'a Seed,
+    tasks: Vec<JoinHandle<Book>>,
+}
+
+impl Team<'_> {
+    fn add(&mut self, bursts: &watch::Receiver<Burst>, mut client: impl Client) {
+        self.spawn(bursts, async move |desk| client.step(desk).await);
+    }
+
+    fn spawn(&mut self, bursts: &watch::Receiver<Burst>, mut step: impl AsyncFnMut(&mut Desk) + 'static) {
+        let mut bursts = bursts.clone();
+        let mut desk = Desk::new(self.work, self.seed, self.tasks.len() as u32 + 1);
+        self.tasks.push(spawn_local(async move {
+            while bursts.changed().await.is_ok() {
+                let Burst { steps, spread } = *bursts.borrow();
+                for _ in 0..steps {
+                    tokio::time::sleep(desk.seed.between(Duration::ZERO, spread)).await;
+                    if desk.work.is_over() {
+                        break;
+                    }
+                    step(&mut desk).await;
+                }
+            }
+            desk.book
+        }));
+    }
+}

@@ -1,0 +1,127 @@
+//! The clients of a random run.
+//!
+//! Most of them are the fault tests' clients, from `tests/workload/`.
+//!
+//! - `bursts`: when each workload is active
+//! - `mix`: the clients of each workload
+//! - `expiry`, `indexes`, `stale_reads`: the workloads that only the simulator has
+
+mod bursts;
+pub mod expiry;
+pub mod indexes;
+mod mix;
+mod stale_reads;
+
+use std::rc::Rc;
+use std::sync::Arc;
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::task::{JoinHandle, spawn_local};
+
+use self::expiry::Expiry;
+use crate::transport::Connector;
+use crate::workload::clients::{Desk, indexed, queue, retry, transactions, wire};
+use crate::workload::directory::{Directory, Target};
+use crate::workload::seed::Seed;
+use crate::workload::{Options, Running, Work, history};
+use crate::world::{Machine, Rng, World};
+
+/// How long clients take to learn of a new or moved node.
+const DISCOVERY_INTERVAL: Duration = Duration::from_millis(250);
+
+/// The running clients.
+pub struct Clients {
+    running: Running,
+    work: Arc<Work>,
+    expiry: Rc<Expiry>,
+    conductor: JoinHandle<()>,
+}
+
+/// The records of the clients, and a client for the final reads.
+pub struct History {
+    pub requests: history::History,
+    pub expiry: Rc<Expiry>,
+    pub desk: Desk,
+}
+
+/// Creates the databases and starts the clients. The cluster must be healthy.
+pub async fn start(world: &World) -> Clients {
+    let rng = world.rng("clients");
+    let directory = discover(world);
+    let options = Options {
+        hot: 1,
+        cold: 4,
+        rotation: Duration::from_secs(15),
+        pace: rng.millis(2_000..=8_000),
+        // A watcher that moves after each event often subscribes while further writes are applied.
+        watcher_stay: Duration::from_millis(*rng.pick(&[1, 1, 100, 3_000])),
+        updates: true,
+        ..Options::default()
+    };
+
+    let (expiry, ()) =
+        tokio::join!(Expiry::create(world, &directory, draw_model(&rng)), create_schema(&directory, &options, &rng));
+    let expiry = Rc::new(expiry);
+
+    let mut bursts = bursts::Bursts::new(world, rng.fork("bursts"));
+    let running = Running::start(&directory, &Seed::new(rng.u64()), options, |work, seed| {
+        mix::start(world, work, seed, &mut bursts, &expiry)
+    });
+    Clients { work: running.work().clone(), running, expiry, conductor: spawn_local(bursts.run()) }
+}
+
+impl Clients {
+    /// Waits for the requests in flight and for the watchers. All faults must have healed.
+    pub async fn stop(self) -> History {
+        self.conductor.abort();
+        let requests = self.running.stop().await;
+        History { requests, expiry: self.expiry, desk: Desk::new(&self.work, &Seed::new(0), 0) }
+    }
+}
+
+/// A directory that follows the members for the rest of the run.
+fn discover(world: &World) -> Directory {
+    let connector = Connector::new(world.network().attach("clients"));
+    let directory = Directory::new(connector, Some(world.authorization()));
+    directory.set(targets(world));
+
+    let world = world.clone();
+    let updated = directory.clone();
+    spawn_local(async move {
+        loop {
+            tokio::time::sleep(DISCOVERY_INTERVAL).await;
+            updated.set(targets(&world));
+        }
+    });
+    directory
+}
+
+fn targets(world: &World) -> Vec<Target> {
+    let target =
+        |machine: &Machine| Target { name: machine.name().to_owned(), url: machine.url(), mongo_address: None };
+    world.members().iter().map(target).collect()
+}
+
+fn draw_model(rng: &Rng) -> &'static str {
+    if rng.percent(50) { "json" } else { "bson" }
+}
+
+async fn create_schema(directory: &Directory, options: &Options, rng: &Rng) {
+    let create = async |name: &str| {
+        wire::set_up(directory, "/api/dbs", &json!({ "name": name, "model": draw_model(rng) })).await;
+    };
+    tokio::join!(
+        create(&options.database),
+        create(retry::DATABASE),
+        create(transactions::DATABASE),
+        create(indexes::DATABASE)
+    );
+
+    let by_group = transactions::index();
+    tokio::join!(
+        indexed::make(directory),
+        queue::create_index(directory),
+        wire::set_up(directory, "/api/index", &by_group)
+    );
+}

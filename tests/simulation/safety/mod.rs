@@ -1,0 +1,65 @@
+//! The safety verdicts of a random run.
+
+mod digests;
+mod elections;
+
+use std::time::Duration;
+
+use crate::clients::expiry::Expiry;
+use crate::clients::{History, indexes};
+use crate::workload::checks::{self, Verdict};
+use crate::workload::clients::Desk;
+use crate::workload::ending::Final;
+use crate::world::World;
+
+/// How long a healthy cluster may take to finish its background work.
+const BACKGROUND_LIMIT: Duration = Duration::from_secs(30);
+
+/// Checks the history and the final state of every node. All nodes must be ready.
+pub async fn check(world: &World, history: History) {
+    elections::check(world);
+
+    let History { requests, expiry, desk } = history;
+    let directory = &desk.work.directory;
+
+    let mut end = Final::gather(directory, &requests).await;
+    end.digests = digests::compare(world, &desk).await;
+    let report = checks::check(&requests, &end);
+    world.trace().record(None, "history", report.to_string().lines().take(4).collect::<Vec<_>>().join("; "));
+
+    // A violation often leaves other checks undecided, and only the first failure is reported.
+    let mut verdicts = report.checks;
+    verdicts.sort_by_key(|(_, verdict)| !matches!(verdict, Verdict::False(_)));
+    for (name, verdict) in verdicts {
+        match verdict {
+            Verdict::True => {}
+            Verdict::False(evidence) => world.fail(name, evidence),
+            Verdict::Unknown(why) => world.fail(name, format!("undecided: {why}")),
+        }
+    }
+
+    for node in directory.targets() {
+        check_indexes(world, &desk, &node.url).await;
+        check_expiry(world, &desk, &node.url, &expiry).await;
+    }
+}
+
+/// Every build ends, and its index has all documents.
+async fn check_indexes(world: &World, desk: &Desk, url: &str) {
+    let path = format!("/api/index?{}", indexes::NAMESPACE);
+    let compare_all = async || {
+        for index in desk.fetch(url, &path).await?.as_array().unwrap() {
+            indexes::compare(world, desk, url, index["name"].as_str().unwrap(), 0).await?;
+        }
+        Some(())
+    };
+    world.until("all indexes are ready", BACKGROUND_LIMIT, compare_all).await;
+}
+
+/// Exactly the overdue documents have expired.
+async fn check_expiry(world: &World, desk: &Desk, url: &str, expiry: &Expiry) {
+    // Below level 11, nothing expires while cluster time is ahead of the clocks.
+    let may_be_late = world.settings().feature_level < 11 && !world.max_clock_lead().is_zero();
+    let has_expired = async || expiry.check(desk, url).await.filter(|overdue| *overdue == 0 || may_be_late);
+    world.until("overdue documents expire", BACKGROUND_LIMIT, has_expired).await;
+}
