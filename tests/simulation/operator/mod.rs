@@ -11,6 +11,6 @@ mod formation;
 mod settling;
 
 pub use self::actions::{Action, perform};
-pub use self::api::{leader, voters};
+pub use self::api::voters;
 pub use self::formation::form;
 pub use self::settling::settle;
