@@ -30,12 +30,10 @@ impl Disk for Handle {
     fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
         let switches_state = path.ends_with("CURRENT") && self.exists(path);
         self.allocate()?.create(path, Node::File(bytes.to_vec()))?;
-        self.sync_parent(path)?;
-
         if switches_state {
             self.record("snapshot-installed", "");
         }
-        Ok(())
+        self.sync_parent(path)
     }
 
     fn write_private(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {

@@ -9,6 +9,7 @@ mod failover;
 mod formation;
 mod harness;
 mod health;
+mod interrupted_writes;
 mod membership;
 mod slow_setup;
 mod stale_reads;
