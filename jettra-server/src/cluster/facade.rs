@@ -156,9 +156,9 @@ impl Cluster {
         request_registration(self.local.clone(), peers, voter).await;
     }
 
-    /// Announces this node's URL to the members and `peers` until that URL is registered.
+    /// Announces this node's URL to the members and `peers` whenever they may not know it.
     pub async fn announce_move(self: Arc<Self>, consensus: Arc<Consensus>, peers: Vec<String>) {
-        announce_move(self.local.clone(), consensus, peers).await;
+        announce_move(self.local.clone(), self.routing.reads.clone(), consensus, peers).await;
     }
 
     /// Verifies that member `raft_id` is at `url`, and records the move.

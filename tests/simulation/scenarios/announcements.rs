@@ -26,8 +26,11 @@ fn a_joiner_that_moves_before_it_has_any_data_is_found() {
 
         let joiner = &cluster.nodes[1];
         joiner.start().await;
-        let has_raft_id = async || joiner.get("/readyz").await.body.contains("raft id").then_some(());
-        world.until("the joiner has its membership", LIMIT, has_raft_id).await;
+        eventually(LIMIT, "the joiner is a learner", async || {
+            let member = cluster.nodes[0].try_get("/api/doc?db=_system&col=_clusternodes&id=node2").await?.success()?;
+            if member["voter"] == false { Ok(()) } else { Err(member.to_string()) }
+        })
+        .await;
 
         joiner.move_port();
         joiner.restart().await;

@@ -1,5 +1,6 @@
 //! Members whose URL has changed: they announce it, prove it, and the leader registers the new URL.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -8,46 +9,78 @@ use serde_json::{Value, json};
 
 use super::changes::{CHANGE_TIMEOUT, Changes};
 use super::join::ASK_AGAIN;
-use crate::cluster::local::lifecycle::Stop;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::local::node_url::normalize_url;
+use crate::cluster::routing::consistency::ReadBarrier;
 use crate::document::NodeName;
 use crate::error::{Error, Result};
 use crate::peers::{NodeInfo, PeerError, Target};
 use crate::raft::{Consensus, Envelope, Member};
 use crate::state::{MemberDoc, NodeChange, Op};
 
-/// A member that is not where it is registered tells the others, until they have registered it where it is. It may
-/// know others by their documents, or by `peers` where they have moved too.
-pub async fn announce_move(local: Arc<LocalNode>, consensus: Arc<Consensus>, peers: Vec<String>) {
-    let mut stopped = local.lifecycle.stopped();
-    let mut refused = None;
-    for round in 0.. {
-        let docs = consensus.state().members();
-        let registered = |doc: &MemberDoc| doc.raft_id == consensus.id() && doc.url == local.url();
-        // Once it is told in any case: it may have been elsewhere for a while and be back.
-        if docs.is_empty() || (round > 0 && docs.iter().any(registered)) {
-            return;
+/// Announces this node's URL whenever another member may not know it, until the node stops or is removed. The configured
+/// `peers` lead to members that have moved too.
+pub async fn announce_move(
+    local: Arc<LocalNode>,
+    reads: Arc<ReadBarrier>,
+    consensus: Arc<Consensus>,
+    peers: Vec<String>,
+) {
+    // A member may remember a URL that this node used briefly and never registered, so each one is informed once.
+    let mut uninformed: BTreeSet<u64> = consensus.state().members().iter().map(|doc| doc.raft_id).collect();
+    let mut has_caught_up = false;
+    let mut rejections = BTreeMap::new();
+
+    while local.peers.removed_at().is_none() {
+        // Until this node has caught up, its state may lack its registration or a later change of its URL.
+        has_caught_up |= reads.is_current();
+        let members = consensus.state().members();
+        let is_registered =
+            has_caught_up && members.iter().any(|doc| doc.raft_id == consensus.id() && doc.url == local.url());
+
+        let recipients = members.iter().filter(|doc| !is_registered || uninformed.contains(&doc.raft_id));
+        let mut urls: BTreeSet<&str> = recipients.map(|doc| doc.url.as_str()).collect();
+        if !is_registered {
+            urls.extend(peers.iter().map(String::as_str));
         }
-        let mut urls: Vec<String> = docs.into_iter().map(|doc| doc.url).chain(peers.iter().cloned()).collect();
-        urls.sort_unstable();
-        urls.dedup();
-        for url in urls.iter().filter(|url| url.as_str() != local.url()) {
-            match send_move(&local, &consensus, url).await {
-                // One that starts itself has nothing against it.
-                Err(PeerError::Refused(e) | PeerError::NotLetIn(e))
-                    if e.code() != ErrorCode::Unavailable && refused.as_deref() != Some(e.message()) =>
-                {
-                    tracing::warn!(peer = url, error = e.message(), "a member rejected this node's URL");
-                    refused = Some(e.message().to_owned());
-                }
-                Err(e) => tracing::debug!(peer = url, error = %e, "failed to announce this node's URL; retrying"),
-                Ok(_) => {}
+        urls.remove(local.url());
+        rejections.retain(|url: &String, _| urls.contains(url.as_str()));
+
+        for url in urls {
+            if announce_to(&local, &consensus, url, &mut rejections).await
+                && let Some(member) = members.iter().find(|doc| doc.url == url)
+            {
+                uninformed.remove(&member.raft_id);
             }
         }
-        tokio::select! {
-            _ = tokio::time::sleep(ASK_AGAIN) => {}
-            _ = stopped.wait_for(|s| *s != Stop::Running) => return,
+
+        if local.lifecycle.unless_stopped(tokio::time::sleep(ASK_AGAIN)).await.is_none() {
+            return;
+        }
+    }
+}
+
+/// Announces this node's URL at `url`, and returns whether the response is final. `rejections` holds the last logged
+/// rejection of each URL.
+async fn announce_to(
+    local: &LocalNode,
+    consensus: &Consensus,
+    url: &str,
+    rejections: &mut BTreeMap<String, String>,
+) -> bool {
+    match send_move(local, consensus, url).await {
+        Ok(_) => true,
+        // `unavailable` comes from a member that is still starting.
+        Err(PeerError::Refused(error) | PeerError::NotLetIn(error)) if error.code() != ErrorCode::Unavailable => {
+            let previous = rejections.insert(url.to_owned(), error.message().to_owned());
+            if previous.as_deref() != Some(error.message()) {
+                tracing::warn!(peer = url, error = error.message(), "a member rejected this node's URL");
+            }
+            true
+        }
+        Err(error) => {
+            tracing::debug!(peer = url, %error, "failed to announce this node's URL; retrying");
+            false
         }
     }
 }
@@ -69,16 +102,21 @@ async fn is_reached_by_others(local: &LocalNode, consensus: &Consensus) -> bool 
     others.is_empty()
 }
 
-/// Tells the member at `url` where this node is, which looks whether it is there. Says whether there was one.
+/// Sends this node's URL to the member at `url`, which verifies it. Returns false if that node is not another member.
 async fn send_move(local: &LocalNode, consensus: &Consensus, url: &str) -> std::result::Result<bool, PeerError> {
     let info = local.peers.get(&Target { url: url.to_owned(), raft_id: 0 }).who().await?;
-    let ours = info.cluster_id.as_deref() == Some(consensus.cluster());
-    let Some(raft_id) = info.raft_id.filter(|id| ours && *id != consensus.id()) else { return Ok(false) };
-    // It has just proved who it is, wherever it is registered.
-    local.peers.note_moved(raft_id, url);
+    let is_same_cluster = info.cluster_id.as_deref() == Some(consensus.cluster());
+    let Some(raft_id) = info.raft_id.filter(|id| is_same_cluster && *id != consensus.id()) else { return Ok(false) };
+
+    // The member has authenticated at this URL. That is a move, unless `Peers` only has another name for it.
+    let is_alias = info.url != url && local.peers.moved_from(raft_id, &info.url).is_none();
+    if !is_alias {
+        local.peers.note_moved(raft_id, url);
+    }
+
     let peer = local.peers.get(&Target { url: url.to_owned(), raft_id });
-    let (cluster, from) = (consensus.cluster().to_owned(), consensus.id());
-    let call = Envelope { cluster, from, to: raft_id, body: json!({"url": local.url()}) };
+    let cluster = consensus.cluster().to_owned();
+    let call = Envelope { cluster, from: consensus.id(), to: raft_id, body: json!({"url": local.url()}) };
     peer.call_json::<Value>("/raft/rpc/moved", &call, Duration::from_secs(5)).await.map(|_| true)
 }
 
