@@ -237,12 +237,16 @@ pub async fn join_node(
 pub async fn wait_until_joined(local: &LocalNode, consensus: &Consensus, member: &str, raft_id: u64) -> Result<()> {
     loop {
         let picture = consensus.picture();
-        if picture.voters().contains(&raft_id) && !picture.is_joint() {
-            return Ok(());
+        let doc = local.find_member(member)?.filter(|doc| doc.raft_id == raft_id);
+
+        // Raft uses a membership as soon as it is in the log. Only the document shows that it is committed.
+        if let Some(doc) = &doc {
+            let votes = doc.voter == Some(true) && picture.voters().contains(&raft_id) && !picture.is_joint();
+            if votes || (doc.replica && is_ready(consensus, raft_id)) {
+                return Ok(());
+            }
         }
-        if local.find_member(member)?.is_some_and(|doc| doc.replica) && is_ready(consensus, raft_id) {
-            return Ok(());
-        }
+
         if let Some(not) = not_leading(consensus) {
             return Err(Error::no_leader(format!(
                 "leadership moved to {} while the node was joining: the new leader continues the join; see GET \
@@ -250,7 +254,7 @@ pub async fn wait_until_joined(local: &LocalNode, consensus: &Consensus, member:
                 not.leader.map_or_else(|| "an unknown node".to_owned(), |(_, m)| m.name)
             )));
         }
-        if local.find_member(member)?.is_none_or(|m| m.raft_id != raft_id) {
+        if doc.is_none() {
             return Err(Error::conflict(format!("{member:?} was removed while it was joining")));
         }
         consensus.changed(Duration::from_millis(200)).await;
