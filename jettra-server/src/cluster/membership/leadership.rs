@@ -1,5 +1,6 @@
 //! Transfers leadership away from this node.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,23 +32,34 @@ pub async fn transfer_leadership_among(
 ) -> bool {
     let deadline = Instant::now() + limit;
     let per_attempt = timeouts::transfer_attempt(&local.options().raft);
+    let mut failed = BTreeSet::new();
+
     loop {
-        let picture = consensus.picture();
-        if picture.state != ServerState::Leader {
-            return true;
-        }
-        let view = MembershipView::gather(consensus, local.options().inactive_after);
-        let best = view
-            .members
-            .iter()
-            .filter(|m| !m.leads && why_not_lead(m).is_none() && may(m.raft_id))
-            .min_by_key(|m| (m.lag, m.raft_id));
+        let status = consensus.picture();
         let left = deadline.saturating_duration_since(Instant::now());
-        match best {
-            Some(best) if consensus.transfer(best.raft_id, left.min(per_attempt)).await => return true,
-            _ if left.is_zero() || picture.voters().len() < 2 => return false,
-            _ => tokio::time::sleep(Duration::from_millis(20).min(left)).await,
+        match status.state {
+            // Writes stop during an attempt, so none starts that cannot be awaited.
+            ServerState::Leader if left.is_zero() || status.voters().len() < 2 => return false,
+            ServerState::Leader => {
+                // A voter that has failed to take over may be unable to call the others, so they get their turn first.
+                let view = MembershipView::gather(consensus, local.options().inactive_after);
+                let eligible = view.members.iter().filter(|m| !m.leads && why_not_lead(m).is_none() && may(m.raft_id));
+                if let Some(best) = eligible.min_by_key(|m| (failed.contains(&m.raft_id), m.lag, m.raft_id)) {
+                    if consensus.transfer(best.raft_id, left.min(per_attempt)).await {
+                        return true;
+                    }
+                    failed.insert(best.raft_id);
+                }
+            }
+            // After an expired transfer this node campaigns, and usually leads again.
+            ServerState::Candidate if !failed.is_empty() => {
+                if left.is_zero() {
+                    return false;
+                }
+            }
+            _ => return true,
         }
+        tokio::time::sleep(Duration::from_millis(20).min(left)).await;
     }
 }
 

@@ -176,11 +176,16 @@ pub async fn transfer_to(
     }
     assess(&changes.local, consensus, Action::Lead(doc.raft_id)).await.permit(false)?;
     changes.events.record_intent(principal, "transfer", &doc.id).await?;
-    if consensus.transfer(doc.raft_id, Duration::from_secs(5)).await {
-        let leader = consensus.picture().leader;
-        if leader == Some(doc.raft_id) {
-            return Ok(done());
-        }
+
+    let term = consensus.picture().term;
+    consensus.transfer(doc.raft_id, Duration::from_secs(5)).await;
+
+    let status = consensus.picture();
+    let failure = format!("{:?} did not take over in time: see GET /api/cluster for the current leader", doc.id);
+    match status.leader {
+        Some(leader) if leader == doc.raft_id => Ok(done()),
+        // The outcome is known. A timeout would be retried, and each attempt stops writes for an election timeout.
+        Some(_) if status.term > term => Err(Error::conflict(failure)),
+        _ => Err(Error::timeout(failure)),
     }
-    Err(Error::timeout(format!("{:?} did not take over in time: see GET /api/cluster for the current leader", doc.id)))
 }
