@@ -207,7 +207,13 @@ impl Consensus {
     pub async fn changed(&self, limit: Duration) {
         let mut changes = self.role_changes.clone();
         changes.mark_unchanged();
-        drop(tokio::time::timeout(limit, changes.changed()).await);
+
+        // Nothing changes after Raft has stopped. Returning early then would make the callers' retry loops spin.
+        tokio::select! {
+            biased;
+            Ok(()) = changes.changed() => {}
+            () = tokio::time::sleep(limit) => {}
+        }
     }
 }
 
