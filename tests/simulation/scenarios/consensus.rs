@@ -1,4 +1,4 @@
-//! Failed leadership transfers, and heartbeats on slow disks.
+//! Failed leadership transfers, and heartbeats on slow disks and links.
 
 use std::time::Duration;
 
@@ -96,5 +96,26 @@ fn a_read_does_not_wait_for_the_fsyncs_of_followers() {
 
         assert_eq!(term(leader).await, before);
         writers.verify(&cluster).await;
+    });
+}
+
+/// An overloaded host delays every message, but by less than an election timeout. The timings are those of the fault tests.
+#[test]
+fn nodes_become_ready_although_every_heartbeat_takes_over_two_intervals() {
+    simulate(async |world| {
+        let timings = json!({ "HeartbeatMs": 50, "ElectionMinMs": 200, "ElectionMaxMs": 400 });
+        let cluster = Cluster::start_with(&world, 3, timings).await;
+        cluster.kill_all().await;
+        cluster.impair(&[0], &[1, 2], LinkFault::Latency(Duration::from_millis(65)));
+        cluster.impair(&[1], &[2], LinkFault::Latency(Duration::from_millis(65)));
+        cluster.start_all().await;
+        cluster.settled().await;
+
+        let before = term(&cluster.nodes[0]).await;
+        for node in cluster.nodes.iter().cycle().take(9) {
+            sleep(SECOND).await;
+            assert_eq!(node.get("/readyz").await.status, 200, "{}", node.id);
+            assert_eq!(term(node).await, before);
+        }
     });
 }
