@@ -66,6 +66,7 @@ impl Consensus {
     /// campaigns for the next term.
     pub async fn transfer(&self, target: u64, limit: Duration) -> bool {
         let term = self.picture().term;
+        tracing::info!(term, to = target, "transferring leadership");
         if let Err(e) = self.raft.trigger().transfer_leader(target).await {
             tracing::warn!(error = %e, target, "leadership transfer failed");
             return false;
