@@ -402,11 +402,11 @@ impl Backup {
         Err(format!("at: {}: {why}", self.path.display()))
     }
 
-    /// The same once all records were read: the revision that is shown.
+    /// Checks the restore point after all records were read, and returns its revision.
     ///
     /// # Errors
-    /// Why it does not, and what helps.
-    pub fn reached(&self, when: When, past: &mut Past) -> Result<u64> {
+    /// Why the backup lacks that point, and the remedy. It names a document only if the caller `may_read` the data.
+    pub fn reached(&self, when: When, past: &mut Past, may_read: bool) -> Result<u64> {
         let end = past.end();
         self.check_clocks(when, Some(past.neighbours(self.manifest.time)))?;
 
@@ -415,7 +415,7 @@ impl Backup {
                 "the version of {} at the restore point is no longer retained, because the document \
                  was written too often: use an earlier backup created after the restore point, or omit the \
                  documents of its collection with skip",
-                id.map_or_else(|| "a document".to_owned(), |id| format!("document {id:?}"))
+                id.filter(|_| may_read).map_or_else(|| "a document".to_owned(), |id| format!("document {id:?}"))
             ),
             Ok((rev, ms)) => match (when, self.manifest.since) {
                 (When::Rev(at), Some(since)) if at < self.manifest.rev && ms < since => self.forgotten(since),

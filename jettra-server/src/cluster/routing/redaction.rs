@@ -14,7 +14,8 @@ use crate::state::{Answer, Index, IndexState, Op, Outcome, Permission, State};
 /// Replaces an id. Clients recognize a duplicate key by the presence of ids.
 const HIDDEN: &str = "(hidden)";
 
-fn may_read(state: &State, call: &Call, db: &DatabaseName) -> bool {
+/// Whether the caller may read the documents of `db`.
+pub fn may_read(state: &State, call: &Call, db: &DatabaseName) -> bool {
     let Some(by) = &call.by else { return true };
     match state.users().get(by.user.as_str()) {
         Some(user) => user.roles.allows(Permission::Read, db.as_str()),

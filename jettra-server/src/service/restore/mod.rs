@@ -33,7 +33,7 @@ pub use self::options::{RestoreOptions, Restored, parse_point_in_time};
 use self::target::Target;
 pub(super) use self::window::from_window;
 use crate::backup::file::Backup;
-use crate::cluster::Call;
+use crate::cluster::{Call, redaction};
 use crate::document::names::shown;
 use crate::document::{CollectionName, DatabaseName, DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
@@ -129,7 +129,11 @@ impl Job<'_> {
         let Some(when) = options.at else {
             return self.copy(SourceCatalog::default(), &from, &cluster, |take| backup.read_verified(take));
         };
-        let (mut past, catalog) = earlier(&mut backup, when, options, &from)?;
+        let state = self.service.cluster.state()?;
+        let may_read = DatabaseName::parse(&from).is_ok_and(|db| redaction::may_read(&state, self.call, &db));
+        drop(state);
+
+        let (mut past, catalog) = earlier(&mut backup, when, options, &from, may_read)?;
         self.copy(catalog, &from, &cluster, |take| {
             backup.read_verified(|key, value| match past.show(key, value).map_err(|e| e.to_string())? {
                 Some((key, value)) => take(key, value),
@@ -192,7 +196,13 @@ pub(super) fn is_taken(state: &State, db: &DatabaseName, name: &CollectionName) 
 }
 
 /// The first pass of a point-in-time restore. Returns its result, and an empty catalog for the second pass. Blocks.
-fn earlier(backup: &mut Backup, when: When, options: &RestoreOptions, from: &str) -> Result<(Past, SourceCatalog)> {
+fn earlier(
+    backup: &mut Backup,
+    when: When,
+    options: &RestoreOptions,
+    from: &str,
+    may_read: bool,
+) -> Result<(Past, SourceCatalog)> {
     backup.reaches(when).map_err(Error::bad_request)?;
 
     let mut past = Past::new(when);
@@ -216,7 +226,7 @@ fn earlier(backup: &mut Backup, when: When, options: &RestoreOptions, from: &str
     verified.map_err(Error::bad_request)?;
 
     catalog.check_obstacles(options, |id| past.obstacle(id))?;
-    let rev = backup.reached(when, &mut past).map_err(Error::bad_request)?;
+    let rev = backup.reached(when, &mut past, may_read).map_err(Error::bad_request)?;
     let dropped = catalog.database_id().map(|id| past.dropped(id)).unwrap_or_default();
     check_nothing_dropped(dropped.clone(), options, from)?;
 

@@ -56,3 +56,26 @@ async fn errors_of_indexes_name_documents_only_to_readers() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_restore_names_a_missing_version_only_to_readers() {
+    let node = node_with_password().await;
+    create_user(&node, "eva", "").await;
+
+    let save = async |n: u64| node.post("/api/doc?db=shop&col=c", json!({ "_id": SECRET, "n": n })).await.ok();
+    save(0).await;
+    node.put("/api/history/retention?db=shop&col=c", json!({ "maxVersions": 1 })).await.ok();
+    let point = save(1).await["rev"].to_string();
+    for n in 2..6 {
+        save(n).await;
+    }
+    let backup = node.post("/api/backup", "").await.ok();
+    let restore = json!({ "file": backup["file"], "from": "shop", "db": "copy", "at": point });
+
+    for (grants, may_read) in [("restore read@other", false), ("restore read@shop", true)] {
+        node.put("/api/users?id=eva", json!({ "roles": roles(grants) })).await.ok();
+        let error = as_eva(&node, "POST /api/restore", &restore).await.error("bad_request").to_string();
+        assert!(error.contains("no longer retained"), "{error}");
+        assert_eq!(error.contains(SECRET), may_read, "{grants}: {error}");
+    }
+}
