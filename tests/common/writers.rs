@@ -1,5 +1,5 @@
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, RwLock};
 use std::time::{Duration, Instant};
 
 use reqwest::Method;
@@ -18,17 +18,9 @@ const PACE: Duration = Duration::from_millis(40);
 /// is repeated with the same `Idempotency-Key` on the next node, for as long as it takes.
 pub struct Writers {
     stop: Arc<AtomicBool>,
-    urls: Urls,
     /// How many writes were acknowledged.
     count: Arc<AtomicU64>,
     tasks: Vec<JoinHandle<Vec<Acknowledged>>>,
-}
-
-/// Where the writers may write; changes when nodes come and move.
-type Urls = Arc<RwLock<Vec<String>>>;
-
-fn urls_of(cluster: &Cluster) -> Vec<String> {
-    cluster.nodes.iter().map(|node| node.url()).collect()
 }
 
 /// A write that a node acknowledged.
@@ -44,7 +36,7 @@ impl Writers {
     /// runs write.
     pub fn start(cluster: &Cluster, count: usize, run: &str) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
-        let urls: Urls = Arc::new(RwLock::new(urls_of(cluster)));
+        let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
         let acknowledged = Arc::new(AtomicU64::new(0));
         let tasks = (0..count)
             .map(|writer| {
@@ -52,12 +44,7 @@ impl Writers {
                 tokio::spawn(write_on(urls.clone(), writer, name, stop.clone(), acknowledged.clone()))
             })
             .collect();
-        Writers { stop, urls, count: acknowledged, tasks }
-    }
-
-    /// Tells the writers of the nodes that the cluster has now, and where they are.
-    pub fn know(&self, cluster: &Cluster) {
-        *self.urls.write().unwrap() = urls_of(cluster);
+        Writers { stop, count: acknowledged, tasks }
     }
 
     /// Waits until `more` further writes are acknowledged.
@@ -83,7 +70,7 @@ impl Writers {
 }
 
 async fn write_on(
-    urls: Urls,
+    urls: Vec<String>,
     mut next_url: usize,
     name: String,
     stop: Arc<AtomicBool>,
@@ -98,10 +85,7 @@ async fn write_on(
             if stop.load(Ordering::Relaxed) {
                 return acknowledged;
             }
-            let url = {
-                let urls = urls.read().unwrap();
-                format!("{}/api/doc?db=proof&col=writes", urls[next_url % urls.len()])
-            };
+            let url = format!("{}/api/doc?db=proof&col=writes", urls[next_url % urls.len()]);
             let request = http.request(Method::POST, &url).header("Idempotency-Key", &id).body(body.clone());
             match send(request).await.and_then(|answer| answer.success()) {
                 Ok(saved) => {

@@ -144,42 +144,6 @@ async fn sigterm_of_the_leader_hands_over() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_frozen_leader_is_replaced_and_comes_back_as_a_follower() {
-    let cluster = Cluster::start(3).await;
-    let writers = Writers::start(&cluster, CLIENTS, "frozen");
-    let leader = cluster.leader().await;
-    let before = under_load(&cluster.nodes[leader], WRITES).await;
-
-    cluster.nodes[leader].pause();
-    let new = cluster.leader_other_than(leader).await;
-    under_load(&cluster.nodes[new], before + WRITES).await;
-    cluster.nodes[leader].resume();
-    cluster.settled().await;
-    under_load(&cluster.nodes[leader], before + 2 * WRITES).await;
-    let all = writers.stop().await;
-    Acknowledged::all_on_every_node(&all, &cluster).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn writes_stop_without_a_majority_and_resume_with_one() {
-    let mut cluster = Cluster::start(3).await;
-    let survivor = cluster.leader().await;
-    let others: Vec<usize> = cluster.followers().await;
-    for place in &others {
-        cluster.nodes[*place].kill();
-    }
-    let node = &cluster.nodes[survivor];
-    let refused = node.post("/api/doc?db=proof&col=writes&timeout=3", r#"{"_id":"alone"}"#).await;
-    assert!(matches!(refused.status, 503 | 504), "{}", refused.shown());
-
-    cluster.nodes[others[0]].restart().await;
-    cluster.leader().await;
-    cluster.nodes[survivor].post("/api/doc?db=proof&col=writes", r#"{"_id":"together"}"#).await.ok();
-    let read = cluster.nodes[others[0]].get("/api/doc?db=proof&col=writes&id=together").await;
-    assert_eq!(read.ok()["_id"], "together");
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_second_signal_ends_a_node_at_once() {
     let mut cluster = Cluster::start(3).await;
     // Without a majority there is something to wait for: a write that cannot be finished.

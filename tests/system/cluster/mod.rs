@@ -1,10 +1,9 @@
-//! Replication, membership, failover and cluster status.
+//! Clusters of real processes. Tests that need only timers and messages are in `tests/simulation/scenarios/`.
 
 mod drain;
 mod failover;
 mod formation;
 mod health;
-mod membership;
 mod network;
 mod product_example;
 mod recover;

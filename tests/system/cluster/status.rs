@@ -230,41 +230,6 @@ async fn one_of_two_is_killed_and_an_old_script_finds_it_inactive() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_shows_when_a_dead_one_was_heard_last() {
-    let mut cluster = Cluster::start(3).await;
-    let victim = cluster.followers().await[0];
-    let id = cluster.nodes[victim].id.clone();
-    let before = now_ms();
-    cluster.nodes[victim].kill();
-    let killed = now_ms();
-    for place in [cluster.followers().await[0], cluster.leader().await] {
-        let node = &cluster.nodes[place];
-        let entry = async || {
-            let told = node.try_get("/api/federated").await?.success()?;
-            let entry = told["nodes"].as_array().unwrap().iter().find(|entry| entry["id"] == id.as_str()).cloned();
-            Ok::<_, String>(entry.unwrap())
-        };
-        let first = eventually(SHOWN, "the dead one is INACTIVE", async || {
-            let entry = entry().await?;
-            if entry["status"] == "INACTIVE" { Ok(entry) } else { Err(entry.to_string()) }
-        })
-        .await;
-        let seen = first["lastSeen"].as_u64().unwrap();
-        // What was sent just before may be counted as heard at most this much later.
-        assert!(seen >= before - 2_000 && seen <= killed + 1_000, "{first}, killed at {killed}");
-        let told = node.get("/api/cluster").await.ok();
-        let member = told["nodes"].as_array().unwrap().iter().find(|member| member["id"] == id.as_str()).unwrap();
-        assert!(member["lastContactMs"].as_u64() >= Some(2_000), "{told}");
-        assert_eq!((node.get("/readyz").await.status, &told["failureTolerance"]), (200, &json!(0)));
-        // The living are heard now.
-        let told = node.get("/api/federated").await.ok();
-        for living in told["nodes"].as_array().unwrap().iter().filter(|entry| entry["id"] != id.as_str()) {
-            assert!(living["lastSeen"].as_u64().unwrap() + 5_000 > now_ms(), "{living}");
-        }
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_paused_voter_counts_everywhere() {
     let cluster = Cluster::start(3).await;
     let paused = cluster.nodes[cluster.followers().await[0]].id.clone();

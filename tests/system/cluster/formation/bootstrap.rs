@@ -2,7 +2,8 @@
 
 use serde_json::json;
 
-use super::{SECRET, doctor_reports, identical, start_together, write};
+use super::{SECRET, identical, start_together};
+use crate::common::run_to_end;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bootstrap_nodes_that_reach_each_other_create_one_cluster() {
@@ -21,17 +22,9 @@ async fn bootstrap_nodes_that_reach_each_other_create_one_cluster() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn the_doctor_reports_another_cluster_among_the_peers() {
-    let mut cluster = identical(2, json!({ "Bootstrap": true, "ClusterSecret": SECRET })).await;
-    for node in &mut cluster.nodes {
-        node.start().await;
-        write(node, "alone").await;
-        node.kill();
-    }
-    start_together(&mut cluster.nodes).await;
-    for (node, other) in cluster.nodes.iter().zip(cluster.nodes.iter().rev()) {
-        doctor_reports(node, &format!("{}, in the Peers of {}, belongs to another cluster", other.url(), node.id))
-            .await;
-        write(node, "neither claims the other").await;
-    }
+async fn a_read_replica_cannot_bootstrap() {
+    let dir = tempfile::tempdir().unwrap();
+    let output = run_to_end(dir.path(), &["--distributed", "--bootstrap", "--voter=false"]).await;
+    let message = String::from_utf8_lossy(&output.stderr).into_owned() + &String::from_utf8_lossy(&output.stdout);
+    assert!(!output.status.success() && message.contains("the node that creates a cluster is a voter"), "{message}");
 }

@@ -64,10 +64,3 @@ async fn doctor_reports(node: &Node, text: &str) {
     })
     .await;
 }
-
-async fn change_membership(via: &Node, call: &str, node: &Node) {
-    eventually(LIMIT, call, async || {
-        via.try_post(&format!("/api/cluster/{call}"), json!({ "url": node.url() })).await?.success()
-    })
-    .await;
-}

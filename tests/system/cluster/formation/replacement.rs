@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{SECRET, assert_serves_no_data, change_membership, identical, read, start_together, write};
+use super::{SECRET, assert_serves_no_data, identical, read, start_together, write};
 use crate::common::{Cluster, LIMIT, Node, eventually};
 
 fn raft_id(node: &Node) -> Option<u64> {
@@ -16,23 +16,6 @@ async fn founders() -> Cluster {
     write(&cluster.nodes[0], "old").await;
     cluster.settled().await;
     cluster
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_emptied_member_is_removed_and_then_rejoins_in_its_role() {
-    let mut cluster = founders().await;
-    change_membership(&cluster.nodes[0], "demote", &cluster.nodes[2]).await;
-    let node = &mut cluster.nodes[2];
-    node.kill();
-    node.wipe();
-    node.start().await;
-    read(node, "old").await;
-    let events = node.get("/api/cluster/events?consistency=linearizable").await.ok();
-    let removal = events.as_array().unwrap().iter().find(|event| event["kind"] == "removed").unwrap();
-    // A Raft id is the revision of its registration.
-    assert!(removal["node"] == "node3" && removal["rev"].as_u64() < raft_id(node), "{events}");
-    let member = node.get("/api/doc?db=_system&col=_clusternodes&id=node3").await.ok();
-    assert!(member["replica"] == true && member["voter"] == false, "{member}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,10 +1,10 @@
-//! A second cluster serves no data, and the original keeps running.
+//! A second cluster serves no data.
 
 use bson::doc;
 use serde_json::json;
 
-use super::{SECRET, assert_serves_no_data, change_membership, doctor_reports, identical, read, start_together, write};
-use crate::common::{Cluster, LIMIT, Node, free_ports, member_config};
+use super::{SECRET, assert_serves_no_data, doctor_reports, identical, read, start_together, write};
+use crate::common::{LIMIT, Node, free_ports, member_config};
 use crate::mongodb::wire::Connection;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -60,45 +60,4 @@ async fn every_node_of_a_second_cluster_stops_serving_on_both_ports() {
     }
     start_together(&mut cluster.nodes[1..]).await;
     read(&cluster.nodes[1], "a").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_second_cluster_does_not_stop_the_original() {
-    let mut cluster = identical(2, json!({ "ClusterSecret": SECRET })).await;
-    cluster.nodes[0].configure("Bootstrap", true);
-    cluster.nodes[0].start().await;
-    write(&cluster.nodes[0], "old").await;
-    cluster.nodes[0].configure("DataDir", "unmounted");
-    cluster.nodes[0].restart().await;
-    cluster.nodes[1].start().await;
-    cluster.settled().await;
-
-    cluster.nodes[0].configure("DataDir", "data");
-    cluster.nodes[0].restart().await;
-    read(&cluster.nodes[0], "old").await;
-    // After a restart, the finding shows that the second cluster has called the running original.
-    cluster.nodes[1].restart().await;
-    doctor_reports(&cluster.nodes[1], "belongs to another cluster").await;
-    write(&cluster.nodes[0], "new").await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_moved_from_an_older_cluster_does_not_stop_its_new_one() {
-    let mut cluster = Cluster::start_with(2, json!({ "ClusterSecret": SECRET })).await;
-    cluster.nodes.iter_mut().for_each(Node::kill);
-    cluster.nodes[1].wipe();
-    for (name, bootstrap) in [("node3", true), ("node4", false)] {
-        cluster.add(name, member_config(name, bootstrap)).configure("ClusterSecret", SECRET);
-    }
-    start_together(&mut cluster.nodes[1..]).await;
-    for place in [3, 1] {
-        change_membership(&cluster.nodes[2], "register", &cluster.nodes[place]).await;
-    }
-    let moved = json!([cluster.nodes[1].url()]);
-    cluster.nodes[0].configure("Peers", moved);
-    cluster.nodes[0].start().await;
-    doctor_reports(&cluster.nodes[0], "belongs to another cluster").await;
-    for node in &cluster.nodes[1..] {
-        write(node, "new").await;
-    }
 }

@@ -1,4 +1,4 @@
-//! Clusters with default timings on long, slow and partitioned links, and on slow disks.
+//! Clusters with default timings on long, slow and partitioned links.
 //!
 //! These tests check that the cluster makes progress. How long that takes is measured by the fault harness.
 
@@ -7,7 +7,6 @@ mod elections;
 mod proxy;
 mod recreated_databases;
 mod slow_setup;
-mod stale_reads;
 
 use serde_json::{Value, json};
 

@@ -29,8 +29,6 @@ pub struct Network {
 #[derive(Default)]
 struct Links {
     round_trip: Duration,
-    /// The further delay of each new connection.
-    setup: Duration,
     /// Bytes per second of each connection to a node.
     bandwidth: BTreeMap<usize, u32>,
     /// Pairs of nodes whose traffic is held back.
@@ -60,10 +58,6 @@ impl Network {
         self.links.lock().round_trip = Duration::from_millis(milliseconds);
     }
 
-    pub fn set_setup(&self, delay: Duration) {
-        self.links.lock().setup = delay;
-    }
-
     pub fn set_bandwidth(&self, to: usize, bytes_per_second: u32) {
         self.links.lock().bandwidth.insert(to, bytes_per_second);
     }
@@ -87,8 +81,7 @@ async fn forward(caller: TcpStream, to: usize, nodes: Vec<Arc<Whereabouts>>, lin
     };
     // The TCP handshake.
     let round_trip = links.lock().round_trip;
-    let setup = links.lock().setup;
-    sleep(round_trip + setup).await;
+    sleep(round_trip).await;
     let called = TcpStream::connect(("127.0.0.1", nodes[to].port.load(Ordering::Relaxed))).await.ok()?;
     caller.set_nodelay(true).and(called.set_nodelay(true)).ok()?;
     let ((caller_in, caller_out), (called_in, called_out)) = (caller.into_split(), called.into_split());

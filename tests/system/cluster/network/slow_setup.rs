@@ -1,13 +1,11 @@
-//! Each new connection between nodes takes 10 s, because of a proxy or of the resolver.
+//! Each new connection between nodes takes 10 s, because of the resolver.
 
 use serde_json::{Value, json};
 
-use super::proxy::Network;
 use super::{advice, write};
-use crate::common::{Cluster, LIMIT, Node, SECOND, eventually, slow_resolver_library};
+use crate::common::{Cluster, LIMIT, Node, eventually, slow_resolver_library};
 
 const SETUP_SECONDS: u32 = 10;
-const SECRET: &str = "the secret of this test";
 
 async fn unstarted(size: usize, settings: Value) -> Cluster {
     Cluster::unregistered(|number| {
@@ -56,20 +54,6 @@ async fn fail_over(cluster: &mut Cluster) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_forms_restarts_and_fails_over_behind_slow_proxies() {
-    let mut cluster = unstarted(3, json!({ "BootstrapExpect": 3, "ClusterSecret": SECRET })).await;
-    let network = Network::around(&mut cluster).await;
-    network.set_setup(SETUP_SECONDS * SECOND);
-    start_as_peers(&mut cluster.nodes).await;
-    wait_for_voters(&cluster.nodes).await;
-    write(&cluster.nodes[0], "first").await;
-
-    restart(&mut cluster.nodes).await;
-    assert!(advice(&cluster.nodes[0], "ms to open a connection to").await.contains("proxies"));
-    fail_over(&mut cluster).await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_forms_restarts_and_fails_over_with_a_slow_resolver() {
     let mut cluster = unstarted(3, json!({ "Bootstrap": true })).await;
     for node in &mut cluster.nodes {
@@ -89,29 +73,4 @@ async fn a_cluster_forms_restarts_and_fails_over_with_a_slow_resolver() {
     let before = fast_failovers(&cluster);
     fail_over(&mut cluster).await;
     assert!(fast_failovers(&cluster) > before);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_node_is_registered_and_gets_a_snapshot_behind_a_slow_proxy() {
-    let mut cluster = unstarted(2, json!({ "ClusterSecret": SECRET, "LogRetainBytes": 1 << 20 })).await;
-    let network = Network::around(&mut cluster).await;
-    network.set_setup(SETUP_SECONDS * SECOND);
-    for node in &mut cluster.nodes {
-        node.configure("Bootstrap", node.id == "node1");
-        node.start().await;
-    }
-
-    let leader = &cluster.nodes[0];
-    write(leader, "first").await;
-    eventually(2 * LIMIT, "the log is purged", async || {
-        super::write_large(leader, 1, 1).await;
-        let first: u64 = leader.figure("jettra_log_first_index").await?;
-        if first > 1 { Ok(()) } else { Err(format!("it begins at {first}")) }
-    })
-    .await;
-
-    leader.post("/api/cluster/register", json!({ "url": cluster.nodes[1].peer_url() })).await.ok();
-    wait_for_voters(&cluster.nodes).await;
-    write(&cluster.nodes[1], "second").await;
-    assert!(leader.log().contains("the snapshot is installed"));
 }
