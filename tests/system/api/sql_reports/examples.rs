@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::api::collections::{DATABASES, insert, query, run, run_all, start};
+use crate::api::collections::{DATABASES, query, run, run_all, start};
 use crate::common::Node;
 
 fn read(path: &str) -> String {
@@ -91,15 +91,13 @@ async fn text_in_any_form_compares_with_a_date_by_its_time_and_uses_an_index() {
 
     let (node, _) = start().await;
     node.post("/api/docs?db=plain&col=c", documents).await.ok();
-    // These documents have no time. They make the index cheaper than a scan.
-    insert(&node, "plain", 100..300).await;
     for _ in ["scan", "index"] {
         assert_eq!(query(&node, "plain", SELECT).await, [0, 1, 2, 3]);
         assert_eq!(query(&node, "plain", &SELECT.replace('=', "<")).await, [4, 5]);
         assert_eq!(query(&node, "plain", &SELECT.replace('=', ">")).await, [6]);
         run_all(&node, "plain", &["CREATE INDEX ON c (at)"]).await;
     }
-    assert_eq!(run(&node, "plain", &format!("EXPLAIN {SELECT}")).await.ok()["plan"]["input"]["index"], "at");
+    assert_eq!(run(&node, "plain", &format!("EXPLAIN {SELECT}")).await.ok()["plan"]["index"], "at");
 }
 
 #[tokio::test(flavor = "multi_thread")]
