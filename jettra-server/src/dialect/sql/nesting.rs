@@ -123,7 +123,9 @@ impl Binder<'_> {
         let id = columns.iter().position(|column| column.is_id);
         for position in 0..columns.len() {
             let name = &columns[position].name;
-            let is_usable = !name.contains(['.', '$']) && Path::parse(name, self.model).is_ok_and(|path| !path.is_id());
+            // A default name can contain a value, and keys appear in the redacted statement.
+            let is_word = !name.starts_with(char::is_numeric) && name.chars().all(|c| c.is_alphanumeric() || c == '_');
+            let is_usable = is_word && Path::parse(name, self.model).is_ok_and(|path| !path.is_id());
             let key = match id == Some(position) {
                 true => "_id".to_owned(),
                 false if is_usable => name.clone(),

@@ -250,3 +250,10 @@ fn what_nests_deeply_or_is_long_is_an_error() {
     let rows = format!("INSERT INTO c (a) VALUES (1){}", ", (1)".repeat(9_999));
     assert!(matches!(parsed(&rows, &[]), Ok(Statement::Insert { documents, .. }) if documents.len() == 10_000));
 }
+
+#[test]
+fn the_default_name_of_a_nested_column_is_redacted() {
+    let statement = parsed("SELECT * FROM (SELECT a, 'secret', 42 FROM c) x", &[]).unwrap();
+    let Statement::Select(select) = statement else { panic!("not a SELECT") };
+    assert_eq!(select.redacted(), "a, column2, column3 FROM (SELECT a, ?, ? FROM c)");
+}
