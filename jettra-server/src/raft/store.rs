@@ -127,6 +127,8 @@ impl StateStore {
         let arrived = arrived(dir, generation, disk)?;
         let store = Self::open_store(dir, generation, options, arrived, backend, environment)?;
         if !disk.exists(&dir.join("CURRENT")) {
+            // Until their directory is synced, a power cut may keep either of two new names without the other.
+            disk.sync_parent(&dir.join(generation.to_string())).map_err(|e| halt(dir, &e))?;
             point_to(dir, generation, disk)?;
         }
         Ok(store)
