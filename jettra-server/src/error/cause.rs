@@ -34,6 +34,8 @@ pub enum Cause {
     PartlyApplied,
     /// A user killed the operation.
     Killed,
+    /// An election has ended a leadership transfer, and its target has not won.
+    TransferFailed,
 }
 
 impl Cause {
@@ -51,6 +53,7 @@ impl Cause {
             Self::PeerRefused => "peer",
             Self::PartlyApplied => "result",
             Self::Killed => "killed",
+            Self::TransferFailed => "transferFailed",
         }
     }
 }

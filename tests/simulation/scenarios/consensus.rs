@@ -31,7 +31,7 @@ async fn outage_of_failed_transfer(cluster: &Cluster) -> Duration {
     let before = term(leader).await;
     let started = Instant::now();
 
-    leader.post("/api/cluster/transfer", json!({ "node": "node2" })).await.error("conflict");
+    leader.post("/api/cluster/transfer", json!({ "node": "node2" })).await.error("timeout");
     leader.write("after").await;
     let outage = started.elapsed();
 

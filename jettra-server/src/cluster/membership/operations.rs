@@ -14,7 +14,7 @@ use super::plan::Action;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::forward::Attempt;
 use crate::document::NodeName;
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::peers::{Peer, PeerError};
 use crate::raft::{Consensus, Envelope};
 use crate::state::{MemberDoc, NodeChange, Op};
@@ -184,8 +184,8 @@ pub async fn transfer_to(
     let failure = format!("{:?} did not take over in time: see GET /api/cluster for the current leader", doc.id);
     match status.leader {
         Some(leader) if leader == doc.raft_id => Ok(done()),
-        // The outcome is known. A timeout would be retried, and each attempt stops writes for an election timeout.
-        Some(_) if status.term > term => Err(Error::conflict(failure)),
+        // The cause prevents a retry: the outcome is known, and each attempt stops writes for an election timeout.
+        Some(_) if status.term > term => Err(Error::timeout(failure).because(Cause::TransferFailed, true)),
         _ => Err(Error::timeout(failure)),
     }
 }

@@ -10,7 +10,7 @@ use super::call::Call;
 use super::forward_batch::{ForwardBatcher, MAX_COMMAND_BYTES};
 use super::messages::{Forward, Forwarded, Work};
 use crate::cluster::local::node::LocalNode;
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::limits;
 use crate::peers::PeerError;
@@ -203,6 +203,7 @@ impl Forwarder {
 /// Errors after which a repeatable request is simply tried again.
 fn may_repeat(e: &Error) -> bool {
     matches!(e.code(), ErrorCode::Timeout | ErrorCode::NoLeader | ErrorCode::NotLeader | ErrorCode::Unavailable)
+        && !e.has_cause(Cause::TransferFailed)
 }
 
 /// Errors that say that nothing was done.
