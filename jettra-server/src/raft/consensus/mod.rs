@@ -33,7 +33,7 @@ use super::lease::lease;
 use super::log::{LogStore, Member};
 use super::log_storage::LogStorage;
 use super::machine::{Machine, Start};
-use super::network::Network;
+use super::network::{Network, QuorumLoss};
 use super::retention::LogGrowth;
 use super::snapshot_sender::SnapshotSender;
 use super::store::StateStore;
@@ -124,7 +124,9 @@ impl Consensus {
         let transfers = Transfers::new(scheduler);
         let followers = Arc::new(Followers::default());
         let candidates = Arc::new(Candidates::new(settings.election_min));
+        let quorum_loss = Arc::new(QuorumLoss::new(settings.election_max));
         let network = Network {
+            quorum_loss: quorum_loss.clone(),
             log: log.clone(),
             peers: peers.clone(),
             cluster: cluster.to_owned(),
@@ -135,6 +137,7 @@ impl Consensus {
         };
         let (applied_sender, applied) = watch::channel(0);
         let raft = start_raft(settings, network, &store, applied_sender).await?;
+        quorum_loss.observe(raft.metrics());
 
         // The start has replayed the committed entries, which may have paused this node.
         let is_paused = store.state().members().iter().any(|member| member.raft_id == id && member.paused);
@@ -320,9 +323,8 @@ fn raft_config(cluster: &str, settings: &Settings) -> openraft::Config {
         enable_elect: false,
         enable_pre_vote: Some(true),
         enable_leader_restore: Some(false),
-        // A leader without a majority pauses replication, or the followers it still reaches would never vote for
-        // another. They need two timeouts to campaign; the third is for the election.
-        quorum_loss_probe_interval: Some(millis(3 * settings.election_max)),
+        // `QuorumLoss` pauses only the heartbeats instead.
+        quorum_loss_probe_interval: None,
         // A member that has lost acknowledged entries endangers them until it has them again, so it is brought up to date
         // and the doctor reports it. Otherwise openraft repeats the rejected request forever.
         allow_log_reversion: Some(true),

@@ -2,6 +2,7 @@
 
 mod commit_notices;
 mod pipeline;
+mod quorum_loss;
 
 use std::future::Future;
 use std::sync::Arc;
@@ -23,6 +24,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
+pub(super) use self::quorum_loss::QuorumLoss;
 use super::append_stream::{AppendStream, ENTRIES_TIMEOUT, HEARTBEAT_TIMEOUT};
 use super::batch_limit::BatchLimit;
 use super::candidates::Candidates;
@@ -57,6 +59,7 @@ pub(super) struct Network {
     pub candidates: Arc<Candidates>,
     pub snapshots: SnapshotSender,
     pub log: LogStore,
+    pub quorum_loss: Arc<QuorumLoss>,
 }
 
 impl RaftNetworkFactory<TypeConfig> for Network {
@@ -67,7 +70,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
     }
 
     async fn new_heartbeat_client(&mut self, target: u64, node: &Member) -> Connection {
-        self.connection(target, node, HEARTBEAT_TIMEOUT)
+        Connection { heartbeats_since: Some(Instant::now()), ..self.connection(target, node, HEARTBEAT_TIMEOUT) }
     }
 }
 
@@ -83,6 +86,7 @@ impl Network {
             batch_limit: BatchLimit::default(),
             reported: None,
             snapshot_pause: Duration::ZERO,
+            heartbeats_since: None,
         }
     }
 }
@@ -100,6 +104,8 @@ pub(super) struct Connection {
     /// The last matching entry that this connection has reported to openraft.
     reported: Option<LogId>,
     snapshot_pause: Duration,
+    /// When this connection was created, if it carries heartbeats.
+    heartbeats_since: Option<Instant>,
 }
 
 /// An append request that waits for its response.
@@ -247,6 +253,11 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
+        if self.heartbeats_since.is_some_and(|since| self.network.quorum_loss.pauses_heartbeats(since.elapsed())) {
+            let cause = std::io::Error::other("heartbeats are paused, because this leader has no majority");
+            let error: RpcError = RPCError::Unreachable(Unreachable::new(&cause));
+            return Box::pin(std::future::ready(Err(error)));
+        }
         Box::pin(std::future::ready(Ok(pipeline::run(self, input, option))))
     }
 
