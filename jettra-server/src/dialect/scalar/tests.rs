@@ -94,7 +94,7 @@ fn impossible_results_are_errors() {
         ("CAST(1e30 AS BIGINT)", Bson, "is not a 64-bit integer"),
         ("l + 1", Json, "+ takes numbers"),
         ("YEAR(at)", Json, "YEAR takes text"),
-        ("DATE '2024-05-01'", Json, "dates are text"),
+        ("DATE '2024-13-01'", Json, "is not a date"),
     ] {
         let error = value(expression, model).unwrap_err();
         assert!(error.message().contains(message), "{expression}: {error}");

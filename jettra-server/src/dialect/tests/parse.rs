@@ -142,7 +142,6 @@ fn whatever_is_not_served_is_named() {
         SELECT a -> 'b' FROM c → operator -> is not supported
         SELECT a FROM c WHERE a SIMILAR TO 'x' → SIMILAR TO is not supported
         SELECT a FROM c WHERE a REGEXP 'x' → REGEXP is not supported
-        SELECT DATE '2020-01-01' FROM c → dates are text
         SELECT a FROM c WHERE a > ALL(b) → ALL is not supported
         SELECT CAST(a AS UUID) FROM c → CAST to UUID is not supported
         SELECT users.name FROM users u → users is called u here: write u.name
@@ -164,7 +163,6 @@ fn whatever_is_not_served_is_named() {
         INSERT INTO c (a) VALUES (1, 2) → a row has 2 values for 1 names
         INSERT INTO c (a) VALUES (b) → b is a name, but a constant is required here
         INSERT INTO c (a, a.b) VALUES (1, 2) → a.b is listed twice, or overlaps another path
-        INSERT INTO c (a) SELECT b FROM d → INSERT … SELECT is not supported
         INSERT INTO c (a) VALUES (1) ON CONFLICT DO NOTHING → conflict handling is not supported
         INSERT INTO c (a) VALUES (1) RETURNING SUM(a) → there are no groups
         UPDATE c SET _id = 'x' WHERE TRUE → an _id never changes

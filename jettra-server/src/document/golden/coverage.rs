@@ -46,8 +46,18 @@ const UNICODE_CALLS: &str = concat!(
 );
 
 /// Tests, the replacement itself, and SQL functions that `apply` does not run.
-const EXEMPT_PATHS: [&str; 7] =
-    ["tests.rs", "golden", "unicode", "sql/cast.rs", "sql/dates.rs", "sql/library.rs", "sql/like.rs"];
+const EXEMPT_PATHS: [&str; 10] = [
+    "tests.rs",
+    "golden",
+    "unicode",
+    "sql/cast.rs",
+    "sql/dates.rs",
+    "sql/interval.rs",
+    "sql/library.rs",
+    "sql/like.rs",
+    "sql/strings.rs",
+    "sql/templates.rs",
+];
 /// Messages that are never stored, and the formatting of a number.
 const EXEMPT_LINES: [&str; 3] = ["Halt::", "debug_assert", "Typed::Double(value) => write!"];
 
