@@ -4,6 +4,7 @@
 //! fixed delay would cost a single client too much: 1 ms lowered 5,300 appends a second to 785.
 
 use std::io;
+use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::sync::{Arc, Weak};
 
 use tokio::time::Instant;
@@ -104,12 +105,15 @@ impl SyncWaiters for FlushWaiters {
             FlushWaiters::Wake(done) => done(result),
             FlushWaiters::Group { group, shared, started } => {
                 let Some(shared) = shared.upgrade() else { return };
-                complete_group(group, &shared, started, result);
+                let completed = catch_unwind(AssertUnwindSafe(|| complete_group(group, &shared, started, result)));
 
                 #[allow(clippy::disallowed_methods, reason = "only a writer thread can hold the last reference")]
                 if let Some(last) = Arc::into_inner(shared) {
-                    // Dropping the log joins this thread.
+                    // Dropping the log joins this thread. During a panic, that would abort the process.
                     std::thread::spawn(move || drop(last));
+                }
+                if let Err(panic) = completed {
+                    resume_unwind(panic);
                 }
             }
         }
