@@ -6,7 +6,7 @@ use jettra_server::planted::{self, Bug};
 
 use crate::campaign;
 
-const TEST: &str = "planted::random_seeds_find_every_planted_bug";
+const TEST: &str = "planted::soak_random_seeds_find_every_planted_bug";
 const MAX_SEEDS: u64 = 300;
 
 /// The simulated disk replaces the code that has this bug. The power-loss tests find it.
@@ -15,7 +15,7 @@ const NOT_SIMULATED: [Bug; 1] = [Bug::UnsyncedEntry];
 /// Prints a table row for each bug, or only for the one that `JETTRA_PLANTED_BUG` names.
 #[test]
 #[ignore = "takes minutes"]
-fn random_seeds_find_every_planted_bug() {
+fn soak_random_seeds_find_every_planted_bug() {
     if let Some(bug) = Bug::ALL.into_iter().find(|bug| planted::has(*bug)) {
         let (seed, failure) = campaign::first_failure(1..MAX_SEEDS + 1).expect("no seed found the bug");
         println!("\n| {} | {seed} | {} |\n{}", bug.name(), failure.check, failure.message);
