@@ -5,6 +5,7 @@
 
 mod activity;
 mod audit;
+mod autopilot;
 mod backup;
 mod cluster;
 mod collection;
@@ -30,6 +31,9 @@ pub use activity::{
     IndexUsage, IndexUsageList, OperationList, QueryShape, RunningOperation, SlowQuery, SlowQueryList, SuggestedIndex,
 };
 pub use audit::{AuditChange, AuditEntry, AuditPage};
+pub use autopilot::{
+    AutopilotChange, AutopilotPolicy, AutopilotStatus, AutopilotStep, MemberPlacement, PlacementChange, ZoneStatus,
+};
 pub use backup::{
     BackupFile, BackupMade, BackupPolicy, BackupReport, BackupSchedule, BackupScheduleChange, BackupStatus,
     BackupVerification, BackupVerified, LastBackup, Restored,
