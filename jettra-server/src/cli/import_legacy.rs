@@ -147,7 +147,7 @@ async fn bring_over(args: ImportArgs) -> u8 {
         let mut importer = Importer {
             args: &args,
             http: http.map_err(|e| e.to_string())?,
-            login: std::env::var("JETTRA_PASSWORD").ok().map(|password| (args.user.clone(), password)),
+            login: crate::sys::secret_file::variable("JETTRA_PASSWORD")?.map(|password| (args.user.clone(), password)),
             report: Report::default(),
         };
         importer.ask("GET", "/api/whoami", None).await?;

@@ -6,25 +6,27 @@ use std::path::{Path, PathBuf};
 
 use super::keys::{DATA_DIR, KEYS, Key, Kind};
 use super::values::{FileText, Flags, Source};
-use super::{Config, ConfigError, Loaded};
+use super::{Config, ConfigError, Loaded, variables};
+use crate::sys::secret_file;
 
 const FILE_NAME: &str = "config.json";
-
-/// The environment variable that names the configuration file, as `--config` does.
-const PATH_ENV: &str = "JETTRA_CONFIG";
 
 impl Config {
     /// The configuration of this process: the file `path` if given, else `config.json` in the working
     /// directory, else the one in the data directory, else none; the environment; the flags.
     pub fn load(path: Option<&Path>, flags: &Flags) -> Result<Loaded, ConfigError> {
-        let env = environment()?;
-        let named =
-            path.map(Path::to_owned).or_else(|| env.get(PATH_ENV).filter(|path| !path.is_empty()).map(PathBuf::from));
+        let mut env = environment()?;
+        let secret_warnings = read_secret_files(&mut env)?;
+
+        let named = path
+            .map(Path::to_owned)
+            .or_else(|| env.get(variables::CONFIG_PATH).filter(|path| !path.is_empty()).map(PathBuf::from));
         let file = match named {
             Some(path) => Some(read(&path)?),
             None => look_up(&env, flags)?,
         };
         let mut loaded = Config::resolve(file.as_ref(), &env, flags)?;
+        loaded.warnings.extend(secret_warnings);
         loaded.config.data_dir = absolute(&loaded.config.data_dir)?;
         if let Some(path) = &loaded.file {
             let in_file = |key: &&&Key| matches!(loaded.sources.get(key.name), Some(Source::File(_)));
@@ -71,22 +73,39 @@ fn absolute(path: &Path) -> Result<PathBuf, ConfigError> {
     })
 }
 
-/// The variables that are ours.
+/// The variables that configure a node or may be meant to.
 fn environment() -> Result<BTreeMap<String, String>, ConfigError> {
+    let known = variables::known();
     let mut env = BTreeMap::new();
-    let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    let misspelt = names.filter(|name| Key::of_variable_meant_by(name).is_some());
-    let known = KEYS.iter().map(|key| key.env).chain([PATH_ENV]).map(str::to_owned);
-    for name in known.chain(misspelt) {
-        match std::env::var(&name) {
-            Ok(value) => {
-                env.insert(name.to_owned(), value);
-            }
-            Err(std::env::VarError::NotPresent) => {}
-            Err(std::env::VarError::NotUnicode(_)) => {
-                return Err(ConfigError::Surroundings(format!("{name} is not UTF-8: correct or unset it")));
-            }
+    for (name, value) in std::env::vars_os() {
+        let Ok(name) = name.into_string() else { continue };
+        if known.contains(&name) && value.to_str().is_none() {
+            return Err(ConfigError::Surroundings(format!("{name} is not UTF-8: correct or unset it")));
+        }
+        if name.starts_with(variables::PREFIX) || Key::of_variable_meant_by(&name).is_some() {
+            env.insert(name, value.to_string_lossy().into_owned());
         }
     }
     Ok(env)
+}
+
+/// Sets the variable of each secret that is given as a file, and returns warnings.
+fn read_secret_files(env: &mut BTreeMap<String, String>) -> Result<Vec<String>, ConfigError> {
+    let mut warnings = Vec::new();
+    for key in KEYS.iter().filter(|key| key.is_secret()) {
+        let file_variable = format!("{}{}", key.env, secret_file::SUFFIX);
+        let Some(path) = env.get(&file_variable).filter(|path| !path.is_empty()) else { continue };
+        if env.get(key.env).is_some_and(|value| !value.is_empty()) {
+            warnings.push(format!("{file_variable} is ignored because {} is set: unset one of them", key.env));
+            continue;
+        }
+
+        let secret = secret_file::read(key.env, Path::new(path)).map_err(ConfigError::Surroundings)?;
+        if secret.trim() != secret {
+            warnings
+                .push(format!("{path} ({file_variable}) begins or ends with whitespace, which is part of the secret"));
+        }
+        env.insert(key.env.to_owned(), secret);
+    }
+    Ok(warnings)
 }

@@ -7,6 +7,7 @@
 //! - `values`: the layers merged; each value remembers where it came from, so that an error can say it
 //! - `build`: from merged values to a checked [`Config`]
 //! - `file`: which `config.json` counts, and the only code here that touches files and environment
+//! - `variables`: warnings about unknown environment variables
 //! - `old_keys`: those of the product that this one replaces
 //! - `types`: [`NodeName`], [`NodeUrl`], [`Secret`]; `mongo_version`: [`MongoVersion`]
 //!
@@ -23,6 +24,7 @@ mod tests;
 mod timings;
 mod types;
 mod values;
+mod variables;
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

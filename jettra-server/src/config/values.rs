@@ -9,8 +9,8 @@ use serde_json::{Map, Value};
 
 use super::ConfigError;
 use super::keys::{KEYS, Key, Kind};
-use super::old_keys;
 use super::types::Secret;
+use super::{old_keys, variables};
 
 /// Where a value came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -116,7 +116,7 @@ impl Values {
                 return Err(ConfigError::Misspelt { name: name.clone(), origin: Source::Environment, meant: key.env });
             }
         }
-        let mut warnings = Vec::new();
+        let mut warnings = variables::warn_of_unknown(env);
         for key in KEYS {
             let Some(text) = env.get(key.env).filter(|text| !text.is_empty()) else { continue };
             // Kubernetes sets `<SERVICE>_PORT=tcp://…` for each Service, and Docker for each link.

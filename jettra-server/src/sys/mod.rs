@@ -16,6 +16,7 @@ pub(crate) mod plural;
 pub mod random;
 pub mod s3;
 pub mod scheduler;
+pub mod secret_file;
 pub mod signals;
 pub mod stdio;
 pub mod supervise;

@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::site::NodeSite;
 use super::{DemoError, POLL};
+use crate::sys::secret_file;
 use crate::tls;
 
 /// The longest wait for one answer. Registering waits until the node votes, 30 s at most.
@@ -121,8 +122,9 @@ async fn register(client: &reqwest::Client, first: &NodeSite, node: &NodeSite) -
 
 /// In protected mode no credentials are needed. A directory that was kept may have an administrator.
 fn authorized(request: reqwest::RequestBuilder) -> reqwest::RequestBuilder {
-    match std::env::var("JETTRA_ADMIN_PASSWORD") {
-        Ok(password) if !password.is_empty() => request.basic_auth("admin", Some(password)),
+    // The nodes read the same file, and report an unusable one before they listen.
+    match secret_file::variable("JETTRA_ADMIN_PASSWORD") {
+        Ok(Some(password)) if !password.is_empty() => request.basic_auth("admin", Some(password)),
         _ => request,
     }
 }

@@ -7,6 +7,12 @@ use std::ffi::OsString;
 use object_store::ClientConfigKey;
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey as Key};
 
+use crate::sys::secret_file;
+
+/// The variables whose values may be in files.
+const SECRETS: [&str; 4] =
+    ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN", "AWS_SSE_CUSTOMER_KEY_BASE64"];
+
 struct Variable {
     name: String,
     key: Key,
@@ -17,7 +23,20 @@ struct Variable {
 pub(super) struct Environment(Vec<Variable>);
 
 impl Environment {
-    pub fn parse(variables: impl Iterator<Item = (OsString, OsString)>) -> Environment {
+    /// The variables of this process, with the secrets that are given as files. Blocks.
+    pub fn load() -> Result<Environment, String> {
+        let mut variables: Vec<_> = std::env::vars_os().collect();
+        for name in SECRETS {
+            if std::env::var_os(name).is_none_or(|value| value.is_empty())
+                && let Some(secret) = secret_file::variable(name)?.filter(|secret| !secret.is_empty())
+            {
+                variables.push((name.into(), secret.into()));
+            }
+        }
+        Ok(Environment::parse(variables.into_iter()))
+    }
+
+    fn parse(variables: impl Iterator<Item = (OsString, OsString)>) -> Environment {
         let known = variables.filter_map(|(name, value)| {
             let name = name.into_string().ok().filter(|name| name.starts_with("AWS_"))?;
             let key = name.to_ascii_lowercase().parse().ok()?;

@@ -45,7 +45,7 @@ pub fn parse(url: &str) -> Result<(&str, Key), String> {
 /// The URL or the environment is invalid. The message names the variable.
 pub fn open(url: &str) -> Result<(AmazonS3, Key), String> {
     let (bucket, folder) = parse(url)?;
-    let store = Environment::parse(std::env::vars_os()).configure(|builder| build(builder, bucket))?;
+    let store = Environment::load()?.configure(|builder| build(builder, bucket))?;
     Ok((store, folder))
 }
 
