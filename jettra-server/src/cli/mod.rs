@@ -3,5 +3,6 @@
 mod args;
 mod demo;
 mod import_legacy;
+mod reload;
 pub mod run;
 mod telemetry;

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use crate::cli::args::{Cli, RunArgs, Task};
+use crate::cli::reload::Reloader;
 use crate::cli::{demo, import_legacy, telemetry};
 use crate::cluster::identity;
 use crate::config::{Config, ConfigError, Loaded};
@@ -87,11 +88,12 @@ fn told(text: &[u8]) -> u8 {
 }
 
 fn run(args: RunArgs) -> u8 {
-    let file = args.config.as_ref().or(args.config_file.as_ref());
-    let mut loaded = match Config::load(file.map(AsRef::as_ref), &args.flags) {
+    let named_file = args.config.or(args.config_file);
+    let mut loaded = match Config::load(named_file.as_deref(), &args.flags) {
         Ok(loaded) => loaded,
         Err(error) => return refuse(&error),
     };
+    let initial = loaded.config.clone();
     if let Some(engine) = raft::state_engine(&loaded.config.data_dir.join("state")) {
         loaded.adapt_to(engine);
     }
@@ -119,9 +121,11 @@ fn run(args: RunArgs) -> u8 {
             document.display()
         ));
     }
-    if let Err(error) = telemetry::start(config.log_format, &config.log_level) {
-        return refuse(&ConfigError::Surroundings(format!("cannot set up logging: {error}")));
-    }
+
+    let log = match telemetry::start(config.log_format, &config.log_level) {
+        Ok(log) => Arc::new(log),
+        Err(error) => return refuse(&ConfigError::Surroundings(format!("cannot set up logging: {error}"))),
+    };
     match file {
         Some(path) => tracing::info!(path = %path.display(), "configuration read"),
         None => tracing::info!("no config.json found: using the defaults, the environment and the flags"),
@@ -131,12 +135,24 @@ fn run(args: RunArgs) -> u8 {
         tracing::warn!("{warning}");
     }
     note.iter().for_each(|note| tracing::info!("{note}"));
-    on_runtime(serve(config, args.exit_with_stdin)).unwrap_or_else(|failed| failed)
+
+    let reloader = Reloader { file: named_file, flags: args.flags, initial, log };
+    on_runtime(serve(config, reloader, args.exit_with_stdin)).unwrap_or_else(|failed| failed)
+}
+
+/// Listens for the signals that stop the node. With `ReloadOnSighup`, `reloader` receives SIGHUP instead.
+fn listen_for_signals(reloader: Reloader) -> std::io::Result<Signals> {
+    let mut signals = Signals::listen()?;
+    if reloader.initial.reload_on_sighup {
+        crate::sys::task::spawn(reloader.run(signals.take_hangup()?));
+    }
+    Ok(signals)
 }
 
 /// Runs the node until it ends by itself or is asked to stop.
-async fn serve(config: Config, exit_with_stdin: bool) -> u8 {
-    let mut signals = match Signals::listen() {
+async fn serve(config: Config, reloader: Reloader, exit_with_stdin: bool) -> u8 {
+    let log = reloader.log.clone();
+    let mut signals = match listen_for_signals(reloader) {
         Ok(signals) => signals,
         Err(error) => return refuse(&format!("cannot listen for signals: {error}")),
     };
@@ -144,7 +160,7 @@ async fn serve(config: Config, exit_with_stdin: bool) -> u8 {
     let exit_limit = config.drain + limits::EXIT;
     let (stop, stopped) = oneshot::channel();
     let shutdown = async { stopped.await.unwrap_or(node::Shutdown::Now) };
-    let node = node::run_until(config, Environment::system(), Arc::new(SystemBackend), shutdown);
+    let node = node::run_until(config, Environment::system(), Arc::new(SystemBackend), Some(log), shutdown);
     tokio::pin!(node);
 
     let shutdown = tokio::select! {

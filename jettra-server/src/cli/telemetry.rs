@@ -2,9 +2,12 @@
 
 use std::io::IsTerminal as _;
 
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::layer::SubscriberExt as _;
+use tracing_subscriber::util::SubscriberInitExt as _;
+use tracing_subscriber::{EnvFilter, reload};
 
 use crate::config::LogFormat;
+use crate::sys::log_level::LogControl;
 use crate::sys::stdio;
 
 /// What is quieter than the configured level unless it is named there: the libraries under us tell
@@ -97,14 +100,18 @@ fn filter(level: &str) -> Result<EnvFilter, String> {
 /// directive for a library counts more than our quiet default for it.
 ///
 /// Fails when directives are malformed (a checked configuration has none) or events go elsewhere already.
-pub fn start(format: LogFormat, level: &str) -> Result<(), String> {
-    let filter = filter(level)?;
-    let lines = tracing_subscriber::fmt().with_env_filter(filter).with_writer(stdio::Lines).log_internal_errors(false);
+pub fn start(format: LogFormat, level: &str) -> Result<LogControl, String> {
+    let (reloadable, handle) = reload::Layer::new(filter(level)?);
+    let registry = tracing_subscriber::registry().with(reloadable);
+    let lines = tracing_subscriber::fmt::layer().with_writer(stdio::Lines).log_internal_errors(false);
     let started = match format {
-        LogFormat::Human => lines.with_ansi(std::io::stderr().is_terminal()).try_init(),
-        LogFormat::Json => lines.json().flatten_event(true).with_current_span(false).try_init(),
+        LogFormat::Human => registry.with(lines.with_ansi(std::io::stderr().is_terminal())).try_init(),
+        LogFormat::Json => registry.with(lines.json().flatten_event(true).with_current_span(false)).try_init(),
     };
-    started.map_err(|error| error.to_string())
+    started.map_err(|error| error.to_string())?;
+
+    let install = move |level: &str| handle.reload(filter(level)?).map_err(|error| error.to_string());
+    Ok(LogControl::new(level, Box::new(install)))
 }
 
 #[cfg(test)]
@@ -113,7 +120,6 @@ mod tests {
     use std::path::Path;
 
     use tracing::Level;
-    use tracing_subscriber::layer::SubscriberExt as _;
 
     use super::*;
 

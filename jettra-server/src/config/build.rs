@@ -124,6 +124,7 @@ pub(super) fn defaults() -> Config {
         disk_reserve_bytes: 256 << 20,
         log_format: LogFormat::Human,
         log_level: "info".to_owned(),
+        reload_on_sighup: false,
     }
 }
 
@@ -200,6 +201,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         disk_reserve_bytes: values.number(keys::DISK_RESERVE_BYTES, default.disk_reserve_bytes)?,
         log_format: log_format(values)?.unwrap_or(default.log_format),
         log_level: log_level(values)?.unwrap_or(default.log_level),
+        reload_on_sighup: values.switch(keys::RELOAD_ON_SIGHUP)?.unwrap_or(default.reload_on_sighup),
         host,
         port,
         advertise_url,
@@ -424,19 +426,21 @@ fn storage_engine(values: &Values) -> Result<Option<EngineKind>, ConfigError> {
     name.parse().map(Some).map_err(|()| values.wrong(keys::STORAGE_ENGINE, "\"fjall\" or \"sled\""))
 }
 
-/// A bare word must be a level: `EnvFilter` would take a misspelt one for the name of a module and
-/// silence everything else.
 fn log_level(values: &Values) -> Result<Option<String>, ConfigError> {
     let Some(text) = values.text(keys::LOG_LEVEL)? else { return Ok(None) };
+    check_log_level(&text).map_err(|expected| values.wrong(keys::LOG_LEVEL, expected))?;
+    Ok(Some(text))
+}
+
+/// Validates a value of `LogLevel`. The error lists the valid values.
+pub(crate) fn check_log_level(text: &str) -> Result<(), &'static str> {
+    // `EnvFilter` would take a misspelt level for the name of a module, and silence everything else.
     let is_level = |part: &str| part.parse::<tracing::level_filters::LevelFilter>().is_ok();
-    let meaningful = text.split(',').all(|part| part.contains(['=', '[', ']']) || is_level(part.trim()));
-    match meaningful && EnvFilter::try_new(&text).is_ok() {
-        true => Ok(Some(text)),
-        false => Err(values.wrong(
-            keys::LOG_LEVEL,
-            "off, error, warn, info, debug or trace, or directives such as info,jettra_server=debug",
-        )),
+    let is_meaningful = text.split(',').all(|part| part.contains(['=', '[', ']']) || is_level(part.trim()));
+    if is_meaningful && EnvFilter::try_new(text).is_ok() {
+        return Ok(());
     }
+    Err("off, error, warn, info, debug or trace, or directives such as info,jettra_server=debug")
 }
 
 fn milliseconds(values: &Values, key: &Key, default: Duration) -> Result<Duration, ConfigError> {

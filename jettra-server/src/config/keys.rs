@@ -158,6 +158,8 @@ keys! {
         "Format of log lines, human or json [default: human]";
     LOG_LEVEL = "LogLevel", "JETTRA_LOG_LEVEL", Some("log-level"), Kind::Text,
         "Log level, or tracing directives such as info,jettra_server=debug [default: info]";
+    RELOAD_ON_SIGHUP = "ReloadOnSighup", "JETTRA_RELOAD_ON_SIGHUP", Some("reload-on-sighup"), Kind::Switch,
+        "On SIGHUP, read LogLevel from the configuration again instead of stopping; the systemd unit sets it [default: false]";
 }
 
 impl Key {

@@ -34,6 +34,7 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 
 pub use crate::storage::EngineKind;
+pub(crate) use build::check_log_level;
 pub use keys::{KEYS, Key, Kind};
 pub use mongo_version::MongoVersion;
 pub use types::{NodeName, NodeUrl, PASSWORD_BYTES, Secret};
@@ -169,6 +170,8 @@ pub struct Config {
     pub log_format: LogFormat,
     /// Which log lines are written: a level, or `tracing` directives such as `info,jettra_server::raft=debug`.
     pub log_level: String,
+    /// Whether SIGHUP makes `jettra-server` reload its configuration instead of stopping.
+    pub reload_on_sighup: bool,
 }
 
 /// How log lines look.

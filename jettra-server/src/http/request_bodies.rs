@@ -22,6 +22,15 @@ pub struct DatabaseOptions {
     pub insertion_order: Option<bool>,
 }
 
+/// A new log level.
+#[derive(Deserialize)]
+#[cfg_attr(test, derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
+pub struct LogLevelRequest {
+    /// A level, or directives such as `info,jettra_server::raft=debug`.
+    pub level: String,
+}
+
 /// A query. `db` and `col` may be given here or as query parameters.
 #[derive(Deserialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]

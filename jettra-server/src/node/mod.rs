@@ -21,6 +21,7 @@ use crate::limits;
 use crate::raft::{Backend, SystemBackend};
 use crate::service::{Service, restore, transactions};
 use crate::sys::environment::Environment;
+use crate::sys::log_level::LogControl;
 use crate::sys::supervise::DropGuard;
 use crate::tls::Tls;
 
@@ -71,7 +72,7 @@ pub async fn run_in(
     backend: Arc<dyn Backend>,
     shutdown: impl Future<Output = ()>,
 ) -> Result<(), StartError> {
-    match run_until(config, environment, backend, shutdown.map(|()| Shutdown::AfterDrain)).await? {
+    match run_until(config, environment, backend, None, shutdown.map(|()| Shutdown::AfterDrain)).await? {
         Exit::Stopped => Ok(()),
         Exit::NeedsRestart(error) => Err(error),
     }
@@ -94,14 +95,15 @@ pub(crate) enum Shutdown {
     Now,
 }
 
-/// Like [`run_in`], but `shutdown` decides whether the node drains.
+/// Like [`run_in`], but `shutdown` decides whether the node drains, and `log` lets clients change the log level.
 pub(crate) async fn run_until(
     mut config: Config,
     environment: Environment,
     backend: Arc<dyn Backend>,
+    log: Option<Arc<LogControl>>,
     shutdown: impl Future<Output = Shutdown>,
 ) -> Result<Exit, StartError> {
-    let (service, servers) = start(&mut config, &environment, backend).await.map_err(StartError::Start)?;
+    let (service, servers) = start(&mut config, &environment, backend, log).await.map_err(StartError::Start)?;
     let cluster = &service.cluster;
     let lifecycle = &cluster.local.lifecycle;
     let _free_peers = DropGuard::new(|| cluster.peers.discard_clients());
@@ -120,6 +122,7 @@ async fn start(
     config: &mut Config,
     environment: &Environment,
     backend: Arc<dyn Backend>,
+    log: Option<Arc<LogControl>>,
 ) -> Result<(Arc<Service>, Servers), String> {
     settings::fit_connections(config, environment.host.file_limit())?;
     settings::check_admin_password(config, &*environment.disk)?;
@@ -134,7 +137,7 @@ async fn start(
 
     let admin_password = config.admin_password.as_ref().map(|password| password.expose().to_owned());
     let auth = Auth::new(cluster.clone(), admin_password);
-    let service = Service::new(cluster.clone(), auth, config.clone());
+    let service = Service::new(cluster.clone(), auth, config.clone(), log);
 
     cluster.keep("the expiry of transactions", transactions::expire_periodically(service.clone()));
     cluster.keep("the cleanup of failed restores", restore::clean_up_periodically(service.clone()));

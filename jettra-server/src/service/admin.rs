@@ -118,6 +118,9 @@ pub async fn change_settings(
 pub fn configuration(service: &Service, context: &Context) -> Result<Map<String, Value>> {
     context.principal.require(MONITOR)?;
     let mut all: Map<String, Value> = serde_json::from_str(&service.config.masked_json()).map_err(internal)?;
+    if let Some(log) = &service.log {
+        all.insert("LogLevel".to_owned(), log.levels().current.into());
+    }
     let limits = super::limit_table::TABLE.iter().map(|(name, limit)| ((*name).to_owned(), Value::from(*limit)));
     all.insert("limits".to_owned(), limits.collect());
     Ok(all)

@@ -50,6 +50,7 @@ pub mod indexes;
 pub mod integrity;
 mod job;
 pub mod limit_table;
+pub mod log_level;
 mod match_rule;
 pub mod metric_table;
 mod models;

@@ -36,6 +36,7 @@ use crate::query::memory::{Pool, SpillFile};
 use crate::raft::Committed;
 use crate::state::{Command, Halt, Op, Outcome, State};
 use crate::sys::environment::Environment;
+use crate::sys::log_level::LogControl;
 use crate::transaction::Transactions;
 
 /// A node's database service.
@@ -46,6 +47,8 @@ pub struct Service {
     pub auth: Arc<Auth>,
     /// The effective configuration.
     pub config: Config,
+    /// `None` in an embedded node, whose program owns the log.
+    pub(super) log: Option<Arc<LogControl>>,
     /// The memory budget of request bodies, in KiB.
     pub request_budget: Arc<Semaphore>,
     /// The memory budget of in-flight responses.
@@ -116,7 +119,7 @@ impl Service {
     /// The maximum size of a response that is relayed through another node.
     pub const MAX_RELAYED_BYTES: usize = 32 << 20;
 
-    pub fn new(cluster: Arc<Cluster>, auth: Arc<Auth>, config: Config) -> Arc<Self> {
+    pub fn new(cluster: Arc<Cluster>, auth: Arc<Auth>, config: Config, log: Option<Arc<LogControl>>) -> Arc<Self> {
         let spill = SpillFile::new(config.data_dir.clone(), cluster.disk_reserve());
         let query_memory = Pool::new(config.query_memory_bytes, Some(spill));
         let environment = cluster.environment();
@@ -146,6 +149,7 @@ impl Service {
             query_pool: QueryPool::new(environment),
             cluster,
             config,
+            log,
         })
     }
 

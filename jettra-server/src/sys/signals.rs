@@ -30,6 +30,12 @@ impl Signals {
         })
     }
 
+    /// Returns SIGHUP for another use, even under `nohup`. It no longer counts as a request to stop.
+    #[cfg(unix)]
+    pub fn take_hangup(&mut self) -> io::Result<Signal> {
+        self.hangup.take().map_or_else(|| signal(SignalKind::hangup()), Ok)
+    }
+
     /// Waits for the next one and gives its name.
     #[cfg(unix)]
     pub async fn next(&mut self) -> &'static str {

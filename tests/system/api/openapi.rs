@@ -205,6 +205,7 @@ async fn every_operation_responds_as_documented() {
          getFederatedConfig",
     )
     .await;
+    api.examples(node, "setLogLevel getLogLevel resetLogLevel").await;
     membership(&mut api, &cluster).await;
     users(&mut api, &mut cluster.nodes[0]).await;
 

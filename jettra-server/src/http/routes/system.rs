@@ -1,14 +1,16 @@
-//! Probes, metrics and the configuration.
+//! Probes, metrics, the configuration and the log level.
 
 use std::sync::Arc;
 
 use crate::error::{Error, Result};
 use crate::http::app::App;
+use crate::http::body_fields::BodyKind;
 use crate::http::request::Request;
+use crate::http::request_bodies::LogLevelRequest;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
-use crate::service::access::MONITOR;
-use crate::service::{admin, health};
+use crate::service::access::{ADMINISTER, MONITOR};
+use crate::service::{admin, health, log_level};
 
 /// The liveness probe.
 pub const LIVEZ: &str = "/livez";
@@ -19,6 +21,9 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/metrics", Access::Machine, Plain, [], prometheus),
     route!(GET "/api/metrics", Access::Machine, Plain, [], machine),
     route!(GET "/api/config", Access::Role(MONITOR), Plain, [], config),
+    route!(GET "/api/log-level", Access::Role(MONITOR), Plain, [], get_log_level),
+    route!(PUT "/api/log-level", Access::Role(ADMINISTER), Plain, [], set_log_level, BodyKind::strict::<LogLevelRequest>()),
+    route!(DELETE "/api/log-level", Access::Role(ADMINISTER), Plain, [], reset_log_level),
 ];
 
 const TEXT: &str = "text/plain; charset=utf-8";
@@ -61,4 +66,17 @@ async fn machine(app: &Arc<App>, _: &Request) -> Result<Response> {
 
 async fn config(app: &Arc<App>, request: &Request) -> Result<Response> {
     Response::json(&admin::configuration(&app.service, &request.context)?)
+}
+
+async fn get_log_level(app: &Arc<App>, request: &Request) -> Result<Response> {
+    Response::json(&log_level::get(&app.service, &request.context)?)
+}
+
+async fn set_log_level(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let LogLevelRequest { level } = request.json()?;
+    Response::json(&log_level::set(&app.service, &request.context, Some(&level))?)
+}
+
+async fn reset_log_level(app: &Arc<App>, request: &Request) -> Result<Response> {
+    Response::json(&log_level::set(&app.service, &request.context, None)?)
 }
