@@ -10,6 +10,7 @@ const EXEMPT: &[&str] = &[
     // For probes, Prometheus, code generators and the web UI.
     "/livez",
     "/readyz",
+    "/leaderz",
     "/metrics",
     "/api/openapi.json",
     "/api/cluster/stream",

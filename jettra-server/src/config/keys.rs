@@ -59,7 +59,7 @@ keys! {
     MONGO_VERSION = "MongoVersion", "JETTRA_MONGO_VERSION", Some("mongo-version"), Kind::Text,
         "MongoDB version to report, for applications that require a newer one; it enables no features [default: 7.0.0]";
     PROBE_PORT = "ProbePort", "JETTRA_PROBE_PORT", Some("probe-port"), Kind::Number(1..=65_535),
-        "Additional port without TLS for /livez, /readyz and, with MetricsPublic, /metrics [default: none]";
+        "Additional port without TLS for /livez, /readyz, /leaderz and, with MetricsPublic, /metrics [default: none]";
     DATA_DIR = "DataDir", "JETTRA_DATA_DIR", Some("data-dir"), Kind::Text,
         "Data directory; a relative path starts at the working directory [default: data]";
     BACKUP_DIR = "BackupDir", "JETTRA_BACKUP_DIR", Some("backup-dir"), Kind::Text,

@@ -11,7 +11,7 @@ use hyper_util::rt::TokioIo;
 use tokio::task::JoinHandle;
 
 use super::app::App;
-use super::routes::system::{LIVEZ, readiness_report};
+use super::routes::system::{LIVEZ, leadership_report, readiness_report};
 use crate::net::listener::Listener;
 use crate::service::health;
 use crate::sys::environment::BoxSocket;
@@ -56,21 +56,26 @@ async fn respond(app: Arc<App>, request: Request<hyper::body::Incoming>) -> Resu
     let is_read = matches!(*request.method(), Method::GET | Method::HEAD);
     let (status, text) = match request.uri().path() {
         LIVEZ if is_read => (StatusCode::OK, "ok\n".to_owned()),
-        "/readyz" if is_read => match readiness_report(&app, false).await {
-            Ok(text) => (StatusCode::OK, text),
-            Err(text) => (StatusCode::SERVICE_UNAVAILABLE, text),
-        },
+        "/readyz" if is_read => with_status(readiness_report(&app, false).await),
+        "/leaderz" if is_read => with_status(leadership_report(&app).await),
         "/metrics" if is_read && app.service.config.metrics_public => {
             health::update_gauges(&app.service).await;
             (StatusCode::OK, app.prometheus.render())
         }
         _ => (
             StatusCode::NOT_FOUND,
-            "this port serves only GET /livez, /readyz and, with MetricsPublic, /metrics\n".to_owned(),
+            "this port serves only GET /livez, /readyz, /leaderz and, with MetricsPublic, /metrics\n".to_owned(),
         ),
     };
     let mut response = Response::new(text);
     *response.status_mut() = status;
     response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("text/plain; charset=utf-8"));
     Ok(response)
+}
+
+fn with_status(report: Result<String, String>) -> (StatusCode, String) {
+    match report {
+        Ok(text) => (StatusCode::OK, text),
+        Err(text) => (StatusCode::SERVICE_UNAVAILABLE, text),
+    }
 }

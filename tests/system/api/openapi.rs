@@ -206,6 +206,7 @@ async fn every_operation_responds_as_documented() {
     )
     .await;
     api.examples(node, "setLogLevel getLogLevel resetLogLevel").await;
+    api.examples(&cluster.nodes[cluster.leader().await], "checkLeadership").await;
     membership(&mut api, &cluster).await;
     users(&mut api, &mut cluster.nodes[0]).await;
 

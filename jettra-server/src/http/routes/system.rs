@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use jettra_client::wire::Role;
+
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
@@ -18,6 +20,7 @@ pub const LIVEZ: &str = "/livez";
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/livez", Access::Public, Page, [], livez),
     route!(GET "/readyz", Access::Public, Page, [], readyz),
+    route!(GET "/leaderz", Access::Public, Page, [], leaderz),
     route!(GET "/metrics", Access::Machine, Plain, [], prometheus),
     route!(GET "/api/metrics", Access::Machine, Plain, [], machine),
     route!(GET "/api/config", Access::Role(MONITOR), Plain, [], config),
@@ -34,7 +37,14 @@ async fn livez(_: &Arc<App>, _: &Request) -> Result<Response> {
 
 async fn readyz(app: &Arc<App>, request: &Request) -> Result<Response> {
     // Unauthenticated clients learn which check fails, but no ids or addresses.
-    let report = readiness_report(app, !request.context.principal.is_nobody()).await;
+    probe_response(readiness_report(app, !request.context.principal.is_nobody()).await)
+}
+
+async fn leaderz(app: &Arc<App>, _: &Request) -> Result<Response> {
+    probe_response(leadership_report(app).await)
+}
+
+fn probe_response(report: Result<String, String>) -> Result<Response> {
     report.map(|text| Response::raw(TEXT, text.into())).map_err(|text| Error::unavailable(text.trim_end()))
 }
 
@@ -50,6 +60,16 @@ pub async fn readiness_report(app: &App, shows_details: bool) -> Result<String, 
         text += &if shows_details { format!("[{mark}] {name}: {details}\n") } else { format!("[{mark}] {name}\n") };
     }
     if is_ready { Ok(text) } else { Err(text) }
+}
+
+/// Succeeds if this node is ready and leads a majority.
+pub async fn leadership_report(app: &App) -> Result<String, String> {
+    // Readiness may wait, so the role is read afterwards.
+    readiness_report(app, false).await?;
+    match app.service.cluster.status.renderer.standing() {
+        (Role::Leader, _) => Ok("ok\n".to_owned()),
+        _ => Err("this node is not the leader\n".to_owned()),
+    }
 }
 
 async fn prometheus(app: &Arc<App>, _: &Request) -> Result<Response> {

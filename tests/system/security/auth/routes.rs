@@ -72,6 +72,7 @@ async fn every_route_wants_credentials_but_the_public_ones() {
             [
                 "GET /",
                 "GET /api/openapi.json",
+                "GET /leaderz",
                 "GET /livez",
                 "GET /readyz",
                 "GET /ui/{file}",

@@ -30,6 +30,11 @@ pub fn operations() -> Vec<Operation> {
         operation("GET /readyz", "checkReadiness", "Check that the node can serve requests")
             .describe("Returns one line per check. If a required check fails, the status is 503.")
             .produces(Content::text("text/plain", "[+] member\n[+] disk\n[+] raft\n[+] leader\n[+] state\n")),
+        operation("GET /leaderz", "checkLeadership", "Check that the node is the leader")
+            .describe(
+                "The status is 503 unless the node is ready and leads a majority. A standalone node is its own leader.",
+            )
+            .produces(Content::text("text/plain", "ok\n")),
         operation("GET /metrics", "getPrometheusMetrics", "Get the metrics in Prometheus format")
             .produces(Content::text("text/plain", "# TYPE jettra_raft_term gauge\njettra_raft_term 2\n")),
         operation("GET /api/metrics", "getHostMetrics", "Get the resource usage of the node's host")
