@@ -1,4 +1,16 @@
-// The parameters of a page, which follow its route in the address: "#/data/shop/orders?sort=total:desc".
+// The address of the UI, and the parameters of a page, which follow its route: "#/data/shop/orders?sort=total:desc".
+
+// The path below which a proxy serves the node, or "".
+const PREFIX = location.pathname.replace(/\/+[^/]*$/, "");
+
+// The URL at which the browser reaches the node, without a trailing slash.
+export const BASE_URL = location.origin + PREFIX;
+
+/**
+ * A key for the browser's storage, which the clusters behind one proxy share.
+ * @type {(name: string) => string}
+ */
+export const storageKey = (name) => (PREFIX ? `${PREFIX}/${name}` : name);
 
 /** @returns {URLSearchParams} */
 export const readParameters = () => new URLSearchParams(/\?(.*)/s.exec(location.hash)?.[1]);

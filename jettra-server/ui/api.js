@@ -16,9 +16,11 @@
 //
 // The token lives in sessionStorage: it goes with the tab. A 401 anywhere ends the session in one place, here.
 
-const TOKEN = "jettra-token";
-const USER = "jettra-user";
-const ROLE = "jettra-role";
+import { BASE_URL, storageKey } from "./address.js";
+
+const TOKEN = storageKey("jettra-token");
+const USER = storageKey("jettra-user");
+const ROLE = storageKey("jettra-role");
 const ROLES = ["reader", "writereader", "owner", "admin"];
 // Tokens live 15 minutes and are renewed by use.
 const KEEP_ALIVE_MS = 4 * 60 * 1000;
@@ -139,7 +141,7 @@ function address(path, query) {
     if (value !== null && value !== undefined) parameters.set(name, value);
   }
   const text = parameters.toString();
-  return text ? `${path}?${text}` : path;
+  return BASE_URL + (text ? `${path}?${text}` : path);
 }
 
 async function send(method, path, { query, body, headers, signal, anonymous } = {}) {
@@ -148,7 +150,7 @@ async function send(method, path, { query, body, headers, signal, anonymous } = 
   const isFile = body instanceof Blob;
   if (body !== undefined && !isFile) sent["Content-Type"] = "application/json";
   try {
-    return await fetch(address(path, query), {
+    const response = await fetch(address(path, query), {
       method,
       headers: sent,
       body: body === undefined || isFile || typeof body === "string" ? body : JSON.stringify(body),
@@ -157,9 +159,16 @@ async function send(method, path, { query, body, headers, signal, anonymous } = 
       credentials: "omit",
       cache: "no-store",
     });
+    if (isGatewayError(response)) throw new Error("the proxy cannot reach the node");
+    return response;
   } catch (error) {
     throw lost(error, signal);
   }
+}
+
+// The node's own errors are JSON.
+function isGatewayError(response) {
+  return [502, 503, 504].includes(response.status) && !response.headers.get("content-type")?.includes("json");
 }
 
 function lost(error, signal) {
@@ -169,7 +178,7 @@ function lost(error, signal) {
 
 async function errorOf(answer) {
   const body = await answer.json().catch(() => ({}));
-  const { code = "internal", message = `the node responded with status ${answer.status}`, ...details } = body.error ?? {};
+  const { code = "internal", message = `the node or a proxy responded with status ${answer.status}`, ...details } = body.error ?? {};
   return new ApiError(code, message, answer.status, details);
 }
 
@@ -198,7 +207,8 @@ export const api = {
     } catch (error) {
       throw lost(error, both);
     }
-    const number = (name) => Number(answer.headers.get(name)?.replaceAll('"', "")) || null;
+    // A proxy that compresses a response marks its ETag as weak.
+    const number = (name) => Number(answer.headers.get(name)?.replace(/^W\/|"/g, "")) || null;
     const next = answer.headers.get("x-jettra-next");
     const warning = answer.headers.get("x-jettra-warning");
     return { get data() { return parse(text); }, text, etag: number("etag"), index: number("x-jettra-index"), next, warning, status: answer.status };

@@ -82,7 +82,7 @@ function frame(current, signedIn) {
   const links = PAGES.filter((page) => page.name).map((page) => h("li", null,
     h("a", { href: `#/${page.path}`, "aria-current": page.path === current.path ? "page" : null }, page.name)));
   fill(document.getElementById("top"),
-    h("a", { class: "brand", href: "#/cluster" }, h("img", { src: "/ui/icon.svg", alt: "", width: 26, height: 26 }), "JettraDB"),
+    h("a", { class: "brand", href: "#/cluster" }, h("img", { src: "ui/icon.svg", alt: "", width: 26, height: 26 }), "JettraDB"),
     signedIn ? h("nav", { "aria-label": "Pages" }, h("ul", null, links)) : null,
     h("div", { class: "top-end" },
       h("span", { class: "who", title: nodeName }, nodeName),

@@ -2,6 +2,7 @@
 //
 //   protectedNotice(), connectionNotice()    elements that show and hide themselves
 
+import { BASE_URL } from "./address.js";
 import { api, session } from "./api.js";
 import { button, failure, openDialog } from "./dialog.js";
 import { copyButton, fill, h, say, setText } from "./dom.js";
@@ -25,7 +26,7 @@ function setPassword() {
   const again = field("Confirm password", { type: "password", autocomplete: "new-password", id: "new-password-again" });
   const wrong = h("p", { class: "field-error", role: "alert" });
   const outcome = h("div");
-  const curl = `curl -X POST ${location.origin}/api/change-password -d '{"newPassword":"…"}'`;
+  const curl = `curl -X POST ${BASE_URL}/api/change-password -d '{"newPassword":"…"}'`;
   const form = h("form", null, h("input", { type: "text", autocomplete: "username", value: "admin", hidden: true }),
     first, again, wrong, outcome,
     h("div", { class: "command" }, h("span", null, "Equivalent curl command, run on this machine"), h("pre", null, curl), copyButton(curl)));

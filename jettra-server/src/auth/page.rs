@@ -36,7 +36,12 @@ pub fn check_page(headers: &HeaderMap, authority: Option<&str>) -> Result<()> {
     if origin.strip_prefix("http://").or_else(|| origin.strip_prefix("https://")).is_some_and(|o| o == host) {
         return Ok(());
     }
-    Err(Error::forbidden(format!("cross-origin requests from {} are not allowed", shown(origin))))
+    Err(Error::forbidden(format!(
+        "cross-origin requests from {} are not allowed: the Host header is {}; a reverse proxy must forward the \
+         browser's Host with its port (nginx: proxy_set_header Host $http_host)",
+        shown(origin),
+        shown(host)
+    )))
 }
 
 /// Rejects a `Host` that is not this node's. `local` is this end of the connection, and `is_own` accepts the node's other

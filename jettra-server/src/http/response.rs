@@ -129,6 +129,8 @@ impl Response {
     pub fn events(chunks: ChunkStream) -> Self {
         Response { content_type: "text/event-stream", ..Self::output(Output::Stream(chunks)) }
             .header("cache-control", "no-cache")
+            // By default, nginx withholds events until they fill a buffer.
+            .header("x-accel-buffering", "no")
     }
 
     /// The same, whose bytes are counted already.

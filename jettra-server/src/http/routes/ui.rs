@@ -163,7 +163,7 @@ mod tests {
         assert!(sheets.len() >= 6, "{sheets:?}");
         let index = String::from_utf8(Files::get("index.html").unwrap().data.into_owned()).unwrap();
         for path in &sheets {
-            assert!(index.contains(&format!("href=\"/ui/{path}\"")), "the page does not load {path}");
+            assert!(index.contains(&format!("href=\"ui/{path}\"")), "the page does not load {path}");
             let own = stem(path);
             let is_own = |class: &String| *class == own || class.starts_with(&format!("{own}-"));
             let text = String::from_utf8(Files::get(path).unwrap().data.into_owned()).unwrap();

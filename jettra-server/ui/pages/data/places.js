@@ -1,5 +1,6 @@
 // The databases and collections: the tree, and making, renaming and dropping them. What is dropped has its name typed first.
 
+import { BASE_URL } from "../../address.js";
 import { api } from "../../api.js";
 import { button, failure, prompt } from "../../dialog.js";
 import { copyButton, fill, h, keyed, setText } from "../../dom.js";
@@ -100,7 +101,7 @@ export function databaseView(db, context) {
       button("Drop", () => drop(context, db, "all its collections", "/api/dbs", { name: db }, []))], isBson(db) ? "Choose a collection. This is a bson database: its values have MongoDB's types." : "Choose a collection. This is a json database: it stores a driver's dates and ObjectIds as strings.");
   }
   if (!known || known.some((name) => name !== SYSTEM)) return panel(null, "Choose a database or a collection.");
-  const curl = `curl ${location.origin}/api/dbs -d '{"name":"shop"}'`;
+  const curl = `curl ${BASE_URL}/api/dbs -d '{"name":"shop"}'`;
   return panel(null, h("p", { id: "no-databases" }, "There are no databases yet. Create one with curl or with the button below."),
     h("div", { class: "command" }, h("pre", null, curl), copyButton(curl)), button("Create a database", () => newDatabase(context), "primary"));
 }

@@ -3,6 +3,7 @@
 //   remember({ text, kind, db, col, sort, fields })
 //   historyList(choose)     an element; choose(one of them)
 
+import { storageKey } from "../../address.js";
 import { session } from "../../api.js";
 import { button } from "../../dialog.js";
 import { fill, h } from "../../dom.js";
@@ -11,7 +12,7 @@ import { seen } from "../../json.js";
 
 const [KEPT, LONGEST, SHOWN] = [50, 20_000, 300];
 const HAS_PASSWORD = /\b(?:pwd|createUser|updateUser|changeUserPassword)\b|\.\s*auth\s*\(/;
-const key = () => `jettra-queries/${session.user ?? ""}`;
+const key = () => storageKey(`jettra-queries/${session.user ?? ""}`);
 
 function read() {
   try {
