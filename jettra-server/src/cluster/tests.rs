@@ -56,17 +56,38 @@ async fn work_that_dies_ends_the_node_with_its_name_and_work_that_is_done_does_n
     assert!(why.starts_with("the sampler panicked") && why.ends_with("no figures"), "{why}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_panic_in_raft_stops_the_node() {
-    let dir = tempfile::tempdir().unwrap();
-    let node = alone(dir.path());
+async fn start_raft(node: &Arc<Cluster>) -> Arc<Consensus> {
     let membership = Membership { cluster_id: "test".to_owned(), raft_id: 1 };
     node.local
         .identity
         .adopt(membership, crate::feature::supported(), Some(crate::peers::Secret::random()))
         .await
         .unwrap();
-    let consensus = node.open().await.unwrap();
+    node.open().await.unwrap()
+}
+
+/// Retry loops have no other pause, so they would spin.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_wait_for_a_change_takes_its_time_after_raft_has_stopped() {
+    const LIMIT: Duration = Duration::from_millis(50);
+    let dir = tempfile::tempdir().unwrap();
+    let node = alone(dir.path());
+    let consensus = start_raft(&node).await;
+    consensus.shutdown().await;
+
+    // The last changes of the shutdown may still end a wait early.
+    let started = tokio::time::Instant::now();
+    for _ in 0..10 {
+        consensus.changed(LIMIT).await;
+    }
+    assert!(started.elapsed() >= 5 * LIMIT, "{:?}", started.elapsed());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_panic_in_raft_stops_the_node() {
+    let dir = tempfile::tempdir().unwrap();
+    let node = alone(dir.path());
+    let consensus = start_raft(&node).await;
     let mut stop = node.stopped();
     assert_eq!(*stop.borrow(), Stop::Running);
 
