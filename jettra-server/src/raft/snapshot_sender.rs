@@ -51,13 +51,15 @@ impl SnapshotSender {
         environment.blocking.spawn(move || disk.used_bytes(&dir)).await.ok()?.ok()
     }
 
-    /// Streams `head` and the records of `view` to `peer`, and returns the response.
+    /// Streams `head` and the records of `view` to `peer`, and returns the response. `outdated` completes when the log
+    /// after the view is purged.
     pub(super) async fn send(
         &self,
         peer: &Peer,
         follower: &Follower,
         head: &[u8],
         view: Box<(State, Pin)>,
+        outdated: impl Future<Output = ()>,
     ) -> Result<Bytes, Failure> {
         let transfer = Arc::new(OnceLock::new());
         let progress = Arc::new(Mutex::new(Instant::now()));
@@ -79,7 +81,17 @@ impl SnapshotSender {
             reqwest::Body::wrap_stream(body)
         });
 
+        // The log is not retained while this attempt connects. The receiver of an outdated view would need a second
+        // snapshot, so the attempt yields to one with a new view, which takes over the connection.
+        let outdated_before_start = async {
+            outdated.await;
+            transfer.get().is_none()
+        };
         let response = tokio::select! {
+            biased;
+            true = outdated_before_start => {
+                Err(peer.broken(&std::io::Error::other("the log was purged past the snapshot while connecting")))
+            }
             response = response => response,
             idle = follower.stalled(&progress, STALL, MAX_IDLE) => Err(peer.silent(idle)),
         };

@@ -12,4 +12,5 @@ mod health;
 mod interrupted_writes;
 mod membership;
 mod slow_setup;
+mod snapshots;
 mod stale_reads;

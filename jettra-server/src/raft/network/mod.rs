@@ -312,11 +312,12 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         let head = self.envelope(snapshot::Head::new(vote, snapshot.meta, self.network.snapshots.size().await));
         let head = serde_json::to_vec(&head).map_err(|e| StreamingError::Network(NetworkError::new(&e)))?;
 
+        let outdated = self.network.followers.purged(last.map_or(0, |last| last.index + 1));
         let mut cancel = std::pin::pin!(cancel);
         let started = Instant::now();
         let sent = tokio::select! {
             closed = &mut cancel => return Err(StreamingError::Closed(closed)),
-            sent = self.network.snapshots.send(&peer, &self.follower, &head, view) => sent,
+            sent = self.network.snapshots.send(&peer, &self.follower, &head, view, outdated) => sent,
         };
 
         let response = match sent {
