@@ -6,6 +6,7 @@ use futures_util::future::join_all;
 use serde_json::json;
 use tokio::time::sleep;
 
+use crate::operator;
 use crate::world::{Machine, World};
 
 /// The longest time for which a node of a sound, connected majority may fail to serve. A node that fails for longer
@@ -18,6 +19,8 @@ pub const MAX_RECOVERY: Duration = Duration::from_secs(30);
 
 /// How long the cluster is observed under lasting faults.
 const OBSERVATION: Duration = Duration::from_secs(15);
+/// Some runs observe it for longer, to see leadership that moves again after each back-off.
+const LONG_OBSERVATION: Duration = Duration::from_secs(60);
 
 const PROBE_INTERVAL: Duration = Duration::from_millis(500);
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
@@ -81,9 +84,27 @@ pub async fn check_recovery(world: &World, healed_at: Duration) {
     join_all(world.members().into_iter().map(recover)).await;
 }
 
+/// Runs `phase`, during which the same `faults` faults remain, and checks that leadership comes to rest.
+pub async fn with_stable_leader<T>(world: &World, faults: usize, phase: impl Future<Output = T>) -> T {
+    // Each fault may depose a leader, and autopilot may correct each choice of a successor. One further change may
+    // still be due to the previous phase.
+    let limit = (faults as u64 + 1) * if world.settings().autopilot { 2 } else { 1 };
+    let began = world.now();
+    let before = world.trace().total("election");
+    let output = phase.await;
+
+    let changes = world.trace().total("election") - before;
+    if changes > limit {
+        let message = format!("{changes} leaders were elected since {began:?}, but {faults} faults allow {limit}");
+        world.fail("leader changes", message);
+    }
+    output
+}
+
 /// Checks a cluster whose faults remain, but leave a sound and connected majority.
 pub async fn check_under_faults(world: &World, machines: &[(Machine, Condition)]) {
-    let outages = join_all(machines.iter().map(|(machine, _)| find_outage(world, machine))).await;
+    let end = world.now() + if world.rng("observation").percent(10) { LONG_OBSERVATION } else { OBSERVATION };
+    let outages = join_all(machines.iter().map(|(machine, _)| find_outage(world, machine, end))).await;
 
     // Liveness comes first: an outage of the majority also explains the failures of the other nodes.
     for ((_, condition), outage) in machines.iter().zip(&outages) {
@@ -96,14 +117,13 @@ pub async fn check_under_faults(world: &World, machines: &[(Machine, Condition)]
         if let Some(outage) = outage {
             check_outage_is_reported(world, machine, outage).await;
         } else if *condition == Condition::Broken {
-            check_doctors(world, &format!("{} cannot store entries", machine.name())).await;
+            check_doctors(world, machine).await;
         }
     }
 }
 
 /// Probes a node until it serves after the end of the observation. Describes an outage that is too long.
-async fn find_outage(world: &World, machine: &Machine) -> Option<String> {
-    let end = world.now() + OBSERVATION;
+async fn find_outage(world: &World, machine: &Machine, end: Duration) -> Option<String> {
     let mut served_at = world.now();
 
     while served_at < end {
@@ -124,7 +144,7 @@ async fn check_outage_is_reported(world: &World, machine: &Machine, problem: &st
     world.trace().count("outage-examined");
     let claim = if readiness(world, machine).await.is_ok() {
         "it is ready".to_owned()
-    } else if let Some(doctor) = find_healthy_doctor(world).await {
+    } else if let Some(doctor) = find_unaware_doctor(world, machine).await {
         format!("the doctor of {} is healthy", doctor.name())
     } else {
         return;
@@ -136,17 +156,22 @@ async fn check_outage_is_reported(world: &World, machine: &Machine, problem: &st
     }
 }
 
-async fn check_doctors(world: &World, problem: &str) {
-    if let Some(doctor) = find_healthy_doctor(world).await {
-        world.fail("truth", format!("{problem}, but the doctor of {} is healthy", doctor.name()));
+async fn check_doctors(world: &World, broken: &Machine) {
+    if let Some(doctor) = find_unaware_doctor(world, broken).await {
+        let name = broken.name();
+        world.fail("truth", format!("{name} cannot store entries, but the doctor of {} is healthy", doctor.name()));
     }
 }
 
-async fn find_healthy_doctor(world: &World) -> Option<Machine> {
+/// A node whose doctor is healthy although `faulty` is a member.
+async fn find_unaware_doctor(world: &World, faulty: &Machine) -> Option<Machine> {
     let verdicts = world.members().into_iter().map(async |machine| {
         let report = get(world, &format!("{}/api/cluster/doctor", machine.url()), 2 * PROBE_TIMEOUT).await.ok()?;
         let report: serde_json::Value = serde_json::from_str(&report).unwrap();
         report["healthy"].as_bool().unwrap().then_some(machine)
     });
-    join_all(verdicts).await.into_iter().flatten().next()
+    let doctor = join_all(verdicts).await.into_iter().flatten().next()?;
+
+    let is_repaired = world.settings().autopilot && operator::is_removed(world, faulty).await;
+    (!is_repaired).then_some(doctor)
 }

@@ -1,10 +1,13 @@
 //! Random seeds must find each injected bug: a simulator that finds none of them proves nothing.
 
+use std::collections::BTreeSet;
 use std::process::Command;
 
 use jettra_server::planted::{self, Bug};
 
-use crate::campaign;
+use crate::campaign::Run;
+use crate::knobs;
+use crate::world::Failure;
 
 const TEST: &str = "planted::soak_random_seeds_find_every_planted_bug";
 const MAX_SEEDS: u64 = 300;
@@ -17,27 +20,42 @@ const NOT_SIMULATED: [Bug; 1] = [Bug::UnsyncedEntry];
 #[ignore = "takes minutes"]
 fn soak_random_seeds_find_every_planted_bug() {
     if let Some(bug) = Bug::ALL.into_iter().find(|bug| planted::has(*bug)) {
-        let (seed, failure) = campaign::first_failure(1..MAX_SEEDS + 1).expect("no seed found the bug");
+        let first: u64 = knobs::get("SEED").unwrap_or(1);
+        let mut seeds = first..first + knobs::get("SEEDS").unwrap_or(MAX_SEEDS);
+        let (seed, failure) = seeds.find_map(|seed| Some((seed, failure_of(seed)?))).expect("no seed found the bug");
         println!("\n| {} | {seed} | {} |\n{}", bug.name(), failure.check, failure.message);
         return;
     }
 
-    let simulated = Bug::ALL.into_iter().filter(|bug| !NOT_SIMULATED.contains(bug));
-    let missed: Vec<Bug> = simulated.filter(|bug| !is_found(*bug)).collect();
-    assert!(missed.is_empty(), "not found in {MAX_SEEDS} seeds: {missed:?}");
+    let mut seeds = BTreeSet::new();
+    let mut missed = Vec::new();
+    for bug in Bug::ALL.into_iter().filter(|bug| !NOT_SIMULATED.contains(bug)) {
+        if let Some(seed) = search(bug) {
+            seeds.insert(seed);
+        } else {
+            missed.push(bug);
+        }
+    }
+
+    // A failure counts only if the same seed passes without the bug.
+    for seed in seeds {
+        let control = failure_of(seed);
+        assert!(control.is_none(), "seed {seed} also fails without a bug: {control:?}");
+    }
+    assert!(missed.is_empty(), "not found: {missed:?}");
 }
 
-/// Runs the test again in a process that has the bug.
-fn is_found(bug: Bug) -> bool {
+fn failure_of(seed: u64) -> Option<Failure> {
+    Run::from_knobs(seed).execute().recording.failure
+}
+
+/// Runs the test again in a process that has the bug, and returns the first seed that fails.
+fn search(bug: Bug) -> Option<u64> {
     let mut search = Command::new(std::env::current_exe().unwrap());
     search.args([TEST, "--exact", "--ignored", "--nocapture"]).env("JETTRA_PLANTED_BUG", bug.name());
     let output = String::from_utf8(search.output().unwrap().stdout).unwrap();
-    let Some(row) = output.lines().find(|line| line.starts_with("| ")) else { return false };
-    println!("{row}");
 
-    // A failure counts only if the same seed passes without the bug.
-    let seed: u64 = row.split('|').nth(2).unwrap().trim().parse().unwrap();
-    let control = campaign::first_failure(seed..seed + 1);
-    assert!(control.is_none(), "the seed also fails without {}: {control:?}", bug.name());
-    true
+    let row = output.lines().find(|line| line.starts_with("| "))?;
+    println!("{row}");
+    Some(row.split('|').nth(2).unwrap().trim().parse().unwrap())
 }

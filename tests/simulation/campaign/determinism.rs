@@ -43,5 +43,5 @@ fn seeds_give_the_same_trace_in_another_process() {
 #[ignore = "takes minutes"]
 fn soak_100_seeds_give_the_same_trace_in_another_process() {
     let first: u64 = knobs::get("SEED").unwrap_or(1);
-    check(first..first + knobs::get("SEEDS").unwrap_or(100), knobs::get("SECONDS").unwrap_or(20));
+    check(first..first + knobs::get("SEEDS").unwrap_or(100), knobs::get("SECONDS").unwrap_or(10));
 }

@@ -1,32 +1,28 @@
 //! Random runs: fixed seeds for every test run, the exploration of fresh seeds, and replays.
 
 mod determinism;
-mod known_defects;
 mod report;
 mod run;
 mod shrink;
+mod single_kinds;
 mod totals;
 
 use std::ops::Range;
 
-use self::report::{SHRINK_RUNS, describe_failure};
+use self::report::{SHRINK_RUNS, describe_failure, summarize_failure};
 pub use self::run::Run;
 use self::totals::Totals;
 use crate::knobs;
 use crate::runner::STUCK;
 
 /// These take about a minute.
-const FIXED_SEEDS: Range<u64> = 1..5;
+const FIXED_SEEDS: Range<u64> = 1..6;
 
 /// The number of faults after which an exploration ends, unless `JETTRA_SIM_SEEDS` sets the number of runs.
 const CAMPAIGN_FAULTS: u64 = 10_000;
 const MAX_CAMPAIGN_SEEDS: u64 = 1000;
-
-/// The first of these seeds that fails.
-#[cfg(feature = "planted-bugs")]
-pub fn first_failure(mut seeds: Range<u64>) -> Option<(u64, crate::world::Failure)> {
-    seeds.find_map(|seed| Some((seed, Run::from_knobs(seed).execute().recording.failure?)))
-}
+/// Each stuck run keeps its thread, and perhaps a core.
+const MAX_STUCK_RUNS: usize = 2;
 
 #[test]
 fn fixed_seeds_pass() {
@@ -43,31 +39,38 @@ fn fixed_seeds_pass() {
 }
 
 #[test]
-#[ignore = "takes about an hour"]
+#[ignore = "takes about half an hour"]
 fn soak_explore() {
     let first: u64 = knobs::get("SEED").unwrap_or(1);
     let count: Option<u64> = knobs::get("SEEDS");
     let mut totals = Totals::default();
-    let mut failed = Vec::new();
+    let mut failures = Vec::new();
+    let mut first_failed = None;
+    let mut stuck_runs = 0;
 
     for seed in first..first + count.unwrap_or(MAX_CAMPAIGN_SEEDS) {
         let run = Run::from_knobs(seed);
         let outcome = totals.measure(|| run.execute());
-        println!("seed {seed}: trace {:016x} after {:.3?}", outcome.recording.hash, outcome.elapsed);
+        println!("seed {seed}: trace {:016x}; so far {}", outcome.recording.hash, totals.summary());
 
-        let failed_check = outcome.failure().map(|failure| failure.check);
-        if failed_check.is_some() {
-            // Later failures often have the same cause, and shrinking is costly.
-            println!("{}", describe_failure(&run, outcome, if failed.is_empty() { SHRINK_RUNS } else { 0 }));
-            failed.push(seed);
+        if let Some(failure) = outcome.failure() {
+            let summary = summarize_failure(&run, failure);
+            println!("{summary}");
+            failures.push(summary);
+            stuck_runs += usize::from(failure.check == STUCK);
+            first_failed.get_or_insert((run, outcome));
         }
-        if failed_check == Some(STUCK) || (count.is_none() && totals.count("fault") >= CAMPAIGN_FAULTS) {
+        if stuck_runs == MAX_STUCK_RUNS || (count.is_none() && totals.count("fault") >= CAMPAIGN_FAULTS) {
             break;
         }
     }
-
     println!("{totals}");
-    assert!(failed.is_empty(), "failed seeds: {failed:?}");
+
+    // Later failures often have the same cause, and shrinking is costly.
+    if let Some((run, outcome)) = first_failed {
+        println!("{}", describe_failure(&run, outcome, SHRINK_RUNS));
+    }
+    assert!(failures.is_empty(), "{} seeds failed:\n{}", failures.len(), failures.join("\n"));
 }
 
 #[test]
@@ -79,16 +82,4 @@ fn manual_replay() {
 
     assert!(outcome.failure().is_none(), "{}", describe_failure(&run, outcome, 0));
     println!("settings: {}\n{}", run.settings(), outcome.timeline());
-}
-
-/// These kinds have preconditions that other faults often prevent, so a few mixed runs may never inject them.
-#[test]
-fn a_cluster_survives_emptied_and_rolled_back_nodes() {
-    for kind in ["emptied", "rolled-back"] {
-        let run = Run::with_three_voters(kind, 8).next().unwrap();
-        let outcome = run.execute();
-
-        assert!(outcome.failure().is_none(), "{}", describe_failure(&run, outcome, SHRINK_RUNS));
-        assert!(outcome.recording.counts.contains_key("fault"), "no {kind} fault took effect\n{}", outcome.timeline());
-    }
 }

@@ -4,12 +4,25 @@ use super::run::Run;
 use super::shrink::shrink;
 use crate::knobs;
 use crate::runner::{Outcome, STUCK};
+use crate::world::Failure;
 
 /// The default number of runs that shrinking may take.
 pub const SHRINK_RUNS: usize = 20;
 
+const MAX_SUMMARY_CHARS: usize = 400;
+
+/// Two lines: the start of the failure's message, and the command that replays it.
+pub fn summarize_failure(run: &Run, failure: &Failure) -> String {
+    let message = failure.to_string().replace('\n', " ");
+    format!("FAILED seed {}: {message:.MAX_SUMMARY_CHARS$}\n    {}", run.seed, run.replay_command())
+}
+
 /// Shrinks a failed run, and describes the shortest variant that fails the same check.
-pub fn describe_failure(run: &Run, mut outcome: Outcome, default_shrink_runs: usize) -> String {
+pub fn describe_failure(run: &Run, outcome: Outcome, default_shrink_runs: usize) -> String {
+    describe_with(Run::execute, run, outcome, default_shrink_runs)
+}
+
+fn describe_with(execute: fn(&Run) -> Outcome, run: &Run, mut outcome: Outcome, default_shrink_runs: usize) -> String {
     let check = outcome.failure().unwrap().check;
     let planned: Vec<usize> = run.plan().iter().map(|fault| fault.number).collect();
     let planned_count = planned.len();
@@ -19,7 +32,7 @@ pub fn describe_failure(run: &Run, mut outcome: Outcome, default_shrink_runs: us
     let mut shortest = run.clone();
     let kept = shrink(planned, max_runs, |numbers| {
         let candidate = Run { only: Some(numbers.to_vec()), ..run.clone() };
-        let result = candidate.execute();
+        let result = execute(&candidate);
         let fails = result.failure().is_some_and(|failure| failure.check == check);
         if fails {
             shortest = candidate;
@@ -42,13 +55,17 @@ pub fn describe_failure(run: &Run, mut outcome: Outcome, default_shrink_runs: us
 
 #[test]
 fn a_report_lists_only_the_faults_that_the_failure_needs() {
-    let mut runs = Run::with_three_voters("copied-cluster", 2).map(|run| (run.execute(), run));
-    let (outcome, run) = runs.find(|(outcome, _)| outcome.failure().is_some()).unwrap();
+    let fail_on_kill = |run: &Run| {
+        let mut outcome = run.execute();
+        if outcome.recording.events.iter().any(|event| event.detail.starts_with("#0 lasting-kill")) {
+            outcome.recording.failure = Some(Failure { check: "no kill", message: "a node was killed".to_owned() });
+        }
+        outcome
+    };
+    let run = Run::with_three_voters("lasting-kill", 1).next().unwrap();
 
-    // Three voters tolerate only the first of the two lasting faults, so the second has no effect.
-    let report = describe_failure(&run, outcome, SHRINK_RUNS);
-    for part in ["JETTRA_SIM_ONLY=0 cargo test", "with 1 of the 2 planned", "fault #0 copied-cluster", "election term="]
-    {
+    let report = describe_with(fail_on_kill, &run, fail_on_kill(&run), SHRINK_RUNS);
+    for part in ["JETTRA_SIM_ONLY=0 cargo test", "with 1 of the 2 planned", "fault #0 lasting-kill", "election term="] {
         assert!(report.contains(part), "{part:?} is missing from:\n{report}");
     }
 }

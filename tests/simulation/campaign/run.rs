@@ -91,7 +91,7 @@ impl Run {
 async fn drive(world: &World, plan: Vec<Fault>, length: Duration) {
     let enter = |phase: &str| world.trace().record(None, "phase", phase);
     let injector = Injector::new(world, plan);
-    operator::form(world).await;
+    form(world, &injector).await;
 
     // Safety must hold under any faults, so these need not leave a majority.
     let clients = clients::start(world).await;
@@ -102,21 +102,41 @@ async fn drive(world: &World, plan: Vec<Fault>, length: Duration) {
     transient.heal().await;
 
     enter("recovery");
-    let healed_at = world.now();
-    operator::settle(world).await;
-    liveness::check_recovery(world, healed_at).await;
-    let history = clients.stop().await;
+    recover(world).await;
+    let history = liveness::with_stable_leader(world, 0, clients.stop()).await;
 
     // Healing would rescue a cluster that waits for its faulty minority, so these faults remain during the check.
     let (lasting, conditions) = injector.start_lasting().await;
-    if !lasting.is_empty() {
+    if lasting.count() > 0 {
         enter("lasting faults");
-        liveness::check_under_faults(world, &conditions).await;
+        liveness::with_stable_leader(world, lasting.count(), liveness::check_under_faults(world, &conditions)).await;
         lasting.heal().await;
-        liveness::check_recovery(world, world.now()).await;
+        recover(world).await;
     }
 
     enter("safety checks");
     background.heal().await;
-    safety::check(world, history).await;
+    liveness::with_stable_leader(world, 0, safety::check(world, history)).await;
+}
+
+async fn form(world: &World, injector: &Injector) {
+    let faults = injector.start(Phase::Formation);
+    let has_faults = faults.count() > 0;
+    tokio::join!(operator::form(world), faults.finish());
+
+    if has_faults {
+        world.trace().count("formation-with-faults");
+        recover(world).await;
+    }
+    if world.settings().autopilot {
+        world.trace().count("autopilot-enabled");
+        operator::enable_autopilot(world).await;
+    }
+}
+
+/// Checks that the cluster returns to full service. All faults must just have healed.
+async fn recover(world: &World) {
+    let healed_at = world.now();
+    operator::settle(world).await;
+    liveness::check_recovery(world, healed_at).await;
 }

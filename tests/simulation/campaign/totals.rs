@@ -43,6 +43,15 @@ impl Totals {
         outcome
     }
 
+    /// The main sums and the speed, in one line.
+    pub fn summary(&self) -> String {
+        let Totals { runs, cpu_seconds, .. } = self;
+        let faults = self.count("fault");
+        let simulated = self.simulated.as_secs_f64();
+        let speed = simulated / cpu_seconds;
+        format!("{runs} runs, {faults} faults, {simulated:.0} simulated s in {cpu_seconds:.0} CPU s ({speed:.1}x)")
+    }
+
     pub fn count(&self, event: &str) -> u64 {
         self.events.get(event).copied().unwrap_or(0)
     }
@@ -59,9 +68,7 @@ impl Display for Totals {
             }
         }
 
-        let simulated = self.simulated.as_secs_f64();
-        writeln!(formatter, "{} runs, {} faults, {simulated:.0} simulated seconds", self.runs, self.count("fault"))?;
-        write!(formatter, "{:.1} simulated seconds per CPU second", simulated / self.cpu_seconds)
+        formatter.write_str(&self.summary())
     }
 }
 

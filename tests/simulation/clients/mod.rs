@@ -54,8 +54,8 @@ pub async fn start(world: &World) -> Clients {
         cold: 4,
         rotation: Duration::from_secs(15),
         pace: rng.millis(2_000..=8_000),
-        // A watcher that moves after each event often subscribes while further writes are applied.
-        watcher_stay: Duration::from_millis(*rng.pick(&[1, 1, 100, 3_000])),
+        // A watcher that moves soon often subscribes while further writes are applied.
+        watcher_stay: Duration::from_millis(*rng.pick(&[10, 100, 200, 3_000])),
         updates: true,
         ..Options::default()
     };

@@ -1,18 +1,34 @@
-//! Writes on one node, and at once reads on the victim of the latest fault, which is the most likely to be behind.
+//! Writes on one node, and at once reads on another that may be behind.
 
-use crate::workload::clients::{Desk, plain};
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::workload::clients::{Desk, plain, wire};
 use crate::workload::history::Op;
 use crate::world::{World, machine_name};
 
 pub async fn step(world: &World, desk: &mut Desk) {
-    let victim = machine_name(world.trace().last("fault").unwrap_or(0));
-    let Some(reader) = desk.work.directory.find(&victim) else { return };
-    let Some(writer) = desk.node_after(&victim) else { return };
+    let directory = desk.work.directory.clone();
+    let node_of_last = |event: &str| directory.find(&machine_name(world.trace().last(event)?));
+
+    // The victim of the latest fault is the most likely to be behind, and the leader acknowledges a write first.
+    let reader = if desk.seed.chance(60) { node_of_last("fault") } else { desk.node() };
+    let Some(reader) = reader else { return };
+    let leader = node_of_last("election").filter(|leader| *leader != reader);
+    let Some(writer) = leader.or_else(|| desk.node_after(&reader.name)) else { return };
+
+    // A read that starts before the write commits makes the node ask for an index, which the later read must not use.
     let key = desk.hot(1);
+    let read = desk.read();
+    let database = &desk.work.options.database;
+    let early_read = wire::request(&desk.http, &directory, &reader.url, database, &desk.work.name(key), &read);
+    tokio::task::spawn_local(wire::send(early_read));
+
+    let max_lead = Duration::from_millis(*desk.seed.pick(&[10, 30, 100]));
+    sleep(desk.seed.between(Duration::ZERO, max_lead)).await;
 
     let write = Op::Save { tag: desk.work.tag() };
     plain::call(desk, &writer, key, write).await;
-
-    let read = desk.read();
     plain::call(desk, &reader, key, read).await;
 }

@@ -21,6 +21,8 @@ pub const TOTAL_BYTES: u64 = 100 << 30;
 /// The share of computations whose thread is scheduled late, so that other tasks overtake them.
 const LATE_THREAD_PERCENT: u64 = 10;
 const LATE_THREAD_MS: RangeInclusive<u64> = 1..=3;
+/// The share of late computations while the threads are busy.
+const BUSY_THREAD_PERCENT: u64 = 40;
 
 pub struct Device {
     hardware: Hardware,
@@ -37,6 +39,7 @@ pub struct DeviceState {
     pub process: Option<u64>,
     boots: u64,
     pub extra_latency: Duration,
+    pub max_thread_wait: Option<Duration>,
     pub free_bytes: Option<u64>,
     /// The writes that succeed before the device fails.
     pub writes_left: Option<u64>,
@@ -118,6 +121,15 @@ impl Handle {
         is_hung.wait_for(|is_hung| !is_hung).await.unwrap();
     }
 
+    /// How long a computation waits for its thread, if at all.
+    fn draw_thread_wait(&self) -> Option<Duration> {
+        let rng = self.rng();
+        match self.device.state.lock().max_thread_wait {
+            Some(max) => rng.percent(BUSY_THREAD_PERCENT).then(|| rng.millis(1..=max.as_millis() as u64)),
+            None => rng.percent(LATE_THREAD_PERCENT).then(|| rng.millis(LATE_THREAD_MS)),
+        }
+    }
+
     pub fn rng(&self) -> &Rng {
         &self.device.rng
     }
@@ -136,11 +148,10 @@ impl InlineDelay for Handle {
                 let handle = self.clone();
                 async move { handle.wait_for_sync().await }.boxed()
             }
-            Resource::Processor if self.rng().percent(LATE_THREAD_PERCENT) => {
-                let delay = self.rng().millis(LATE_THREAD_MS);
-                async move { tokio::time::sleep(delay).await }.boxed()
-            }
-            Resource::Processor => std::future::ready(()).boxed(),
+            Resource::Processor => match self.draw_thread_wait() {
+                Some(delay) => async move { tokio::time::sleep(delay).await }.boxed(),
+                None => std::future::ready(()).boxed(),
+            },
         }
     }
 }

@@ -81,6 +81,11 @@ impl Disk {
         self.0.state.lock().extra_latency = delay.unwrap_or_default();
     }
 
+    /// Makes many computations wait up to `max_wait` for a thread.
+    pub fn set_thread_wait(&self, max_wait: Option<Duration>) {
+        self.0.state.lock().max_thread_wait = max_wait;
+    }
+
     /// No sync completes while the disk hangs.
     pub fn set_hung(&self, is_hung: bool) {
         self.0.is_hung.send_replace(is_hung);

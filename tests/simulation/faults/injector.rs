@@ -27,13 +27,18 @@ pub struct ActiveFaults {
 }
 
 impl ActiveFaults {
-    pub fn is_empty(&self) -> bool {
-        self.tasks.is_empty()
+    pub fn count(&self) -> usize {
+        self.tasks.len()
     }
 
     /// Heals all faults, and waits for the operator's last action.
     pub async fn heal(self) {
         self.end.cancel();
+        self.finish().await;
+    }
+
+    /// Waits until each fault has run its course.
+    pub async fn finish(self) {
         for task in self.tasks {
             task.await.unwrap();
         }
@@ -60,7 +65,7 @@ impl Injector {
         injector
     }
 
-    /// Schedules the background faults or the transient ones.
+    /// Schedules the faults of any phase but the lasting one.
     pub fn start(&self, phase: Phase) -> ActiveFaults {
         let mut active = ActiveFaults::default();
         for fault in self.plan.iter().copied().filter(|fault| fault.kind.phase == phase) {
@@ -171,6 +176,7 @@ async fn inject(injection: Injection) {
         Effect::Freeze => processes::freeze(cx).await,
         Effect::Starvation => processes::starvation(cx).await,
         Effect::BusyHost => processes::busy_host(cx).await,
+        Effect::BusyThreads => processes::busy_threads(cx).await,
         Effect::ClockSkew => clocks::skew(cx).await,
         Effect::ClockJump => clocks::jump(cx).await,
         Effect::SlowDisk => disks::slow(cx).await,
@@ -185,6 +191,7 @@ async fn inject(injection: Injection) {
         Effect::OutboundFirewall => links::outbound_firewall(cx).await,
         Effect::SlowConnect => links::slow_connect(cx).await,
         Effect::SlowLink => links::slow_link(cx).await,
+        Effect::DistantNode => links::distant_node(cx).await,
         Effect::Reset => links::reset(cx),
         Effect::Emptied => amnesia::emptied(cx).await,
         Effect::RolledBack => amnesia::rolled_back(cx).await,

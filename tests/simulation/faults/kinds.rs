@@ -15,6 +15,7 @@ pub enum Effect {
     Freeze,
     Starvation,
     BusyHost,
+    BusyThreads,
     ClockSkew,
     ClockJump,
     SlowDisk,
@@ -29,6 +30,7 @@ pub enum Effect {
     OutboundFirewall,
     SlowConnect,
     SlowLink,
+    DistantNode,
     Reset,
     Emptied,
     RolledBack,
@@ -38,9 +40,18 @@ pub enum Effect {
     Operator(Action),
 }
 
+impl Effect {
+    /// Whether the effect needs no members, and so can hit a cluster that is still forming.
+    pub fn suits_formation(self) -> bool {
+        !matches!(self, Effect::ClockJump | Effect::Emptied | Effect::RolledBack | Effect::Operator(_))
+    }
+}
+
 /// The part of a run in which a kind occurs.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Phase {
+    /// For a limited time, while the cluster forms. A plan moves transient kinds here.
+    Formation,
     /// From the first client request to the last check.
     Background,
     /// For a limited time, on any machines, while clients run.
@@ -58,6 +69,10 @@ pub struct Kind {
     pub weight: usize,
 }
 
+const fn background(name: &'static str, effect: Effect) -> Kind {
+    Kind { name, effect, phase: Phase::Background, weight: 1 }
+}
+
 const fn transient(name: &'static str, effect: Effect, weight: usize) -> Kind {
     Kind { name, effect, phase: Phase::Transient, weight }
 }
@@ -66,9 +81,11 @@ const fn lasting(name: &'static str, effect: Effect, condition: Condition) -> Ki
     Kind { name, effect, phase: Phase::Lasting(condition), weight: 1 }
 }
 
-/// The kinds that the product must survive.
-const DEFAULT: &[Kind] = &[
-    Kind { name: "busy-host", effect: Effect::BusyHost, phase: Phase::Background, weight: 1 },
+/// All kinds except the operator's actions.
+const FAULTS: &[Kind] = &[
+    background("busy-host", Effect::BusyHost),
+    background("busy-threads", Effect::BusyThreads),
+    background("distant-node", Effect::DistantNode),
     transient("kill", Effect::Kill, 8),
     transient("power-loss", Effect::PowerLoss, 8),
     transient("cluster-power-loss", Effect::ClusterPowerLoss, 2),
@@ -102,10 +119,6 @@ const DEFAULT: &[Kind] = &[
     lasting("lasting-slow-disk", Effect::SlowDisk, Condition::Impaired),
     lasting("lasting-full-disk", Effect::FullDisk, Condition::Impaired),
     lasting("lasting-clock-jump", Effect::ClockJump, Condition::Impaired),
-];
-
-/// The kinds that the product does not survive yet. `campaign::known_defects` shows that they are detected.
-const KNOWN_DEFECTS: &[Kind] = &[
     lasting("lasting-hung-disk", Effect::HungDisk, Condition::Broken),
     lasting("lasting-inbound-firewall", Effect::InboundFirewall, Condition::Impaired),
     lasting("lasting-outbound-firewall", Effect::OutboundFirewall, Condition::Impaired),
@@ -114,7 +127,7 @@ const KNOWN_DEFECTS: &[Kind] = &[
     lasting("copied-cluster", Effect::CopiedCluster, Condition::Sound),
 ];
 
-/// The kinds from which seeds may draw. Its text is a list of names and of `default`, `all`, `operator` and `none`.
+/// The kinds from which seeds may draw. Its text is a list of names and of `all`, `operator` and `none`.
 #[derive(Debug, Clone)]
 pub struct Selection {
     pub text: String,
@@ -123,7 +136,7 @@ pub struct Selection {
 
 impl Default for Selection {
     fn default() -> Self {
-        "default".parse().unwrap()
+        "all".parse().unwrap()
     }
 }
 
@@ -133,14 +146,13 @@ impl FromStr for Selection {
     fn from_str(text: &str) -> Result<Self, String> {
         let actions: Vec<Kind> =
             Action::ALL.iter().map(|action| transient(action.name(), Effect::Operator(*action), 2)).collect();
-        let all = [DEFAULT, &actions, KNOWN_DEFECTS].concat();
+        let all = [FAULTS, &actions].concat();
 
         let mut kinds = Vec::new();
         for name in text.split(',') {
             match name {
                 "none" => {}
                 "all" => kinds.extend(&all),
-                "default" => kinds.extend(DEFAULT.iter().chain(&actions)),
                 "operator" => kinds.extend(&actions),
                 _ => {
                     let Some(kind) = all.iter().find(|kind| kind.name == name) else {

@@ -97,6 +97,12 @@ pub async fn slow_link(cx: &Injection) -> Option<()> {
     hold(cx, from_ref(&cx.victim), from_ref(cx.peer.as_ref()?), LinkFault::Latency(delay)).await
 }
 
+/// The victim is far from the other nodes but not from the clients, whose requests overtake its messages.
+pub async fn distant_node(cx: &Injection) -> Option<()> {
+    let delay = cx.victim.config().heartbeat / 4;
+    hold(cx, from_ref(&cx.victim), &cx.others()?, LinkFault::Latency(delay)).await
+}
+
 /// All connections between the victim and other nodes break, with the messages that are in flight.
 pub fn reset(cx: &Injection) -> Option<()> {
     for other in cx.others()? {

@@ -21,6 +21,9 @@ const MOMENTS: [&str; 11] = [
     "snapshot-installed",
 ];
 
+const FORMATION_TARGETS: [Target; 5] =
+    [Target::Any, Target::Leader, Target::After("start"), Target::After("vote"), Target::After("election")];
+
 /// Five voters tolerate two lasting faults.
 const LASTING_FAULTS: usize = 2;
 
@@ -62,7 +65,7 @@ pub fn draw(rng: &Rng, kinds: &[Kind], length: Duration) -> Vec<Fault> {
         |kind, target, delay, duration| plan.push(Fault { number: plan.len(), kind, target, delay, duration });
 
     for kind in kinds {
-        if kind.phase == Phase::Background && rng.percent(15) {
+        if kind.phase == Phase::Background && rng.percent(20) {
             add(*kind, Target::Any, Duration::ZERO, None);
         }
     }
@@ -78,6 +81,14 @@ pub fn draw(rng: &Rng, kinds: &[Kind], length: Duration) -> Vec<Fault> {
     if !lasting.is_empty() {
         for _ in 0..LASTING_FAULTS {
             add(*rng.pick(&lasting), *rng.pick(&[Target::Leader, Target::Any]), Duration::ZERO, None);
+        }
+    }
+
+    let early: Vec<Kind> = pool.into_iter().filter(|kind| kind.effect.suits_formation()).collect();
+    if !early.is_empty() && rng.percent(35) {
+        for _ in 0..rng.range(2..=10) {
+            let kind = Kind { phase: Phase::Formation, ..*rng.pick(&early) };
+            add(kind, *rng.pick(&FORMATION_TARGETS), rng.millis(0..=1500), Some(draw_duration(rng)));
         }
     }
     plan

@@ -83,6 +83,17 @@ pub async fn busy_host(cx: &Injection) -> Option<()> {
     starve(cx, &cx.world.members(), heartbeat_ms / 2).await
 }
 
+/// The blocking work of all nodes often waits for a thread, so that whole commits overtake it.
+pub async fn busy_threads(cx: &Injection) -> Option<()> {
+    let max_wait = cx.victim.config().heartbeat / 2;
+    let machines = cx.world.members();
+
+    machines.iter().for_each(|machine| machine.disk().set_thread_wait(Some(max_wait)));
+    cx.hold(format!("waits of up to {max_wait:?}")).await;
+    machines.iter().for_each(|machine| machine.disk().set_thread_wait(None));
+    Some(())
+}
+
 async fn starve(cx: &Injection, machines: &[Machine], max_wait_ms: u64) -> Option<()> {
     let schedules = machines.iter().map(async |machine| {
         while !cx.phase_end.is_cancelled() {

@@ -92,3 +92,9 @@ pub async fn voters(world: &World) -> Option<Vec<Machine>> {
     let members = members(world, &leader(world).await?).await?;
     Some(members.iter().filter(|member| member.voter == Some(true)).map(|member| member.machine(world)).collect())
 }
+
+/// Whether a leader confirms that `machine` is not a member.
+pub async fn is_removed(world: &World, machine: &Machine) -> bool {
+    let Some(leader) = leader(world).await else { return false };
+    members(world, &leader).await.is_some_and(|members| members.iter().all(|member| member.id != machine.node_id()))
+}

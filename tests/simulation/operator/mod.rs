@@ -1,16 +1,18 @@
 //! A seeded operator, who uses only the HTTP API, the configuration, and the start and stop of processes.
 //!
 //! - `api`: requests, and the membership that they show
-//! - `formation`: creates the cluster
+//! - `formation`: creates the cluster; `autopilot`: lets it change itself
 //! - `actions`: changes it while faults are active
 //! - `settling`: resolves the actions whose outcome is unknown
 
 mod actions;
 mod api;
+mod autopilot;
 mod formation;
 mod settling;
 
 pub use self::actions::{Action, perform};
-pub use self::api::voters;
+pub use self::api::{is_removed, voters};
+pub use self::autopilot::enable_autopilot;
 pub use self::formation::form;
 pub use self::settling::settle;

@@ -40,5 +40,5 @@ pub async fn compare(world: &World, desk: &Desk) -> Option<Result<(), String>> {
 /// The log lines of all comparisons. The metrics cannot be used, because they belong to the process.
 fn comparisons(world: &World) -> Vec<String> {
     let events = world.trace().recording().events;
-    events.iter().filter(|event| event.detail.contains("digests compared")).map(ToString::to_string).collect()
+    events.iter().filter(|event| event.detail.starts_with("digests compared")).map(ToString::to_string).collect()
 }

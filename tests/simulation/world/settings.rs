@@ -20,6 +20,8 @@ pub struct Settings {
     pub founders: bool,
     /// Whether the only node runs without `distributed`.
     pub standalone: bool,
+    /// Whether the operator sets priorities, zones and the number of voters, and may add a spare.
+    pub autopilot: bool,
     /// The level that each machine supports at first.
     pub feature_level: u64,
     /// The one-way delay of the network in milliseconds.
@@ -37,6 +39,7 @@ impl Settings {
             nodes,
             founders: false,
             standalone: false,
+            autopilot: false,
             feature_level: feature::LEVEL,
             latency: 1..=2,
             sync_latency: 1..=3,
@@ -58,7 +61,7 @@ impl Settings {
         let max_latency = *rng.pick(&[1, 3, heartbeat_ms / 10, heartbeat_ms * 3 / 10]);
         let max_sync_latency = *rng.pick(&[2, 10, 30, heartbeat_ms / 2]);
 
-        let settings = Settings {
+        let mut settings = Settings {
             founders: nodes > 1 && rng.percent(50),
             standalone: nodes == 1 && rng.percent(30),
             feature_level: feature::LEVEL - u64::from(rng.percent(25)),
@@ -66,6 +69,7 @@ impl Settings {
             sync_latency: 1..=max_sync_latency,
             ..Settings::new(nodes)
         };
+        settings.autopilot = nodes > 1 && settings.feature_level == feature::LEVEL && rng.fork("autopilot").percent(65);
 
         // With a short log, a node that misses a few seconds needs a snapshot.
         settings
@@ -77,13 +81,13 @@ impl Settings {
 
 impl Display for Settings {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Settings { nodes, feature_level, latency, sync_latency, .. } = self;
+        let Settings { nodes, feature_level, autopilot, latency, sync_latency, .. } = self;
         let formation = match (self.standalone, self.founders) {
             (true, _) => "standalone",
             (false, true) => "founders",
             (false, false) => "bootstrap",
         };
-        write!(formatter, "{nodes} nodes ({formation}), level {feature_level}, ")?;
+        write!(formatter, "{nodes} nodes ({formation}), level {feature_level}, autopilot {autopilot}, ")?;
         write!(formatter, "latency {latency:?} ms, fsync {sync_latency:?} ms, {}", Value::from(self.config.clone()))
     }
 }

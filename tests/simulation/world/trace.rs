@@ -1,6 +1,6 @@
 //! The record of a run: its events, their hash, coverage counts and the first failure.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::{self, Display};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,6 +18,9 @@ pub type MachineId = usize;
 pub fn machine_name(id: MachineId) -> String {
     format!("n{}", id + 1)
 }
+
+/// The kind of the events of a machine whose history is not the cluster's.
+const DIVERGED: &str = "diverged";
 
 /// A line of the timeline.
 #[derive(Debug, Clone)]
@@ -68,6 +71,7 @@ struct Shared {
     time: Time,
     recording: Mutex<Recording>,
     waiters: Mutex<BTreeMap<&'static str, Vec<Waiter>>>,
+    diverged: Mutex<BTreeSet<MachineId>>,
     /// Read at every tick, so it is outside the lock.
     has_failed: AtomicBool,
 }
@@ -80,9 +84,12 @@ impl Trace {
     /// Hashes and counts an event, and adds it to the timeline.
     pub fn record(&self, machine: Option<MachineId>, kind: &'static str, detail: impl Display) {
         self.mix(format!("{machine:?} {kind} {detail}").as_bytes());
-        self.count(kind);
         self.note(machine, kind, detail);
+        if self.is_hidden(machine, kind) {
+            return;
+        }
 
+        self.count(kind);
         let waiters = self.0.waiters.lock().remove(kind);
         for waiter in waiters.into_iter().flatten() {
             waiter.send(machine).ok();
@@ -91,8 +98,26 @@ impl Trace {
 
     /// Adds a line to the timeline without changing the hash, so that a replay can log more than the original run.
     pub fn note(&self, machine: Option<MachineId>, kind: &'static str, detail: impl Display) {
-        let event = Event { at: self.0.time.now(), machine, kind, detail: detail.to_string() };
+        let mut event = Event { at: self.0.time.now(), machine, kind, detail: detail.to_string() };
+        if self.is_hidden(machine, kind) {
+            event.kind = DIVERGED;
+            event.detail = format!("{kind} {detail}");
+        }
         self.0.recording.lock().events.push(event);
+    }
+
+    /// Hides the events of a copied or rolled-back node from the checks, because it may hold elections of its own.
+    pub fn set_diverged(&self, machine: MachineId, is_diverged: bool) {
+        let mut diverged = self.0.diverged.lock();
+        if is_diverged {
+            diverged.insert(machine);
+        } else {
+            diverged.remove(&machine);
+        }
+    }
+
+    fn is_hidden(&self, machine: Option<MachineId>, kind: &str) -> bool {
+        kind != "fault" && machine.is_some_and(|machine| self.0.diverged.lock().contains(&machine))
     }
 
     /// Adds `bytes` and the current time to the hash.

@@ -1,0 +1,44 @@
+//! Short runs with one kind of fault, for the kinds that a few mixed runs may never inject.
+
+use super::report::{SHRINK_RUNS, describe_failure};
+use super::run::Run;
+
+/// Runs the first `runs` seeds that have three voters, each for `seconds`.
+fn survives(kind: &str, runs: usize, seconds: u64) {
+    for run in Run::with_three_voters(kind, seconds).take(runs) {
+        let outcome = run.execute();
+
+        assert!(outcome.failure().is_none(), "{}", describe_failure(&run, outcome, SHRINK_RUNS));
+        assert!(outcome.recording.counts.contains_key("fault"), "no {kind} fault took effect\n{}", outcome.timeline());
+    }
+}
+
+#[test]
+fn an_emptied_node_is_replaced() {
+    survives("emptied", 1, 8);
+}
+
+#[test]
+fn a_rolled_back_node_catches_up() {
+    survives("rolled-back", 1, 8);
+}
+
+#[test]
+fn a_copy_of_the_cluster_does_not_harm_the_original() {
+    survives("copied-cluster", 1, 2);
+}
+
+#[test]
+fn a_rolled_back_founder_does_not_disable_the_majority() {
+    survives("rolled-back-founder", 2, 2);
+}
+
+#[test]
+fn a_hung_disk_is_reported() {
+    survives("lasting-hung-disk", 2, 2);
+}
+
+#[test]
+fn a_leader_that_accepts_no_connections_is_replaced() {
+    survives("lasting-inbound-firewall", 2, 2);
+}
