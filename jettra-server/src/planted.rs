@@ -38,10 +38,40 @@ pub enum Bug {
     ValidateBeforeApply,
     /// A file that replaces another is not yet in its directory when it counts as being there.
     UnsyncedEntry,
+    /// A read skips the entries beyond its node's own commit index.
+    ReadPastCommit,
+    /// A read skips a write of its document.
+    ReadPastWrite,
+    /// A read skips all writes of a batch but the first.
+    ReadPastBatch,
+    /// A read skips an update that searches for its document.
+    ReadPastSearch,
+    /// A read skips an upsert whose new id is not among its candidates.
+    ReadPastUpsert,
+    /// A read skips an insert that evicts its document from a capped collection.
+    ReadPastEviction,
+    /// A read skips the expiry of its documents.
+    ReadPastExpiry,
+    /// A read skips the drop of its collection.
+    ReadPastDrop,
+    /// A read skips a write that creates a collection.
+    ReadPastCreation,
+    /// A read skips a change of the validation rules.
+    ReadPastRule,
+    /// A read skips the revocation of its user or token.
+    ReadPastRevocation,
+    /// A read skips writes to the sources of a view.
+    ReadPastView,
+    /// A read skips writes to the collection of a `$lookup`.
+    ReadPastLookup,
+    /// A read skips writes to the collections of an SQL subquery.
+    ReadPastSubquery,
+    /// A read that has skipped entries reports the applied index instead of its read index.
+    ReportAppliedIndex,
 }
 
 impl Bug {
-    /// All of them.
+    /// The bugs that random runs and the power-loss tests look for.
     pub const ALL: [Bug; 16] = [
         Bug::AcknowledgeBeforeFlush,
         Bug::ReadWithoutIndex,
@@ -60,6 +90,30 @@ impl Bug {
         Bug::ValidateBeforeApply,
         Bug::UnsyncedEntry,
     ];
+
+    /// One bug for each rule that lets a read skip an entry. A scenario of the simulator finds them.
+    pub const OF_SKIPPING_READS: &[Bug] = &[
+        Bug::ReadPastCommit,
+        Bug::ReadPastWrite,
+        Bug::ReadPastBatch,
+        Bug::ReadPastSearch,
+        Bug::ReadPastUpsert,
+        Bug::ReadPastEviction,
+        Bug::ReadPastExpiry,
+        Bug::ReadPastDrop,
+        Bug::ReadPastCreation,
+        Bug::ReadPastRule,
+        Bug::ReadPastRevocation,
+        Bug::ReadPastView,
+        Bug::ReadPastLookup,
+        Bug::ReadPastSubquery,
+        Bug::ReportAppliedIndex,
+    ];
+
+    #[cfg(any(test, feature = "planted-bugs"))]
+    fn known() -> impl Iterator<Item = Bug> {
+        Bug::ALL.iter().chain(Bug::OF_SKIPPING_READS).copied()
+    }
 
     /// Its name in `JETTRA_PLANTED_BUG`.
     pub const fn name(self) -> &'static str {
@@ -80,6 +134,21 @@ impl Bug {
             Bug::SkipRanges => "skip-ranges",
             Bug::ValidateBeforeApply => "validate-before-apply",
             Bug::UnsyncedEntry => "unsynced-entry",
+            Bug::ReadPastCommit => "read-past-commit",
+            Bug::ReadPastWrite => "read-past-write",
+            Bug::ReadPastBatch => "read-past-batch",
+            Bug::ReadPastSearch => "read-past-search",
+            Bug::ReadPastUpsert => "read-past-upsert",
+            Bug::ReadPastEviction => "read-past-eviction",
+            Bug::ReadPastExpiry => "read-past-expiry",
+            Bug::ReadPastDrop => "read-past-drop",
+            Bug::ReadPastCreation => "read-past-creation",
+            Bug::ReadPastRule => "read-past-rule",
+            Bug::ReadPastRevocation => "read-past-revocation",
+            Bug::ReadPastView => "read-past-view",
+            Bug::ReadPastLookup => "read-past-lookup",
+            Bug::ReadPastSubquery => "read-past-subquery",
+            Bug::ReportAppliedIndex => "report-applied-index",
         }
     }
 }
@@ -117,14 +186,13 @@ mod chosen {
     /// Whether this process has the bug.
     pub fn has(bug: Bug) -> bool {
         static CHOSEN: OnceLock<Option<Bug>> = OnceLock::new();
-        let chosen =
-            CHOSEN.get_or_init(|| named().and_then(|name| Bug::ALL.into_iter().find(|bug| bug.name() == name)));
+        let chosen = CHOSEN.get_or_init(|| named().and_then(|name| Bug::known().find(|bug| bug.name() == name)));
         *chosen == Some(bug)
     }
 
     /// What a person is to know of it.
     pub fn warning() -> Option<String> {
-        named().map(|name| match Bug::ALL.iter().find(|bug| bug.name() == name) {
+        named().map(|name| match Bug::known().find(|bug| bug.name() == name) {
             Some(bug) => format!("this node runs with the injected bug {name} ({bug:?}): use it for tests only"),
             None => format!("{VARIABLE}: unknown injected bug {name:?}"),
         })
@@ -139,10 +207,10 @@ mod tests {
 
     #[test]
     fn every_bug_has_a_name_of_its_own_and_none_is_there_unasked() {
-        let mut names: Vec<_> = Bug::ALL.iter().map(|bug| bug.name()).collect();
+        let mut names: Vec<_> = Bug::known().map(Bug::name).collect();
         names.sort_unstable();
         names.dedup();
-        assert_eq!(names.len(), Bug::ALL.len());
-        assert!(Bug::ALL.iter().all(|bug| !has(*bug)));
+        assert_eq!(names.len(), Bug::known().count());
+        assert!(Bug::known().all(|bug| !has(bug)));
     }
 }

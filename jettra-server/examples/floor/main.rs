@@ -57,8 +57,8 @@ async fn main() -> Result<()> {
         snapshot_policy: openraft::SnapshotPolicy::Never,
         ..openraft::Config::default()
     };
-    let (network, log) =
-        (network::Network { first_port: first_port + NODES }, LogStorage(LogStore::open(dir.as_ref())?));
+    let network = network::Network { first_port: first_port + NODES };
+    let log = LogStorage(LogStore::open(dir.as_ref())?, tokio::sync::watch::Sender::new(0));
     let raft = Raft::new(node.into(), Arc::new(config.validate()?), network, log, machine::Empty).await?;
     if node == 0 {
         raft.initialize((0..NODES).map(|id| (u64::from(id), Member::default())).collect::<BTreeMap<_, _>>()).await?;

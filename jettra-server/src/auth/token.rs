@@ -36,7 +36,7 @@ impl Content {
     /// A lower bound of the token's age that no correction of the clocks reduces.
     fn least_age_ms(&self, state: &State) -> u64 {
         let Some(time) = self.time else { return 0 };
-        let advanced = state.time_ms().saturating_sub(time.max(self.issued));
+        let advanced = state.reported_time_ms().saturating_sub(time.max(self.issued));
         advanced.max(state.clock_errors().standstill_after(time))
     }
 }

@@ -17,7 +17,7 @@ use super::membership::moves::{announce_move, check_move};
 use super::membership::operations::stop_standalone;
 use super::membership::upgrade::incompatible_members;
 use super::routing::call::Call;
-use super::routing::consistency::Consistency;
+use super::routing::consistency::{Consistency, Reach};
 use super::routing::permission::{check_forwarded_permission, check_permission};
 use super::status::audit::{AccessEvent, AuditedAction};
 use super::status::report::Report;
@@ -113,8 +113,23 @@ impl Cluster {
         consistency: Consistency,
         min_index: Option<u64>,
     ) -> Result<u64> {
+        self.ready_to_read_within(call, consistency, min_index, None).await
+    }
+
+    /// Like [`Self::ready_to_read`]. With a `reach`, the returned index holds only for those documents, and need not be
+    /// applied yet.
+    ///
+    /// # Errors
+    /// As [`Self::ready_to_read`].
+    pub async fn ready_to_read_within(
+        self: &Arc<Self>,
+        call: &Call,
+        consistency: Consistency,
+        min_index: Option<u64>,
+        reach: Option<Reach<'_>>,
+    ) -> Result<u64> {
         self.local.scheduler.note_read();
-        self.routing.reads.ready_to_read(call, consistency, min_index).await
+        self.routing.reads.ready_to_read_within(call, consistency, min_index, reach).await
     }
 
     /// Rejects credentials whose user or token this node knows to have changed. They are not renewed.

@@ -33,7 +33,7 @@ pub use self::membership::join::JoinRequest;
 pub use self::routing::assumed_models::AssumedModels;
 pub use self::routing::call::Call;
 pub use self::routing::cluster_call::{ClusterCall, ClusterRequest};
-pub use self::routing::consistency::Consistency;
+pub use self::routing::consistency::{Consistency, Reach};
 pub use self::routing::forward::Transport;
 pub use self::routing::forward_batch::MAX_COMMANDS as MAX_FORWARDED_COMMANDS;
 pub use self::routing::leases::{Claims, Lease, MAX_TERM as MAX_LEASE_TERM};

@@ -173,7 +173,7 @@ pub async fn find_collection(request: &Request<'_>, namespace: &Namespace) -> Re
 /// The result of a command that has succeeded, without the field `ok`.
 pub struct Reply {
     pub body: Writer,
-    /// The log index of a write, which this node may not have applied yet; 0 for other commands.
+    /// The log index of a write, or of a read that is ahead of `apply`; otherwise 0. It may not be applied here yet.
     pub index: u64,
     /// Whether some statements have failed, which aborts a transaction.
     pub has_write_errors: bool,

@@ -7,14 +7,15 @@ use std::ops::{Bound, RangeBounds};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
+use tokio::sync::watch;
 
 use super::log::{Entry, LogId, LogStore, Vote};
 use super::types::TypeConfig;
 use super::{batch_limit, deferred};
 
-/// The log, for openraft.
+/// The log, for openraft, and the channel on which it publishes its commit index.
 #[derive(Clone)]
-pub struct LogStorage(pub LogStore);
+pub struct LogStorage(pub LogStore, pub watch::Sender<u64>);
 
 impl LogStorage {
     fn clamp(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
@@ -92,7 +93,13 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
-        committed.map_or(Ok(()), |committed| self.0.submit_committed(committed))
+        let Some(committed) = committed else { return Ok(()) };
+        self.0.submit_committed(committed)?;
+
+        // openraft reads these entries for `apply` next, so no truncation or append of them is still queued. The commit
+        // index in its metrics does not promise that.
+        self.1.send_replace(committed.index);
+        Ok(())
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {

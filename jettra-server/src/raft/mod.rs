@@ -2,7 +2,7 @@
 //!
 //! The rest of the node uses [`Consensus`]. The leader appends a proposed command to its log and replicates it. Once a
 //! majority has it on disk, every node applies it to [`crate::state`]. A linearizable read obtains the commit index from a
-//! leader that a majority has confirmed, and waits until that index is applied.
+//! leader that a majority has confirmed, and waits for the entries up to that index that can change its result.
 //!
 //! # Invariants
 //!
@@ -28,6 +28,7 @@
 //! - `network`, [`incoming`]: outgoing and incoming calls; `wire`, `messages`: their encoding
 //! - `append_stream`, `appends`: the two ends of a replication stream; `batch_limit`, `followers`: its size and progress
 //! - `apply_backlog`: back-pressure from a follower that applies slowly; `deferred`: the memory limit of unapplied entries
+//! - `unapplied`: the committed entries that a read may skip
 //! - `snapshot`, `transfers`: the format and the accounting of snapshots
 //! - `snapshot_producer`, `snapshot_sender`, `snapshot_receiver`: the stages of their transfer
 //! - `retention`: how much of the log is kept
@@ -71,6 +72,7 @@ mod succession;
 mod suite;
 mod transfers;
 mod types;
+mod unapplied;
 mod voting;
 mod wire;
 
@@ -85,4 +87,5 @@ pub use store::{
     snapshot_index_in, unmark_damaged,
 };
 pub use succession::refuses;
+pub use unapplied::Verdict;
 pub use wire::Envelope;

@@ -102,7 +102,7 @@ fn entry(term: u64, index: u64, size: usize) -> Entry {
 }
 
 fn open(dir: &std::path::Path) -> LogStorage {
-    LogStorage(LogStore::open(dir).unwrap())
+    LogStorage(LogStore::open(dir).unwrap(), tokio::sync::watch::Sender::new(0))
 }
 
 async fn append(log: &mut LogStorage, entries: Vec<Entry>) {

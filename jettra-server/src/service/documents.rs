@@ -18,7 +18,7 @@ use crate::document::extended::id::value_of;
 use crate::document::{DocumentId, Filter, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::logical::Scan;
-use crate::state::{Action, Answer, Doc, Halt, Op, State, Version, Write, WriteResult};
+use crate::state::{Action, Answer, Doc, Halt, Op, Pin, ReadSet, State, Version, Write, WriteResult};
 
 /// The result of a write or a batch.
 #[derive(Debug, Serialize, Deserialize)]
@@ -179,7 +179,8 @@ async fn get_from_view(
     let value = value.ok_or_else(|| Error::bad_request("find an id of this type in a view with a filter"))?;
     let filter = Filter::parse(&[br#"{"_id":"#, &value[..], b"}"].concat(), model)?;
     let scan = Scan { limit: Some(1), ..Scan::new(namespace.1.as_str(), filter) };
-    let (scope, subject) = (Scope::parsed_in(model, namespace), Subject::Scan("find", scan.clone()));
+    let scope = Scope { sources: Some(vec![scan.collection.to_string()]), ..Scope::parsed_in(model, namespace) };
+    let subject = Subject::Scan("find", scan.clone());
     let found =
         view::compute(service, context, scope, subject, move |_, executor| executor.scan(&scan)?.next().transpose())
             .await?;
@@ -207,7 +208,9 @@ pub(super) async fn get_stored(
         let found = service.blocking(move || entered.session().document(&(db, col), id.as_str())).await?;
         return Ok(Lookup { index, document: found.map(|(rev, body)| StoredDocument { rev, body, permit: None }) });
     }
-    let mut index = service.wait_until_readable(context).await?;
+
+    let reach = |at: &Pin| ReadSet::of_document(at, &db, &col, &id);
+    let mut index = service.wait_for_documents(context, Some(&reach)).await?;
     let overlay = service.cluster.status.renderer.overlay(&db, &col)?.remove(id.as_str());
     let mut document = read_within_budget(service, context, move |state| state.get(&db, &col, &id)).await?;
     if let Some(document) = &mut document {

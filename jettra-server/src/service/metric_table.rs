@@ -91,6 +91,8 @@ pub const METRICS: &[Metric] = &[
         help: "Time to apply a batch of committed log entries." },
     Metric { name: "jettra_apply_prefetched_writes_total", kind: Kind::Counter,
         help: "Writes whose records were read in parallel before they were applied." },
+    Metric { name: "jettra_reads_ahead_of_apply_total", kind: Kind::Counter,
+        help: "Times that a read skipped unapplied log entries because they could not change its result." },
     Metric { name: "jettra_store_cold_reads_total", kind: Kind::Counter,
         help: "Short reads of the store that were observed to wait for the disk." },
     Metric { name: "jettra_snapshot_sent_bytes_total", kind: Kind::Counter,

@@ -4,6 +4,7 @@ use super::context::{Context, Namespace};
 use super::execute::{Delivery, Outcome, execute};
 use super::parsing::ParseCost;
 use super::query::rows::{QueryResult, ReadPosition};
+use super::query::sources;
 use super::query::spec::{CountSpec, FindSpec, parse_filter};
 use super::shared::Service;
 use super::stream::Output;
@@ -13,6 +14,7 @@ use crate::document::{Collation, DatabaseName, ParseMode, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::query::logical::{IndexChoice, Pipeline, Scan};
+use crate::state::Pin;
 
 /// Returns one page of the documents that match a query, or its plan and statistics if `is_explained`. With a
 /// `batch` size, it opens a cursor; a transaction must then belong to this node.
@@ -63,7 +65,9 @@ pub async fn count(
     {
         access::check_read(&context.principal, &db)?;
         service.check_name(context, &db, &col).await?;
-        let position = Some(ReadPosition { index: service.wait_until_readable(context).await?, rev: None });
+        let reach = |at: &Pin| sources::resolve(at, &db, vec![col.as_str().to_owned()]);
+        let index = service.wait_for_documents(context, Some(&reach)).await?;
+        let position = Some(ReadPosition { index, rev: None });
         if service.cluster.state()?.check_stored(&db, &col).is_ok() {
             return Ok(QueryResult { value: service.cluster.state()?.count(&db, &col), position, next: None });
         }

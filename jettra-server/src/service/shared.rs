@@ -26,7 +26,7 @@ use super::sql_names::cache::EvidenceCache;
 use super::statistics_source::StatisticsSource;
 use super::stream::{self, Limits, Output, Sink, StreamError};
 use crate::auth::Auth;
-use crate::cluster::Cluster;
+use crate::cluster::{Cluster, Reach};
 use crate::config::Config;
 use crate::document::size::DocumentLimit;
 use crate::document::{DocumentId, ValueModel};
@@ -177,8 +177,15 @@ impl Service {
     /// `bad_request`, `no_leader`, `unavailable` (too far behind), `timeout` (`min_index` not reached),
     /// `conflict` (the request was parsed in an outdated value model).
     pub async fn wait_until_readable(&self, context: &Context) -> Result<u64> {
+        self.wait_for_documents(context, None).await
+    }
+
+    /// Like [`Self::wait_until_readable`]. With a `reach`, the caller may read only those documents and their definitions,
+    /// and must report at least the returned index.
+    pub(super) async fn wait_for_documents(&self, context: &Context, reach: Option<Reach<'_>>) -> Result<u64> {
         let options = context.read_options.clone()?;
-        let index = self.cluster.ready_to_read(&context.call, options.consistency(), options.min_index).await?;
+        let index =
+            self.cluster.ready_to_read_within(&context.call, options.consistency(), options.min_index, reach).await?;
         self.check_models(context)?;
         Ok(index)
     }

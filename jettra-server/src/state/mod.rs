@@ -36,6 +36,7 @@
 //!
 //! - `model`: the stored types and their encodings; `command`: the commands and their encoding
 //! - `view`, `pins`: the in-memory state at one revision, and the revisions that readers hold
+//! - `footprint`: whether an unapplied command can change the result of a read
 //! - `versions`: finds the versions of a document and expands deltas
 //! - `positions`, `timeline`: caches of the ranks of documents and the times of revisions
 //! - `vectors`: the cache of quantized vectors
@@ -49,6 +50,7 @@
 mod apply;
 mod command;
 mod feed;
+mod footprint;
 mod machine;
 mod model;
 mod pins;
@@ -73,6 +75,7 @@ pub use command::{
 };
 pub use command::{DeferredUpdate, Definition, Head, ObservedQuery, ObservedValues, ScanPosition, StatementContext};
 pub use feed::{Scope, Subscription, Unread};
+pub use footprint::{Footprint, ReadSet};
 pub use machine::State;
 pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;
 pub use model::{ALL_DATABASES, Authorization, BuiltInRole, Permission, RoleGrant, Roles};

@@ -10,6 +10,7 @@ use super::tree::{Block, Column, Item, Member, Output, Query, Source};
 use crate::dialect::scalar::superset;
 use crate::document::{Sort, ValueModel};
 use crate::error::Result;
+use crate::planted::{self, Bug};
 use crate::query::Preparation;
 use crate::query::advice::Advice;
 use crate::query::exec::Executor;
@@ -61,6 +62,26 @@ impl Select {
     /// The first collection after `FROM`; empty without one.
     pub fn collection(&self) -> &str {
         self.query.collection().map_or("", |name| name.as_str())
+    }
+
+    /// The collections and views that it reads at any depth, with repetitions. They are the same after a second binding,
+    /// which decides only fields.
+    pub fn sources(&self) -> Vec<String> {
+        let mut names = Vec::new();
+        let mut pending = self.query.blocks();
+        while let Some(block) = pending.pop() {
+            for source in &block.sources {
+                match source {
+                    Source::Stored(name) => names.push(name.as_str().to_owned()),
+                    Source::Derived(table, _) => pending.extend(table.query.blocks()),
+                    Source::Elements(_) | Source::WorkingTable(_) => {}
+                }
+            }
+            if !planted::has(Bug::ReadPastSubquery) {
+                pending.extend(block.subqueries.0.iter().flat_map(|subquery| subquery.table.query.blocks()));
+            }
+        }
+        names
     }
 
     /// The number of columns; `None` if it depends on the documents.

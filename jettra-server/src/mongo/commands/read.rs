@@ -24,6 +24,7 @@ use crate::query::logical::ReportKind;
 use crate::service::Namespace;
 use crate::service::cursors::{self, FirstBatch};
 use crate::service::execute::{Delivery, Outcome, execute};
+use crate::service::query::QueryResult;
 use crate::service::stream::{Chunk, Output};
 
 /// MongoDB's default.
@@ -82,7 +83,14 @@ async fn open(
     if let Some(target) = target {
         super::type_loss::record(request, &target, model, request.fields.get("pipeline"));
     }
-    batch.finish(&name, cursor, b"{}")
+    Ok(Reply { index: unapplied_index(request, &cursor), ..batch.finish(&name, cursor.value, b"{}")? })
+}
+
+/// The log index of a result if this node has not applied it yet, and otherwise 0. A reply with the time of the applied
+/// index could precede a write that its session has seen.
+fn unapplied_index<T>(request: &Request<'_>, result: &QueryResult<T>) -> u64 {
+    let applied = request.service.cluster.running().map_or(0, |consensus| consensus.applied_index());
+    result.position.map(|position| position.index).filter(|index| *index > applied).unwrap_or(0)
 }
 
 pub async fn aggregate(request: &Request<'_>) -> Result<Reply> {
@@ -204,7 +212,7 @@ pub async fn count(request: &Request<'_>) -> Result<Reply> {
     let (cost, _permit) = admit(request).await?;
     let operation = cost.run(|| parse_count(&parser, &collection, request.fields, hint))?;
     let counted = request.execute(db, parser.model, operation).await?.into_count()?;
-    let mut reply = Reply::empty();
+    let mut reply = Reply { index: unapplied_index(request, &counted), ..Reply::empty() };
     reply.body.count("n", counted.value);
     Ok(reply)
 }
@@ -213,8 +221,9 @@ pub async fn distinct(request: &Request<'_>) -> Result<Reply> {
     let ((db, collection), parser, hint) = prepare(request).await?;
     let (cost, _permit) = admit(request).await?;
     let operation = cost.run(|| parse_distinct(&parser, &collection, request.fields, hint))?;
-    let values = collect(request, parser.model, request.execute(db, parser.model, operation).await?).await?;
-    let mut reply = Reply::empty();
+    let rows = request.execute(db, parser.model, operation).await?.into_output()?;
+    let mut reply = Reply { index: unapplied_index(request, &rows), ..Reply::empty() };
+    let values = collect(request, parser.model, Outcome::Rows(rows)).await?;
     reply.body.json("values", &values, parser.model)?;
     Ok(reply)
 }

@@ -10,6 +10,7 @@
 //! - `window`: window functions and their frames
 //! - `fill`, `densify`: the stages that complete a series; `partition_fields`: their partitions
 //! - `reads`: the paths that a transaction must validate
+//! - `sources`: the collections whose writes a query must wait for
 //! - `target`: the operands of `$out` and `$merge`; `granularity`: the bounds of `$bucketAuto`
 //! - `report`: the stages that return statistics; `view_level`: the stages that an older member cannot read
 //! - `redact`: a plan without its values; `collate`: a plan under a collation
@@ -41,6 +42,7 @@ pub(super) mod ranking;
 mod reads;
 mod redact;
 mod report;
+mod sources;
 mod target;
 mod unwind;
 mod vector_search;

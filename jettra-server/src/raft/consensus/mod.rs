@@ -39,6 +39,7 @@ use super::snapshot_sender::SnapshotSender;
 use super::store::StateStore;
 use super::transfers::Transfers;
 use super::types::{Runtime, TypeConfig};
+use super::unapplied::Unapplied;
 use crate::peers::Peers;
 use crate::planted::{self, Bug};
 use crate::state::State;
@@ -76,6 +77,7 @@ pub struct Consensus {
     id: u64,
     cluster: String,
     applied: watch::Receiver<u64>,
+    unapplied: Arc<Unapplied>,
     in_flight: Arc<Semaphore>,
     /// The bytes of `in_flight` that one command takes at most.
     max_charged: usize,
@@ -136,7 +138,9 @@ impl Consensus {
             snapshots: SnapshotSender { store: store.clone(), transfers: transfers.clone() },
         };
         let (applied_sender, applied) = watch::channel(0);
-        let raft = start_raft(settings, network, &store, applied_sender).await?;
+        let (committed_sender, committed) = watch::channel(0);
+        let unapplied = Unapplied::new(log.clone(), peers.environment().blocking.clone(), committed, applied.clone());
+        let raft = start_raft(settings, network, &store, committed_sender, applied_sender).await?;
         quorum_loss.observe(raft.metrics());
 
         // The start has replayed the committed entries, which may have paused this node.
@@ -155,6 +159,7 @@ impl Consensus {
             id,
             cluster: cluster.to_owned(),
             applied,
+            unapplied,
             max_charged: crate::limits::largest_share(settings.in_flight_bytes),
             in_flight: Arc::new(Semaphore::new((settings.in_flight_bytes / KIB).min(Semaphore::MAX_PERMITS))),
             commits: Arc::default(),
@@ -259,6 +264,11 @@ impl Consensus {
         *self.applied.borrow()
     }
 
+    /// The entries that are committed here but not applied yet.
+    pub fn unapplied(&self) -> &Arc<Unapplied> {
+        &self.unapplied
+    }
+
     /// Waits until the entry at `index` is applied here; false when `limit` runs out before.
     pub async fn wait_applied(&self, index: u64, limit: Duration) -> bool {
         let mut applied = self.applied.clone();
@@ -290,6 +300,7 @@ async fn start_raft(
     settings: &Settings,
     network: Network,
     store: &Arc<StateStore>,
+    committed: watch::Sender<u64>,
     applied: watch::Sender<u64>,
 ) -> std::result::Result<Raft, FatalError> {
     let config = raft_config(&network.cluster, settings).validate().map_err(|e| FatalError::other(e.to_string()))?;
@@ -300,7 +311,7 @@ async fn start_raft(
 
     let machine = Machine::new(store.clone(), Some(log.clone()), applied);
     let phase = machine.start();
-    let starting = Raft::new(network.id, Arc::new(config), network, LogStorage(log.clone()), machine);
+    let starting = Raft::new(network.id, Arc::new(config), network, LogStorage(log.clone(), committed), machine);
     let raft = Runtime::scope(seed, starting).await.map_err(|e| fault(e.to_string()))?;
     *phase.lock() = Start::Over;
 

@@ -18,8 +18,8 @@ use self::cursor::{Cursor, Rest};
 pub use self::registry::{IdleCursor, Registry};
 use super::activity::subject::Subject;
 use super::activity::tracker::Tracked;
-use super::context::{Context, Namespace};
-use super::query::rows::QueryResult;
+use super::context::Context;
+use super::query::rows::{QueryResult, ReadPosition};
 use super::query::view::{self, Scope, View};
 use super::sessions::SessionSet;
 use super::shared::Service;
@@ -80,11 +80,12 @@ struct BatchLimit {
 pub(super) async fn open(
     service: &Service,
     context: &Context,
-    namespace: Namespace,
+    scope: Scope,
     plan: Plan,
     subject: Subject,
     batch: FirstBatch<'_>,
-) -> Result<Option<i64>> {
+) -> Result<QueryResult<Option<i64>>> {
+    let namespace = &scope.namespace;
     let model = plan.pipeline.model;
     if let Input::Scan(scan) = &plan.input
         && (batch.size > 0 && scan.offset == 0 && context.transaction.is_none())
@@ -98,22 +99,23 @@ pub(super) async fn open(
         && namespace.1.as_str() != super::system_views::NAME
         && let Some(id) = scan.filter.only_id()
     {
-        let found = documents::get_stored(service, context, namespace.clone(), id).await?.document;
-        // The catalog is current only after the read.
+        let lookup = documents::get_stored(service, context, namespace.clone(), id).await?;
+        // The catalog is current only after the read. That read has waited only for this id, so the query on a view or
+        // under a collation must wait again below.
         let state = service.cluster.state()?;
         let options = state.collection_options(&namespace.0, namespace.1.as_str());
         if options.is_none_or(|options| options.view.is_none() && options.collation.is_simple()) {
             service.activity.indexes.count_primary(&state, (&namespace.0, &namespace.1));
-            if let Some(found) = found {
+            if let Some(found) = lookup.document {
                 (batch.sink)(&plan.pipeline.transform(found.body)?, model)?;
             }
-            return Ok(None);
+            let position = Some(ReadPosition { index: lookup.index, rev: None });
+            return Ok(QueryResult { value: None, position, next: None });
         }
     }
 
-    let scope = Scope::parsed_in(model, namespace);
     let query = Query { scope, subject, plan: Box::new(|_| Ok(plan)), max_batch_delay: None };
-    Ok(start(service, context, query, batch).await?.value)
+    start(service, context, query, batch).await
 }
 
 async fn start(

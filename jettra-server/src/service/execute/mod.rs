@@ -12,6 +12,7 @@ use futures_util::FutureExt as _;
 
 use super::context::Context;
 use super::output;
+use super::query::rows::QueryResult;
 use super::shared::Service;
 use crate::dialect::Operation;
 use crate::document::{DatabaseName, ValueModel};
@@ -33,7 +34,7 @@ pub async fn execute(
     {
         let index = output::run(service, context, database, (scan.clone(), pipeline.clone()), target).boxed().await?;
         return Ok(if matches!(delivery, Delivery::Cursor(_)) {
-            Outcome::Cursor(None)
+            Outcome::Cursor(QueryResult { value: None, position: None, next: None })
         } else {
             Outcome::no_rows(index)
         });

@@ -17,7 +17,7 @@ pub enum Outcome {
     Value(QueryResult<Output>),
     Count(QueryResult<u64>),
     /// The first batch was delivered, and this cursor has the other rows.
-    Cursor(Option<i64>),
+    Cursor(QueryResult<Option<i64>>),
     /// The result of a find-and-modify.
     Modified(UpdateResult),
     Bulk(BulkResult),

@@ -18,6 +18,7 @@ use crate::service::context::Context;
 use crate::service::cursors::{self, FirstBatch, Planner, batches};
 use crate::service::options;
 use crate::service::query::rows::QueryResult;
+use crate::service::query::sources;
 use crate::service::query::view::{self, BUFFERED_BYTES, Head, QueryError, Scope, View};
 use crate::service::shared::Service;
 use crate::service::stream::{Output, Sink};
@@ -64,6 +65,7 @@ pub(super) async fn execute(
         _ => CLUSTERNODES,
     };
     let mut scope = Scope::parsed_in(model, (db, CollectionName::parse(collection)?));
+    scope.sources = sources::named_by(&operation);
     if let Delivery::Page { at } = delivery {
         scope.at = at;
         scope.is_full_scan =
@@ -95,7 +97,7 @@ pub(super) async fn execute(
             rows(|_| Ok(plan))
         }
         (operation, Delivery::Cursor(batch)) => {
-            return cursors::open(service, context, scope.namespace, operation.into_plan()?, subject, batch)
+            return cursors::open(service, context, scope, operation.into_plan()?, subject, batch)
                 .await
                 .map(Outcome::Cursor);
         }

@@ -1,10 +1,12 @@
 //! The parts that all queries share.
 //!
 //! - `spec`: a query as the client wrote it, and parsed
+//! - `sources`: the collections that it reads
 //! - `view`: the read path, which opens one revision of a database and runs a function on it
 //! - `rows`: how results reach the protocol
 
 pub(super) mod rows;
+pub(super) mod sources;
 pub(super) mod spec;
 mod statistics;
 pub(super) mod view;

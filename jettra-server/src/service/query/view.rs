@@ -10,6 +10,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::rows::{QueryResult, ReadPosition};
+use super::sources;
 use crate::document::ValueModel;
 use crate::document::vector::Scoring;
 use crate::document::{CollectionName, DatabaseName};
@@ -50,11 +51,22 @@ pub struct Scope {
     pub model: Option<ValueModel>,
     /// The revision and the budget of a suspended query that continues.
     pub resumed: Option<(Pin, Budget)>,
+    /// All collections and views that the query names, if it uses only their documents. It then skips unapplied writes to
+    /// others, so its pin may be older than the position of its result.
+    pub sources: Option<Vec<String>>,
 }
 
 impl Scope {
     pub fn new(namespace: Namespace) -> Self {
-        Scope { namespace, at: None, is_full_scan: false, is_inspection: false, model: None, resumed: None }
+        Scope {
+            namespace,
+            at: None,
+            is_full_scan: false,
+            is_inspection: false,
+            model: None,
+            resumed: None,
+            sources: None,
+        }
     }
 
     /// The scope of a query that was parsed in `model`.
@@ -162,14 +174,14 @@ pub async fn stream(
 async fn admit_and_run(
     service: &Service,
     context: &Context,
-    Scope { namespace, at, is_full_scan, model, resumed, .. }: Scope,
+    Scope { namespace, at, is_full_scan, model, resumed, sources, .. }: Scope,
     operation: Arc<Tracked>,
     produce: impl FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send + 'static,
 ) -> Result<QueryResult<Output>> {
     let entered = transactions::enter(service, context).await?;
-    if entered.is_none() && resumed.is_none() {
-        service.wait_until_readable(context).await?;
-    }
+    let has_snapshot = entered.is_some() || resumed.is_some();
+    let reflected =
+        if has_snapshot { 0 } else { wait_for_revision(service, context, &namespace.0, at, sources).await? };
     // In a transaction, its own revision and the newest one both mean the transaction's view.
     let at = at.filter(|rev| entered.as_ref().is_none_or(|entered| entered.pin.rev() != *rev && *rev != NEWEST));
     let new_snapshot = (at == Some(NEWEST)).then(|| namespace.clone());
@@ -218,11 +230,38 @@ async fn admit_and_run(
     let (head, output) = service.stream(admission_time(), job).await?;
     let (index, next) = head?;
     let Some(index) = index else { return Ok(QueryResult { value: output, position: None, next }) };
+    let index = index.max(reflected);
     let rev = service.cluster.state()?.rev_of(index);
     if let Some((db, col)) = new_snapshot.filter(|_| next.is_none()) {
         service.snapshots.release((&db, &col), rev);
     }
     Ok(QueryResult { value: output, position: Some(ReadPosition { index, rev: Some(rev) }), next })
+}
+
+/// Waits until the query can take its snapshot. Returns an index that its result reflects even if the snapshot is older.
+async fn wait_for_revision(
+    service: &Service,
+    context: &Context,
+    db: &DatabaseName,
+    at: Option<u64>,
+    names: Option<Vec<String>>,
+) -> Result<u64> {
+    if let (None, Some(names)) = (at, names) {
+        let reach = |at: &Pin| sources::resolve(at, db, names.clone());
+        return service.wait_for_documents(context, Some(&reach)).await;
+    }
+    service.wait_until_readable(context).await?;
+
+    // An earlier page may have reported this revision before it was applied, and a local read has not waited for it.
+    if let Some(rev) = at {
+        let consensus = service.cluster.consensus()?;
+        let index = consensus.state().index_of(rev);
+        if index <= consensus.unapplied().committed() && !consensus.wait_applied(index, context.call.left()).await {
+            let message = format!("at: this node has not applied revision {rev} yet: try again, or use another node");
+            return Err(Error::timeout(message));
+        }
+    }
+    Ok(0)
 }
 
 fn query_deadline(context: &Context, is_full_scan: bool) -> Instant {

@@ -152,6 +152,11 @@ impl State {
 }
 
 impl Pin {
+    /// The options of a collection or view, if it has some.
+    pub(crate) fn collection_options(&self, db: &DatabaseName, col: &str) -> Option<&Arc<CollectionOptions>> {
+        self.view().core.catalog.options_of(db.as_str(), col)
+    }
+
     /// The views of a database, with their definitions.
     pub(crate) fn views(&self, db: &DatabaseName) -> Vec<(&CollectionName, &CollectionOptions)> {
         let catalog = &self.view().core.catalog;

@@ -27,6 +27,11 @@ impl State {
         self.timeline().second_of(rev)
     }
 
+    /// The latest cluster time that this node may have reported, in milliseconds. Its entry need not be applied yet.
+    pub(crate) fn reported_time_ms(&self) -> u64 {
+        self.time_ms().max(self.recent_second(u64::MAX).unwrap_or(0) * 1000)
+    }
+
     /// The second of any revision; that of a later one if it is not recorded. May block.
     pub(crate) fn second_of(&self, rev: u64) -> Result<u64, Halt> {
         if let Some(second) = self.recent_second(rev) {

@@ -1,11 +1,13 @@
 //! Read consistency.
 //!
 //! For a linearizable read, a node asks the leader for the commit index, waits until it has applied that index, and responds from
-//! its own state. Concurrent reads share one request: see `rounds`.
+//! its own state. Concurrent reads share one request: see `rounds`. A read of known documents waits only for the entries that
+//! can change them: see `skipping`.
 
 mod lag;
 mod progress;
 mod rounds;
+mod skipping;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,6 +17,8 @@ use jettra_client::wire::ErrorCode;
 use tokio::time::Instant;
 
 use self::rounds::ReadRounds;
+pub use self::skipping::Reach;
+use self::skipping::wait_until_reflected;
 use super::call::Call;
 use super::forward::{Forwarder, Reached};
 use super::messages::{Forwarded, Work, wrong_answer};
@@ -79,6 +83,21 @@ impl ReadBarrier {
         consistency: Consistency,
         min_index: Option<u64>,
     ) -> Result<u64> {
+        self.ready_to_read_within(call, consistency, min_index, None).await
+    }
+
+    /// Like [`Self::ready_to_read`]. With a `reach`, the returned index holds only for those documents, and need not be
+    /// applied yet.
+    ///
+    /// # Errors
+    /// As [`Self::ready_to_read`].
+    pub async fn ready_to_read_within(
+        self: &Arc<Self>,
+        call: &Call,
+        consistency: Consistency,
+        min_index: Option<u64>,
+        reach: Option<Reach<'_>>,
+    ) -> Result<u64> {
         let consensus = self.local.consensus()?;
         if let Some(min) = min_index.filter(|_| !planted::has(Bug::MinIndexEarly))
             && !consensus.wait_applied(min, call.left()).await
@@ -89,30 +108,33 @@ impl ReadBarrier {
             ))
             .with("appliedIndex", consensus.applied_index()));
         }
-        match consistency {
-            Consistency::Linearizable if planted::has(Bug::ReadWithoutIndex) => {}
-            Consistency::Linearizable => self.catch_up(call, &consensus, false).await?,
-            Consistency::Lease => self.catch_up(call, &consensus, true).await?,
+
+        let read_index = match consistency {
+            Consistency::Linearizable if planted::has(Bug::ReadWithoutIndex) => None,
+            Consistency::Linearizable => Some(self.catch_up_within(call, &consensus, false, reach).await?),
+            Consistency::Lease => Some(self.catch_up_within(call, &consensus, true, reach).await?),
             Consistency::Local { max_lag } => {
                 check_populated(&consensus)?;
                 if let Some(max) = max_lag {
                     self.check_lag(&consensus, max, call.left()).await?;
                 }
+                None
             }
-        }
+        };
         if min_index.is_some() || !matches!(consistency, Consistency::Local { max_lag: None }) {
-            // Who asks was looked at before this node had caught up.
+            // The entries just applied may have revoked the permission. No read skips such an entry.
             check_permission(&self.local, call.by.as_ref())?;
         }
-        // The state is ahead of what is said of it, for as long as it tidies up; what it shows is new all the same.
+
+        // The state can be ahead of the applied index, which is published after each batch.
         let state = consensus.state();
-        let index = consensus.applied_index().max(state.index_of(state.applied().rev));
+        let applied = consensus.applied_index().max(state.index_of(state.applied().rev));
         debug_assert!(
-            min_index.is_none_or(|min| index >= min)
+            min_index.is_none_or(|min| applied >= min)
                 || planted::has(Bug::MinIndexEarly)
                 || planted::has(Bug::ApplyTwice)
         );
-        Ok(index)
+        Ok(if planted::has(Bug::ReportAppliedIndex) { applied } else { applied.max(read_index.unwrap_or(0)) })
     }
 
     /// Makes sure that this node's state has been as new as the leader's once since it joined: before,
@@ -169,6 +191,17 @@ impl ReadBarrier {
 
     /// Waits until this node has applied what the leader had committed when it was asked.
     async fn catch_up(self: &Arc<Self>, call: &Call, consensus: &Consensus, lease: bool) -> Result<()> {
+        self.catch_up_within(call, consensus, lease, None).await.map(drop)
+    }
+
+    /// Like [`Self::catch_up`], but skips the entries outside a given `reach`. Returns the read index.
+    async fn catch_up_within(
+        self: &Arc<Self>,
+        call: &Call,
+        consensus: &Consensus,
+        lease: bool,
+        reach: Option<Reach<'_>>,
+    ) -> Result<u64> {
         let index = if consensus.leads_alone() {
             let state = consensus.state();
             state.index_of(state.applied().rev)
@@ -176,9 +209,12 @@ impl ReadBarrier {
             tokio::time::timeout(call.left(), self.read_index(lease)).await.map_err(|_| unconfirmed())??
         };
         let confirmed = Instant::now();
-        if consensus.wait_applied(index, call.left()).await {
-            self.note_applied_after(confirmed.elapsed());
-            return Ok(());
+        if wait_until_reflected(consensus, call, index, reach).await {
+            // A read that has skipped entries does not show that this node keeps up.
+            if consensus.applied_index() >= index {
+                self.note_applied_after(confirmed.elapsed());
+            }
+            return Ok(index);
         }
         Err(Error::no_leader(format!(
             "this node has applied index {} of {index} and did not catch up in time: try again, or use another \

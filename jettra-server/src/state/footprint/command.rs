@@ -1,0 +1,204 @@
+//! The footprint of a command: the documents that it may change.
+
+use bytes::Bytes;
+use xxhash_rust::xxh3::xxh3_64;
+
+use crate::document::{CollectionName, DatabaseName};
+use crate::planted::{self, Bug};
+use crate::state::command::{Command, HistoryOp, Modify, Op, Write};
+
+/// A command that writes to more collections touches everything.
+const MAX_COLLECTIONS: usize = 64;
+/// A command that names more documents of a collection touches all of them.
+const MAX_IDS: usize = 16_384;
+
+/// An upper bound of the changes that a log entry makes outside `_system`.
+#[derive(Debug, Default)]
+pub struct Footprint {
+    /// The leader's clock at the proposal, in milliseconds since 1970.
+    pub time_ms: u64,
+    pub(super) touches_everything: bool,
+    /// Whether it may delete from any collection that has a TTL index.
+    pub(super) expires: bool,
+    /// Whether it may add a document, which creates a missing collection.
+    pub(super) may_insert: bool,
+    pub(super) targets: Vec<Target>,
+}
+
+/// The writes of a command to one collection.
+#[derive(Debug)]
+pub(super) struct Target {
+    pub db: DatabaseName,
+    pub col: CollectionName,
+    /// The sorted [hashes](hash_id) of the ids; `None` if any document may change.
+    pub ids: Option<Vec<u64>>,
+}
+
+/// The hash of an id in its stored form, which is canonical. A collision only makes a read wait.
+pub(super) fn hash_id(id: &str) -> u64 {
+    xxh3_64(id.as_bytes())
+}
+
+impl Footprint {
+    /// The footprint of an entry that no read may skip.
+    pub fn everything() -> Self {
+        Footprint { touches_everything: true, ..Footprint::default() }
+    }
+
+    /// The footprint of an encoded command. An invalid one touches everything, and `apply` reports it.
+    pub fn of(command: &Bytes) -> Self {
+        let Ok((command, head)) = Command::decode(command) else { return Footprint::everything() };
+        let Some(time_ms) = head.time_ms else { return Footprint::everything() };
+
+        let mut footprint = Footprint { time_ms, ..Footprint::default() };
+        if !is_hidden_by_planted_bug(&command.op) {
+            footprint.add(&command.op);
+        }
+        for ids in footprint.targets.iter_mut().filter_map(|target| target.ids.as_mut()) {
+            ids.sort_unstable();
+        }
+        footprint
+    }
+
+    /// An estimate of its size in memory.
+    pub fn memory_bytes(&self) -> usize {
+        let owned = self.targets.iter().map(|target| {
+            let ids = target.ids.as_ref().map_or(0, Vec::capacity);
+            target.db.as_str().len() + target.col.as_str().len() + ids * size_of::<u64>()
+        });
+        size_of::<Self>() + self.targets.capacity() * size_of::<Target>() + owned.sum::<usize>()
+    }
+
+    /// The match has no wildcard, so that a new command must be classified. If in doubt, it touches everything.
+    fn add(&mut self, op: &Op) {
+        match op {
+            Op::Write(write) => self.add_write(write),
+            Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+                let count = if planted::has(Bug::ReadPastBatch) { 1 } else { writes.len() };
+                writes.iter().take(count).for_each(|write| self.add_write(write));
+            }
+            Op::Load { db, col, documents } => {
+                self.may_insert = true;
+                documents.iter().for_each(|document| self.touch(db, col, Some(document.id.as_str())));
+            }
+            Op::Modify(modify) => self.add_modify(modify),
+            Op::Sequence { commands, .. } => commands.iter().for_each(|command| self.add(&command.op)),
+            Op::Expire | Op::ExpireUpTo { .. } => self.expires = true,
+
+            // These change only logs in `_system`, and data that is already dropped.
+            Op::Audit(_)
+            | Op::AuditEvents(_)
+            | Op::ClusterEvent(_)
+            | Op::DigestCheck
+            | Op::History(HistoryOp::Advance) => {}
+
+            Op::CreateDatabase { .. }
+            | Op::AlterDatabase { .. }
+            | Op::DeleteDatabase { .. }
+            | Op::RenameDatabase { .. }
+            | Op::FinishRestore { .. }
+            | Op::CreateCollection { .. }
+            | Op::DeleteCollection { .. }
+            | Op::Collection { .. }
+            | Op::RenameCollection { .. }
+            | Op::CreateIndex { .. }
+            | Op::DeleteIndex { .. }
+            | Op::BuildIndex { .. }
+            | Op::BuildIndexUpTo { .. }
+            | Op::History(_)
+            | Op::ClusterInit { .. }
+            | Op::ClusterRegister { .. }
+            | Op::ClusterDeregister { .. }
+            | Op::ClusterStop { .. }
+            | Op::ClusterUpdateNode { .. }
+            | Op::SetUser { .. }
+            | Op::SetVerifier { .. }
+            | Op::DeleteUser { .. }
+            | Op::TokenIssue { .. }
+            | Op::TokenRenew { .. }
+            | Op::TokenEnd { .. }
+            | Op::RotateTokenKey { .. }
+            | Op::SetSettings(_)
+            | Op::RaiseFeatureLevel { .. } => self.touches_everything = true,
+        }
+    }
+
+    fn add_write(&mut self, write: &Write) {
+        self.may_insert |= write.action.document().is_some();
+        self.touch(&write.db, &write.col, Some(write.action.id().as_str()));
+    }
+
+    fn add_modify(&mut self, modify: &Modify) {
+        // An upsert takes its id from the filter, the update or the command, so it need not be among the candidates.
+        let may_insert = modify.upsert_id.is_some() && !planted::has(Bug::ReadPastUpsert);
+        self.may_insert |= may_insert;
+        match modify.access.ids() {
+            Some(ids) if !may_insert => ids.into_iter().for_each(|id| self.touch(&modify.db, &modify.col, Some(id))),
+            None if planted::has(Bug::ReadPastSearch) => {}
+            _ => self.touch(&modify.db, &modify.col, None),
+        }
+    }
+
+    /// Adds one document, or without an id all documents of the collection.
+    fn touch(&mut self, db: &DatabaseName, col: &CollectionName, id: Option<&str>) {
+        if let Some(target) = self.targets.iter_mut().rfind(|target| target.col == *col && target.db == *db) {
+            match (&mut target.ids, id) {
+                (Some(ids), Some(id)) if ids.len() < MAX_IDS => ids.push(hash_id(id)),
+                _ => target.ids = None,
+            }
+            return;
+        }
+
+        // Saving a rule can create indexes on other collections.
+        let is_definition = col.is_reserved() && !planted::has(Bug::ReadPastRule);
+        if is_definition || self.targets.len() == MAX_COLLECTIONS {
+            self.touches_everything = true;
+        } else {
+            self.targets.push(Target { db: db.clone(), col: col.clone(), ids: id.map(|id| vec![hash_id(id)]) });
+        }
+    }
+}
+
+fn is_hidden_by_planted_bug(op: &Op) -> bool {
+    match op {
+        Op::Write(_) => planted::has(Bug::ReadPastWrite),
+        Op::DeleteCollection { .. } => planted::has(Bug::ReadPastDrop),
+        Op::SetUser { .. } | Op::DeleteUser { .. } | Op::TokenEnd { .. } => planted::has(Bug::ReadPastRevocation),
+        _ => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::document::DocumentId;
+    use crate::state::command::Action;
+
+    fn of_deletes(collections: usize, ids: usize) -> Footprint {
+        let delete = |n: usize| Write {
+            db: DatabaseName::parse("shop").unwrap(),
+            col: CollectionName::parse(&format!("c{}", n % collections)).unwrap(),
+            action: Action::Delete { id: DocumentId::parse(&n.to_string()).unwrap() },
+            condition: None,
+        };
+        Footprint::of(&Command::new(Op::Batch((0..collections * ids).map(delete).collect())).encode(7))
+    }
+
+    #[test]
+    fn a_footprint_widens_at_its_limits() {
+        let exact = of_deletes(1, MAX_IDS);
+        assert_eq!(exact.time_ms, 7);
+        assert!(exact.targets[0].ids.as_ref().is_some_and(|ids| ids.len() == MAX_IDS && ids.is_sorted()));
+        assert!(of_deletes(1, MAX_IDS + 2).targets[0].ids.is_none());
+
+        assert!(!of_deletes(MAX_COLLECTIONS, 2).touches_everything);
+        assert!(of_deletes(MAX_COLLECTIONS + 1, 1).touches_everything);
+    }
+
+    #[test]
+    fn an_unknown_command_touches_everything() {
+        for command in ["", r#"{"v":1,"time":7,"op":"new"}"#, r#"{"v":1,"op":"digest_check"}"#] {
+            assert!(Footprint::of(&command.into()).touches_everything, "{command}");
+        }
+    }
+}

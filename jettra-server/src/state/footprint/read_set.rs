@@ -1,0 +1,82 @@
+//! The documents that a read uses, and their conflicts with footprints.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::command::{Footprint, Target, hash_id};
+use crate::document::{CollectionName, DatabaseName, DocumentId};
+use crate::planted::{self, Bug};
+use crate::state::model::Catalog;
+use crate::state::pins::Pin;
+
+/// The documents that a read uses, according to the catalog of one revision.
+///
+/// That catalog holds up to the first conflict, because every change of a name, an option or a TTL is a conflict.
+pub struct ReadSet {
+    catalog: Arc<Catalog>,
+    db: DatabaseName,
+    collections: BTreeSet<String>,
+    /// The hash of the id, if only writes to that id matter.
+    id: Option<u64>,
+    /// The last target that was found in the catalog. A backlog mostly repeats it.
+    existing: Option<(DatabaseName, CollectionName)>,
+}
+
+impl ReadSet {
+    /// Whole collections, which must include the sources of any view among them. `None` for `_system`, which footprints
+    /// do not describe.
+    pub fn of_collections(at: &Pin, db: &DatabaseName, collections: BTreeSet<String>) -> Option<Self> {
+        if db.is_system() {
+            return None;
+        }
+        let catalog = Arc::clone(&at.view().core.catalog);
+        Some(ReadSet { catalog, db: db.clone(), collections, id: None, existing: None })
+    }
+
+    /// One stored document.
+    pub fn of_document(at: &Pin, db: &DatabaseName, col: &CollectionName, id: &DocumentId) -> Option<Self> {
+        let mut reads = ReadSet::of_collections(at, db, BTreeSet::from([col.as_str().to_owned()]))?;
+
+        // In a capped collection, an insert deletes documents that it does not name.
+        let options = reads.catalog.options_of(db.as_str(), col.as_str());
+        if options.is_none_or(|options| options.cap.is_none()) || planted::has(Bug::ReadPastEviction) {
+            reads.id = Some(hash_id(id.as_str()));
+        }
+        Some(reads)
+    }
+
+    /// Whether an entry may change the result. No entry between the revision and this one may have conflicted.
+    pub fn conflicts_with(&mut self, entry: &Footprint) -> bool {
+        entry.touches_everything
+            || (entry.expires && self.has_ttl() && !planted::has(Bug::ReadPastExpiry))
+            || entry.targets.iter().any(|target| self.overlaps(target) || (entry.may_insert && self.may_create(target)))
+    }
+
+    fn has_ttl(&self) -> bool {
+        let mut stored = self.collections.iter().filter_map(|name| self.catalog.collection(self.db.as_str(), name));
+        stored.any(|collection| self.catalog.indexes(collection).iter().any(|index| index.due.is_some()))
+    }
+
+    fn overlaps(&self, target: &Target) -> bool {
+        if target.db != self.db || !self.collections.contains(target.col.as_str()) {
+            return false;
+        }
+        match (self.id, &target.ids) {
+            (Some(id), Some(written)) => written.binary_search(&id).is_ok(),
+            _ => true,
+        }
+    }
+
+    /// Whether the write may create its collection, and so change the catalog.
+    fn may_create(&mut self, target: &Target) -> bool {
+        if self.existing.as_ref().is_some_and(|(db, col)| *db == target.db && *col == target.col) {
+            return false;
+        }
+        if self.catalog.collection(target.db.as_str(), target.col.as_str()).is_none() {
+            return !planted::has(Bug::ReadPastCreation);
+        }
+
+        self.existing = Some((target.db.clone(), target.col.clone()));
+        false
+    }
+}
