@@ -1,6 +1,7 @@
 //! Authentication, authorization, TLS and calls between nodes.
 
 mod auth;
+mod legacy_restore;
 mod peers;
 mod tls;
 mod tls_failures;

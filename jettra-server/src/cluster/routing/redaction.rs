@@ -12,7 +12,7 @@ use crate::error::Error;
 use crate::state::{Answer, Index, IndexState, Op, Outcome, Permission, State};
 
 /// Replaces an id. Clients recognize a duplicate key by the presence of ids.
-const HIDDEN: &str = "(hidden)";
+pub const HIDDEN: &str = "(hidden)";
 
 /// Whether the caller may read the documents of `db`.
 pub fn may_read(state: &State, call: &Call, db: &DatabaseName) -> bool {

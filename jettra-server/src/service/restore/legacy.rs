@@ -7,7 +7,7 @@ use jettra_client::wire::ErrorCode;
 
 use super::options::{RestoreOptions, Restored};
 use super::target::{Finished, Target};
-use crate::cluster::Call;
+use crate::cluster::{Call, redaction};
 use crate::document::rule::Rules;
 use crate::document::{CollectionName, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
@@ -15,9 +15,22 @@ use crate::legacy::walk::{self, Holds, OldBackup, OldFile};
 use crate::service::shared::Service;
 use crate::state::RULES;
 
-impl Restored {
+/// Collects the files that cannot be restored.
+struct Skipped {
+    restored: Restored,
+    /// Whether the caller may read the restored database.
+    may_read: bool,
+}
+
+impl Skipped {
     fn fail(&mut self, file: &OldFile, why: &str) {
-        self.skip(&file.name, why);
+        if self.may_read || file.holds == Holds::Indexes {
+            self.restored.skip(&file.name, why);
+        } else {
+            // The file is named after its document, and the reason may quote ids and values.
+            let name = format!("{}/{}", file.col, redaction::HIDDEN);
+            self.restored.skip(&name, "was skipped; its name and the reason need the permission to read the database");
+        }
     }
 
     /// What was made of a file. Where the file is to blame that nothing was, that is noted.
@@ -54,21 +67,25 @@ pub(super) fn restore(
             options.db
         )));
     }
-    let mut restored = Restored::default();
+
+    let may_read = redaction::may_read(&service.cluster.state()?, call, &options.db);
+    let mut skipped = Skipped { restored: Restored::default(), may_read };
     let mut engine = None;
     for file in files.extract_if(.., |file| file.col == "_engine") {
-        let json = restored.note(&file, read(&mut old, &file))?;
+        let json = skipped.note(&file, read(&mut old, &file))?;
         engine = engine.or_else(|| Some(ValueModel::Json.value(&json?).member("name")?.text().into_owned()));
     }
     let mut target = Target::begin(service.clone(), call.clone(), options, engine, ValueModel::Json, is_cancelled)?;
     target.skips = true;
-    if let Err(error) = fill(&mut target, &mut old, &files, &mut restored) {
+    if let Err(error) = fill(&mut target, &mut old, &files, &mut skipped) {
         target.give_up();
         return Err(error);
     }
     let Finished { report, skipped_rules, ttl_left_out } = target.finish()?;
-    skipped_rules.iter().for_each(|rules| restored.fail(&files[rules.number as usize], &rules.why));
-    report.errors.iter().for_each(|refused| restored.fail(&files[refused.line as usize], &refused.message));
+    skipped_rules.iter().for_each(|rules| skipped.fail(&files[rules.number as usize], &rules.why));
+    report.errors.iter().for_each(|refused| skipped.fail(&files[refused.line as usize], &refused.message));
+
+    let mut restored = skipped.restored;
     restored.failed += report.failed - report.errors.len() as u64;
     Ok(Restored { documents: report.count, ttl_left_out, ..restored })
 }
@@ -78,13 +95,13 @@ fn read(old: &mut OldBackup, file: &OldFile) -> Result<Vec<u8>> {
 }
 
 /// Writes indexes, then documents, each by its place among the `files`.
-fn fill(target: &mut Target, old: &mut OldBackup, files: &[OldFile], restored: &mut Restored) -> Result<()> {
+fn fill(target: &mut Target, old: &mut OldBackup, files: &[OldFile], skipped: &mut Skipped) -> Result<()> {
     for file in files.iter().filter(|file| file.holds == Holds::Indexes) {
         let defined = read(old, file).and_then(|json| walk::indexes(&json).map_err(Error::bad_request));
-        for index in restored.note(file, defined)?.unwrap_or_default() {
+        for index in skipped.note(file, defined)?.unwrap_or_default() {
             let definition = IndexDefinition::parse(index.definition().to_string().as_bytes());
             let made = definition.and_then(|definition| target.index(&CollectionName::parse(&file.col)?, &definition));
-            restored.note(file, made)?;
+            skipped.note(file, made)?;
         }
     }
     target.index_for_rules_there()?;
@@ -96,7 +113,7 @@ fn fill(target: &mut Target, old: &mut OldBackup, files: &[OldFile], restored: &
             Holds::Document(id) => id,
             Holds::Indexes => continue,
             Holds::Unknown => {
-                restored.fail(file, walk::UNKNOWN);
+                skipped.fail(file, walk::UNKNOWN);
                 continue;
             }
         };
@@ -107,13 +124,13 @@ fn fill(target: &mut Target, old: &mut OldBackup, files: &[OldFile], restored: &
             }
             Ok((col, document))
         });
-        if let Some((col, document)) = restored.note(file, document)? {
+        if let Some((col, document)) = skipped.note(file, document)? {
             target.save(&col, number as u64, document)?;
             has_any = true;
         }
     }
     // It must not take the place of what is there.
-    match restored.errors.first().filter(|_| !has_any) {
+    match skipped.restored.errors.first().filter(|_| !has_any) {
         Some(first) => Err(Error::bad_request(format!(
             "no document of the backup can be read, and nothing was restored; its files are <collection>/<id>.jdb: {first}"
         ))),
