@@ -198,7 +198,8 @@ mod tests {
 
     #[tokio::test]
     async fn jobs_that_block_or_die_hold_up_no_other() {
-        let (lanes, all_run) = (pool(1), Arc::new(Barrier::new(8)));
+        let lanes = pool(1);
+        let all_run = Arc::new(Barrier::new(8));
         assert_eq!(result_of(&lanes, || panic!("a bug")).await, None::<()>);
         let jobs = vec![all_run; 8].into_iter().map(|all_run| result_of(&lanes, move || all_run.wait()));
         assert!(futures_util::future::join_all(jobs).await.iter().all(Option::is_some));
@@ -222,7 +223,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_job_that_nobody_waits_for_leaves_the_queue() {
-        let (lanes, held) = (pool(0), Arc::new(()));
+        let lanes = pool(0);
+        let held = Arc::new(());
         let own = held.clone();
         tokio::time::timeout(Duration::ZERO, result_of(&lanes, move || drop(own))).await.unwrap_err();
         assert_eq!(Arc::strong_count(&held), 1);

@@ -29,7 +29,8 @@ pub async fn undo(
     request: Undo,
     skip: Vec<String>,
 ) -> Result<Option<Restored>> {
-    let (principal, source) = (context.principal.clone(), DatabaseName::parse(&request.db)?);
+    let principal = context.principal.clone();
+    let source = DatabaseName::parse(&request.db)?;
     principal.check(CHANGE_SCHEMA, source.as_str())?;
     access::check_read(&principal, &source)?;
     let options = RestoreOptions { key: context.key()?, ..target(&principal, &request)?.skipping(skip)? };
@@ -43,14 +44,17 @@ pub async fn undo(
     if service.was_applied(context).await? {
         return Ok(None);
     }
+
     let permit = service.imports.clone().try_acquire_owned();
     let permit = permit.map_err(|_| Error::busy("too many imports and undos are running: try again in a moment"))?;
     let (_waiting, is_cancelled) = Waiting::new();
-    let (service, call) = (service.clone(), context.call.clone());
+    let service = service.clone();
+    let call = context.call.clone();
     service
         .clone()
         .blocking(move || {
-            let (_permit, state) = (permit, service.cluster.state()?);
+            let _permit = permit;
+            let state = service.cluster.state()?;
             check_target(&state, &principal, &options)?;
             if let When::Time(at_ms) = when {
                 state.check_restore_time(at_ms, state.clock_reading(service.cluster.time_ms()))?;

@@ -12,6 +12,31 @@ use crate::dialect::scalar::Scalar;
 use crate::dialect::select::{Block, Column, Combination, Output, Query, Select, SetOperator, Source};
 use crate::error::Result;
 
+/// The clauses that no query may have, as [`Binder::refuse`] takes them.
+pub(super) fn unsupported_clauses(query: &ast::Query) -> [(bool, &'static str, &'static str); 6] {
+    // Every field is named, so that a clause of a newer parser cannot be ignored unnoticed.
+    let ast::Query {
+        with: _,
+        body: _,
+        order_by: _,
+        limit_clause: _,
+        fetch,
+        locks,
+        for_clause,
+        settings,
+        format_clause,
+        pipe_operators,
+    } = query;
+    [
+        (fetch.is_some(), "FETCH", "use LIMIT"),
+        (!locks.is_empty(), "FOR UPDATE", "a transaction validates its reads at commit"),
+        (for_clause.is_some(), "FOR", ""),
+        (settings.is_some(), "SETTINGS", ""),
+        (format_clause.is_some(), "FORMAT", ""),
+        (!pipe_operators.is_empty(), "|>", ""),
+    ]
+}
+
 impl Binder<'_> {
     /// The query of an `INSERT`, in a scope of its own.
     pub fn source_query(&mut self, query: &ast::Query) -> Result<Select> {
@@ -27,30 +52,14 @@ impl Binder<'_> {
 
     /// `recursive` is the name by which the query may refer to itself.
     pub fn query(&mut self, query: &ast::Query, way: Way, recursive: Option<&TableAlias>) -> Result<Bound> {
-        let ast::Query {
-            with,
-            body,
-            order_by,
-            limit_clause,
-            fetch,
-            locks,
-            for_clause,
-            settings,
-            format_clause,
-            pipe_operators,
-        } = query;
+        let ast::Query { with, body, order_by, limit_clause, .. } = query;
         let is_write =
             matches!(**body, SetExpr::Insert(_) | SetExpr::Update(_) | SetExpr::Delete(_) | SetExpr::Merge(_));
         self.refuse(&[
             (with.is_some() && is_write, "WITH", "a write can have it only inside its SELECT or subquery"),
             (way == Way::Find && !matches!(**body, SetExpr::Select(_)), "a set operation in FIND", "use SELECT"),
-            (fetch.is_some(), "FETCH", "use LIMIT"),
-            (!locks.is_empty(), "FOR UPDATE", "a transaction validates its reads at commit"),
-            (for_clause.is_some(), "FOR", ""),
-            (settings.is_some(), "SETTINGS", ""),
-            (format_clause.is_some(), "FORMAT", ""),
-            (!pipe_operators.is_empty(), "|>", ""),
         ])?;
+        self.refuse(&unsupported_clauses(query))?;
 
         let known_tables = self.shared.tables.len();
         if let Some(with) = with {

@@ -6,6 +6,7 @@ use sqlparser::ast::{
 };
 
 use super::binder::{Binder, Clause};
+use super::query::unsupported_clauses;
 use super::scope::Named;
 use crate::dialect::ambiguity::Usage;
 use crate::dialect::change::Change;
@@ -154,30 +155,14 @@ impl Binder<'_> {
         let Some(query) = source else {
             return Err(self.error("INSERT takes values: INSERT INTO c (a, b) VALUES (…)"));
         };
-        let Query {
-            with,
-            body,
-            order_by,
-            limit_clause,
-            fetch,
-            locks,
-            for_clause,
-            settings,
-            format_clause,
-            pipe_operators,
-        } = query;
+        let Query { with, body, order_by, limit_clause, .. } = query;
         let SetExpr::Values(Values { explicit_row, value_keyword: _, rows }) = &**body else {
             return Err(self.error("expected VALUES"));
         };
         let is_plain = with.is_none()
             && order_by.is_none()
             && limit_clause.is_none()
-            && fetch.is_none()
-            && locks.is_empty()
-            && for_clause.is_none()
-            && settings.is_none()
-            && format_clause.is_none()
-            && pipe_operators.is_empty()
+            && unsupported_clauses(query).iter().all(|(is_present, ..)| !is_present)
             && !explicit_row;
         self.refuse(&[(!is_plain, "a clause beside VALUES", "")])?;
         Ok(rows)

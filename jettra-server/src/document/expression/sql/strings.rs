@@ -29,8 +29,11 @@ pub(super) fn length(args: &Operands<'_>) -> Returned {
 }
 
 pub(super) fn substring(args: &Operands<'_>) -> Returned {
-    let (whole, start) = (args.text(0)?, args.integer(1)?);
-    let end = match args.has(2).then(|| args.integer(2)).transpose()? {
+    let whole = args.text(0)?;
+    let start = args.integer(1)?;
+    let length = if args.has(2) { Some(args.integer(2)?) } else { None };
+
+    let end = match length {
         Some(..0) => return Err(args.error("does not take a negative length")),
         Some(count) => start.saturating_add(count),
         None => i64::MAX,
@@ -60,7 +63,9 @@ pub(super) fn concat(args: &Operands<'_>) -> Returned {
 }
 
 pub(super) fn replace(args: &Operands<'_>) -> Returned {
-    let (whole, old, new) = (args.text(0)?, args.text(1)?, args.text(2)?);
+    let whole = args.text(0)?;
+    let old = args.text(1)?;
+    let new = args.text(2)?;
     if old.is_empty() {
         return text(&whole);
     }
@@ -186,7 +191,12 @@ pub(super) fn to_array(args: &Operands<'_>) -> Returned {
 
 /// Whether a regular expression matches.
 pub(super) fn matches<'a>(args: Arguments<'a, '_>) -> Result<Evaluated<'a>> {
-    let (Some(pattern), Some(value)) = (args.pattern()?, args.value(0)?) else { return Ok(None) };
+    // Both are evaluated first, so that a missing pattern does not hide an error in the value.
+    let pattern = args.pattern()?;
+    let value = args.value(0)?;
+    let Some(pattern) = pattern else { return Ok(None) };
+    let Some(value) = value else { return Ok(None) };
+
     let subject = Operands { name: "a regular expression", values: vec![value], model: args.model() };
     truth(pattern.finds(&subject.text(0)?)?)
 }
