@@ -1,6 +1,7 @@
-//! The manual: its links resolve, the tests that it names exist, and its tutorial works.
+//! The manual: its links resolve, the tests that it names exist, and its tutorial and proxy configuration work.
 
 mod links;
+mod proxy;
 mod tutorial;
 
 use std::path::{Path, PathBuf};
