@@ -1,4 +1,7 @@
 //! A node on its machine: startup, disks, clocks and process limits.
 
+mod leader_probe;
+mod log_level;
 mod startup;
 mod surroundings;
+mod variables;
