@@ -50,7 +50,7 @@ impl Default for AutopilotPolicy {
 /// A change of the autopilot's policy. Absent fields keep their values.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
-#[serde(rename_all = "camelCase")]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 #[non_exhaustive]
 pub struct AutopilotChange {
     /// The wanted number of voters, from 3 to 9; 0 disables replacement.
@@ -70,6 +70,7 @@ pub struct AutopilotChange {
 /// A change of one member's placement. Absent fields keep their values.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[serde(deny_unknown_fields)]
 #[non_exhaustive]
 pub struct PlacementChange {
     /// The member's id, URL or `host:port`.
@@ -138,7 +139,7 @@ pub struct ZoneStatus {
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct AutopilotStep {
-    /// `transfer`, `replace`, `promote`, `demote`, `keep` or `remove`; `none` if the autopilot cannot or must not act.
+    /// `transfer`, `replace`, `promote`, `demote` or `remove`; `none` if the autopilot cannot or must not act.
     pub action: String,
     /// The member concerned, if the step is about one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -9,9 +9,11 @@
 //! - `routing`: how reads and writes reach the leader
 //! - `status`: the membership view, reports, the event log and the audit log
 //! - `membership`: joins, removals, roles, leadership transfer and upgrades
+//! - `autopilot`: leader priorities and the replacement of dead voters
 //! - `doctor`: health checks
 //! - `tasks`: periodic tasks
 
+mod autopilot;
 mod doctor;
 mod facade;
 mod local;
@@ -37,7 +39,7 @@ pub use self::routing::consistency::{Consistency, Reach};
 pub use self::routing::forward::Transport;
 pub use self::routing::forward_batch::MAX_COMMANDS as MAX_FORWARDED_COMMANDS;
 pub use self::routing::leases::{Claims, Lease, MAX_TERM as MAX_LEASE_TERM};
-pub use self::routing::messages::Forward;
+pub use self::routing::messages::{AutopilotPreview, Forward};
 pub use self::routing::redaction;
 pub use self::status::alarms::BEFORE_DOCUMENT_IDS;
 pub use self::status::audit::{Actor, Protocol};
@@ -54,6 +56,7 @@ use std::time::Duration;
 use serde_json::Value;
 use tracing::Instrument as _;
 
+use self::autopilot::Autopilot;
 use self::doctor::Doctor;
 use self::local::clock::ClusterClock;
 use self::local::disk_guard::DiskGuard;
@@ -95,6 +98,8 @@ pub struct Cluster {
     pub status: Monitoring,
     /// Admits, changes and removes members.
     pub membership: Members,
+    /// Places leadership and replaces dead voters.
+    pub autopilot: Arc<Autopilot>,
     /// Runs the health checks.
     pub doctor: Arc<Doctor>,
     tasks: Arc<TaskContext>,
@@ -139,6 +144,7 @@ impl Cluster {
         let routing = Routing::new(&local, &disk, &clock);
         let status = Monitoring::new(&local, &disk, &routing.writer, &samples, &wrong_passwords);
         let membership = Members::new(&local, &routing, &status);
+        let autopilot = Autopilot::new(&local, &routing.forwarder, &status, &membership.changes);
         let doctor = Doctor::new(&local, &clock, &status.reports);
         let tasks = Arc::new(TaskContext {
             local: local.clone(),
@@ -149,6 +155,7 @@ impl Cluster {
             reports: status.reports.clone(),
             events: status.events.clone(),
             changes: membership.changes.clone(),
+            autopilot: autopilot.clone(),
             doctor: doctor.clone(),
             samples: samples.clone(),
             backups: backups.clone(),
@@ -162,6 +169,7 @@ impl Cluster {
             routing,
             status,
             membership,
+            autopilot,
             doctor,
             tasks,
             peers,
@@ -325,6 +333,10 @@ impl Cluster {
             Work::Cluster(request) => {
                 let done = self.membership.dispatcher.run_on_leader(consensus, request, &who, limit).await?;
                 done.map(Forwarded::Answer)
+            }
+            Work::Autopilot(preview) => {
+                let status = self.autopilot.preview_on_leader(&consensus, &preview).await?;
+                status.map(|status| Forwarded::Answer(serde_json::json!(status)))
             }
             Work::Hold(namespace) => gate.hold(&consensus, &namespace, limit).await?.map(Forwarded::ReadIndex),
             Work::Lease(request) => {

@@ -51,6 +51,13 @@ pub const SETTINGS: &[(&str, &str)] = &[
         "scramVerifiers",
         "1 stores [SCRAM verifiers](../operate/security.md#mongodb-clients); a node with `MongoPort` sets it at startup",
     ),
+    (
+        "autopilotVoters",
+        "Number of voters that the [autopilot](../operate/autopilot.md) maintains, at least 3; 0 turns replacement off",
+    ),
+    ("autopilotReplaceAfterMs", "Time for which a voter is inactive before the autopilot replaces it"),
+    ("autopilotRemoveAfterMs", "Further time before the autopilot removes the replaced member"),
+    ("autopilotStableMs", "Time for which a member is healthy before the autopilot gives it leadership or a vote"),
 ];
 
 /// A valid value for every setting.
@@ -70,9 +77,10 @@ pub fn all_settings() -> Map<String, Value> {
         backup_users,
         backup_recipients: "set".to_owned(),
         scram_verifiers: 1,
+        autopilot_voters: Some(3),
         ..Settings::default()
     };
-    all.with_window().with_scrub_interval().to_map()
+    all.with_window().with_scrub_interval().with_autopilot().to_map()
 }
 
 /// `value` in the unit that the name of its key or setting implies.
@@ -128,7 +136,8 @@ fn the_page_lists_every_key_and_setting() {
     let rows = KEYS.iter().map(|key| key_row(key));
     check_region("configuration.md", "keys", &table(["Key, variable, flag", "Values", "Default", "Description"], rows));
 
-    let (all, defaults) = (all_settings(), Settings::default().with_window().with_scrub_interval().to_map());
+    let (all, defaults) =
+        (all_settings(), Settings::default().with_window().with_scrub_interval().with_autopilot().to_map());
     assert!(all.keys().eq(SETTINGS.iter().map(|(name, _)| name)), "describe every setting in SETTINGS: {all:?}");
     let rows = SETTINGS.iter().map(|&(name, description)| {
         let (values, default) = match all[name].as_u64() {

@@ -48,7 +48,7 @@ fn default_timeout(call: &ClusterCall) -> Duration {
     })
 }
 
-fn check_distributed(service: &Service) -> Result<()> {
+pub(super) fn check_distributed(service: &Service) -> Result<()> {
     if service.config.distributed {
         return Ok(());
     }

@@ -16,7 +16,7 @@
 //! - `restore_progress`: the restores and undos that are running
 //! - `job`: the steps of a write that takes many commands; `update_parts`, `update_slices`: such an update
 //! - [`watch`], [`changes`]: the change feed, pushed and polled; `change_selection`: the part that a stream gets
-//! - [`users`], [`admin`], [`audit`], [`backup_schedule`], [`health`]: administration
+//! - [`users`], [`admin`], [`audit`], [`autopilot`], [`backup_schedule`], [`health`]: administration
 //! - [`activity`]: running operations, slow queries and index usage; [`statistics_source`]: statistics for pipelines
 //! - [`sessions`]: identifies and selects the sessions of drivers
 //! - [`history`]: the size, retention and erasure of history
@@ -27,6 +27,7 @@ pub mod access;
 pub mod activity;
 pub mod admin;
 pub mod audit;
+pub mod autopilot;
 pub mod backup_schedule;
 pub mod backups;
 mod bulk_load;

@@ -87,6 +87,7 @@ pub use model::{
 };
 pub use model::{AuditEvent, AuditKind, CatalogVersion, Fingerprint, InsertPosition, NEW_TIMELINE};
 pub use model::{ClockErrors, ClockReading, Neighbours, RestorePoint};
+pub use model::{Placement, PlacementUpdate};
 pub use pins::Pin;
 pub use prefetch::Prefetch;
 pub use read::{

@@ -3,7 +3,7 @@
 //! - `mod`: gathers the input, on the leader if it is reachable; `input`: its types
 //! - `diagnose`: the list of checks, a pure function of the input
 //! - `votes`, `replication`, `machines`, `timing`, `data`, `passwords`, `split_brain`, `non_member`: the checks
-//! - `notices`, `definitions`: conditions that do not affect health
+//! - `notices`, `definitions`, `zones`: conditions that do not affect health
 //! - `text`: formatting shared by the checks
 //! - `finding`: a finding, and when it was first seen
 
@@ -22,6 +22,7 @@ mod split_brain;
 mod text;
 mod timing;
 mod votes;
+mod zones;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -74,6 +75,7 @@ impl Doctor {
         let mut notices = Vec::new();
         if let Some(consensus) = self.local.lifecycle.running() {
             notices.extend(notices::all(&consensus, environment.clock.now_ms()).await);
+            notices.extend(zones::notice(&self.local, &consensus).await);
             notices.extend(self.definitions.current(&consensus.state(), environment).await);
         }
 

@@ -48,7 +48,10 @@ pub async fn assess(local: &LocalNode, consensus: &Consensus, action: Action) ->
             false => !voter.gone && started.elapsed() < FIRST_HEARD,
         });
         if verdict.allowed || !in_doubt {
-            return verdict;
+            return match action {
+                Action::Stop(_) => verdict.with_zones(&view, &consensus.state().members(), action),
+                _ => verdict,
+            };
         }
         tokio::time::sleep(Duration::from_millis(20)).await;
     }

@@ -90,6 +90,16 @@ impl Changes {
         self.stopping.lock().insert(raft_id, Instant::now() + DOWN);
     }
 
+    /// Notes that a stop was abandoned before it was sent.
+    pub fn cancel_stop(&self, raft_id: u64) {
+        self.stopping.lock().remove(&raft_id);
+    }
+
+    /// Whether a node was recently asked to stop, and may still respond.
+    pub fn is_stopping(&self, raft_id: u64) -> bool {
+        self.stopping.lock().get(&raft_id).is_some_and(|until| Instant::now() < *until)
+    }
+
     /// The nodes that were asked to stop and still respond. `known_for` gives the time since this leader has known a node.
     pub fn stopping_now(&self, picture: &Picture, known_for: impl Fn(u64) -> Duration) -> Stopping {
         // One that a new leader has not heard at all may still answer.
@@ -101,7 +111,7 @@ impl Changes {
     }
 }
 
-/// Finishes a change that is between its two steps. A demotion leaves a replica behind, a removal nothing.
+/// Finishes a change that is between its two steps. A demotion or a swap leaves a replica behind, a removal nothing.
 pub async fn finish_joint_change(consensus: &Consensus, limit: Duration) -> Result<()> {
     let picture = consensus.picture();
     if !picture.is_joint() || picture.state != ServerState::Leader {
@@ -109,5 +119,5 @@ pub async fn finish_joint_change(consensus: &Consensus, limit: Duration) -> Resu
     }
     let members = consensus.state().members();
     let is_replica = |id: &u64| members.iter().any(|doc| doc.raft_id == *id && doc.replica);
-    consensus.finish_change(picture.leaving().iter().all(is_replica), limit).await
+    consensus.finish_change(picture.is_swap() || picture.leaving().iter().all(is_replica), limit).await
 }

@@ -240,6 +240,7 @@ mod tests {
             paused: false,
             raft_id,
             incarnation: "i".into(),
+            placement: crate::state::Placement::default(),
         }
     }
 

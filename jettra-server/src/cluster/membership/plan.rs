@@ -4,11 +4,13 @@
 
 use std::time::Duration;
 
-use jettra_client::wire::{ErrorCode, Quorum, Role, Status};
+use jettra_client::wire::{ErrorCode, Quorum, Role, Status, ZoneStatus};
 use serde::Serialize;
 
 use crate::cluster::status::view::{MemberState, MembershipView, Unready};
+use crate::cluster::status::zones::{describe_risk, zones};
 use crate::error::{Error, Result};
+use crate::state::MemberDoc;
 
 /// A follower may lag so many entries behind and still be made a voter or be handed leadership.
 pub const CAUGHT_UP: u64 = 100;
@@ -54,6 +56,9 @@ pub struct Verdict {
     /// Where it is refused: what to do first, as a command where there is one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub next: Option<String>,
+    /// For a stop: the zones afterwards.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    zones: Vec<ZoneStatus>,
     /// How a refusal is answered.
     #[serde(skip)]
     code: ErrorCode,
@@ -68,6 +73,18 @@ impl Verdict {
     pub fn refused(self, error: &Error) -> Self {
         let reason = error.message().to_owned();
         Verdict { allowed: false, after: self.before, reason, next: None, code: error.code(), forceable: false, ..self }
+    }
+
+    /// Adds whether the cluster could still lose a zone after `action`. That never changes `allowed`.
+    #[must_use]
+    pub fn with_zones(mut self, view: &MembershipView, docs: &[MemberDoc], action: Action) -> Self {
+        self.zones = zones(&after(view, action), docs);
+        if self.after.holds() && !self.zones.is_empty() {
+            let risk = describe_risk(&self.zones);
+            self.reason.push_str("; afterwards, ");
+            self.reason.push_str(risk.as_deref().unwrap_or("the majority would survive the loss of any one zone"));
+        }
+        self
     }
 
     /// Goes on where the action is allowed, or `force` overrules what is against it.
@@ -137,6 +154,7 @@ pub fn judge(view: &MembershipView, action: Action, url: &str) -> Verdict {
         after,
         reason: counts.clone(),
         next: None,
+        zones: Vec::new(),
         code: ErrorCode::QuorumAtRisk,
         forceable: false,
     };

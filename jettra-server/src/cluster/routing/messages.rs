@@ -1,5 +1,7 @@
 //! The work that is forwarded to the leader, and its results. These types are part of the RPC format.
 
+use std::collections::BTreeMap;
+
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 
@@ -7,7 +9,7 @@ use super::cluster_call::ClusterRequest;
 use super::leases::{Claims, LeaseId};
 use crate::error::Error;
 use crate::raft::Committed;
-use crate::state::By;
+use crate::state::{By, PlacementUpdate};
 
 /// A collection by its database's name and its own.
 pub type Namespace = (String, String);
@@ -20,6 +22,8 @@ pub enum Work {
     Command(Box<RawValue>),
     /// Change the membership.
     Cluster(ClusterRequest),
+    /// Return the autopilot's status. Sent only from [`crate::feature::AUTOPILOT`] on.
+    Autopilot(AutopilotPreview),
     /// Delay other writes to a collection until its next `amend`. Sent only below [`crate::feature::LEASES`].
     Hold(Namespace),
     /// Wait for a lease, and return the index that its holder must have applied.
@@ -28,6 +32,14 @@ pub enum Work {
     Release(LeaseId),
     /// Confirm leadership (by the lease if true) and tell the read index.
     ReadIndex(bool),
+}
+
+/// The changes that the autopilot's status should assume. They are not stored.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+pub struct AutopilotPreview {
+    pub settings: serde_json::Map<String, serde_json::Value>,
+    /// By `NodeID`.
+    pub placements: BTreeMap<String, PlacementUpdate>,
 }
 
 /// A request for one lease on all of `claims`.

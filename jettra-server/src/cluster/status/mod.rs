@@ -1,6 +1,7 @@
 //! What a node knows and reports about the cluster.
 //!
 //! - `view`: the membership view, on which all decisions and all output are based
+//! - `zones`: the votes in each zone
 //! - `render`: the responses of `/api/cluster` and `/api/federated`; `machines`: the members' host metrics
 //! - `report`: each node's health report, for the doctor
 //! - `samples`: the last 15 minutes of throughput, latency and lag; `traffic`: each member's reads and connections
@@ -25,6 +26,7 @@ pub mod schedule_changes;
 pub mod traffic;
 pub mod type_losses;
 pub mod view;
+pub mod zones;
 
 use std::sync::Arc;
 

@@ -289,6 +289,7 @@ mod tests {
             paused: status == Status::Paused,
             raft_id,
             incarnation: "i".into(),
+            placement: crate::state::Placement::default(),
         }
     }
 

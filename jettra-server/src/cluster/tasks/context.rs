@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::backup::shelf::Shelf;
+use crate::cluster::autopilot::Autopilot;
 use crate::cluster::doctor::Doctor;
 use crate::cluster::local::clock::ClusterClock;
 use crate::cluster::local::disk_guard::DiskGuard;
@@ -25,6 +26,7 @@ pub struct TaskContext {
     pub reports: Arc<Reports>,
     pub events: Arc<EventLog>,
     pub changes: Arc<Changes>,
+    pub autopilot: Arc<Autopilot>,
     pub doctor: Arc<Doctor>,
     pub samples: Samples,
     pub backups: Arc<Shelf>,

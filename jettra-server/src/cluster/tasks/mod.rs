@@ -2,6 +2,7 @@
 //!
 //! - `roles`: keeps the roles and statuses in `_clusternodes` current
 //! - `promotion`: promotes learners that have caught up, and finishes changes that another leader left incomplete
+//! - `autopilot`: takes the autopilot's steps, and records this node's zone
 //! - `elections`: records each election in the event log
 //! - `digests`: compares the members' data; `scrub`: verifies the data on this node's disk
 //! - `repairs`: reports repaired corruption in the event log
@@ -32,6 +33,7 @@
 mod addresses;
 mod archive_audit;
 mod archiver;
+mod autopilot;
 mod backup_health;
 mod backup_view;
 mod backups;
@@ -74,6 +76,10 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, full_leader::FullLeader);
     runner::spawn(cx, consensus, round_trips::Probes::default());
     runner::spawn(cx, consensus, promotion::Promotion::default());
+    runner::spawn(cx, consensus, autopilot::Steps::default());
+    if cx.local.options().zone.is_some() {
+        runner::spawn(cx, consensus, autopilot::ZoneRecorder::default());
+    }
     runner::spawn(cx, consensus, addresses::AddressRecorder::default());
     runner::spawn(cx, consensus, other_clusters::ForeignPeers);
     runner::spawn(cx, consensus, other_clusters::ClaimRelay);

@@ -124,7 +124,7 @@ impl Promotion {
         let Some(_queue) = cx.changes.try_lock() else { return };
 
         // Check again under the lock: another change may have removed the learner or made it a read replica.
-        if is_ready(consensus, id) && !replicas(consensus).contains(&id) {
+        if is_ready(consensus, id) && is_settled(consensus) && !replicas(consensus).contains(&id) {
             match consensus.promote(id, LIMIT).await {
                 Ok(()) => tracing::info!(raft_id = id, "promoted a learner to voter"),
                 Err(error) => self.fail("failed to promote a learner; retrying", error),
@@ -181,6 +181,13 @@ async fn finish_registrations(cx: &TaskContext, consensus: &Arc<Consensus>) {
     }
 }
 
+/// Whether the member documents can be compared with the membership. A swap changes them only when it is applied, so until
+/// then they seem to ask for its reversal.
+fn is_settled(consensus: &Consensus) -> bool {
+    let picture = consensus.picture();
+    !picture.is_joint() && picture.is_membership_applied()
+}
+
 /// The learners that are to vote.
 fn joining(picture: &Picture, replicas: &[u64]) -> Vec<u64> {
     picture.learners().into_iter().filter(|id| !replicas.contains(id)).collect()
@@ -195,6 +202,10 @@ fn replicas(consensus: &Consensus) -> Vec<u64> {
 /// hands over first.
 async fn finish_demotion(cx: &TaskContext, consensus: &Arc<Consensus>, id: u64) {
     let Some(_queue) = cx.changes.try_lock() else { return };
+    // The caller's view may predate a swap that has made this member a voter.
+    if !is_settled(consensus) || !replicas(consensus).contains(&id) {
+        return;
+    }
     if !assess(&cx.local, consensus, Action::Demote(id)).await.allowed {
         return;
     }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use jettra_client::wire::{ClusterView, RecoveryWindow};
+use jettra_client::wire::{AutopilotChange, ClusterView, PlacementChange, RecoveryWindow};
 use serde::Serialize;
 
 use crate::cluster::ClusterCall;
@@ -14,7 +14,7 @@ use crate::http::request_bodies::{MemberRequest, RegisterRequest, UpgradeRequest
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, MANAGE_CLUSTER, MONITOR, READ, STOP_NODES};
-use crate::service::admin;
+use crate::service::{admin, autopilot};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/cluster", Access::Role(READ), Plain, [], show),
@@ -30,6 +30,9 @@ pub(super) const ROUTES: &[Route] = &[
     route!(PUT "/api/cluster/settings", Access::Role(ADMINISTER), Write, [], change_settings, BodyKind::strict::<serde_json::Value>()),
     route!(POST "/api/cluster/transfer", Access::Role(MANAGE_CLUSTER), Membership, [], transfer, NODE),
     route!(GET "/api/cluster/safe-to-stop", Access::Role(STOP_NODES), Plain, ["node"], safe_to_stop),
+    route!(GET "/api/cluster/autopilot", Access::Role(READ), Plain, [], show_autopilot),
+    route!(POST "/api/cluster/autopilot", Access::Role(MANAGE_CLUSTER), Membership, [], change_autopilot, BodyKind::strict::<AutopilotChange>()),
+    route!(POST "/api/cluster/placement", Access::Role(MANAGE_CLUSTER), Membership, [], change_placement, BodyKind::strict::<PlacementChange>()),
 ];
 
 pub(super) const REGISTER: BodyKind = BodyKind::lenient::<RegisterRequest>();
@@ -123,6 +126,21 @@ async fn change_settings(app: &Arc<App>, request: &Request) -> Result<Response> 
 
 async fn safe_to_stop(app: &Arc<App>, request: &Request) -> Result<Response> {
     Response::json(&admin::check_safe_to_stop(&app.service, &request.context, request.query.required("node")?).await?)
+}
+
+async fn show_autopilot(app: &Arc<App>, _: &Request) -> Result<Response> {
+    Response::json(&app.service.cluster.autopilot.status().await?)
+}
+
+async fn change_autopilot(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let change: AutopilotChange = request.json()?;
+    let dry_run = request.query.flag("dry_run")?;
+    Response::json(&autopilot::change_policy(&app.service, &request.context, &change, dry_run).await?)
+}
+
+async fn change_placement(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let dry_run = request.query.flag("dry_run")?;
+    Response::json(&autopilot::change_placement(&app.service, &request.context, request.json()?, dry_run).await?)
 }
 
 async fn transfer(app: &Arc<App>, request: &Request) -> Result<Response> {

@@ -1,14 +1,16 @@
 //! Membership changes.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::future::Future;
 use std::time::Duration;
 
 use openraft::errors::{ClientWriteError, RaftError};
-use openraft::{ChangeMembers, RaftMetrics};
+use openraft::vote::leader_id_std::CommittedLeaderId;
+use openraft::{ChangeMembers, Precondition, RaftMetrics};
 use tokio::time::Instant;
 
 use super::Consensus;
+use super::picture::Picture;
 use crate::error::{Error, Result};
 use crate::raft::log::Member;
 use crate::raft::types::TypeConfig;
@@ -55,13 +57,29 @@ impl Consensus {
         self.change(limit, async move { raft.change_membership(change, true).await }).await
     }
 
+    /// Makes `voters` the voters in one joint change, provided that the term and the membership are still those of
+    /// `basis`. Outgoing voters stay as learners.
+    ///
+    /// # Errors
+    /// `conflict` if `basis` is outdated; otherwise as [`Consensus::propose`].
+    pub async fn replace_voters(&self, basis: &Picture, voters: BTreeSet<u64>, limit: Duration) -> Result<()> {
+        debug_assert!(!basis.is_joint(), "a joint configuration must end before the next change");
+        let raft = self.raft.clone();
+        let change = ChangeMembers::ReplaceAllVoters(voters);
+        let preconditions: [Precondition<TypeConfig>; 2] = [
+            Precondition::CommittedLeaderId { committed_leader_id: CommittedLeaderId::new(basis.term) },
+            Precondition::LastMembershipLogId { last_membership_log_id: *basis.membership.log_id() },
+        ];
+        self.change(limit, async move { raft.change_membership_if(change, true, preconditions).await }).await
+    }
+
     /// Leaves a joint configuration that an earlier leader began. Outgoing voters stay as learners if `retain` is set.
     ///
     /// # Errors
     /// As [`Consensus::propose`].
     pub async fn finish_change(&self, retain: bool, limit: Duration) -> Result<()> {
         let raft = self.raft.clone();
-        let change = ChangeMembers::AddVoterIds(std::collections::BTreeSet::new());
+        let change = ChangeMembers::AddVoterIds(BTreeSet::new());
         self.change(limit, async move { raft.change_membership(change, retain).await }).await
     }
 
@@ -105,6 +123,9 @@ impl Consensus {
         let changed = changed.map_err(|_| Error::in_doubt("no majority confirmed the membership change in time"))?;
         match changed.map_err(|_| Error::in_doubt("the membership task failed: see the node's log"))? {
             Ok(_) => Ok(()),
+            Err(RaftError::APIError(ClientWriteError::PreconditionFailed(_))) => {
+                Err(Error::conflict("the leader or the membership has changed meanwhile: see GET /api/cluster"))
+            }
             Err(e) => {
                 self.not_leader(e)?;
                 Err(Error::no_leader("leadership was lost during the membership change: try again"))

@@ -77,6 +77,16 @@ impl Picture {
         self.voters().into_iter().filter(|id| last.is_some_and(|config| !config.contains(id))).collect()
     }
 
+    /// Whether a joint configuration both adds and removes voters.
+    pub fn is_swap(&self) -> bool {
+        matches!(&self.membership.get_joint_config()[..], [old, new] if !old.is_subset(new) && !new.is_subset(old))
+    }
+
+    /// Whether the member documents reflect the membership. Raft uses it as soon as it is in the log.
+    pub fn is_membership_applied(&self) -> bool {
+        self.membership.log_id().as_ref().is_none_or(|id| id.index <= self.applied)
+    }
+
     /// Whether the membership is a joint configuration.
     pub fn is_joint(&self) -> bool {
         self.membership.get_joint_config().len() > 1

@@ -5,11 +5,12 @@ use std::sync::Arc;
 
 use jettra_client::wire::{Role, Status};
 
-use super::{journal, json};
+use super::{journal, json, placement};
 use crate::document::NodeName;
 use crate::error::Error;
+use crate::feature;
 use crate::state::command::NodeChange;
-use crate::state::model::{Answer, AnswerOrHalt, Halt, MemberDoc, MemberInfo, system};
+use crate::state::model::{Answer, AnswerOrHalt, Halt, MemberDoc, MemberInfo, Placement, system};
 use crate::state::stage::Stage;
 
 /// Applies a Raft membership: writes the documents of its members and deletes those of former members.
@@ -45,7 +46,7 @@ fn follow_members(stage: &mut Stage<'_>, members: &[MemberInfo]) -> Result<(), A
     for member in members {
         let doc = match stage.core.members.get(member.name.as_str()) {
             Some(doc) if doc.raft_id == member.raft_id => {
-                MemberDoc { voter: Some(member.voter), ..MemberDoc::clone(doc) }
+                placement::with_vote(MemberDoc::clone(doc), member.voter, &stage.core.settings)
             }
             // Another node has since registered under this name and takes precedence.
             Some(_) => continue,
@@ -60,6 +61,7 @@ fn follow_members(stage: &mut Stage<'_>, members: &[MemberInfo]) -> Result<(), A
                 replica: false,
                 raft_id: member.raft_id,
                 incarnation: member.incarnation.clone(),
+                placement: Placement::default(),
             },
         };
         put(stage, doc)?;
@@ -112,6 +114,7 @@ pub(super) fn register(
             replica,
             raft_id: stage.rev,
             incarnation: incarnation.to_owned(),
+            placement: Placement::default(),
         },
     };
     let raft_id = doc.raft_id;
@@ -125,11 +128,14 @@ pub(super) fn deregister(stage: &mut Stage<'_>, id: &NodeName) -> Result<Answer,
 }
 
 pub(super) fn stop(stage: &mut Stage<'_>, id: &NodeName) -> Result<Answer, AnswerOrHalt> {
-    let Some(doc) = stage.core.members.get(id.as_str()).cloned() else {
+    let Some(mut doc) = stage.core.members.get(id.as_str()).cloned() else {
         return Err(Error::not_found(format!("there is no member {id}; GET /api/cluster lists them")).into());
     };
-    let changed = doc.status != Status::Inactive;
+    // A member that is already down is marked too, so that an operator can still exempt it from the autopilot.
+    let is_marked = stage.core.feature_level >= feature::AUTOPILOT;
+    let changed = doc.status != Status::Inactive || doc.placement.stopped != is_marked;
     if changed {
+        doc.placement.stopped = is_marked;
         journal::stopped(stage, &doc)?;
         write(stage, MemberDoc { status: Status::Inactive, ..doc })?;
     }
@@ -154,18 +160,25 @@ pub(super) fn update(stage: &mut Stage<'_>, nodes: &[NodeChange]) -> Result<Answ
         if let Some(description) = &change.description {
             doc.description = Some(description.clone()).filter(|text| !text.is_empty());
         }
+        if let Some(update) = &change.placement {
+            placement::update(stage, &mut doc, update)?;
+        }
         changed |= put(stage, doc)?;
     }
     Ok(Answer::Done { changed })
 }
 
 /// Writes a member's document and its events if it has changed, and returns whether it has.
-fn put(stage: &mut Stage<'_>, doc: MemberDoc) -> Result<bool, AnswerOrHalt> {
+fn put(stage: &mut Stage<'_>, mut doc: MemberDoc) -> Result<bool, AnswerOrHalt> {
+    let cancellation = placement::clear_outdated_marks(&mut doc);
     if stage.core.members.get(&doc.id) == Some(&doc) {
         return Ok(false);
     }
     let before = stage.core.members.get(&doc.id).cloned();
     journal::member(stage, before.as_ref(), &doc)?;
+    if let Some(event) = cancellation {
+        journal::write(stage, event)?;
+    }
     write(stage, doc)?;
     Ok(true)
 }

@@ -21,6 +21,7 @@ mod membership;
 mod modify;
 mod namespaces;
 mod options;
+mod placement;
 pub(super) mod preflight;
 mod requests;
 mod restore_limits;

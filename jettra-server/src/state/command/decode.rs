@@ -355,6 +355,7 @@ fn node_change(record: &Record<'_>) -> Result<NodeChange> {
         url: record.optional_text("url")?,
         description: record.optional_text("description")?,
         replica: record.find("replica").map(|_| record.value("replica")).transpose()?,
+        placement: record.find("placement").map(|_| record.value("placement")).transpose()?,
     })
 }
 

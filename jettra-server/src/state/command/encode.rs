@@ -419,6 +419,9 @@ fn node_change(change: &NodeChange, object: &mut Object<'_>) {
     if let Some(replica) = change.replica {
         object.raw("replica", if replica { b"true" } else { b"false" });
     }
+    if let Some(placement) = &change.placement {
+        object.value("placement", placement);
+    }
 }
 
 fn push_json(out: &mut Vec<u8>, value: &impl Serialize) {

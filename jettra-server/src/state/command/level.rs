@@ -223,8 +223,8 @@ fn of_history(action: &HistoryOp) -> u64 {
 }
 
 fn of_node_change(change: &NodeChange) -> u64 {
-    let NodeChange { id: _, role: _, status: _, paused: _, url: _, description: _, replica } = change;
-    needed_if(replica.is_some(), feature::REPLICAS)
+    let NodeChange { id: _, role: _, status: _, paused: _, url: _, description: _, replica, placement } = change;
+    needed_if(replica.is_some(), feature::REPLICAS).max(needed_if(placement.is_some(), feature::AUTOPILOT))
 }
 
 fn of_user(user: &NewUser) -> u64 {
@@ -249,6 +249,9 @@ fn of_setting(name: &str, value: &serde_json::Value) -> u64 {
         "insertionOrder" => feature::INSERTION_ORDER,
         "scrubIntervalMs" => feature::SCRUB_INTERVAL,
         "backupRecipients" => feature::ENCRYPTED_BACKUPS,
+        "autopilotVoters" | "autopilotReplaceAfterMs" | "autopilotRemoveAfterMs" | "autopilotStableMs" => {
+            feature::AUTOPILOT
+        }
         // The compiler cannot check names. At the highest level, no older member can receive a forgotten setting.
         _ => feature::LEVEL,
     }

@@ -14,7 +14,7 @@ use crate::document::{
     CollectionName, DatabaseName, Environment, Filter, IdentifiedDocument, IndexDefinition, NodeName,
 };
 use crate::state::model::ScramVerifier;
-use crate::state::model::{Audit, AuditEvent, NewEvent, Roles, Settings, Staging};
+use crate::state::model::{Audit, AuditEvent, NewEvent, PlacementUpdate, Roles, Settings, Staging};
 use crate::storage::keys::CollectionId;
 use bytes::Bytes;
 
@@ -303,12 +303,22 @@ pub struct NodeChange {
     pub description: Option<String>,
     /// Whether it is to be a read replica.
     pub replica: Option<bool>,
+    pub placement: Option<PlacementUpdate>,
 }
 
 impl NodeChange {
     /// No change of the member `id`.
     pub fn of(id: NodeName) -> Self {
-        NodeChange { id, role: None, status: None, paused: None, url: None, description: None, replica: None }
+        NodeChange {
+            id,
+            role: None,
+            status: None,
+            paused: None,
+            url: None,
+            description: None,
+            replica: None,
+            placement: None,
+        }
     }
 }
 

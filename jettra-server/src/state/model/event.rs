@@ -26,6 +26,12 @@ impl NewEvent {
         NewEvent { kind, node: None, by: None, message: message.into(), details: Map::new() }
     }
 
+    /// A decision of the autopilot about `node`. It has no kind of its own, because released clients reject unknown kinds.
+    pub fn autopilot(action: &str, node: &str, reason: &str) -> Self {
+        let event = NewEvent::new(EventKind::Asked, format!("the autopilot decided to {reason}"));
+        event.node(node).with("call", action).with("autopilot", action)
+    }
+
     /// Sets the affected member.
     #[must_use]
     pub fn node(mut self, node: impl Into<String>) -> Self {

@@ -3,6 +3,8 @@
 use jettra_client::wire::{Role, Status};
 use serde::{Deserialize, Serialize};
 
+use super::placement::Placement;
+
 /// A document of `_clusternodes`. The order of the fields is part of the stored format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -30,4 +32,6 @@ pub struct MemberDoc {
     pub raft_id: u64,
     /// The id of its data directory.
     pub incarnation: String,
+    #[serde(default, skip_serializing_if = "Placement::is_empty")]
+    pub placement: Placement,
 }

@@ -14,7 +14,7 @@
 //! - `rules`: the compiled validation rules
 //! - `stats`, `digest`: the count, size and digest of each collection
 //! - [`system`]: the system collections. Their documents are in `catalog`, `member`, `user`, `event`, `audit`,
-//!   `drops`, `cluster` and `settings`
+//!   `drops`, `cluster` and `settings`; `placement`: a member's zone, priority and marks
 //! - `permission`, `role`, `grants`: permissions, the roles that combine them, and the roles of a user
 //! - `authorization`: the permissions on which a running request relies
 //! - `progress`: the in-memory progress of maintenance
@@ -45,6 +45,7 @@ mod meta;
 pub mod options;
 mod outcome;
 mod permission;
+mod placement;
 mod point;
 mod policy;
 mod progress;
@@ -88,6 +89,7 @@ pub use meta::{META_APPLIED, META_FORMAT, Meta, STATE_FORMAT};
 pub use options::StoredOptions;
 pub use outcome::{Answer, Outcome, WriteResult};
 pub use permission::Permission;
+pub use placement::{Placement, PlacementUpdate};
 pub use point::{RestorePoint, When};
 pub use policy::{DEFAULT_POLICY, Dropped, InheritedLimits, Policies, Policy};
 pub use progress::{ReclaimCursors, ScrubTracker, ScrubTrackers};

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use jettra_client::wire::AutopilotPolicy;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
 
@@ -103,6 +104,18 @@ pub struct Settings {
     /// 1 if the cluster stores a SCRAM verifier beside each password hash, for clients of MongoDB's protocol.
     #[serde(skip_serializing_if = "is_zero")]
     pub scram_verifiers: u64,
+    /// The wanted number of voters, if it was ever set; 0 disables replacement.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub autopilot_voters: Option<u64>,
+    /// How long a voter is inactive before it is replaced, if it was set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub autopilot_replace_after_ms: Option<u64>,
+    /// How long a replaced voter stays inactive before it is removed, if it was set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub autopilot_remove_after_ms: Option<u64>,
+    /// How long a member is healthy before it receives leadership or a vote, if it was set.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub autopilot_stable_ms: Option<u64>,
 }
 
 /// Newer settings are omitted until they are set, so that the stored bytes stay the same at older feature levels.
@@ -146,6 +159,10 @@ impl Default for Settings {
             backup_users: String::new(),
             backup_recipients: String::new(),
             scram_verifiers: 0,
+            autopilot_voters: None,
+            autopilot_replace_after_ms: None,
+            autopilot_remove_after_ms: None,
+            autopilot_stable_ms: None,
         }
     }
 }
@@ -181,6 +198,10 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     (BACKUP_BACKLOG, 0, 1 << 40),
     (BACKUP_REMOVE_UPLOADED, 0, 1),
     (SCRAM_VERIFIERS, 0, 1),
+    (Settings::AUTOPILOT_VOTERS, 0, 9),
+    (Settings::AUTOPILOT_REPLACE_AFTER, 1_000, 365 * DAY_MS),
+    (Settings::AUTOPILOT_REMOVE_AFTER, 1_000, 365 * DAY_MS),
+    (Settings::AUTOPILOT_STABLE, 1_000, DAY_MS),
 ];
 
 /// The setting that came with [`crate::feature::SCRAM`].
@@ -226,6 +247,11 @@ impl Settings {
             if !value.as_u64().is_some_and(|value| (*least..=*most).contains(&value)) {
                 let value = shown(&value.to_string()).to_string();
                 return Err(Error::bad_request(format!("{name}: {value} is not an integer from {least} to {most}")));
+            }
+            if name == Self::AUTOPILOT_VOTERS && matches!(value.as_u64(), Some(1 | 2)) {
+                return Err(Error::bad_request(format!(
+                    "{name}: fewer than 3 voters have no majority after a failure: use at least 3, or 0 to disable replacement"
+                )));
             }
             if name == BACKUP_EVERY && value.as_u64().is_some_and(|ms| (1..MIN_BACKUP_INTERVAL_MS).contains(&ms)) {
                 let message = format!(
@@ -276,6 +302,36 @@ impl Settings {
     /// These settings with the default of the scrub's interval spelled out.
     pub fn with_scrub_interval(mut self) -> Settings {
         self.scrub_interval_ms.get_or_insert(DAY_MS);
+        self
+    }
+
+    /// The name of [`Self::autopilot_voters`].
+    pub const AUTOPILOT_VOTERS: &str = "autopilotVoters";
+    /// The name of [`Self::autopilot_replace_after_ms`].
+    pub const AUTOPILOT_REPLACE_AFTER: &str = "autopilotReplaceAfterMs";
+    /// The name of [`Self::autopilot_remove_after_ms`].
+    pub const AUTOPILOT_REMOVE_AFTER: &str = "autopilotRemoveAfterMs";
+    /// The name of [`Self::autopilot_stable_ms`].
+    pub const AUTOPILOT_STABLE: &str = "autopilotStableMs";
+
+    /// The autopilot's effective policy.
+    pub fn autopilot(&self) -> AutopilotPolicy {
+        let mut policy = AutopilotPolicy::default();
+        policy.voters = self.autopilot_voters.unwrap_or(policy.voters);
+        policy.replace_after_ms = self.autopilot_replace_after_ms.unwrap_or(policy.replace_after_ms);
+        policy.remove_after_ms = self.autopilot_remove_after_ms.unwrap_or(policy.remove_after_ms);
+        policy.stable_ms = self.autopilot_stable_ms.unwrap_or(policy.stable_ms);
+        policy
+    }
+
+    /// These settings with the autopilot's defaults spelled out.
+    #[cfg(test)]
+    pub fn with_autopilot(mut self) -> Settings {
+        let policy = self.autopilot();
+        self.autopilot_voters = Some(policy.voters);
+        self.autopilot_replace_after_ms = Some(policy.replace_after_ms);
+        self.autopilot_remove_after_ms = Some(policy.remove_after_ms);
+        self.autopilot_stable_ms = Some(policy.stable_ms);
         self
     }
 
@@ -366,7 +422,7 @@ mod tests {
             backup_backlog_bytes: 1,
             backup_remove_uploaded: 1,
             scram_verifiers: 1,
-            ..Settings::default().with_window().with_scrub_interval()
+            ..Settings::default().with_window().with_scrub_interval().with_autopilot()
         }
         .to_map();
         let names: Vec<&str> = BOUNDS.iter().map(|(name, ..)| *name).collect();

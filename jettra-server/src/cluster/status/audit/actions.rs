@@ -44,6 +44,10 @@ pub(super) fn audited_action(op: &Op, caller: &str) -> Option<AuditedAction> {
         Op::DeleteUser { name } => ("delete_user", name.clone()),
         Op::TokenEnd { user, .. } if user != caller => ("revoke_token", user.clone()),
         Op::RotateTokenKey { .. } => ("rotate_token_key", "all tokens".to_owned()),
+        Op::ClusterUpdateNode { nodes } => {
+            let change = nodes.first()?;
+            ("set_placement", format!("{} {}", change.id, serde_json::to_string(change.placement.as_ref()?).ok()?))
+        }
         Op::SetSettings(changes) => {
             let told = serde_json::to_string(&Settings::told(changes.clone())).unwrap_or_default();
             ("set_settings", told.chars().take(5_000).collect())

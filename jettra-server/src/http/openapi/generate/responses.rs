@@ -142,6 +142,8 @@ pub struct MembershipResponse {
 pub struct SafeToStop {
     /// Always true; otherwise the request fails.
     safe: bool,
+    /// The zones after the stop, if any member has one.
+    zones: Option<Vec<wire::ZoneStatus>>,
     #[serde(flatten)]
     plan: wire::ChangePlan,
 }

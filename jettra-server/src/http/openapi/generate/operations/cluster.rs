@@ -1,8 +1,8 @@
 //! Cluster status and membership, and their routes in JettraDBVM's federated mode.
 
 use jettra_client::wire::{
-    ChangePlan, ClusterEvent, FederatedConfig, FederatedNode, FederatedView, HealthReport, Quorum, TransferAnswer,
-    UpgradePlan,
+    AutopilotChange, AutopilotPolicy, AutopilotStatus, ChangePlan, ClusterEvent, FederatedConfig, FederatedNode,
+    FederatedView, HealthReport, PlacementChange, Quorum, TransferAnswer, UpgradePlan,
 };
 use serde_json::{Value, json};
 
@@ -33,6 +33,17 @@ fn register() -> Operation {
 
 fn deregister() -> Operation {
     member_change("POST /api/cluster/deregister", "deregisterNode", "Remove a member", "deregistered")
+}
+
+fn autopilot_status() -> Value {
+    json!({
+        "policy": AutopilotPolicy::default(), "leader": "node1",
+        "members": [{
+            "id": "node1", "zone": "east", "priority": 10, "voter": true, "spare": false, "healthy": true, "stopped": false,
+            "replaced": false,
+        }],
+        "zones": [{"name": "east", "voters": 1, "active": 1, "lossEndsMajority": true}], "steps": [],
+    })
 }
 
 pub fn operations() -> Vec<Operation> {
@@ -78,6 +89,14 @@ pub fn operations() -> Vec<Operation> {
         operation("POST /api/cluster/transfer", "transferLeadership", "Transfer leadership to a voter")
             .body::<MemberRequest>(json!({"node": "node2"}))
             .returns::<Either<TransferAnswer, ChangePlan>>(json!({"status": "transferred", "leaderId": "node2"})),
+        operation("GET /api/cluster/autopilot", "getAutopilot", "Get the autopilot's policy, the zones and the planned steps")
+            .returns::<AutopilotStatus>(autopilot_status()),
+        operation("POST /api/cluster/autopilot", "updateAutopilot", "Change the autopilot's policy")
+            .body::<AutopilotChange>(json!({"stableMs": 30_000}))
+            .returns::<AutopilotStatus>(autopilot_status()),
+        operation("POST /api/cluster/placement", "updatePlacement", "Set a member's zone, leader priority or spare mark")
+            .body::<PlacementChange>(json!({"node": "node1", "zone": "east", "priority": 10}))
+            .returns::<AutopilotStatus>(autopilot_status()),
         operation("POST /api/cluster/upgrade", "upgradeCluster", "Raise the feature level")
             .describe("Afterwards, versions that do not support the new level can no longer run in the cluster.")
             .optional_body::<UpgradeRequest>(json!({}))

@@ -1,0 +1,77 @@
+//! Runs the autopilot on the leader, and records each node's configured zone.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use super::context::TaskContext;
+use super::runner::{Due, PeriodicTask};
+use crate::document::NodeName;
+use crate::error::Result;
+use crate::feature;
+use crate::raft::Consensus;
+use crate::state::{NodeChange, Op, PlacementUpdate};
+
+const INTERVAL: Duration = Duration::from_millis(500);
+/// Each attempt writes an event, so the interval doubles after a failed step, up to this many times.
+const MAX_DOUBLINGS: u32 = 6;
+
+/// Takes the autopilot's steps.
+#[derive(Default)]
+pub(super) struct Steps {
+    consecutive_failures: u32,
+}
+
+impl PeriodicTask for Steps {
+    const NAME: &'static str = "the autopilot";
+    const LEADER_ONLY: bool = true;
+
+    fn due(&self) -> Due {
+        Due::After(INTERVAL * 2_u32.pow(self.consecutive_failures))
+    }
+
+    fn reset(&mut self) {
+        self.consecutive_failures = 0;
+    }
+
+    async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        match cx.autopilot.advance(consensus).await {
+            Ok(()) => self.reset(),
+            Err(error) => {
+                tracing::warn!(%error, "the autopilot did not complete a step");
+                self.consecutive_failures = MAX_DOUBLINGS.min(self.consecutive_failures + 1);
+            }
+        }
+    }
+}
+
+/// Stores `Zone` in this node's member document, once after each start.
+#[derive(Default)]
+pub(super) struct ZoneRecorder {
+    is_recorded: bool,
+}
+
+impl PeriodicTask for ZoneRecorder {
+    const NAME: &'static str = "the registration of this node's zone";
+
+    fn due(&self) -> Due {
+        Due::After(INTERVAL)
+    }
+
+    async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
+        let Some(zone) = &cx.local.options().zone else { return };
+        if self.is_recorded || consensus.state().feature_level() < feature::AUTOPILOT {
+            return;
+        }
+        match record_zone(cx, zone).await {
+            Ok(()) => self.is_recorded = true,
+            Err(error) => tracing::debug!(%error, "failed to record this node's zone; retrying"),
+        }
+    }
+}
+
+/// Writes even if the local document has the zone already, because that copy may be outdated.
+async fn record_zone(cx: &TaskContext, zone: &str) -> Result<()> {
+    let placement = Some(PlacementUpdate { zone: Some(zone.to_owned()), ..PlacementUpdate::default() });
+    let change = NodeChange { placement, ..NodeChange::of(NodeName::parse(&cx.local.name())?) };
+    cx.writer.propose(Op::ClusterUpdateNode { nodes: vec![change] }).await.map(drop)
+}
