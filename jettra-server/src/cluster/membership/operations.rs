@@ -13,14 +13,17 @@ use super::leadership::{stand_aside, transfer_leadership};
 use super::plan::Action;
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::forward::Attempt;
+use crate::cluster::status::view::heard_within;
 use crate::document::NodeName;
 use crate::error::{Cause, Error, Result};
 use crate::peers::{Peer, PeerError};
-use crate::raft::{Consensus, Envelope};
+use crate::raft::{Consensus, Envelope, ServerState};
 use crate::state::{MemberDoc, NodeChange, Op};
 
 /// How long a member that was heard of late is looked for before it counts as being down.
 const MOVING: Duration = Duration::from_secs(2);
+/// A voter counts toward the majority that outlasts a stop if it has responded within this time, or does so soon.
+const RECENT_CONTACT: Duration = Duration::from_secs(1);
 
 pub async fn deregister(
     changes: &Changes,
@@ -60,6 +63,10 @@ pub async fn stop_node(
     changes.events.record_intent(principal, "stop", &doc.id).await?;
     changes.note_stopping(doc.raft_id);
     changes.writer.propose(Op::ClusterStop { id: NodeName::parse(&doc.id)? }).await?;
+    if !force && let Err(error) = confirm_majority_without(changes, &consensus, &doc).await {
+        changes.cancel_stop(doc.raft_id);
+        return Err(error);
+    }
     if doc.raft_id == consensus.id() {
         changes.local.lifecycle.request_drain();
         return Ok(json!({"status": "stop_sent"}));
@@ -90,6 +97,43 @@ pub async fn stop_node(
                 return Ok(json!({"status": "stopped_already"}));
             }
         }
+    }
+}
+
+/// Checks, just before a stop is sent, that the other voters are a majority.
+///
+/// The first verdict may be seconds old. An inactive voter may always be stopped, but recording the stop waits for a
+/// majority, which may exist only because that voter has returned. Member documents lag behind, so last contact decides.
+async fn confirm_majority_without(changes: &Changes, consensus: &Consensus, target: &MemberDoc) -> Result<()> {
+    let deadline = Instant::now() + RECENT_CONTACT;
+    loop {
+        let picture = consensus.picture();
+        let voters = picture.voters();
+        if !voters.contains(&target.raft_id) {
+            return Ok(());
+        }
+        if picture.state != ServerState::Leader {
+            return Err(Error::no_leader("leadership was lost before the stop was sent: try again"));
+        }
+
+        let stays =
+            |id: u64| id != target.raft_id && !changes.is_stopping(id) && heard_within(&picture, id, RECENT_CONTACT);
+        let after = Quorum::new(voters.len() as u64, voters.iter().filter(|id| stays(**id)).count() as u64);
+        if after.holds() {
+            return Ok(());
+        }
+        if Instant::now() >= deadline {
+            let message = format!(
+                "rejected: the majority now depends on {} (after: {after}); next: start the inactive voters; or retry \
+                 with \"force\":true",
+                target.id
+            );
+            let before = Quorum::new(after.voters, after.active + 1);
+            return Err(Error::new(ErrorCode::QuorumAtRisk, message)
+                .with("before", json!(before))
+                .with("after", json!(after)));
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
     }
 }
 
