@@ -169,8 +169,8 @@ async fn run(
 
     match (&session, command.kind) {
         (Some(session), Kind::Read | Kind::Write) if is_transaction => {
-            let first_write = || first_write::identify(fields, message);
-            context.transaction = Some(server.transactions.enter(service, &context, session, first_write).await?);
+            let hints = || first_write::identify(fields, message);
+            context.transaction = Some(server.transactions.enter(service, &context, session, hints).await?);
             progress.transaction.clone_from(&context.transaction);
         }
         (Some(session), Kind::Write) => {

@@ -15,7 +15,7 @@ use super::fields::Fields;
 use super::transaction_tag;
 use crate::auth::Principal;
 use crate::error::{Error, Result};
-use crate::service::contention::{FirstWrite, Hints};
+use crate::service::contention::Hints;
 use crate::service::sessions::{SessionId, SessionSet};
 use crate::service::{Context, Service, transactions};
 use crate::state::{By, RequestKey};
@@ -113,7 +113,7 @@ impl Transactions {
         service: &Arc<Service>,
         context: &Context,
         session: &Session,
-        first_write: impl FnOnce() -> Option<FirstWrite>,
+        statement_hints: impl FnOnce() -> Option<Hints>,
     ) -> Result<String> {
         if !session.starts_transaction {
             return self.find(context, session).ok_or_else(|| no_such_transaction(session));
@@ -134,7 +134,7 @@ impl Transactions {
         let hints = Hints {
             previous: session.number.checked_sub(1).map(name),
             name: Some(name(session.number)),
-            first_write: first_write(),
+            ..statement_hints().unwrap_or_default()
         };
         let id = transactions::begin(service, context, options, hints).await?.id;
 

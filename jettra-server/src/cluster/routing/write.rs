@@ -142,7 +142,13 @@ impl Writer {
 
         let read = self.local.environment.blocking.spawn(move || {
             let outcome = state.outcome_of(&key, now_ms).ok()??;
-            Some(Committed { index: state.index_of(outcome.rev), outcome, second: None, waited: Duration::ZERO })
+            Some(Committed {
+                index: state.index_of(outcome.rev),
+                outcome,
+                second: None,
+                waited: Duration::ZERO,
+                is_lease_expired: false,
+            })
         });
         read.await.ok()?
     }
@@ -235,7 +241,7 @@ impl Writer {
         let waited = permit.wait(consensus, limit).await;
         let stamped = stamp(unstamped, self.clock.time_ms())?;
         let done = consensus.propose(stamped, limit.saturating_sub(waited), || permit.end_lease()).await?;
-        Ok(done.map(|committed| Committed { waited, ..committed }))
+        Ok(done.map(|committed| Committed { waited, is_lease_expired: permit.is_lease_expired, ..committed }))
     }
 
     /// Checks an operation with a name that only a `bson` database accepts.
@@ -258,7 +264,7 @@ impl Writer {
 
     /// Refuses what a member of the cluster's feature level could not read. The level only rises, so what this node's
     /// state has is enough; where that is too low, the state may be old.
-    async fn check_feature_level(&self, call: &Call, needed: u64) -> Result<()> {
+    pub async fn check_feature_level(&self, call: &Call, needed: u64) -> Result<()> {
         if needed == 1 || needed <= self.local.state()?.feature_level() {
             return Ok(());
         }

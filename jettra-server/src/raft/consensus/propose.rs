@@ -33,6 +33,9 @@ pub struct Committed {
     /// How long the command waited for leases before it was proposed.
     #[serde(default, skip_serializing_if = "Duration::is_zero")]
     pub waited: Duration,
+    /// Whether the lease of the command's request had expired when the command reached the leader.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_lease_expired: bool,
 }
 
 /// This node does not lead.
@@ -87,6 +90,7 @@ impl Consensus {
                     second: self.state().recent_second(outcome.rev),
                     outcome,
                     waited: Duration::ZERO,
+                    is_lease_expired: false,
                 }))
             }
             Err(e) => self.not_leader(RaftError::APIError(e)).map(Err),

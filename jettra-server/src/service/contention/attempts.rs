@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use jettra_client::wire::QueryShape;
 use tokio::time::Instant;
 
 use super::registry::{Attempt, Hints};
@@ -30,10 +31,13 @@ pub async fn begin(service: &Service, context: &Context, hints: Hints) -> Attemp
     let may_retry = hints.previous.as_ref().filter(|_| context.principal.has(access::WRITE));
     let history =
         may_retry.and_then(|name| service.attempts.notices.lock().take(&context.principal.name, name, arrived));
+    let history =
+        history.and_then(|history| history.for_retry(hints.first_statement, service.environment().clock.now_ms()));
 
-    let mut cause = history.as_ref().map(|history| history.query.clone());
+    let earned = history.as_ref().filter(|history| !history.is_paused());
+    let mut cause = earned.map(|history| history.query.clone());
+    let mut claims = earned.map(|history| history.claims.clone()).unwrap_or_default();
     let history = history.unwrap_or_default();
-    let mut claims = history.claims.clone();
     if let Some(first) = hints.first_write.as_ref().filter(|first| may_write(context, &first.db, &first.col)) {
         let predicted = service.attempts.turns.lock().claim(first, &mut claims);
         cause = cause.or(predicted);
@@ -79,21 +83,58 @@ pub async fn commit(
     let query = shapes::of_commit(&command.op, loss);
     service.activity.record_delay(context, query.clone(), Delay { conflicts: 1, waited: committed.waited });
 
-    // A lease that expires before the commit would only delay others.
-    if service.cluster.state()?.feature_level() >= feature::LEASES && duration < MAX_LEASE_TERM {
-        attempt.history.user.clone_from(&context.principal.name);
-        attempt.history.name = attempt.hints.name.take().unwrap_or_else(|| id.to_owned());
-        attempt.history.attempt_ms = duration.as_millis() as u64;
-        attempt.history.query = query;
-        prepare_retry(service, context, attempt, &command.op, &losses);
+    let failure =
+        Failure { commit: &command.op, losses, query, duration, is_lease_expired: committed.is_lease_expired };
+    if service.cluster.state()?.feature_level() >= feature::LEASES
+        && let Some(mut notice) = next_lease(service, context, attempt.history, &attempt.hints, failure)
+    {
+        notice.user.clone_from(&context.principal.name);
+        notice.name = attempt.hints.name.unwrap_or_else(|| id.to_owned());
+        notice.first_statement = attempt.hints.first_statement;
+        announce(service, &notice);
+        receive(service, notice);
     }
     Ok(committed)
 }
 
-fn prepare_retry(service: &Service, context: &Context, attempt: Attempt, commit: &Op, losses: &[Loss]) {
-    let mut notice = ConflictNotice { contended_statement: None, ..attempt.history };
+/// An attempt whose commit has conflicted.
+struct Failure<'a> {
+    commit: &'a Op,
+    losses: Vec<Loss>,
+    query: QueryShape,
+    duration: Duration,
+    is_lease_expired: bool,
+}
 
-    if let Some(first) = &attempt.hints.first_write {
+/// Adds a failure to the history of its transaction. `None` if the retry counts as a first attempt.
+fn next_lease(
+    service: &Service,
+    context: &Context,
+    history: ConflictNotice,
+    hints: &Hints,
+    failure: Failure<'_>,
+) -> Option<ConflictNotice> {
+    let Failure { commit, losses, query, duration, is_lease_expired } = failure;
+    let mut notice = ConflictNotice { contended_statement: None, query, ..history };
+
+    if notice.is_paused() {
+        if notice.protects_any(&losses) {
+            notice.add_paused_attempt(duration);
+            return Some(notice);
+        }
+        // The expired leases say nothing about this conflict.
+        notice = ConflictNotice { query: notice.query, ..ConflictNotice::default() };
+    } else if is_lease_expired && notice.conflicts > 0 {
+        notice.add_expiry(service.environment().clock.now_ms());
+        return Some(notice);
+    }
+
+    // A lease that expires before the commit would only delay others.
+    if duration >= MAX_LEASE_TERM {
+        return None;
+    }
+
+    if let Some(first) = &hints.first_write {
         if losses.iter().any(|loss| loss.db == first.db && loss.col == first.col) {
             notice.contended_statement = Some(first.key);
         } else if notice.conflicts == 0 {
@@ -101,9 +142,9 @@ fn prepare_retry(service: &Service, context: &Context, attempt: Attempt, commit:
         }
     }
 
-    notice.add_conflict(commit, losses, |db, col| may_write(context, db, col));
-    announce(service, &notice);
-    receive(service, notice);
+    notice.attempt_ms = duration.as_millis() as u64;
+    notice.add_conflict(commit, &losses, |db, col| may_write(context, db, col));
+    Some(notice)
 }
 
 /// Remembers a conflict of this node or of another one.

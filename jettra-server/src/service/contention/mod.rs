@@ -15,5 +15,5 @@ mod turns;
 
 pub use self::attempts::receive;
 pub use self::registry::Hints;
-pub use self::retries::ConflictNotice;
+pub use self::retries::{ConflictNotice, FirstStatement, collection_hash};
 pub use self::turns::FirstWrite;

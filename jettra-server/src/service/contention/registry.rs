@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::retries::{ConflictNotice, Notices};
+use super::retries::{ConflictNotice, FirstStatement, Notices};
 use super::turns::{FirstWrite, Turns};
 use crate::cluster::Lease;
 
@@ -16,6 +16,7 @@ pub struct Hints {
     pub previous: Option<String>,
     /// The name by which a retry will refer to this transaction. The default is its id.
     pub name: Option<String>,
+    pub first_statement: Option<FirstStatement>,
     pub first_write: Option<FirstWrite>,
 }
 

@@ -1,6 +1,6 @@
 //! The leader's side: makes requests wait as the table decides, and expires leases.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,8 +10,8 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use super::claims::Claims;
-use super::table::{LeaseId, Table, Ticket};
-use super::targets;
+use super::table::{LeaseId, MAX_LEASES, Table, Ticket};
+use super::{inserts, targets};
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::forward::Attempt;
 use crate::cluster::routing::messages::{LeaseRequest, Namespace};
@@ -40,6 +40,8 @@ pub struct Gate {
 struct Queue {
     table: Table,
     waiters: BTreeMap<Ticket, oneshot::Sender<()>>,
+    /// The latest leases that expired, oldest first.
+    expired: VecDeque<LeaseId>,
 }
 
 impl Queue {
@@ -52,6 +54,18 @@ impl Queue {
     fn remove(&mut self, ticket: Ticket) -> bool {
         self.waiters.remove(&ticket);
         self.table.remove(ticket)
+    }
+
+    fn expire(&mut self, ticket: Ticket, id: LeaseId) {
+        if !self.remove(ticket) {
+            return;
+        }
+
+        count("expired");
+        if self.expired.len() == MAX_LEASES {
+            self.expired.pop_front();
+        }
+        self.expired.push_back(id);
     }
 }
 
@@ -80,7 +94,7 @@ impl Gate {
             Some((ticket, queue.subscribe(ticket)))
         });
         let (ticket, ready) = queued.ok_or_else(not_granted)?;
-        let entry = LeaseGuard { gate: self.clone(), ticket };
+        let entry = LeaseGuard { gate: self.clone(), ticket, id };
 
         let waited = tokio::time::timeout(limit, wait_as_leader(consensus, ready)).await;
         if let Err(not_leader) = waited.map_err(|_| not_granted())? {
@@ -114,8 +128,9 @@ impl Gate {
 
     /// Registers a command that is about to be proposed under `lease`. Keep the result until the command is applied.
     pub async fn admit(&self, consensus: &Consensus, op: &Op, lease: Option<LeaseId>) -> WritePermit<'_> {
+        let is_lease_expired = lease.is_some_and(|id| self.queue.lock().expired.contains(&id));
         if self.queue.lock().table.admit_untracked() {
-            return WritePermit { gate: self, ticket: None, lease: None, ready: None };
+            return WritePermit { gate: self, ticket: None, lease: None, ready: None, is_lease_expired };
         }
 
         let lease = match op {
@@ -125,11 +140,14 @@ impl Gate {
             _ => lease,
         };
         let claims = self.claims_of(consensus, op).boxed().await;
+        let passable = || self.queue.lock().table.query_leases(&claims, lease).take(inserts::MAX_TESTED).collect();
+        let blocking = &self.local.environment.blocking;
+        let unaffected = inserts::unaffected_leases(consensus.state(), op, passable, blocking).boxed().await;
 
         self.change(|queue| {
-            let admission = queue.table.admit(claims, lease);
+            let admission = queue.table.admit_past(claims, lease, &unaffected);
             let ready = admission.is_blocked.then(|| queue.subscribe(admission.ticket));
-            WritePermit { gate: self, ticket: Some(admission.ticket), lease: admission.lease, ready }
+            WritePermit { gate: self, ticket: Some(admission.ticket), lease: admission.lease, ready, is_lease_expired }
         })
     }
 
@@ -173,14 +191,13 @@ impl Gate {
 struct LeaseGuard {
     gate: Arc<Gate>,
     ticket: Ticket,
+    id: LeaseId,
 }
 
 impl LeaseGuard {
     async fn expire_after(self, term: Duration) {
         tokio::time::sleep(term).await;
-        if self.gate.change(|queue| queue.remove(self.ticket)) {
-            count("expired");
-        }
+        self.gate.change(|queue| queue.expire(self.ticket, self.id));
     }
 }
 
@@ -197,6 +214,8 @@ pub struct WritePermit<'a> {
     ticket: Option<Ticket>,
     lease: Option<Ticket>,
     ready: Option<oneshot::Receiver<()>>,
+    /// Whether the writer's lease expired before the write arrived.
+    pub is_lease_expired: bool,
 }
 
 impl WritePermit<'_> {

@@ -4,12 +4,14 @@
 //! `apply` validates every command regardless. They are not replicated, and losing one costs its holder a retry.
 //!
 //! - `claims`: the documents of a lease or a command; `targets`: those of a `modify` with a filter
+//! - `inserts`: the inserts that pass a lease on the results of queries
 //! - `table`: the order of leases and writes, as a pure core
 //! - `gate`: waiting and expiry on the leader
 //! - `requester`: acquires and releases a lease from any node
 
 mod claims;
 mod gate;
+mod inserts;
 mod requester;
 mod table;
 mod targets;

@@ -1,6 +1,7 @@
 //! The order of leases and writes. The table has no clock and no tasks: events come in, and ready tickets go out.
 //!
 //! - A lease is *queued* until no earlier lease overlaps it. It is then *active*, and delays new overlapping writes.
+//!   Two leases that only read a document do not overlap.
 //! - An active lease is *granted* when the overlapping writes that preceded it have finished.
 //! - A write waits only for the leases that are active when it arrives. Writes therefore run between any two leases,
 //!   and neither side starves, as in a phase-fair lock.
@@ -106,12 +107,18 @@ impl Table {
         self.grant();
     }
 
-    /// Adds a write. `lease` is ignored unless it is currently granted.
-    pub fn admit(&mut self, mut claims: Claims, lease: Option<LeaseId>) -> Admission {
+    /// Adds a write, which passes the `unaffected` leases. `lease` is ignored unless it is currently granted.
+    pub fn admit_past(
+        &mut self,
+        mut claims: Claims,
+        lease: Option<LeaseId>,
+        unaffected: &BTreeSet<Ticket>,
+    ) -> Admission {
         let ticket = self.next_ticket();
         let mut own = lease.and_then(|id| self.find(id)).filter(|own| self.leases[own].phase == Phase::Granted);
         let others = self.active().filter(|(other, lease)| Some(**other) != own && lease.claims.overlaps(&claims));
-        let mut blockers: BTreeSet<Ticket> = others.map(|(other, _)| *other).collect();
+        let mut blockers: BTreeSet<Ticket> =
+            others.map(|(other, _)| *other).filter(|other| !unaffected.contains(other)).collect();
 
         if let Some(own) = own {
             debug_assert!(self.is_exclusive(own));
@@ -163,6 +170,15 @@ impl Table {
     /// The documents of a collection that active leases name one by one.
     pub fn leased_documents(&self, db: &str, col: &str) -> impl Iterator<Item = &String> {
         self.active().filter_map(move |(_, lease)| lease.claims.documents(db, col)).flatten()
+    }
+
+    /// The active leases other than `own` that a write overlaps, but may pass if it matches none of their queries.
+    pub fn query_leases(&self, write: &Claims, own: Option<LeaseId>) -> impl Iterator<Item = (Ticket, Claims)> {
+        self.active()
+            .filter(move |(_, lease)| {
+                Some(lease.id) != own && lease.claims.has_queries() && lease.claims.overlaps(write)
+            })
+            .map(|(ticket, lease)| (*ticket, lease.claims.clone()))
     }
 
     fn next_ticket(&mut self) -> Ticket {

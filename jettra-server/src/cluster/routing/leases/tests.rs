@@ -1,10 +1,16 @@
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
 
 use super::claims::Claims;
-use super::table::{LeaseId, MAX_LEASES, Table, Ticket};
+use super::table::{Admission, LeaseId, MAX_LEASES, Table, Ticket};
 use crate::state::Op;
+
+impl Table {
+    fn admit(&mut self, claims: Claims, lease: Option<LeaseId>) -> Admission {
+        self.admit_past(claims, lease, &BTreeSet::new())
+    }
+}
 
 /// One document for each character.
 fn documents(ids: &str) -> Claims {
@@ -33,6 +39,37 @@ fn overlapping_leases_are_granted_in_order_and_others_immediately() {
     assert_eq!(table.take_ready(), [first, unrelated]);
     assert_eq!(ready_after(table, first), [second]);
     assert_eq!(ready_after(table, second), [third]);
+}
+
+fn reading_a_and_writing(ids: &str) -> Claims {
+    let mut claims = documents(ids);
+    claims.add_shared("db", "c", Some("a"));
+    claims
+}
+
+#[test]
+fn readers_share_a_lease_and_a_waiting_write_precedes_later_readers() {
+    let table = &mut Table::default();
+    let first = table.request(LeaseId(1), reading_a_and_writing("x"), 1).unwrap();
+    let second = table.request(LeaseId(2), reading_a_and_writing("y"), 1).unwrap();
+    let write = table.admit(documents("a"), None);
+    let third = table.request(LeaseId(3), reading_a_and_writing("z"), 1).unwrap();
+    assert_eq!(table.take_ready(), [first, second]);
+
+    assert!(!table.admit(documents("y"), Some(LeaseId(2))).is_blocked);
+    assert!(ready_after(table, second).is_empty());
+    assert_eq!(ready_after(table, first), [write.ticket]);
+    assert_eq!(ready_after(table, write.ticket), [third]);
+}
+
+#[test]
+fn shared_claims_are_exclusive_in_the_released_format() {
+    let released = serde_json::json!({"collections": {"db/c": {"only": ["a", "x"]}}, "turns": []});
+    let mut sent = serde_json::to_value(reading_a_and_writing("x")).unwrap();
+    sent.as_object_mut().unwrap().remove("exclusive");
+
+    assert_eq!(sent, released);
+    assert_eq!(serde_json::from_value::<Claims>(released).unwrap(), documents("ax"));
 }
 
 #[test]
@@ -142,7 +179,7 @@ fn start_ready(table: &mut Table, requests: &mut BTreeMap<Ticket, Request>) {
 proptest! {
     #[test]
     fn grants_are_exclusive_and_no_request_waits_forever(
-        events in prop::collection::vec((0..4, "[a-d]{0,2}", 0..8_usize), 0..60),
+        events in prop::collection::vec((0..5, "[a-d]{0,2}", 0..8_usize), 0..60),
     ) {
         let table = &mut Table::default();
         let mut requests = BTreeMap::<Ticket, Request>::new();
@@ -162,6 +199,7 @@ proptest! {
                     requests.insert(admission.ticket, Request { claims, lease: None, is_running });
                 }
                 _ => {
+                    let claims = if kind == 4 { reading_a_and_writing(&ids) } else { claims };
                     let id = LeaseId(number as u64);
                     let ticket = table.request(id, claims.clone(), choice as u32 % 3).unwrap();
                     requests.insert(ticket, Request { claims, lease: Some(id), is_running: false });
