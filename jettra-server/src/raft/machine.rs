@@ -127,6 +127,7 @@ impl Machine {
         let bytes: usize = batch.iter().map(|(entry, _)| size(entry)).sum();
         let started = Instant::now();
         let blocking = &self.store.environment().blocking;
+        blocking.delay_apply().await;
         let state = self.store.state();
 
         // After a prefetch all reads are warm, so the store alone would report only every other batch as cold.

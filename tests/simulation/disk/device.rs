@@ -40,6 +40,8 @@ pub struct DeviceState {
     boots: u64,
     pub extra_latency: Duration,
     pub max_thread_wait: Option<Duration>,
+    /// The milliseconds that a batch of log entries takes to apply.
+    pub apply_delay: Option<RangeInclusive<u64>>,
     pub free_bytes: Option<u64>,
     /// The writes that succeed before the device fails.
     pub writes_left: Option<u64>,
@@ -153,6 +155,11 @@ impl InlineDelay for Handle {
                 None => std::future::ready(()).boxed(),
             },
         }
+    }
+
+    fn apply_delay(&self) -> Option<Duration> {
+        let range = self.device.state.lock().apply_delay.clone()?;
+        Some(self.rng().millis(range))
     }
 }
 

@@ -86,6 +86,11 @@ impl Disk {
         self.0.state.lock().max_thread_wait = max_wait;
     }
 
+    /// Delays each batch of `apply` by a random number of milliseconds.
+    pub fn set_apply_delay(&self, range: Option<RangeInclusive<u64>>) {
+        self.0.state.lock().apply_delay = range;
+    }
+
     /// No sync completes while the disk hangs.
     pub fn set_hung(&self, is_hung: bool) {
         self.0.is_hung.send_replace(is_hung);

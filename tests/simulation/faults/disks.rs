@@ -17,6 +17,17 @@ pub async fn slow(cx: &Injection) -> Option<()> {
     Some(())
 }
 
+/// The log keeps its speed, so committed entries wait for `apply`, and reads may skip them.
+pub async fn slow_apply(cx: &Injection) -> Option<()> {
+    let _disk = cx.claim(Resource::Disk(cx.victim.id()))?;
+    let max_ms = *cx.rng.pick(&[20, 100, 300]);
+
+    cx.victim.disk().set_apply_delay(Some(0..=max_ms));
+    cx.hold(format!("up to {max_ms} ms for each batch")).await;
+    cx.victim.disk().set_apply_delay(None);
+    Some(())
+}
+
 pub async fn hung(cx: &Injection) -> Option<()> {
     let _disk = cx.claim(Resource::Disk(cx.victim.id()))?;
 

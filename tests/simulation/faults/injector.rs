@@ -179,6 +179,7 @@ async fn inject(injection: Injection) {
         Effect::BusyThreads => processes::busy_threads(cx).await,
         Effect::ClockSkew => clocks::skew(cx).await,
         Effect::ClockJump => clocks::jump(cx).await,
+        Effect::SlowApply => disks::slow_apply(cx).await,
         Effect::SlowDisk => disks::slow(cx).await,
         Effect::HungDisk => disks::hung(cx).await,
         Effect::FullDisk => disks::full(cx).await,

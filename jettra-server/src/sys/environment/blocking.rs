@@ -23,6 +23,11 @@ pub enum Resource {
 pub trait InlineDelay: std::fmt::Debug + Send + Sync {
     /// Completes when work that needs `resource` may run.
     fn wait(&self, resource: Resource) -> BoxFuture<'static, ()>;
+
+    /// The time that the next batch of log entries takes to apply, if any.
+    fn apply_delay(&self) -> Option<Duration> {
+        None
+    }
 }
 
 /// Runs blocking work. The work must not wait for another task of the node, because it may share that task's thread.
@@ -43,6 +48,15 @@ impl Blocking {
     /// Starts work that writes to the disk.
     pub fn spawn_write<T: Send + 'static>(&self, work: impl FnOnce() -> T + Send + 'static) -> JoinHandle<T> {
         self.start(Resource::Disk, Box::new(work))
+    }
+
+    /// Waits for the simulated duration of a batch of log entries. A node with threads does not wait.
+    pub(crate) async fn delay_apply(&self) {
+        if let Blocking::Inline(delay) = self
+            && let Some(duration) = delay.apply_delay()
+        {
+            tokio::time::sleep(duration).await;
+        }
     }
 
     /// The CPU time that the node has used. It is unknown, and counts as zero, if the node shares its thread.
