@@ -111,7 +111,7 @@ fn run(mut cli: Cli) -> Result<u8, Failure> {
             return runtime.block_on(bench::run(&options)).map(|succeeded| u8::from(!succeeded));
         }
         #[cfg(feature = "migrate")]
-        Some(Task::Migrate(options)) => return migrate::run(&options),
+        Some(Task::Migrate(options)) => return migrate::run(&options.with_secret_files()?),
         #[cfg(not(feature = "migrate"))]
         Some(Task::Migrate(_)) => {
             let install = "cargo install --locked --path jettra-shell --features migrate";

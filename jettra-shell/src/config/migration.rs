@@ -2,6 +2,9 @@
 
 use clap::Args;
 
+use super::secrets;
+use crate::failure::Failure;
+
 /// Holds the connection string of the source.
 pub const SOURCE_VARIABLE: &str = "JETTRA_MIGRATE_SOURCE";
 /// Holds the connection string of the target.
@@ -67,4 +70,17 @@ pub struct MigrateOptions {
     /// Discard the copy of an interrupted migration instead of resuming it
     #[arg(long)]
     pub restart: bool,
+}
+
+impl MigrateOptions {
+    /// Reads each missing connection string from the file that its `_FILE` variable names.
+    ///
+    /// # Errors
+    /// If such a file cannot be read, or is empty.
+    #[cfg_attr(not(feature = "migrate"), allow(dead_code))]
+    pub fn with_secret_files(mut self) -> Result<Self, Failure> {
+        self.source = secrets::or_from_file(self.source, SOURCE_VARIABLE)?;
+        self.to = secrets::or_from_file(self.to, TARGET_VARIABLE)?;
+        Ok(self)
+    }
 }

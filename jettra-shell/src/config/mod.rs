@@ -3,6 +3,7 @@
 mod connections;
 pub mod migration;
 mod options;
+pub mod secrets;
 
 pub use connections::{Connections, EXAMPLE};
 pub use options::{DEFAULT_URL, Password, TlsFiles};

@@ -1,12 +1,12 @@
 //! The connection options that the shell and `bench` share.
 
-use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 
 use clap::Args;
 use jettra_client::Tls;
 use jettra_client::tls::certificates;
 
+use super::secrets::{self, PASSWORD_VARIABLE};
 use crate::failure::Failure;
 
 /// Where a node is when nothing else is said.
@@ -70,40 +70,24 @@ impl TlsFiles {
 #[derive(Debug, Clone, Args)]
 pub struct Password {
     /// Password; prefer --password-file or JETTRA_PASSWORD, or give only --user to be prompted
-    #[arg(short, long, env = "JETTRA_PASSWORD", hide_env_values = true)]
+    #[arg(short, long, env = PASSWORD_VARIABLE, hide_env_values = true)]
     password: Option<String>,
 
-    /// Read the password from the first line of this file; '-' reads standard input
+    /// Read the password from the first line of this file; '-' reads standard input [env: JETTRA_PASSWORD_FILE]
     #[arg(long, value_name = "FILE")]
     password_file: Option<PathBuf>,
 }
 
 impl Password {
-    /// The password, if one was given. A file counts before the environment.
+    /// The password, if one was given. `--password-file` has the highest precedence, and the file variable the lowest.
     ///
     /// # Errors
     /// If the file cannot be read, or has no line.
     pub fn given(&self) -> Result<Option<String>, Failure> {
-        let Some(file) = &self.password_file else { return Ok(self.password.clone()) };
-        let wrong = |why: String| Failure::Message(format!("cannot read the password from {}: {why}", file.display()));
-        let line = if file.as_os_str() == "-" {
-            first_line(std::io::stdin().lock())
-        } else {
-            std::fs::File::open(file).and_then(|file| first_line(BufReader::new(file)))
+        let Some(file) = &self.password_file else {
+            return secrets::or_from_file(self.password.clone(), PASSWORD_VARIABLE);
         };
-        let line = line.map_err(|error| wrong(error.to_string()))?;
-        let password = line.trim_start_matches('\u{feff}').trim_end_matches(['\r', '\n']);
-        if password.is_empty() {
-            return Err(wrong("the first line is empty".into()));
-        }
-        Ok(Some(password.to_owned()))
+        let unreadable = |error| Failure::Message(format!("cannot read the password from {}: {error}", file.display()));
+        secrets::read(file).map(Some).map_err(unreadable)
     }
-}
-
-/// The first line of an input, no longer than a password may be.
-fn first_line(input: impl BufRead) -> std::io::Result<String> {
-    const LONGEST: u64 = 4096;
-    let mut line = String::new();
-    input.take(LONGEST).read_line(&mut line)?;
-    Ok(line)
 }

@@ -2,6 +2,7 @@
 
 use super::create_user::new_password;
 use crate::commands::command::Command;
+use crate::config::secrets::{self, PASSWORD_VARIABLE};
 use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::{Shell, password_for};
@@ -25,7 +26,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     };
 
     let user = shell.client.whoami().await?.username;
-    let old = std::env::var("JETTRA_PASSWORD").map_or_else(|_| password_for(&user), Ok)?;
+    let old = secrets::from_environment(PASSWORD_VARIABLE)?.map_or_else(|| password_for(&user), Ok)?;
     let new = new_password(&user)?;
     if keeps_connections {
         shell.client.rotate_password(&old, &new).await?;

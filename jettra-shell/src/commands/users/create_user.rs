@@ -4,6 +4,7 @@ use jettra_client::NewUser;
 
 use super::roles;
 use crate::commands::command::{Argument, Command};
+use crate::config::secrets;
 use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::{Shell, new_password_for};
@@ -38,5 +39,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 
 /// The password that a user is to have: from `JETTRA_NEW_PASSWORD`, or asked for.
 pub fn new_password(name: &str) -> Result<String, Failure> {
-    std::env::var("JETTRA_NEW_PASSWORD").map_or_else(|_| new_password_for(name), Ok)
+    secrets::from_environment("JETTRA_NEW_PASSWORD")?.map_or_else(|| new_password_for(name), Ok)
 }
