@@ -252,16 +252,28 @@ fn refusal(status: u16, headers: &HeaderMap, body: &[u8]) -> Refusal {
             Refusal { code: error.code, status, message: error.message, details: error.details, retry_after }
         }
         Err(_) => {
-            let said: String = String::from_utf8_lossy(body).trim().chars().take(QUOTE).collect();
-            let message =
-                format!("the response (status {status}) is not from a JettraDB node: {said:?}; check the URL");
+            let message = foreign_error(status, &String::from_utf8_lossy(body));
             Refusal { code: ErrorCode::Unknown, status, message, details: serde_json::Map::new(), retry_after }
         }
     }
 }
 
+/// Describes an error page of a proxy, or of another server.
+fn foreign_error(status: u16, page: &str) -> String {
+    let title = page.split_once("<title>").and_then(|(_, rest)| rest.split_once("</title>"));
+    let quote: String = title.map_or(page, |(title, _)| title).trim().chars().take(QUOTE).collect();
+    let remedy = match status {
+        413 => "raise the proxy's limit on request bodies (client_max_body_size in nginx)",
+        502 | 503 => "check the URL, and that the proxy can reach a node",
+        504 => "check the URL, and the proxy's timeout (proxy_read_timeout in nginx)",
+        _ => "check the URL",
+    };
+    format!("the response (status {status}) is not from a JettraDB node: {quote:?}; {remedy}")
+}
+
 fn etag(headers: &HeaderMap) -> Option<u64> {
-    text(headers, ETAG.as_str())?.trim_matches('"').parse().ok()
+    // A proxy that compresses responses marks the tag as weak. It is still the revision.
+    text(headers, ETAG.as_str())?.trim_start_matches("W/").trim_matches('"').parse().ok()
 }
 
 fn text<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
@@ -304,6 +316,19 @@ mod tests {
         let refusal = refusal(502, &HeaderMap::new(), page.as_bytes());
         assert_eq!((refusal.code, refusal.status), (ErrorCode::Unknown, 502));
         assert!(refusal.message.len() < 400);
+    }
+
+    #[test]
+    fn an_error_page_of_a_proxy_gives_its_title_and_a_remedy() {
+        let message =
+            foreign_error(413, "<html>\r\n<head><title>413 Too Large</title></head><body>nginx</body></html>");
+        assert!(message.contains(r#": "413 Too Large"; raise the proxy's limit"#), "{message}");
+    }
+
+    #[test]
+    fn a_weak_tag_is_a_revision() {
+        let headers = HeaderMap::from_iter([(ETAG, r#"W/"12""#.parse().unwrap())]);
+        assert_eq!(etag(&headers), Some(12));
     }
 
     #[test]

@@ -3,7 +3,7 @@
 use reqwest::{Client, Method};
 use serde_json::{Value, json};
 
-use super::target::Target;
+use super::target::{Target, route_url};
 
 const MIB: f64 = 1024.0 * 1024.0;
 
@@ -46,8 +46,7 @@ impl Size {
 pub async fn sizes(http: &Client, target: &Target) -> Vec<Size> {
     let mut sizes = Vec::new();
     for url in &target.urls {
-        let mut url = url.clone();
-        url.set_path("/metrics");
+        let url = route_url(url, "/metrics");
         let answer = http.execute(target.request(Method::GET, url)).await;
         let text = match answer {
             Ok(answer) if answer.status().is_success() => answer.text().await.unwrap_or_default(),

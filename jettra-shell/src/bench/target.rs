@@ -66,8 +66,7 @@ pub fn scatter(n: u64) -> u64 {
 impl Target {
     /// The URL of a call about the collection, on the node of this client.
     pub fn url(&self, client: usize, path: &str) -> Url {
-        let mut url = self.urls[client % self.urls.len()].clone();
-        url.set_path(path);
+        let mut url = route_url(&self.urls[client % self.urls.len()], path);
         url.query_pairs_mut().append_pair("db", &self.database).append_pair("col", &self.collection);
         url
     }
@@ -95,6 +94,13 @@ impl Target {
         }
         request
     }
+}
+
+/// The URL of a route on a node, which a proxy may serve below a path prefix.
+pub fn route_url(node: &Url, path: &str) -> Url {
+    let mut url = node.clone();
+    url.set_path(&format!("{}{path}", node.path().trim_end_matches('/')));
+    url
 }
 
 /// The id of document number `id`; they are equally long, and sort as their numbers.
