@@ -1,6 +1,6 @@
 //! Reads and changes the log level of this node. Neither needs a leader.
 
-use serde::Serialize;
+use jettra_client::wire::LogLevel;
 
 use super::access::{ADMINISTER, MONITOR};
 use super::context::Context;
@@ -12,26 +12,14 @@ use crate::sys::log_level::{Levels, LogControl};
 
 const MAX_LEVEL_BYTES: usize = 4096;
 
-/// The log level of one node.
-#[derive(Serialize)]
-#[cfg_attr(test, derive(schemars::JsonSchema))]
-pub struct NodeLogLevel {
-    /// The node's name.
-    node: String,
-    /// The level in effect.
-    level: String,
-    /// The level in the node's configuration.
-    configured: String,
-}
-
 /// The current and the configured level.
-pub fn get(service: &Service, context: &Context) -> Result<NodeLogLevel> {
+pub fn get(service: &Service, context: &Context) -> Result<LogLevel> {
     context.principal.require(MONITOR)?;
     Ok(describe(service, control(service)?.levels()))
 }
 
 /// Sets the level until the next restart or reload, or with `None` returns to the configured one.
-pub fn set(service: &Service, context: &Context, level: Option<&str>) -> Result<NodeLogLevel> {
+pub fn set(service: &Service, context: &Context, level: Option<&str>) -> Result<LogLevel> {
     // A level can hide access events, or make libraries log the data that they handle.
     context.principal.require(ADMINISTER)?;
     let control = control(service)?;
@@ -63,6 +51,6 @@ fn control(service: &Service) -> Result<&LogControl> {
     service.log.as_deref().ok_or_else(embedded)
 }
 
-fn describe(service: &Service, levels: Levels) -> NodeLogLevel {
-    NodeLogLevel { node: service.cluster.name(), level: levels.current, configured: levels.configured }
+fn describe(service: &Service, levels: Levels) -> LogLevel {
+    LogLevel::new(service.cluster.name(), levels.current, levels.configured)
 }

@@ -202,7 +202,7 @@ async fn every_operation_responds_as_documented() {
          dropCollection checkRules checkLiveness checkReadiness getPrometheusMetrics getHostMetrics getConfig getOpenApi
          getWebUi getWebUiFile getCluster diagnoseCluster listClusterEvents streamCluster getClusterSettings
          updateClusterSettings getFederatedNodes getFederatedStatus getFederatedLeader federatedNodeLeader
-         getFederatedConfig",
+         getFederatedConfig getNodeReport",
     )
     .await;
     api.examples(node, "setLogLevel getLogLevel resetLogLevel").await;

@@ -49,6 +49,21 @@ pub async fn to_owner(service: &Service, owner: &Owner, request: &Request) -> Re
     }
 }
 
+/// The member that the parameter `node` names, unless this node must serve the request.
+///
+/// # Errors
+/// `not_found` if there is no such member.
+pub fn other_member(service: &Service, request: &Request) -> Result<Option<MemberDoc>> {
+    let Some(node) = request.query.non_empty("node") else { return Ok(None) };
+
+    // A request that was forwarded already stays here, even if the members disagree about a URL.
+    let own = service.cluster.name();
+    if node == own || request.query.flag("here")? {
+        return Ok(None);
+    }
+    Ok(Some(service.cluster.local.known_member(&node)?).filter(|member| member.id != own))
+}
+
 /// Forwards a request that `member` must serve from its own files, without consulting other nodes.
 ///
 /// # Errors

@@ -17,6 +17,7 @@ mod history;
 mod import_export;
 mod indexes;
 mod queries;
+mod report;
 mod sessions;
 pub(super) mod system;
 mod transactions;
@@ -51,6 +52,7 @@ pub(super) fn all() -> impl Iterator<Item = &'static Route> {
         cluster::ROUTES,
         federated::ROUTES,
         health::ROUTES,
+        report::ROUTES,
         databases::ROUTES,
         collections::ROUTES,
         documents::ROUTES,

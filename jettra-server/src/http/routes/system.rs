@@ -7,6 +7,7 @@ use jettra_client::wire::Role;
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
+use crate::http::proxy::client as proxy;
 use crate::http::request::Request;
 use crate::http::request_bodies::LogLevelRequest;
 use crate::http::response::Response;
@@ -24,9 +25,9 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/metrics", Access::Machine, Plain, [], prometheus),
     route!(GET "/api/metrics", Access::Machine, Plain, [], machine),
     route!(GET "/api/config", Access::Role(MONITOR), Plain, [], config),
-    route!(GET "/api/log-level", Access::Role(MONITOR), Plain, [], get_log_level),
-    route!(PUT "/api/log-level", Access::Role(ADMINISTER), Plain, [], set_log_level, BodyKind::strict::<LogLevelRequest>()),
-    route!(DELETE "/api/log-level", Access::Role(ADMINISTER), Plain, [], reset_log_level),
+    route!(GET "/api/log-level", Access::Role(MONITOR), Plain, ["node?"], get_log_level),
+    route!(PUT "/api/log-level", Access::Role(ADMINISTER), Plain, ["node?"], set_log_level, BodyKind::strict::<LogLevelRequest>()),
+    route!(DELETE "/api/log-level", Access::Role(ADMINISTER), Plain, ["node?"], reset_log_level),
 ];
 
 const TEXT: &str = "text/plain; charset=utf-8";
@@ -89,14 +90,23 @@ async fn config(app: &Arc<App>, request: &Request) -> Result<Response> {
 }
 
 async fn get_log_level(app: &Arc<App>, request: &Request) -> Result<Response> {
+    if let Some(member) = proxy::other_member(&app.service, request)? {
+        return proxy::to_member(&app.service, &member, request, request.context.call.left()).await;
+    }
     Response::json(&log_level::get(&app.service, &request.context)?)
 }
 
 async fn set_log_level(app: &Arc<App>, request: &Request) -> Result<Response> {
+    if let Some(member) = proxy::other_member(&app.service, request)? {
+        return proxy::to_member(&app.service, &member, request, request.context.call.left()).await;
+    }
     let LogLevelRequest { level } = request.json()?;
     Response::json(&log_level::set(&app.service, &request.context, Some(&level))?)
 }
 
 async fn reset_log_level(app: &Arc<App>, request: &Request) -> Result<Response> {
+    if let Some(member) = proxy::other_member(&app.service, request)? {
+        return proxy::to_member(&app.service, &member, request, request.context.call.left()).await;
+    }
     Response::json(&log_level::set(&app.service, &request.context, None)?)
 }

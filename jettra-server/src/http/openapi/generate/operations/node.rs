@@ -1,6 +1,6 @@
 //! Probes, metrics, configuration and the web UI.
 
-use jettra_client::wire::MachineMetrics;
+use jettra_client::wire::{LogLevel, MachineMetrics, NodeReport};
 use serde_json::{Value, json};
 
 use crate::http::openapi::generate::operation::{Content, Operation, operation};
@@ -8,7 +8,6 @@ use crate::http::openapi::generate::parameters::text;
 use crate::http::openapi::generate::responses::NodeConfig;
 use crate::http::openapi::generate::schemas::JsonObject;
 use crate::http::request_bodies::LogLevelRequest;
-use crate::service::log_level::NodeLogLevel;
 
 pub fn host_metrics() -> Value {
     const GIB: u64 = 1 << 30;
@@ -23,6 +22,8 @@ pub fn host_metrics() -> Value {
 
 pub fn operations() -> Vec<Operation> {
     let cached = || text("If-None-Match", "\"3f9a\"", "Return 304 if the file still has this `ETag`.").in_header();
+    let member =
+        || text("node", "node2", "The id or URL of a member. The default is the node that receives the request.");
     let log_level = |level: &str| json!({"node": "node1", "level": level, "configured": "info"});
     vec![
         operation("GET /livez", "checkLiveness", "Check that the process is serving")
@@ -41,14 +42,23 @@ pub fn operations() -> Vec<Operation> {
             .returns::<MachineMetrics>(host_metrics()),
         operation("GET /api/config", "getConfig", "Get the node's effective configuration")
             .returns::<NodeConfig>(json!({"Port": 8080, "limits": {"pageStreams": 64}})),
+        operation("GET /api/cluster/report", "getNodeReport", "Collect a node's diagnostics for a bug report")
+            .describe("Needs no leader. A section that fails or takes over 5 s is listed in `errors`, with status 200.")
+            .parameter(member())
+            .returns::<NodeReport>(json!({
+                "node": "node1", "url": "http://node1:8080", "errors": {}, "sections": {"config": {"Port": 8080}},
+            })),
         operation("GET /api/log-level", "getLogLevel", "Get the node's log level")
-            .returns::<NodeLogLevel>(log_level("info")),
+            .parameter(member())
+            .returns::<LogLevel>(log_level("info")),
         operation("PUT /api/log-level", "setLogLevel", "Change the node's log level")
-            .describe("Applies to the node that receives the request, until it restarts or reloads its configuration.")
+            .describe("Applies to one node, until it restarts or reloads its configuration.")
             .body::<LogLevelRequest>(json!({"level": "debug"}))
-            .returns::<NodeLogLevel>(log_level("debug")),
+            .parameter(member())
+            .returns::<LogLevel>(log_level("debug")),
         operation("DELETE /api/log-level", "resetLogLevel", "Return to the node's configured log level")
-            .returns::<NodeLogLevel>(log_level("info")),
+            .parameter(member())
+            .returns::<LogLevel>(log_level("info")),
         operation("GET /api/openapi.json", "getOpenApi", "Get the OpenAPI document")
             .returns::<JsonObject>(json!({"openapi": "3.1.0", "paths": {}})),
         operation("GET /", "getWebUi", "Get the web UI")
