@@ -217,6 +217,17 @@ impl Inner {
     }
 
     async fn fetch(&self, url: &str, path: &str) -> std::result::Result<Answer, Attempt> {
+        self.attempt_at(url, &Request::read(path), TIMEOUT, MAX_RESPONSE_BYTES).await
+    }
+
+    /// Sends a request to one node, without retries.
+    pub(crate) async fn attempt_at(
+        &self,
+        url: &str,
+        request: &Request,
+        limit: Duration,
+        max_bytes: usize,
+    ) -> std::result::Result<Answer, Attempt> {
         let route = self.route(url).map_err(|error| Attempt::Unsendable(error.to_string()))?;
         let authorization = self.authorization();
         let way = Way {
@@ -225,10 +236,10 @@ impl Inner {
             cluster: route.cluster.as_deref(),
             authorization: &authorization,
             session: None,
-            limit: TIMEOUT,
-            max_bytes: MAX_RESPONSE_BYTES,
+            limit,
+            max_bytes,
         };
-        attempt(&Request::read(path), way).await
+        attempt(request, way).await
     }
 }
 

@@ -8,7 +8,9 @@ use crate::discovery::is_same_address;
 use crate::error::{Error, Result};
 use crate::request::Request;
 use crate::targets::normalize;
-use crate::wire::{ClusterView, ErrorCode, FederatedConfig, FederatedNode, FederatedView, MachineMetrics};
+use crate::wire::{
+    ClusterHealth, ClusterView, ErrorCode, FederatedConfig, FederatedNode, FederatedView, MachineMetrics, NodeFault,
+};
 
 /// The parts of `GET /api/federated` that every node tells, however little it knows.
 #[derive(Deserialize)]
@@ -160,11 +162,31 @@ impl JettraClient {
     /// # }
     /// ```
     pub async fn get_cluster(&self) -> Result<ClusterView> {
-        let view: ClusterView = self.call_json(Request::read("/api/cluster")).await?;
-        if let Some(leader) = &view.leader_url {
+        Ok(self.get_cluster_health().await?.view)
+    }
+
+    /// Like [`get_cluster`](Self::get_cluster), with stalled disks, broken links and other partial failures.
+    ///
+    /// # Errors
+    /// See [`Error`].
+    pub async fn get_cluster_health(&self) -> Result<ClusterHealth> {
+        #[derive(Deserialize)]
+        struct Faults {
+            #[serde(default)]
+            faults: Vec<NodeFault>,
+        }
+
+        // Two passes, because `serde(flatten)` cannot read floats if a program enables `arbitrary_precision`.
+        let request = Request::read("/api/cluster");
+        let name = request.name();
+        let body = self.call(request).await?.body;
+        let Faults { faults } = decode(&name, false, &body)?;
+        let health = ClusterHealth { view: decode(&name, false, &body)?, faults };
+
+        if let Some(leader) = &health.view.leader_url {
             self.inner()?.note_leader(leader);
         }
-        Ok(view)
+        Ok(health)
     }
 
     /// The machine that the asked node runs on.

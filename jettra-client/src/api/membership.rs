@@ -9,7 +9,7 @@ use crate::error::{Error, Result};
 use crate::options::MembershipOptions;
 use crate::request::Request;
 use crate::retry::Safety;
-use crate::wire::{ChangePlan, ErrorCode, RegisterAnswer, StatusAnswer, TransferAnswer};
+use crate::wire::{ChangePlan, ErrorCode, RegisterAnswer, StatusAnswer, StopCheck, TransferAnswer};
 
 /// A node waits up to 30 s for a new member to catch up.
 const PATIENCE: Duration = Duration::from_secs(40);
@@ -20,18 +20,26 @@ impl JettraClient {
     /// # Errors
     /// Code `quorum_at_risk` if it would not.
     pub async fn check_safe_to_stop(&self, node: &str) -> Result<ChangePlan> {
+        Ok(self.check_stop(node).await?.plan)
+    }
+
+    /// Like [`check_safe_to_stop`](Self::check_safe_to_stop), with the zones that the majority would then depend on.
+    ///
+    /// # Errors
+    /// Code `quorum_at_risk` if the cluster would lose its majority.
+    pub async fn check_stop(&self, node: &str) -> Result<StopCheck> {
         /// The response has both `allowed` and its alias `safe`, which [`ChangePlan`] would reject as a duplicate.
         #[derive(serde::Deserialize)]
         struct Response {
             #[serde(default, rename = "safe")]
             _safe: bool,
             #[serde(flatten)]
-            plan: ChangePlan,
+            check: StopCheck,
         }
 
         let request = Request::read("/api/cluster/safe-to-stop").param("node", node);
         let response: Response = self.outside().call_json(request).await?;
-        Ok(response.plan)
+        Ok(response.check)
     }
 
     /// Adds the node at `url` to the cluster. Registering a member again changes nothing.

@@ -4,6 +4,7 @@ mod activity;
 mod aggregate;
 mod audit;
 mod auth;
+mod autopilot;
 mod batch;
 #[cfg(feature = "bson")]
 mod bson_collection;
@@ -25,8 +26,10 @@ mod find_and_modify;
 mod health;
 mod history;
 mod indexes;
+mod log_level;
 mod membership;
 mod parse;
+mod report;
 mod rows;
 mod rules;
 mod settings;

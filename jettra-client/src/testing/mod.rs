@@ -8,6 +8,7 @@
 
 mod call;
 mod collections;
+mod operations;
 mod queries;
 mod routes;
 mod serve;

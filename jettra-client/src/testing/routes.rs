@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::call::{Call, Reply};
 use super::store::{Member, Store, merge, with_id};
 use super::{collections, queries};
-use crate::wire::{ChangeData, ChangeOp, ErrorCode, Position, Quorum};
+use crate::wire::{ChangeData, ChangeOp, ErrorCode, MemberPlacement, Position, Quorum};
 
 /// Answers a call, on the node at this place among the members.
 pub(super) fn answer(store: &mut Store, place: usize, call: &Call) -> Reply {
@@ -18,6 +18,10 @@ pub(super) fn answer(store: &mut Store, place: usize, call: &Call) -> Reply {
     match call.method.as_str() {
         _ if call.path == "/api/index" => queries::index(store, call),
         "DELETE" if call.path == "/api/operations" => Reply::json(&json!({"status": "not_running"})),
+        _ if ["/api/cluster/autopilot", "/api/cluster/placement"].contains(&call.path.as_str()) => {
+            store.operations.autopilot(call, &store.leader, store.members.iter().map(placement).collect())
+        }
+        _ if ["/api/log-level", "/api/cluster/report"].contains(&call.path.as_str()) => about_node(store, place, call),
         "GET" => read(store, place, call),
         "POST" if call.path == "/api/query" => queries::query(store, call).unwrap_or_else(|error| error),
         "POST" if call.path == "/api/aggregate" => queries::aggregate(store, call).unwrap_or_else(|error| error),
@@ -28,6 +32,23 @@ pub(super) fn answer(store: &mut Store, place: usize, call: &Call) -> Reply {
         _ if call.path.starts_with("/api/cluster/") => change_members(store, call),
         _ => store.once(call.session.as_deref(), |store| write(store, call)),
     }
+}
+
+fn placement(member: &Member) -> MemberPlacement {
+    MemberPlacement { id: member.id.clone(), voter: !member.replica, healthy: member.active, ..Default::default() }
+}
+
+/// Serves a request about the member that `node` names, or else about the one at `place`.
+fn about_node(store: &mut Store, place: usize, call: &Call) -> Reply {
+    let own = format!("node{}", place + 1);
+    let named = call.params.get("node").unwrap_or(&own);
+    let Some(at) = store.members.iter().position(|member| member.id == *named) else { return Reply::not_found("node") };
+    if call.path == "/api/log-level" {
+        return store.operations.log_level(call, named);
+    }
+
+    let status: Value = serde_json::from_str(&cluster(store, at).body).unwrap_or_default();
+    Reply::json(&json!({"node": named, "url": store.members[at].url, "errors": {}, "sections": {"status": status}}))
 }
 
 fn login(store: &mut Store, call: &Call) -> Reply {

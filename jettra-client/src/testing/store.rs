@@ -7,6 +7,7 @@ use base64::prelude::BASE64_STANDARD;
 use serde_json::{Map, Value};
 
 use super::call::Reply;
+use super::operations::Operations;
 use crate::options::Condition;
 use crate::wire::{CollectionPath, ErrorCode, Position};
 
@@ -83,6 +84,7 @@ pub(super) struct Store {
     pub(super) index: u64,
     pub(super) leader: String,
     pub(super) members: Vec<Member>,
+    pub(super) operations: Operations,
     pub(super) engines: BTreeMap<String, String>,
     /// The databases that were created as `bson`. They are only listed as such.
     pub(super) bson: HashSet<String>,
@@ -105,6 +107,7 @@ impl Store {
     pub(super) fn new(urls: Vec<String>) -> Store {
         let member = |(place, url)| Member { id: format!("node{}", place + 1), url, active: true, replica: false };
         Store {
+            operations: Operations::default(),
             cluster: uuid::Uuid::new_v4().to_string(),
             index: 1,
             leader: "node1".into(),

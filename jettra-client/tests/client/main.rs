@@ -5,5 +5,6 @@ mod collections;
 mod earlier_server;
 mod failover;
 mod later_server;
+mod operations;
 mod queries;
 mod released_api;
