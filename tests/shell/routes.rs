@@ -26,11 +26,13 @@ const EXEMPT: &[&str] = &[
 ];
 
 /// A command only has to reach its route. Those that would stop the node or never end are made to fail there.
-const SCRIPT: &str = r#"
+pub const SCRIPT: &str = r#"
 whoami; show config; show metrics; federated nodes; federated leader
 cluster status; cluster doctor; cluster events; cluster settings; cluster settings maxVersions=9; cluster upgrade
 cluster register $URL --dry-run; cluster deregister nobody; cluster promote nobody; cluster demote nobody
 cluster stop nobody; cluster safe-to-stop nobody; cluster pause nobody; cluster resume nobody; cluster transfer nobody
+cluster report; cluster autopilot; cluster autopilot voters=0; cluster placement nobody zone=a
+cluster log-level; cluster log-level info; cluster log-level default
 create db old; rename db old shop; show dbs; use shop
 create col old; rename col old c; show collections
 create col log {capped: true, size: 4096}; alter col c {validator: {}}; show options; natural order id; natural order

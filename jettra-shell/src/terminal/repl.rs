@@ -188,7 +188,7 @@ fn interruption(statement: &Statement) -> Option<&'static str> {
     let is_query = match (command.name, arguments) {
         ("repeat" | "watch" | "tail" | "show changes", _) | ("cluster status", ["--watch"]) => return None,
         ("sql", [query]) => inspect::is_select(query) || inspect::methods(query).contains(&"find"),
-        (name, _) => matches!(name, "find" | "count" | "it" | "describe" | "explain"),
+        (name, _) => matches!(name, "find" | "count" | "it" | "describe" | "explain" | "cluster report"),
     };
     Some(if is_query { "cancelled" } else { "cancelled; a write in progress may still have been applied" })
 }

@@ -1,5 +1,18 @@
 //! Times as people read them.
 
+const UNITS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
+
+/// The milliseconds of a period such as `90s` or `2h`.
+pub fn parse_period(text: &str) -> Option<u64> {
+    UNITS.into_iter().find_map(|(unit, ms)| text.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(ms))
+}
+
+/// A period in the largest unit that represents it exactly, as [`parse_period`] reads it.
+pub fn period(millis: u64) -> String {
+    let (unit, ms) = UNITS.into_iter().find(|(_, ms)| millis.is_multiple_of(*ms)).unwrap_or(("ms", 1));
+    format!("{}{unit}", millis / ms)
+}
+
 /// Milliseconds since 1970 as a date and time. The days are counted as in Howard Hinnant's
 /// `civil_from_days`.
 pub fn utc(millis: u64) -> String {

@@ -49,17 +49,21 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 }
 
 async fn status(shell: &Shell) -> Result<Report, Failure> {
-    let view = shell.client.get_cluster().await?;
+    let health = shell.client.get_cluster_health().await?;
+    let view = &health.view;
     let mut version = format!(
         "Version {}, feature level {}",
         text::plain(view.version.as_deref().unwrap_or("?")),
         known(view.feature_level)
     );
-    let mut json = json!(view);
+    let mut json = json!(health);
     if let Some(window) = shell.client.get_recovery_window().await? {
         let (time, rev) = (text::time::utc(window.oldest_restorable_time), window.oldest_restorable_rev);
         version += &format!("\nOldest restorable time {time} UTC (revision {rev})");
         json["recoveryWindow"] = json!(window);
+    }
+    for fault in &health.faults {
+        version += &format!("\n{}", super::health::describe(fault));
     }
     if !view.enabled {
         return Ok(Report::Message(format!("This node is standalone (not distributed)\n{version}"), json));

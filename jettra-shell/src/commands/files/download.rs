@@ -29,6 +29,14 @@ pub async fn save_download(download: Download, path: &str) -> Result<u64, Failur
     Ok(bytes)
 }
 
+/// Writes `bytes` to a file, which is replaced only once they are all written.
+pub fn save_bytes(bytes: &[u8], path: &str) -> Result<(), Failure> {
+    let failed = |error| file_error(path, &error);
+    let mut destination = Destination::create(Path::new(path)).map_err(failed)?;
+    destination.write_all(bytes).map_err(failed)?;
+    destination.commit().map_err(failed)
+}
+
 /// The failure for an I/O error on a local file.
 pub fn file_error(path: &str, error: &std::io::Error) -> Failure {
     Failure::Message(format!("{}: {error}", text::plain(path)))

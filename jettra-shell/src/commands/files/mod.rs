@@ -5,5 +5,5 @@ mod download;
 mod parameters;
 
 pub use destination::{copy_access, expand_home};
-pub use download::{file_error, save_download};
+pub use download::{file_error, save_bytes, save_download};
 pub use parameters::{named, with_endings};

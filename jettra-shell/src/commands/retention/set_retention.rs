@@ -8,6 +8,7 @@ use crate::failure::Failure;
 use crate::output::Report;
 use crate::shell::Shell;
 use crate::text;
+use crate::text::time::{parse_period, period};
 
 /// Replaces the retention of a collection.
 pub const COMMAND: Command = Command {
@@ -18,8 +19,6 @@ pub const COMMAND: Command = Command {
     arguments: &[Argument::Collection, Argument::OneOf(&["versions=", "age=", "default"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
-
-const UNITS: [(&str, u64); 5] = [("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1)];
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let (collection, retention) = match arguments {
@@ -37,10 +36,7 @@ fn parse(limits: &[&str]) -> Result<Retention, Failure> {
         let invalid = || Failure::Message(format!("invalid limit {limit:?}: write it as versions=10 or age=2h"));
         match limit.split_once('=') {
             Some(("versions", count)) => retention.max_versions = Some(count.parse().map_err(|_| invalid())?),
-            Some(("age", age)) => {
-                let in_unit = |(unit, ms): (&str, u64)| age.strip_suffix(unit)?.parse::<u64>().ok()?.checked_mul(ms);
-                retention.max_age_ms = Some(UNITS.into_iter().find_map(in_unit).ok_or_else(invalid)?);
-            }
+            Some(("age", age)) => retention.max_age_ms = Some(parse_period(age).ok_or_else(invalid)?),
             _ => return Err(invalid()),
         }
     }
@@ -49,9 +45,7 @@ fn parse(limits: &[&str]) -> Result<Retention, Failure> {
 
 /// The limits as this command takes them.
 pub fn describe(retention: Retention) -> String {
-    let age = retention.max_age_ms.and_then(|age| {
-        UNITS.into_iter().find(|(_, ms)| age.is_multiple_of(*ms)).map(|(unit, ms)| format!("age={}{unit}", age / ms))
-    });
+    let age = retention.max_age_ms.map(|age| format!("age={}", period(age)));
     let limits: Vec<_> =
         retention.max_versions.map(|count| format!("versions={count}")).into_iter().chain(age).collect();
     if limits.is_empty() { "default".to_owned() } else { limits.join(" ") }
