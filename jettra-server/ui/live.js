@@ -3,8 +3,10 @@
 //   live.cluster    the body of GET /api/cluster, or null before the first one
 //   live.samples    [{ time, writesPerSecond, commitMs: { p50, p99 } | null, lag: { node2: 0 } }], 15 minutes, oldest first
 //   live.doctor     { healthy, findings, notices? } or null;   live.events   the journal, newest first
+//   live.faults     [{ kind, node, peer?, message }];   live.autopilot   the body of GET /api/cluster/autopilot, or null
+//   live.placement(id)    a member's zone, priority and so on, or {}
 //   live.isDown, live.downSince, live.error    whether the node answers
-//   live is an EventTarget: "cluster", "samples", "doctor", "events", "connection"
+//   live is an EventTarget: "cluster", "samples", "doctor", "faults", "autopilot", "events", "connection"
 
 import { api, session } from "./api.js";
 
@@ -17,6 +19,8 @@ class Live extends EventTarget {
   cluster = null;
   samples = [];
   doctor = null;
+  faults = [];
+  autopilot = null;
   events = [];
   isDown = false;
   downSince = null;
@@ -42,8 +46,12 @@ class Live extends EventTarget {
   stop() {
     this.#running?.abort();
     this.#running = null;
-    Object.assign(this, { cluster: null, samples: [], doctor: null, events: [], isDown: false, downSince: null, error: null });
+    Object.assign(this, { cluster: null, samples: [], doctor: null, faults: [], autopilot: null, events: [], isDown: false, downSince: null, error: null });
     this.#tell("connection");
+  }
+
+  placement(id) {
+    return this.autopilot?.members.find((member) => member.id === id) ?? {};
   }
 
   #connection(error) {
@@ -70,6 +78,8 @@ class Live extends EventTarget {
       this.samples = this.samples.filter((s) => s.time >= from && s.time < data.time);
       this.samples.push(data);
     } else if (event === "doctor") this.doctor = data;
+    else if (event === "faults") this.faults = data;
+    else if (event === "autopilot") this.autopilot = data;
     else if (event === "events") {
       const known = new Set(this.events.map(eventKey));
       const fresh = data.filter((e) => !known.has(eventKey(e)));

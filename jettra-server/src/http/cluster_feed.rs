@@ -30,6 +30,8 @@ const READ_JOURNAL: Duration = Duration::from_millis(500);
 const JOURNAL: usize = 200;
 /// Between two questions to the doctor.
 const EXAMINE: Duration = Duration::from_secs(2);
+/// The interval between two requests for the autopilot's status.
+const AUTOPILOT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What all readers of a node share.
 pub struct ClusterFeed {
@@ -38,6 +40,8 @@ pub struct ClusterFeed {
     pub arrivals: watch::Sender<u64>,
     /// The event `cluster`, written out; empty before the first look.
     pub cluster: watch::Sender<Bytes>,
+    /// The encoded event `autopilot`; empty while it is unknown.
+    pub autopilot: watch::Sender<Bytes>,
     /// What the doctor said last.
     pub doctor: watch::Sender<Option<HealthReport>>,
     /// The newest events of the journal, oldest first, with their revisions.
@@ -48,7 +52,14 @@ impl Default for ClusterFeed {
     fn default() -> Self {
         let permits = Arc::new(Semaphore::new(limits::PAGES));
         let (arrivals, journal) = (watch::Sender::new(0), watch::Sender::new(Arc::default()));
-        ClusterFeed { permits, arrivals, cluster: watch::Sender::default(), doctor: watch::Sender::default(), journal }
+        ClusterFeed {
+            permits,
+            arrivals,
+            cluster: watch::Sender::default(),
+            autopilot: watch::Sender::default(),
+            doctor: watch::Sender::default(),
+            journal,
+        }
     }
 }
 
@@ -60,6 +71,7 @@ impl ClusterFeed {
             () = self.look(&cluster) => {}
             () = self.read_journal(&cluster) => {}
             () = self.examine(&cluster) => {}
+            () = self.poll(&self.autopilot, AUTOPILOT_INTERVAL, || autopilot_event(&cluster)) => {}
             _ = stop.wait_for(|stop| *stop != Stop::Running) => {}
         }
     }
@@ -109,6 +121,21 @@ impl ClusterFeed {
         }
     }
 
+    /// Keeps the newest result of `encode` in `cell` while the feed has a client. `None` keeps the previous event.
+    async fn poll<F>(&self, cell: &watch::Sender<Bytes>, interval: Duration, encode: impl Fn() -> F)
+    where
+        F: Future<Output = Option<Bytes>>,
+    {
+        let mut arrivals = self.arrivals.subscribe();
+        loop {
+            self.is_read(&mut arrivals, || drop(cell.send_replace(Bytes::new()))).await;
+            if let Some(event) = encode().await {
+                cell.send_if_modified(|last| std::mem::replace(last, event.clone()) != event);
+            }
+            tokio::time::sleep(interval).await;
+        }
+    }
+
     async fn read_journal(&self, cluster: &Arc<Cluster>) {
         let mut arrivals = self.arrivals.subscribe();
         loop {
@@ -149,6 +176,12 @@ impl ClusterFeed {
             *last = Some((view, Instant::now()));
         }
     }
+}
+
+async fn autopilot_event(cluster: &Cluster) -> Option<Bytes> {
+    // A node that is not a member yet has no status.
+    let status = cluster.autopilot.status().await.ok()?;
+    Some(event("autopilot", None, &status))
 }
 
 /// A picture without what moves all the time.

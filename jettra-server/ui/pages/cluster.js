@@ -4,13 +4,15 @@
 //
 //   verdict    one line in words, and what the doctor found
 //   self       this node
-//   map        the nodes, as cards under their leader
+//   autopilot  its policy and next steps
+//   map        the nodes as cards, by zone or under their leader, and the broken links
 //   peers      the table with the actions
 //   plots      15 minutes of figures
 //   journal    what happened, newest first
 
 import { fill, h, setClass } from "../dom.js";
 import { live } from "../live.js";
+import { autopilotPart } from "./cluster/autopilot.js";
 import { journalPart } from "./cluster/journal.js";
 import { mapPart } from "./cluster/map.js";
 import { peersPart } from "./cluster/peers.js";
@@ -19,9 +21,9 @@ import { selfPart } from "./cluster/self.js";
 import { verdictPart } from "./cluster/verdict.js";
 
 export function clusterPage(main) {
-  const all = [verdictPart, selfPart, mapPart, peersPart, plotsPart, journalPart].map((part) => part());
-  const [verdict, self, map, peers, plots, journal] = all;
-  const columns = h("div", { class: "columns narrow-first" }, self.element, map.element);
+  const all = [verdictPart, selfPart, autopilotPart, mapPart, peersPart, plotsPart, journalPart].map((part) => part());
+  const [verdict, self, autopilot, map, peers, plots, journal] = all;
+  const columns = h("div", { class: "columns narrow-first" }, h("div", { class: "stack" }, self.element, autopilot.element), map.element);
   const waiting = h("p", { class: "empty" }, h("span", { class: "spinner" }), " Loading …");
   const members = h("div", { class: "stack" }, peers.element, plots.element, journal.element);
   const whole = h("div", { class: "stack", hidden: true }, h("h1", { class: "visually-hidden" }, "Cluster"), verdict.element,
@@ -45,7 +47,9 @@ export function clusterPage(main) {
     live.addEventListener(event, update, { signal: listeners.signal });
     update();
   };
-  on("cluster", [verdict, self, map, peers]);
+  on("cluster", [verdict, self, autopilot, map, peers]);
+  on("faults", [verdict, map]);
+  on("autopilot", [autopilot, map]);
   on("samples", [plots]);
   on("doctor", [verdict]);
   on("events", [journal]);

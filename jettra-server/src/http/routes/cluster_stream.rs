@@ -41,6 +41,7 @@ async fn stream(app: &Arc<App>, request: &Request) -> Result<Response> {
         principal,
         app: app.clone(),
         cluster: feed.cluster.subscribe(),
+        autopilot: feed.autopilot.subscribe(),
         samples: app.service.cluster.samples.subscribe(),
         doctor: feed.doctor.subscribe(),
         journal: feed.journal.subscribe(),
@@ -57,6 +58,7 @@ struct Reader {
     grant: Grant,
     principal: Principal,
     cluster: watch::Receiver<Bytes>,
+    autopilot: watch::Receiver<Bytes>,
     samples: watch::Receiver<u64>,
     doctor: watch::Receiver<Option<HealthReport>>,
     journal: watch::Receiver<Arc<Vec<(u64, Bytes)>>>,
@@ -84,18 +86,15 @@ impl Reader {
         let mut sampled = samples.last().map_or(0, |sample| sample.time);
         out.put(event("samples", None, &samples)).await?;
         self.cluster.mark_changed();
+        self.autopilot.mark_changed();
         self.doctor.mark_changed();
         self.journal.mark_changed();
         let mut journalled = 0;
         let mut check = tokio::time::interval(RECHECK_INTERVAL);
         loop {
             tokio::select! {
-                Ok(()) = self.cluster.changed() => {
-                    let picture = self.cluster.borrow_and_update().clone();
-                    if !picture.is_empty() {
-                        out.put(picture).await?;
-                    }
-                }
+                Ok(()) = self.cluster.changed() => send_newest(&mut self.cluster, out).await?,
+                Ok(()) = self.autopilot.changed() => send_newest(&mut self.autopilot, out).await?,
                 Ok(()) = self.samples.changed() => {
                     for sample in self.app.service.cluster.samples.after(sampled) {
                         sampled = sample.time;
@@ -128,6 +127,15 @@ impl Reader {
     fn may_stay(&self) -> bool {
         self.app.service.cluster.running().is_none_or(|consensus| self.grant.check(&consensus.state()).is_ok())
     }
+}
+
+/// Sends the encoded event in `cell`, if it has one.
+async fn send_newest(cell: &mut watch::Receiver<Bytes>, out: &Writer) -> std::result::Result<(), Disconnected> {
+    let event = cell.borrow_and_update().clone();
+    if !event.is_empty() {
+        out.put(event).await?;
+    }
+    Ok(())
 }
 
 /// The event `events`: entries of the journal, which are JSON already.

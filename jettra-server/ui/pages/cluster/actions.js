@@ -5,6 +5,7 @@
 //   actOn(action, id)      the dialog for one
 //   addNode()              the dialog for a new node
 
+import { BASE_URL } from "../../address.js";
 import { api, session } from "../../api.js";
 import { button, failure, openDialog } from "../../dialog.js";
 import { copyButton, fill, h, say, setText, withCommand } from "../../dom.js";
@@ -208,8 +209,8 @@ function planned({ allowed, before, after, reason, next }) {
 // The same as lines for a terminal.
 function commands(command, words, call, body) {
   const user = session.mode === "signed-in" ? ` -u ${quoted(session.user ?? "admin")}` : "";
-  const shell = `jettra-shell${location.origin === "http://localhost:8080" ? "" : ` ${location.origin}`}${user} -c ${quoted([command, ...words.map(word)].join(" "), true)}`;
-  const curl = `curl -X POST ${location.origin}/api/cluster/${call}${user} -d ${quoted(JSON.stringify(body), true)}`;
+  const shell = `jettra-shell${BASE_URL === "http://localhost:8080" ? "" : ` ${BASE_URL}`}${user} -c ${quoted([command, ...words.map(word)].join(" "), true)}`;
+  const curl = `curl -X POST ${BASE_URL}/api/cluster/${call}${user} -d ${quoted(JSON.stringify(body), true)}`;
   const line = (name, text) => h("div", { class: "command" }, h("span", null, name), h("pre", null, text), copyButton(text));
   return h("div", { class: "cluster-commands" }, line("Equivalent shell command", shell), line("Equivalent curl command", curl));
 }

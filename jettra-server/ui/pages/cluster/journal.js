@@ -48,6 +48,6 @@ export function journalPart() {
 function makeEvent(e) {
   return h("li", null,
     h("time", { class: "muted", datetime: new Date(e.time).toISOString() }, dateOf(e.time)),
-    h("span", null, h("span", { class: `chip ${KINDS[e.kind] ?? ""}` }, e.kind.replaceAll("_", " "))),
+    h("span", null, h("span", { class: `chip ${KINDS[e.kind] ?? ""}` }, e.autopilot ? "autopilot" : e.kind.replaceAll("_", " "))),
     h("span", { class: "cluster-journal-words" }, e.message, e.by ? h("span", { class: "muted" }, ` · by ${e.by}`) : null));
 }

@@ -1,22 +1,27 @@
-// The nodes as cards, the leader above the others, joined by lines: solid where it is heard, broken where it is silent.
+// The nodes as cards, grouped by zone. Without zones the leader is above the others, joined to each by a line that is
+// dashed if the member is unreachable or the link is broken.
 //
 //   mapPart()    { element, update(), leave() }
 
-import { h, keyed, setClass, setText, svg, fill } from "../../dom.js";
-import { bytes, count, counted, duration, percent, UNKNOWN } from "../../format.js";
+import { fill, h, keyed, svg } from "../../dom.js";
 import { live } from "../../live.js";
-import { standing } from "./words.js";
+import { makeCard, updateCard } from "./card.js";
+import { linksPart } from "./links.js";
+import { byZone, makeZone, updateZone } from "./zones.js";
 
-const METERS = [["cpu", "CPU"], ["ram", "Memory"], ["disk", "Disk"]];
+const cannotCall = (from, to) => live.faults.some((fault) => fault.kind === "link" && fault.node === from && fault.peer === to);
+const isLinkBroken = (a, b) => cannotCall(a, b) || cannotCall(b, a);
 
 export function mapPart() {
   const lines = svg("svg", { class: "cluster-map-lines", "aria-hidden": "true" });
   const top = h("ul", { class: "cluster-map-top" });
   const rest = h("ul", { class: "cluster-map-rest" });
   const nobody = h("p", { class: "cluster-map-nobody", hidden: true }, "no leader");
-  const map = h("div", { class: "cluster-map" }, lines, nobody, top, rest);
+  const zones = h("ul", { class: "cluster-zones" });
+  const links = linksPart();
+  const map = h("div", { class: "cluster-map" }, lines, nobody, top, rest, zones);
   const element = h("section", { class: "panel", "aria-labelledby": "map-title" },
-    h("div", { class: "panel-head" }, h("h2", { id: "map-title" }, "Nodes")), map);
+    h("div", { class: "panel-head" }, h("h2", { id: "map-title" }, "Nodes")), map, links.element);
   let drawn = "";
   const draw = () => {
     const frame = map.getBoundingClientRect();
@@ -31,7 +36,7 @@ export function mapPart() {
       const d = alone
         ? `M6 ${head.bottom - frame.top - 14}V${y + to.height / 2}H${to.left - frame.left}`
         : `M${head.left - frame.left + head.width / 2} ${head.bottom - frame.top}V${bus}H${x}V${y}`;
-      return { d, silent: card.classList.contains("bad") };
+      return { d, silent: card.classList.contains("bad") || isLinkBroken(card.dataset.node, live.cluster.leaderId) };
     });
     const wanted = JSON.stringify([paths, frame.width, frame.height]);
     if (wanted === drawn) return;
@@ -52,65 +57,23 @@ export function mapPart() {
     update() {
       const nodes = live.cluster.nodes ?? [];
       const leads = (n) => n.id === live.cluster.leaderId;
-      const update = (e, node) => updateCard(e, node, node.id === live.cluster.nodeId);
+      const groups = byZone(nodes);
+      const ungrouped = groups.length ? [] : nodes;
       nobody.hidden = nodes.some(leads);
-      // A card moves, and stays the same element, when its node comes to lead.
-      keyed(rest, nodes.filter((n) => !leads(n)), (n) => n.id, card, update);
-      keyed(top, nodes.filter(leads), (n) => n.id, card, update);
+
+      // A card stays the same element when it moves to another list.
+      const place = (list, some) => keyed(list, some, (n) => n.id, card, updateCard);
+      place(rest, ungrouped.filter((n) => !leads(n)));
+      place(top, ungrouped.filter(leads));
+      keyed(zones, groups, (zone) => zone.name, makeZone, (box, zone) => {
+        updateZone(box, zone);
+        place(box.cards, zone.nodes);
+      });
       for (const id of cards.keys()) if (!nodes.some((n) => n.id === id)) cards.delete(id);
+
+      links.update();
       draw();
     },
     leave: () => observer.disconnect(),
   };
-}
-
-function makeCard() {
-  const part = { name: h("span", { class: "cluster-card-name" }), chip: h("span", { class: "chip" }), here: h("span", { class: "muted small-text" }),
-    about: h("p", { class: "cluster-card-about muted small-text" }), lag: h("dd"), contact: h("dd"), meters: {} };
-  const meters = METERS.map(([key, label]) => {
-    const bar = svg("rect", { height: 6, class: "cluster-meter-bar" });
-    const value = h("span", { class: "cluster-meter-value" });
-    part.meters[key] = { bar, value };
-    return h("div", { class: "cluster-meter" }, h("span", null, label),
-      svg("svg", { viewBox: "0 0 100 6", preserveAspectRatio: "none", "aria-hidden": "true" }, svg("rect", { width: 100, height: 6, class: "cluster-meter-track" }), bar), value);
-  });
-  const element = h("li", { class: "cluster-card" }, h("div", { class: "row spread cluster-card-head" }, part.name, part.chip), part.about,
-    h("dl", { class: "cluster-card-facts" }, h("dt", null, "Lag"), part.lag, h("dt", null, "Last contact"), part.contact), meters);
-  element.pieces = part;
-  return element;
-}
-
-function updateCard(element, node, isHere) {
-  const { pieces: part } = element;
-  const { word, kind, text } = standing(node);
-  element.dataset.node = node.id;
-  element.className = `cluster-card ${kind}`;
-  setText(part.name, node.id);
-  part.name.title = node.id;
-  setText(part.chip, word);
-  part.chip.className = `chip ${kind}`;
-  part.chip.title = text;
-  setText(part.about, [isHere ? "this node" : null, node.description].filter(Boolean).join(" · ") || "\u00a0");
-  part.about.title = node.description ?? "";
-  setText(part.lag, node.joining ? `${count(node.joining.entries)} of ${count(node.joining.of)}` : node.lagEntries === undefined ? UNKNOWN : counted(node.lagEntries, "entry", "entries"));
-  setText(part.contact, contact(node));
-  const m = node.status === "INACTIVE" ? undefined : node.metrics;
-  const figures = {
-    cpu: [m?.cpuUsage, ""],
-    ram: [m?.ramUsage, m && `${bytes(m.ramUsed)} of ${bytes(m.ramTotal)}`],
-    disk: [m?.diskUsage, m && `${bytes(m.diskUsed)} of ${bytes(m.diskTotal)}`],
-  };
-  for (const [key, [used, title]] of Object.entries(figures)) {
-    const { bar, value } = part.meters[key];
-    bar.setAttribute("width", Math.min(used ?? 0, 100));
-    setClass(bar, "high", used > 90);
-    setText(value, percent(used));
-    value.title = title || "";
-  }
-}
-
-export function contact(node) {
-  if (node.lastContactMs === undefined) return UNKNOWN;
-  // Below a second it is as it should be: heartbeats would only make it flicker.
-  return node.lastContactMs < 1000 ? "< 1 s ago" : `${duration(node.lastContactMs)} ago`;
 }

@@ -8,7 +8,7 @@ import { count, UNKNOWN } from "../../format.js";
 import { live } from "../../live.js";
 import { isLinkable } from "../../notices.js";
 import { addNode, ACTIONS, actOn } from "./actions.js";
-import { contact } from "./map.js";
+import { contact } from "./card.js";
 import { standing } from "./words.js";
 
 export function peersPart() {

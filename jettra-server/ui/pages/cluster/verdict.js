@@ -27,7 +27,7 @@ export function verdictPart() {
   return {
     element,
     update() {
-      const own = verdict(live.cluster);
+      const own = verdict(live.cluster, live.faults);
       const found = live.doctor?.findings ?? [];
       // The doctor looks every few seconds, the picture is newer: what both say counts most.
       const kind = own.kind === "bad" ? "bad" : found.length && own.kind === "good" ? "warn" : own.kind;

@@ -3,7 +3,8 @@
 //   standing(node, cluster)   { word, kind, text }
 //   votes(cluster)            { voters, active, majority, failureTolerance }, as the node counts
 //   quorumSummary(cluster)    the active voters and the failure tolerance, as a phrase
-//   verdict(cluster)          { kind, title, text, next }
+//   faultLabel(fault)         a fault in a few words, such as "disk stalled"
+//   verdict(cluster, faults)  { kind, title, text, next }
 
 import { counted } from "../../format.js";
 
@@ -15,6 +16,17 @@ export function standing(node) {
   if (!node.voter) return { word: "joining", kind: "warn", text: "becomes a voter when it has caught up" };
   if (node.role === "CANDIDATE") return { word: "candidate", kind: "warn", text: "is requesting votes" };
   return { word: "follower", kind: "good", text: "replicates and votes" };
+}
+
+const FAULTS = { disk: "disk stalled", apply: "apply stalled", full_disk: "disk full" };
+
+export const faultLabel = (fault) => (fault.kind === "link" ? `cannot call ${fault.peer}` : FAULTS[fault.kind] ?? fault.kind);
+
+// "node2: disk stalled, and 2 more faults". It has no duration, because each new title is announced.
+function faultSummary(faults) {
+  const first = faults.find((fault) => fault.kind !== "link") ?? faults[0];
+  const more = faults.length > 1 ? `, and ${counted(faults.length - 1, "more fault")}` : "";
+  return `${first.node}${first.kind === "link" ? "" : ":"} ${faultLabel(first)}${more}`;
 }
 
 export const votes = (cluster) => ({ voters: 0, active: 0, majority: 1, failureTolerance: 0, ...cluster.quorum });
@@ -29,9 +41,12 @@ export function quorumSummary(cluster) {
 
 const names = (nodes) => nodes.map((n) => n.id).join(", ");
 
-export function verdict(cluster) {
+export function verdict(cluster, faults = []) {
   const said = (kind, title, text = "", next = null) => ({ kind, title, text, next });
+  const fence = faults.find((fault) => fault.kind === "fenced" && fault.node === cluster.nodeId);
+  if (fence) return said("bad", `${fence.node} is fenced and serves no data`, fence.message);
   if (!cluster.enabled) {
+    if (faults.length) return said("bad", faultSummary(faults));
     return said("good", "Standalone: one node, no replication", "This node cannot fail over.", "To form a cluster, set \"distributed\": true in config.json and restart the node.");
   }
   if ((cluster.nodes ?? []).length === 0) {
@@ -43,6 +58,7 @@ export function verdict(cluster) {
   const those = (fits) => cluster.nodes.filter(fits);
   const silent = those((n) => n.status === "INACTIVE");
   if (silent.length) return are("warn", silent, "unreachable");
+  if (faults.length) return said("warn", faultSummary(faults));
   const joining = those((n) => !n.voter && n.role !== "REPLICA");
   if (joining.length) return are("warn", joining, "joining");
   const paused = those((n) => n.status === "PAUSED");

@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "cluster health",
     aliases: &[],
     usage: "cluster health",
-    help: "show unreachable and fenced nodes, stalled disks and broken links (in a script, any of them or a missing \
+    help: "show unreachable nodes, stalled disks and broken links (in a script, any of them or a missing \
            leader sets exit code 1)",
     arguments: &[],
     run: |shell, arguments| Box::pin(run(shell, arguments)),

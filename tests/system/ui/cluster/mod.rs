@@ -1,5 +1,6 @@
 //! The page in a real browser: what it shows is the API's, and what it does reaches the cluster.
 
+mod health;
 mod screenshots;
 
 use std::time::{Duration, Instant};

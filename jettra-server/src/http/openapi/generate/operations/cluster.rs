@@ -65,7 +65,8 @@ pub fn operations() -> Vec<Operation> {
             }])),
         operation("GET /api/cluster/stream", "streamCluster", "Stream the cluster's status for the web UI")
             .describe(
-                "Sends Server-Sent Events: `cluster` (`ClusterView`), `doctor` (`Diagnosis`) and `events` (an array of \
+                "Sends Server-Sent Events: `cluster` (`ClusterView`), `faults` (that field of it), `autopilot` \
+                 (`AutopilotStatus`), `doctor` (`Diagnosis`) and `events` (an array of \
                  `ClusterEvent`) when they change, `samples` with 15 minutes of metrics at the start, and `sample` every 2 s.",
             )
             .produces(Content::text("text/event-stream", "event: doctor\ndata: {\"healthy\":true,\"findings\":[]}\n\n")),

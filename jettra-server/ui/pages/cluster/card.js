@@ -1,0 +1,72 @@
+// The card of one member.
+//
+//   makeCard(), updateCard(element, node)
+//   contact(node)    the time since the last contact, as a phrase
+
+import { h, keyed, setClass, setText, svg } from "../../dom.js";
+import { bytes, count, counted, duration, percent, UNKNOWN } from "../../format.js";
+import { live } from "../../live.js";
+import { faultLabel, standing } from "./words.js";
+
+const METERS = [["cpu", "CPU"], ["ram", "Memory"], ["disk", "Disk"]];
+
+export function makeCard() {
+  const part = { name: h("span", { class: "cluster-card-name" }), chip: h("span", { class: "chip" }), faults: h("ul", { class: "cluster-card-faults" }),
+    about: h("p", { class: "cluster-card-about muted small-text" }), lag: h("dd"), contact: h("dd"), meters: {} };
+  const meters = METERS.map(([key, label]) => {
+    const bar = svg("rect", { height: 6, class: "cluster-meter-bar" });
+    const value = h("span", { class: "cluster-meter-value" });
+    part.meters[key] = { bar, value };
+    return h("div", { class: "cluster-meter" }, h("span", null, label),
+      svg("svg", { viewBox: "0 0 100 6", preserveAspectRatio: "none", "aria-hidden": "true" }, svg("rect", { width: 100, height: 6, class: "cluster-meter-track" }), bar), value);
+  });
+  const element = h("li", { class: "cluster-card" }, h("div", { class: "row spread cluster-card-head" }, part.name, part.chip), part.about, part.faults,
+    h("dl", { class: "cluster-card-facts" }, h("dt", null, "Lag"), part.lag, h("dt", null, "Last contact"), part.contact), meters);
+  element.pieces = part;
+  return element;
+}
+
+export function updateCard(element, node) {
+  const { pieces: part } = element;
+  const { word, kind, text } = standing(node);
+  element.dataset.node = node.id;
+  const faults = live.faults.filter((fault) => fault.node === node.id);
+  element.className = `cluster-card ${kind}${faults.some((fault) => fault.kind !== "link") ? " faulty" : ""}`;
+  keyed(part.faults, faults, faultLabel, (fault) => h("li", null, faultLabel(fault)), (item, fault) => { item.title = fault.message; });
+
+  setText(part.name, node.id);
+  part.name.title = node.id;
+  setText(part.chip, word);
+  part.chip.className = `chip ${kind}`;
+  part.chip.title = text;
+  setText(part.about, about(node) || "\u00a0");
+  part.about.title = about(node);
+  setText(part.lag, node.joining ? `${count(node.joining.entries)} of ${count(node.joining.of)}` : node.lagEntries === undefined ? UNKNOWN : counted(node.lagEntries, "entry", "entries"));
+  setText(part.contact, contact(node));
+  const m = node.status === "INACTIVE" ? undefined : node.metrics;
+  const figures = {
+    cpu: [m?.cpuUsage, ""],
+    ram: [m?.ramUsage, m && `${bytes(m.ramUsed)} of ${bytes(m.ramTotal)}`],
+    disk: [m?.diskUsage, m && `${bytes(m.diskUsed)} of ${bytes(m.diskTotal)}`],
+  };
+  for (const [key, [used, title]] of Object.entries(figures)) {
+    const { bar, value } = part.meters[key];
+    bar.setAttribute("width", Math.min(used ?? 0, 100));
+    setClass(bar, "high", used > 90);
+    setText(value, percent(used));
+    value.title = title || "";
+  }
+}
+
+function about(node) {
+  const { priority, spare, stopped, replaced } = live.placement(node.id);
+  const isHere = node.id === live.cluster.nodeId;
+  return [isHere && "this node", priority && `priority ${priority}`, spare && "spare", stopped && "stopped", replaced && "replaced", node.description]
+    .filter(Boolean).join(" · ");
+}
+
+export function contact(node) {
+  if (node.lastContactMs === undefined) return UNKNOWN;
+  // Below a second it is as it should be: heartbeats would only make it flicker.
+  return node.lastContactMs < 1000 ? "< 1 s ago" : `${duration(node.lastContactMs)} ago`;
+}

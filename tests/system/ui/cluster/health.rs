@@ -1,0 +1,73 @@
+//! Zones, faults and the autopilot on the Cluster page.
+
+use serde_json::json;
+
+use super::no_complaints;
+use crate::browser::Browser;
+use crate::common::{Cluster, Node, Tunnel, member_config, shell_program, slow_fsync_library};
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn the_page_shows_zones_the_autopilot_a_broken_link_and_a_stalled_disk() {
+    let mut cluster = Cluster::start(2).await;
+    let faulty = cluster.add("node3", member_config("node3", false));
+    let delay = faulty.dir().join("delay");
+    let inbound = Tunnel::to(faulty.port).await;
+    faulty.configure("AdvertiseUrl", inbound.url());
+    faulty.set_env("LD_PRELOAD", slow_fsync_library().to_str().unwrap());
+    faulty.set_env("SLOW_FSYNC_FILE", delay.to_str().unwrap());
+    faulty.start().await;
+    cluster.register(2).await;
+    cluster.settled().await;
+
+    let node = &cluster.nodes[1];
+    let browser = Browser::open(&node.url()).await;
+    browser.shows("#autopilot .chip", "off").await;
+    browser.shows(".cluster-map-top", "leader").await;
+
+    node.post("/api/cluster/placement", json!({"node": "node1", "zone": "east", "priority": 5})).await.ok();
+    node.post("/api/cluster/placement", json!({"node": "node2", "zone": "east"})).await.ok();
+    node.post("/api/cluster/autopilot", json!({"voters": 3})).await.ok();
+    browser.shows("[data-zone=east] [data-node=node1]", "priority 5").await;
+    browser.shows("[data-zone=east]", "would end the majority").await;
+    browser.shows("[data-zone='']", "node3").await;
+    browser.shows("#autopilot", "3 voters").await;
+    browser.is_gone("#links").await;
+
+    std::fs::write(delay, "600000").unwrap();
+    node.post("/api/doc?db=d&col=c", "{}").await.ok();
+    browser.shows(".cluster-card[data-node=node3]", "disk stalled").await;
+
+    // No member can call node3 any more, but its own calls work.
+    drop(inbound);
+    browser.shows(".cluster-card[data-node=node1]", "cannot call node3").await;
+    let targets =
+        "return [...new Set([...document.querySelectorAll('.cluster-link')].map((arrow) => arrow.dataset.to))]";
+    assert_eq!(browser.run(targets).await, json!(["node3"]));
+    browser.pictures("faults", false).await;
+    no_complaints(&browser).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn a_fenced_copy_says_so_on_its_page_and_in_the_shell() {
+    let cluster = Cluster::start(3).await;
+    let original = &cluster.nodes[2];
+    let dir = tempfile::tempdir().unwrap();
+    original.pause();
+    let copied = std::process::Command::new("cp").arg("-a").args([original.dir(), dir.path()]).status();
+    original.resume();
+    assert!(copied.unwrap().success());
+
+    let mut copy = Node::new(dir.path(), "node3", member_config("node3", false));
+    copy.start().await;
+    let browser = Browser::open(&copy.url()).await;
+    browser.shows("#verdict", "node3 is fenced").await;
+    no_complaints(&browser).await;
+
+    let mut shell = tokio::process::Command::new(shell_program());
+    shell.env_clear().current_dir(&dir).args([&copy.url(), "-c", "cluster report; cluster health"]);
+    let output = shell.output().await.unwrap();
+    let text = String::from_utf8_lossy(&output.stdout);
+    assert!(text.contains("Wrote ") && text.contains("Fault: ") && text.contains("fenced"), "{output:?}");
+}
