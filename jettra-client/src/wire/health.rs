@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::autopilot::ZoneStatus;
 use super::cluster::{ChangePlan, ClusterView};
+use super::faults::NodeFault;
 
 /// The cluster as one node sees it, with the partial failures that the node knows of.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -15,25 +16,6 @@ pub struct ClusterHealth {
     /// The partial failures. A server before 0.5.0 reports none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub faults: Vec<NodeFault>,
-}
-
-/// A partial failure of a running node.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "camelCase")]
-#[non_exhaustive]
-pub struct NodeFault {
-    /// `disk` (a stalled fsync), `apply`, `full_disk`, `link` or `fenced`. Later versions may add kinds.
-    pub kind: String,
-    /// The `NodeID` of the affected node.
-    pub node: String,
-    /// For a link, the member that `node` cannot call. The other direction is a fault of its own.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub peer: Option<String>,
-    /// How long the fault has lasted, in milliseconds; 0 if unknown.
-    #[serde(default)]
-    pub for_ms: u64,
-    /// The fault as a sentence.
-    pub message: String,
 }
 
 /// The effect of stopping a member.

@@ -15,6 +15,7 @@ mod description;
 mod doctor;
 mod error;
 mod events;
+mod faults;
 mod health;
 mod history;
 mod import;
@@ -51,7 +52,8 @@ pub use description::{CollectionDescription, FieldDescription, StoredSize, TypeF
 pub use doctor::{Diagnosis, Finding, HealthReport};
 pub use error::{ErrorBody, ErrorCode, ErrorDetail};
 pub use events::{ClusterEvent, EventKind};
-pub use health::{ClusterHealth, LogLevel, NodeFault, StopCheck};
+pub use faults::NodeFault;
+pub use health::{ClusterHealth, LogLevel, StopCheck};
 pub use history::{CollectionUsage, HistoryReport, Purged, RecoveryWindow, RemainingCopy, Retention};
 pub use import::{ImportError, Imported};
 pub use index::{IndexDetails, IndexReport, IndexState, IndexView, TtlReport};

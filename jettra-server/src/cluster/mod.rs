@@ -5,6 +5,7 @@
 //!
 //! From the lowest layer to the highest; a module imports only those listed before it:
 //!
+//! - `health`: stalled disks and broken links
 //! - `local`: this node's identity, lifecycle, disk and clock
 //! - `routing`: how reads and writes reach the leader
 //! - `status`: the membership view, reports, the event log and the audit log
@@ -16,6 +17,7 @@
 mod autopilot;
 mod doctor;
 mod facade;
+mod health;
 mod local;
 mod membership;
 mod routing;
@@ -24,6 +26,7 @@ mod tasks;
 #[cfg(test)]
 mod tests;
 
+pub use self::health::{FaultKind, Probe};
 pub use self::local::incident::Incident;
 pub use self::local::lifecycle::Stop;
 pub use self::local::options::Options;

@@ -199,6 +199,7 @@ impl Peer {
             let opened = session.key.open_answer(status, sequence, answer);
             answer = opened.ok_or_else(|| self.no_answer("the response failed authentication".to_owned()))?;
             self.peers.hearing.note(self.target.raft_id);
+            self.peers.round_trips.note_response(self.target.raft_id);
         }
         if status == 200 {
             return if is_sealed {

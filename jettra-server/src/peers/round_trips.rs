@@ -1,6 +1,6 @@
-//! Measured round-trip times to the other members.
+//! Measured round-trip times to the other members, and which of them respond.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -12,12 +12,15 @@ const MIN_SAMPLES: usize = 3;
 
 /// The latest round-trip times, by Raft id.
 #[derive(Debug, Default)]
-pub(crate) struct RoundTrips(Mutex<HashMap<u64, VecDeque<Duration>>>);
+pub(crate) struct RoundTrips {
+    samples: Mutex<HashMap<u64, VecDeque<Duration>>>,
+    responders: Mutex<BTreeSet<u64>>,
+}
 
 impl RoundTrips {
     /// Records a call to the member `raft_id` that took `elapsed`.
     pub(crate) fn record(&self, raft_id: u64, elapsed: Duration) {
-        let mut all = self.0.lock();
+        let mut all = self.samples.lock();
         let samples = all.entry(raft_id).or_default();
         if samples.len() == MAX_SAMPLES {
             samples.pop_front();
@@ -25,14 +28,24 @@ impl RoundTrips {
         samples.push_back(elapsed);
     }
 
+    /// Records a response of the member `raft_id` to any call.
+    pub(crate) fn note_response(&self, raft_id: u64) {
+        self.responders.lock().insert(raft_id);
+    }
+
+    /// The members that have responded since the previous call of this method.
+    pub(crate) fn take_responders(&self) -> BTreeSet<u64> {
+        std::mem::take(&mut *self.responders.lock())
+    }
+
     /// Forgets the members that are not measured any more.
     pub(crate) fn retain(&self, is_measured: impl Fn(u64) -> bool) {
-        self.0.lock().retain(|id, _| is_measured(*id));
+        self.samples.lock().retain(|id, _| is_measured(*id));
     }
 
     /// The round-trip time to the member `raft_id`: the shortest recent sample, since load only adds to it.
     pub(crate) fn get(&self, raft_id: u64) -> Option<Duration> {
-        self.0.lock().get(&raft_id).filter(|samples| samples.len() >= MIN_SAMPLES)?.iter().min().copied()
+        self.samples.lock().get(&raft_id).filter(|samples| samples.len() >= MIN_SAMPLES)?.iter().min().copied()
     }
 
     /// A timeout for a call to the member `raft_id`: `work`, plus the round trips of a new TLS connection and a request.

@@ -124,6 +124,8 @@ impl Machine {
 
     async fn apply_batch(&mut self, batch: Vec<(Entry, Option<ApplyResponder<TypeConfig>>)>) -> io::Result<()> {
         let Some(last) = batch.last().map(|(entry, _)| entry.log_id) else { return Ok(()) };
+        self.store.set_applying_index(last.index);
+
         let bytes: usize = batch.iter().map(|(entry, _)| size(entry)).sum();
         let started = Instant::now();
         let blocking = &self.store.environment().blocking;

@@ -43,6 +43,8 @@ pub struct StateStore {
     /// Signals that the write buffer is nearly full, once per checkpoint.
     filling: Notify,
     is_notified: AtomicBool,
+    /// See [`StateStore::applying_index`].
+    applying: AtomicU64,
     /// The log that checkpoints wait for.
     log: OnceLock<LogStore>,
     /// The first fatal error of the state.
@@ -216,6 +218,7 @@ impl StateStore {
             last: AtomicU64::new(generation),
             filling: Notify::new(),
             is_notified: AtomicBool::new(false),
+            applying: AtomicU64::new(0),
             log: OnceLock::new(),
             fault: OnceLock::new(),
             failed: Notify::new(),
@@ -247,6 +250,15 @@ impl StateStore {
         let reached = state.durable_point();
         self.is_notified.store(false, Ordering::Relaxed);
         reached
+    }
+
+    /// The last log index that was passed to `apply`. It exceeds the applied index while a batch is in progress.
+    pub(crate) fn applying_index(&self) -> u64 {
+        self.applying.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_applying_index(&self, index: u64) {
+        self.applying.store(index, Ordering::Relaxed);
     }
 
     /// Requests a checkpoint if the write buffer is nearly full.

@@ -9,7 +9,7 @@ use jettra_client::wire::HealthReport;
 use super::access;
 use super::context::Context;
 use super::shared::Service;
-use crate::cluster::EventQuery;
+use crate::cluster::{Cluster, EventQuery, FaultKind};
 use crate::error::Result;
 use crate::raft::ServerState;
 
@@ -57,12 +57,9 @@ pub async fn readiness(service: &Service) -> Vec<Check> {
     if service.auth.is_being_set() {
         add("administrator", true, Err("the configured password is not set yet".to_owned()));
     }
-    let disk = if cluster.disk.is_full() {
-        Err("nearly full: only writes that free space are accepted".to_owned())
-    } else {
-        Ok("has free space".to_owned())
-    };
-    add("disk", false, disk);
+    for check in fault_checks(cluster, consensus.id(), status.believed) {
+        add(check.name, check.is_required, check.result);
+    }
     add("raft", true, status.halted.as_ref().map_or(Ok("running".to_owned()), |fault| Err(fault.to_string())));
     let leader = match status.believed.and_then(|id| status.member(id)) {
         Some(leader) => Ok(format!("{} at {}", leader.name, leader.url)),
@@ -78,6 +75,31 @@ pub async fn readiness(service: &Service) -> Vec<Check> {
     // Without a leader the lag is unknown, and the check of the leader has failed.
     let is_behind = !is_current && status.believed.is_some();
     add("state", true, if is_behind { Err(format!("{applied}: catching up with the leader")) } else { Ok(applied) });
+    checks
+}
+
+/// The check of the disk, and one check for each other fault of the node `id`.
+fn fault_checks(cluster: &Cluster, id: u64, leader: Option<u64>) -> Vec<Check> {
+    let health = cluster.local.health.verdicts();
+    let stalled_disk = health.fault(id, FaultKind::Disk);
+    let disk = match stalled_disk {
+        Some(fault) => Err(fault.to_string()),
+        None if cluster.disk.is_full() => Err("nearly full: only writes that free space are accepted".to_owned()),
+        None => Ok("has free space".to_owned()),
+    };
+    let mut checks = vec![Check { name: "disk", is_required: stalled_disk.is_some(), result: disk }];
+
+    if let Some(fault) = health.fault(id, FaultKind::Apply) {
+        checks.push(Check { name: "apply", is_required: true, result: Err(fault.to_string()) });
+    }
+
+    // Requests need only the link with the leader. Without a leader, any link may be the cause.
+    let needed_link = health.broken_leader_link(id);
+    let mut links = health.faults.iter().filter(|fault| fault.kind == FaultKind::Link);
+    if let Some(fault) = needed_link.or(links.find(|fault| fault.id == id || fault.peer_id() == Some(id))) {
+        let is_required = needed_link.is_some() || leader.is_none();
+        checks.push(Check { name: "link", is_required, result: Err(fault.to_string()) });
+    }
     checks
 }
 
@@ -113,13 +135,18 @@ pub async fn update_gauges(service: &Service) {
     let dir = service.config.data_dir.clone();
     let disk = service.environment().disk.clone();
     let measure = move || ["state", "log"].map(|part| (part, disk.used_bytes(&dir.join(part))));
-    for (part, bytes) in service.environment().blocking.spawn(measure).await.into_iter().flatten() {
+    let health = &service.cluster.local.health;
+    let sizes = health.unless_stalled(async { service.environment().blocking.spawn(measure).await.ok() }).await;
+    for (part, bytes) in sizes.flatten().into_iter().flatten() {
         // A node that waits to be registered has neither yet.
         metrics::gauge!("jettra_data_bytes", "part" => part).set(bytes.unwrap_or(0) as f64);
     }
     if let Some(ms) = service.cluster.tls.earliest_expiry() {
         metrics::gauge!("jettra_tls_expiry_timestamp_seconds").set((ms / 1000) as f64);
     }
+    let vitals = health.observer.lock().own().clone();
+    metrics::gauge!("jettra_stall_seconds", "kind" => "disk").set(vitals.sync.current_ms as f64 / 1000.0);
+    metrics::gauge!("jettra_stall_seconds", "kind" => "apply").set(vitals.apply.current_ms as f64 / 1000.0);
     service.cluster.local.scheduler.update_gauges();
     update_raft_gauges(service);
 }

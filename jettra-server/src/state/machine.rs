@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
@@ -51,6 +51,8 @@ struct Inner {
     feed: Arc<ChangeFeed>,
     /// The results of the last `digest_check` commands, oldest first.
     checks: Mutex<VecDeque<DigestCheck>>,
+    /// See [`State::staged_index`].
+    staged_index: AtomicU64,
     /// The progress of the scrub.
     scrub: Mutex<ScrubTrackers>,
     /// See [`Stage::queue_fronts`].
@@ -92,6 +94,7 @@ impl State {
             timeline: Mutex::new(timeline),
             feed,
             checks: Mutex::default(),
+            staged_index: AtomicU64::new(0),
             scrub: Mutex::default(),
             queue_fronts: Mutex::default(),
             expiry_cursors: Mutex::default(),
@@ -175,6 +178,11 @@ impl State {
         self.apply_runs(entries, u64::MAX, RunKind::Shared)
     }
 
+    /// The last entry that this process has executed. It shows progress within a run, whose writes are not readable yet.
+    pub(crate) fn staged_index(&self) -> u64 {
+        self.0.staged_index.load(Ordering::Relaxed)
+    }
+
     fn apply_runs(&self, entries: &[LogEntry<'_>], mut allowance: u64, kind: RunKind) -> Result<Vec<Outcome>, Halt> {
         let (mut outcomes, is_limited) = (Vec::with_capacity(entries.len()), allowance < u64::MAX);
         let (mut is_deferred, mut outcome_bytes) = (false, 0);
@@ -196,6 +204,7 @@ impl State {
                         allowance = allowance.saturating_sub(stage.budget.used());
                     }
                     stage.commit();
+                    self.0.staged_index.store(entry.index, Ordering::Relaxed);
                     self.record_second(stage.rev, stage.now_ms() / 1000);
                     outcome_bytes += outcome.memory_bytes();
                     outcomes.push(outcome);

@@ -2,7 +2,7 @@
 
 use super::finding::Found;
 use super::input::{HealthInput, Standing};
-use super::{data, machines, non_member, passwords, replication, split_brain, timing, votes};
+use super::{data, faults, machines, non_member, passwords, replication, split_brain, timing, votes};
 
 /// One kind of finding.
 type Finding = fn(&HealthInput, &mut Vec<Found>);
@@ -13,6 +13,8 @@ const FINDINGS: &[Finding] = &[
     split_brain::foreign_peers,
     votes::leaderless,
     replication::digest_alarms,
+    faults::stalls,
+    faults::links,
     machines::disks,
     machines::unmerged_runs,
     votes::silent,

@@ -2,6 +2,7 @@
 
 use jettra_client::wire::{ClusterEvent, Quorum};
 
+use crate::cluster::health::Fault;
 use crate::cluster::local::split_brain::Claim;
 use crate::cluster::status::report::Report;
 use crate::peers::Other;
@@ -21,6 +22,8 @@ pub struct HealthInput {
     /// Since when nobody leads, where that can be known.
     pub leaderless_since: Option<u64>,
     pub members: Vec<MemberHealth>,
+    /// Stalled nodes and broken links.
+    pub faults: Vec<Fault>,
     /// Alarms of the journal that are not over.
     pub alarms: Vec<ClusterEvent>,
     /// How often the archive was interrupted within the last interval of the backup schedule.

@@ -2,7 +2,7 @@
 //!
 //! - `mod`: gathers the input, on the leader if it is reachable; `input`: its types
 //! - `diagnose`: the list of checks, a pure function of the input
-//! - `votes`, `replication`, `machines`, `timing`, `data`, `passwords`, `split_brain`, `non_member`: the checks
+//! - `votes`, `faults`, `replication`, `machines`, `timing`, `data`, `passwords`, `split_brain`, `non_member`: the checks
 //! - `notices`, `definitions`, `zones`: conditions that do not affect health
 //! - `text`: formatting shared by the checks
 //! - `finding`: a finding, and when it was first seen
@@ -11,6 +11,7 @@ mod cluster_time;
 mod data;
 mod definitions;
 mod diagnose;
+mod faults;
 mod finding;
 mod input;
 mod machines;
@@ -28,7 +29,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use jettra_client::wire::{ClusterEvent, Diagnosis, EventKind, HealthReport, Status};
+use jettra_client::wire::{ClusterEvent, Diagnosis, EventKind, Finding, HealthReport, Status};
 use parking_lot::Mutex;
 use serde_json::json;
 
@@ -71,13 +72,7 @@ impl Doctor {
 
     /// The response of `GET /api/cluster/doctor`.
     pub async fn report(&self) -> HealthReport {
-        let environment = &self.local.environment;
-        let mut notices = Vec::new();
-        if let Some(consensus) = self.local.lifecycle.running() {
-            notices.extend(notices::all(&consensus, environment.clock.now_ms()).await);
-            notices.extend(zones::notice(&self.local, &consensus).await);
-            notices.extend(self.definitions.current(&consensus.state(), environment).await);
-        }
+        let mut notices = self.local.health.unless_stalled(self.stored_notices()).await.unwrap_or_default();
 
         let diagnosis = self.diagnosis().await;
         let members = self.gather().await.members;
@@ -87,11 +82,26 @@ impl Doctor {
         HealthReport::new(diagnosis.findings, notices)
     }
 
+    /// The notices that are read from the store.
+    async fn stored_notices(&self) -> Vec<Finding> {
+        let environment = &self.local.environment;
+        let mut notices = Vec::new();
+        if let Some(consensus) = self.local.lifecycle.running() {
+            notices.extend(notices::all(&consensus, environment.clock.now_ms()).await);
+            notices.extend(zones::notice(&self.local, &consensus).await);
+            notices.extend(self.definitions.current(&consensus.state(), environment).await);
+        }
+        notices
+    }
+
     /// The leader's view, or this node's own where the leader is not in reach.
     pub async fn diagnosis(&self) -> Diagnosis {
         if let Some(consensus) = self.local.lifecycle.running() {
             let picture = consensus.picture();
             let leader = picture.believed.filter(|id| *id != consensus.id() && self.local.consensus().is_ok());
+
+            // The leader may be unreachable, or run a version that ignores this node's fault.
+            let leader = leader.filter(|_| !self.local.health.verdicts().is_impaired(consensus.id()));
             if let Some((id, member)) = leader.and_then(|id| Some((id, picture.member(id)?))) {
                 let peer = self.local.peers.member(id, &member.url);
                 let (cluster, from) = (consensus.cluster().to_owned(), consensus.id());
@@ -132,6 +142,7 @@ impl Doctor {
             leader: None,
             leaderless_since: None,
             members: Vec::new(),
+            faults: Vec::new(),
             alarms: Vec::new(),
             archive_interruptions: 0,
             claim,
@@ -142,9 +153,10 @@ impl Doctor {
         if let Some(consensus) = consensus
             && matches!(input.standing, Standing::Member | Standing::Alone)
         {
-            let events = recent_events(&consensus).await;
+            let events = local.health.unless_stalled(recent_events(&consensus)).await.unwrap_or_default();
             self.add_members(&mut input, &consensus, &events).await;
             add_alarms(&mut input, &consensus, &events);
+            input.faults = local.health.verdicts().faults.clone();
         }
         input
     }

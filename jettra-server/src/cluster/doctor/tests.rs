@@ -75,6 +75,7 @@ fn healthy(voters: u64) -> HealthInput {
         leader: Some("node1".to_owned()),
         leaderless_since: None,
         members: (1..=voters).map(member).collect(),
+        faults: Vec::new(),
         alarms: Vec::new(),
         archive_interruptions: 0,
         claim: None,

@@ -151,6 +151,11 @@ impl DiskGuard {
         if self.is_exhausted.load(Ordering::Relaxed) { self.missing_bytes() } else { 0 }
     }
 
+    /// The free bytes at the last refresh.
+    pub fn free_bytes(&self) -> u64 {
+        self.disk_free.load(Ordering::Relaxed)
+    }
+
     /// The free bytes above the reserve.
     pub fn spare_bytes(&self) -> u64 {
         self.disk_free.load(Ordering::Relaxed).saturating_sub(self.reserve())

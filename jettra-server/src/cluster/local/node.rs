@@ -12,6 +12,7 @@ use super::lifecycle::Lifecycle;
 use super::node_url::normalize_url;
 use super::options::Options;
 use super::split_brain::SplitBrainGuard;
+use crate::cluster::health::Health;
 use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::peers::{NodeInfo, Peers, RPC_VERSION};
@@ -34,6 +35,7 @@ pub struct LocalNode {
     pub promise: PromiseStore,
     pub split_brain: SplitBrainGuard,
     pub lifecycle: Lifecycle,
+    pub health: Health,
     pub scheduler: Arc<Scheduler>,
     pub peers: Arc<Peers>,
     pub tls: Arc<Tls>,
@@ -55,6 +57,7 @@ impl LocalNode {
             promise: PromiseStore::load(&data_dir, &identity.get())?,
             split_brain: SplitBrainGuard::load(&data_dir, &identity.get())?,
             lifecycle: Lifecycle::new(data_dir.path.clone()),
+            health: Health::default(),
             scheduler: Scheduler::new(&environment),
             options,
             environment,

@@ -24,11 +24,6 @@ pub fn transfer_attempt(raft: &Settings) -> Duration {
     rounds(raft, 2)
 }
 
-/// The limit for a leadership transfer, which leaves time to try a second voter.
-pub fn transfer(raft: &Settings) -> Duration {
-    rounds(raft, 4)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -52,12 +47,11 @@ mod tests {
         assert!(catch_up(&raft) > 6 * round_trip + 2 * fsync + raft.heartbeat);
         // Sent: the last entries, the request to campaign, the votes. Stored: the entries, its vote, the other votes.
         assert!(transfer_attempt(&raft) > 3 * round_trip + 3 * fsync);
-        assert!(transfer(&raft) >= 2 * transfer_attempt(&raft));
     }
 
     #[test]
     fn limits_grow_with_the_election_timeout_and_have_a_floor() {
-        for limit in [catch_up, transfer_attempt, transfer] {
+        for limit in [catch_up, transfer_attempt] {
             assert_eq!(limit(&timing(50, 200, 400)), MIN_TIMEOUT);
             assert_eq!(limit(&timing(500, 2400, 3200)), 2 * limit(&timing(250, 1200, 1600)));
         }

@@ -6,6 +6,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::plan::{self, Action, CAUGHT_UP, Verdict};
+use crate::cluster::health::{Condition, FaultKind};
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::status::report::fetch_report;
 use crate::cluster::status::view::{MembershipView, Unready, heard_within, is_behind, lag};
@@ -25,29 +26,50 @@ const HEARD: Duration = Duration::from_secs(1);
 /// it is ACTIVE yet: a stop right after a crash must not cost the majority. But nothing is refused for a voter that
 /// is heard again in a moment, or that a leader just elected has not heard yet.
 ///
-/// A voter is relied on only if it is not draining and has every entry that the log held when the assessment began.
+/// A voter is relied on only if it is not draining, has no fault, and has stored every entry that the log held when the
+/// assessment began. This includes the leader, which can commit entries without its own disk.
 pub async fn assess(local: &LocalNode, consensus: &Consensus, action: Action) -> Verdict {
     let (started, log_end) = (Instant::now(), consensus.picture().last);
     let draining = match action {
         Action::Add | Action::AddReplica | Action::Keep | Action::Promote(_) | Action::Resume(_) => Vec::new(),
         _ => draining_voters(local, consensus).await,
     };
+
+    // The links of this node do not matter if it is about to give up leadership.
+    let keeps_leading = match action {
+        Action::Lead(_) => false,
+        Action::Stop(id) | Action::Remove(id) | Action::Demote(id) | Action::Pause(id) => id != consensus.id(),
+        _ => true,
+    };
     loop {
+        let health = local.health.verdicts();
         let mut view = MembershipView::gather(consensus, local.options().inactive_after.min(SILENT));
         let matched = consensus.picture().matched;
         for member in &mut view.members {
+            let condition = health.condition(member.raft_id);
             if draining.contains(&member.raft_id) {
                 member.unready = Some(Unready::Draining);
-            } else if !member.leads && matched.get(&member.raft_id).is_some_and(|index| *index < Some(log_end)) {
+            } else if condition == Condition::Stalled {
+                member.unready = Some(Unready::Stalled);
+            } else if condition == Condition::Disconnected && keeps_leading {
+                member.unready = Some(Unready::Disconnected);
+            } else if matched.get(&member.raft_id).is_some_and(|index| *index < Some(log_end)) {
                 member.unready = Some(Unready::Behind);
             }
         }
-        let verdict = plan::judge(&view, action, local.url());
+
+        let mut verdict = plan::judge(&view, action, local.url());
         let in_doubt = view.voters().any(|voter| match voter.active() {
             true => voter.unready == Some(Unready::Behind) && started.elapsed() < REPLICATION_WAIT,
             false => !voter.gone && started.elapsed() < FIRST_HEARD,
         });
         if verdict.allowed || !in_doubt {
+            // A voter with a fault may look merely unreachable.
+            if !verdict.allowed
+                && let Some(fault) = health.faults.iter().find(|fault| fault.kind != FaultKind::FullDisk)
+            {
+                verdict.reason = format!("{}; {fault}", verdict.reason);
+            }
             return match action {
                 Action::Stop(_) => verdict.with_zones(&view, &consensus.state().members(), action),
                 _ => verdict,

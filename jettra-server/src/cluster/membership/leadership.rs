@@ -7,6 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::plan::why_not_lead;
+use crate::cluster::health::{Condition, Reason};
 use crate::cluster::local::clock::{ClusterClock, MAX_SKEW_MS};
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::local::timeouts;
@@ -17,6 +18,7 @@ use crate::state::MemberDoc;
 
 /// How long handing over may take.
 const HAND_OVER: Duration = Duration::from_secs(2);
+const ELIGIBILITY_WAIT: Duration = Duration::from_secs(1);
 
 /// Hands leadership to the voter best able to take it. True when this node does not lead then.
 pub async fn transfer_leadership(local: &LocalNode, consensus: &Arc<Consensus>, limit: Duration) -> bool {
@@ -24,7 +26,7 @@ pub async fn transfer_leadership(local: &LocalNode, consensus: &Arc<Consensus>, 
 }
 
 /// Transfers leadership to the best voter that `may` accepts. Returns whether this node no longer leads.
-pub async fn transfer_leadership_among(
+async fn transfer_leadership_among(
     local: &LocalNode,
     consensus: &Arc<Consensus>,
     limit: Duration,
@@ -44,7 +46,11 @@ pub async fn transfer_leadership_among(
                 // A voter that has failed to take over may be unable to call the others, so they get their turn first.
                 let view = MembershipView::gather(consensus, local.options().inactive_after);
                 let eligible = view.members.iter().filter(|m| !m.leads && why_not_lead(m).is_none() && may(m.raft_id));
-                if let Some(best) = eligible.min_by_key(|m| (failed.contains(&m.raft_id), m.lag, m.raft_id)) {
+                let health = local.health.verdicts();
+                let best = eligible
+                    .filter(|m| health.condition(m.raft_id) != Condition::Stalled)
+                    .min_by_key(|m| (failed.contains(&m.raft_id), health.is_impaired(m.raft_id), m.lag, m.raft_id));
+                if let Some(best) = best {
                     if consensus.transfer(best.raft_id, left.min(per_attempt)).await {
                         return true;
                     }
@@ -61,6 +67,39 @@ pub async fn transfer_leadership_among(
         }
         tokio::time::sleep(Duration::from_millis(20).min(left)).await;
     }
+}
+
+/// Makes one automatic attempt to transfer leadership to `target`, unless the back-off forbids it. Returns whether this
+/// node knows of another leader afterwards.
+///
+/// A transfer needs neither this node's disk nor `apply`, nor a call to this node. It does need Raft's task, but if that is
+/// blocked, the heartbeats have stopped too and the others hold an election.
+pub async fn hand_over(local: &LocalNode, consensus: &Consensus, target: u64, reason: Reason) -> bool {
+    if !local.health.may_hand_over(reason) {
+        return false;
+    }
+    if reason == Reason::Priority && !becomes_eligible(local, consensus, target).await {
+        return false;
+    }
+
+    metrics::counter!("jettra_handovers_total", "reason" => reason.as_str()).increment(1);
+    let limit = timeouts::transfer_attempt(&local.options().raft);
+    let has_moved = tokio::time::timeout(limit, consensus.transfer(target, limit)).await.unwrap_or(false);
+    local.health.note_handover(reason);
+    has_moved
+}
+
+/// Waits briefly for a moment in which `target` can take over. Under load, its lag changes with every batch.
+async fn becomes_eligible(local: &LocalNode, consensus: &Consensus, target: u64) -> bool {
+    let deadline = Instant::now() + ELIGIBILITY_WAIT;
+    while Instant::now() < deadline {
+        let view = MembershipView::gather(consensus, local.options().inactive_after);
+        if view.member(target).is_some_and(|member| why_not_lead(member).is_none()) {
+            return true;
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    false
 }
 
 /// Hands the lead over where a change is about this node, which leads: the next leader makes it then.

@@ -68,7 +68,24 @@ impl Forwarder {
                 let why = last.unwrap_or_else(|| "no leader is known".to_owned());
                 return Err(if doubt { Error::in_doubt(&why) } else { Error::no_leader_in_time(&why) });
             }
-            let not = match here(consensus.clone(), left).await {
+
+            // Otherwise a client would wait here until its timeout, although other nodes serve.
+            let health = &self.local.health;
+            if health.is_left_behind() {
+                let why = self.describe_stall();
+                return Err(if doubt {
+                    Error::in_doubt(&why)
+                } else {
+                    Error::unavailable(format!("{why}: use another node"))
+                });
+            }
+            let attempt = tokio::select! {
+                biased;
+                attempt = here(consensus.clone(), left) => attempt,
+                () = health.wait_until_left_behind() => return Err(Error::in_doubt(&self.describe_stall())),
+            };
+
+            let not = match attempt {
                 Ok(Ok(done)) => return Ok(Reached::Here(done)),
                 Ok(Err(not)) => NotLeader { leader: consensus.sending_leader().or(not.leader) },
                 Err(e) if repeatable && may_repeat(&e) => {
@@ -132,6 +149,11 @@ impl Forwarder {
             }
             consensus.changed(Duration::from_millis(20).min(call.left())).await;
         }
+    }
+
+    fn describe_stall(&self) -> String {
+        let health = self.local.health.verdicts();
+        health.own_stall().map_or_else(|| "this node was stalled".to_owned(), ToString::to_string)
     }
 
     /// Clients are told little of what nodes say to each other about who they are: so it stands in the log.

@@ -24,16 +24,22 @@ pub struct MachineCache {
     local: Arc<LocalNode>,
     /// The metrics of other members by Raft id, and when they were fetched.
     cache: Mutex<BTreeMap<u64, (Instant, MachineMetrics)>>,
+    /// The latest metrics of this host.
+    own: Mutex<MachineMetrics>,
 }
 
 impl MachineCache {
     pub fn new(local: &Arc<LocalNode>) -> Arc<Self> {
-        Arc::new(MachineCache { local: local.clone(), cache: Mutex::default() })
+        Arc::new(MachineCache { local: local.clone(), cache: Mutex::default(), own: Mutex::default() })
     }
 
-    /// The metrics of this node's host.
+    /// The metrics of this node's host. While its disk is stalled, the last ones that were measured.
     pub async fn own(&self) -> MachineMetrics {
-        self.local.data_dir.read(|dir, environment| Ok(environment.host.metrics(dir))).await.unwrap_or_default()
+        let measure = self.local.data_dir.read(|dir, environment| Ok(environment.host.metrics(dir)));
+        if let Some(Ok(metrics)) = self.local.health.unless_stalled(measure).await {
+            *self.own.lock() = metrics;
+        }
+        self.own.lock().clone()
     }
 
     /// The numbers of all members' machines that tell them in time.

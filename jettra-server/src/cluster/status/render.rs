@@ -5,13 +5,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use jettra_client::wire::{ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, NodeView, Role};
+use jettra_client::wire::{
+    ClusterView, FederatedConfig, FederatedNode, FederatedView, JoinProgress, NodeFault, NodeView, Role,
+};
 use serde_json::json;
 use tokio::time::Instant;
 
 use super::machines::{MachineCache, STATUS_TIMEOUT};
 use super::samples::Samples;
 use super::view::{MemberState, MembershipView, observe, role};
+use crate::cluster::health::Fault;
 use crate::cluster::local::node::LocalNode;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
@@ -93,6 +96,18 @@ impl Renderer {
         (view.failure_tolerance, view.quorum) = (Some(quorum.failure_tolerance), Some(quorum));
         view.nodes = seen.nodes;
         Ok(view)
+    }
+
+    /// The faults that this node knows of, most severe first. A fenced node knows only its own.
+    pub fn faults(&self) -> Vec<NodeFault> {
+        if let Err(error) = self.local.check_not_fenced() {
+            let mut fault = NodeFault::default();
+            fault.kind = "fenced".to_owned();
+            fault.node = self.local.name();
+            fault.message = error.message().to_owned();
+            return vec![fault];
+        }
+        self.local.health.verdicts().faults.iter().map(Fault::to_wire).collect()
     }
 
     /// What `GET /api/federated` answers.

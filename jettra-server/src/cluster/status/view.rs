@@ -28,6 +28,10 @@ pub enum Unready {
     Behind,
     /// It is about to stop.
     Draining,
+    /// It cannot sync or apply its log.
+    Stalled,
+    /// Its link with the leader fails in one direction.
+    Disconnected,
 }
 
 impl Unready {
@@ -36,6 +40,8 @@ impl Unready {
         match self {
             Unready::Behind => "is behind",
             Unready::Draining => "is shutting down",
+            Unready::Stalled => "has a stalled disk or store",
+            Unready::Disconnected => "has a broken link with the leader",
         }
     }
 }

@@ -15,8 +15,8 @@
 //! - `forks`: keeps the backups of a copied or rolled-back data directory apart
 //! - `schedule`: the backup schedule and history, which the backup tasks share; `backup_view`: their confirmed state
 //! - `rules`: raises an alarm for rules that lack their index
-//! - `failure_detector`: probes the members while there is no leader; `round_trips`: measures round-trip times
-//! - `full_leader`: transfers leadership away from a full disk
+//! - `failure_detector`: probes the members while there is no leader; `round_trips`: probes them at all times
+//! - `health_monitor`: detects faults and moves leadership away from them; `disk_probe`: syncs an idle log
 //! - `addresses`: stores the members' addresses
 //! - `other_clusters`: finds other clusters among `Peers`, and relays their claims
 //! - `health_check`: runs the doctor for the metrics; `progress`: tracks whether this node keeps up with the leader
@@ -41,12 +41,13 @@ mod cleanup;
 pub mod context;
 mod copies;
 pub mod digests;
+mod disk_probe;
 mod elections;
 mod expiry;
 mod failure_detector;
 mod forks;
-mod full_leader;
 mod health_check;
+mod health_monitor;
 mod history;
 mod indexes;
 pub mod missing_backups;
@@ -73,7 +74,8 @@ use crate::raft::Consensus;
 pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, roles::Roles::default());
     runner::spawn(cx, consensus, failure_detector::FailureDetector);
-    runner::spawn(cx, consensus, full_leader::FullLeader);
+    runner::spawn(cx, consensus, health_monitor::HealthMonitor::default());
+    runner::spawn(cx, consensus, disk_probe::DiskProbe::default());
     runner::spawn(cx, consensus, round_trips::Probes::default());
     runner::spawn(cx, consensus, promotion::Promotion::default());
     runner::spawn(cx, consensus, autopilot::Steps::default());

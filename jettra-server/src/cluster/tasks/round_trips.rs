@@ -1,24 +1,30 @@
-//! Measures the round-trip time to the other members, for timeouts and for the doctor.
+//! Probes the other members. A probe measures the round-trip time, and carries the vitals of both nodes.
 //!
 //! The calls also keep a session and a connection open between voters, which saves an election three round trips.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use serde::de::IgnoredAny;
-use serde_json::json;
+use serde::Deserialize as _;
+use serde_json::Value;
+use tokio::io::AsyncReadExt as _;
 use tokio::task::JoinSet;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
-use crate::raft::{Consensus, Envelope, ServerState};
+use crate::cluster::health::{PortState, Probe, Space, Vitals};
+use crate::cluster::local::node::LocalNode;
+use crate::cluster::status::report::fetch_report;
+use crate::peers::{Peer, PeerError};
+use crate::raft::{Consensus, Envelope, Picture, ServerState};
 
 /// Short enough that a first node without its data is called before it starts a second cluster: see `local::split_brain`.
 const INTERVAL: Duration = Duration::from_millis(500);
 const TIMEOUT: Duration = Duration::from_secs(3);
+/// The time for a TCP handshake, including one retransmission.
+const HANDSHAKE_TIMEOUT: Duration = Duration::from_millis(1_500);
 
-/// Calls every voter, and on the leader every member.
 #[derive(Default)]
 pub(super) struct Probes {
     /// The calls in flight. They are not awaited, so an unreachable member does not delay the others.
@@ -34,27 +40,69 @@ impl PeriodicTask for Probes {
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         while self.calls.try_join_next().is_some() {}
+
+        let local = &cx.local;
         let picture = consensus.picture();
-        let voters = picture.voters();
         let mut members = consensus.state().members();
-        members.retain(|doc| {
-            let is_needed = voters.contains(&doc.raft_id) || picture.state == ServerState::Leader;
-            is_needed && doc.raft_id != picture.id && picture.member(doc.raft_id).is_some()
-        });
-        cx.local.peers.round_trips.retain(|id| members.iter().any(|doc| doc.raft_id == id));
-        if cx.local.peers.removed_at().is_some() {
-            return;
-        }
+        members.retain(|doc| is_probed(local, &picture, doc.raft_id));
+        local.peers.round_trips.retain(|id| members.iter().any(|doc| doc.raft_id == id));
+
         for doc in members {
-            let (peers, to) = (cx.local.peers.clone(), doc.raft_id);
-            let call = Envelope { cluster: consensus.cluster().to_owned(), from: picture.id, to, body: json!({}) };
-            self.calls.spawn(async move {
-                let (peer, started) = (peers.member(to, &doc.url), Instant::now());
-                // Every version answers this call from memory.
-                if peer.call_json::<IgnoredAny>("/raft/rpc/nodes", &call, TIMEOUT).await.is_ok() {
-                    peers.round_trips.record(to, started.elapsed());
-                }
-            });
+            let peer = local.peers.member(doc.raft_id, &doc.url);
+            if local.health.observer.lock().needs_port_state(doc.raft_id) {
+                self.calls.spawn(check_port(local.clone(), peer.clone()));
+            }
+            self.calls.spawn(probe(local.clone(), consensus.clone(), peer));
         }
     }
+}
+
+/// Every member probes the other voters, and the leader probes all other members.
+pub(super) fn is_probed(local: &LocalNode, picture: &Picture, id: u64) -> bool {
+    let is_needed = picture.state == ServerState::Leader || picture.voters().contains(&id);
+    is_needed && id != picture.id && picture.member(id).is_some() && local.peers.removed_at().is_none()
+}
+
+async fn probe(local: Arc<LocalNode>, consensus: Arc<Consensus>, peer: Arc<Peer>) {
+    let to = peer.target().raft_id;
+    let own = local.health.observer.lock().own().clone();
+    let needs_space = own.space == Space::Full && own.leads_in.is_some();
+    let body = Probe { vitals: Some(own) };
+    let call = Envelope { cluster: consensus.cluster().to_owned(), from: consensus.id(), to, body };
+
+    // Every version answers this call from memory.
+    let started = Instant::now();
+    let response = match peer.call_json::<Value>("/raft/rpc/nodes", &call, TIMEOUT).await {
+        Ok(response) => response,
+        // An overloaded member rejects calls before it decrypts them, but its link works.
+        Err(PeerError::Refused(_)) => return local.peers.round_trips.note_response(to),
+        Err(_) => return,
+    };
+    local.peers.round_trips.record(to, started.elapsed());
+
+    // Versions before 0.5 send no vitals, and only their report shows their free space.
+    let vitals = match response.get("vitals") {
+        Some(vitals) => Vitals::deserialize(vitals).ok(),
+        None if needs_space => {
+            let report = fetch_report(&local, &consensus, to, &peer.target().url).await;
+            report.map(|report| Vitals { space: Space::of(report.disk_free, report.disk_reserve), ..Vitals::default() })
+        }
+        None => Some(Vitals { space: Space::Unknown, ..Vitals::default() }),
+    };
+    local.health.observer.lock().receive(to, vitals);
+}
+
+/// Opens a bare connection to a member that does not respond, to distinguish a firewall from a slow proxy or resolver.
+async fn check_port(local: Arc<LocalNode>, peer: Arc<Peer>) {
+    let port = match timeout(HANDSHAKE_TIMEOUT, local.peers.connect_tcp(&peer.target().url)).await {
+        // A node waits for a request, whereas a proxy that cannot reach it closes the connection.
+        Ok(Ok(mut socket)) => match timeout(INTERVAL, socket.read(&mut [0])).await {
+            Ok(Ok(0) | Err(_)) => PortState::Refusing,
+            _ => PortState::Slow,
+        },
+        Ok(Err(_)) => PortState::Refusing,
+        Err(_) if peer.slow_setup().is_some() || peer.lookup_time() >= INTERVAL => PortState::Slow,
+        Err(_) => PortState::Silent,
+    };
+    local.health.observer.lock().note_port(peer.target().raft_id, port);
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use jettra_client::wire::{AutopilotChange, ClusterView, PlacementChange, RecoveryWindow};
+use jettra_client::wire::{AutopilotChange, ClusterView, NodeFault, PlacementChange, RecoveryWindow};
 use serde::Serialize;
 
 use crate::cluster::ClusterCall;
@@ -45,11 +45,14 @@ struct Status {
     view: ClusterView,
     #[serde(skip_serializing_if = "Option::is_none")]
     recovery_window: Option<RecoveryWindow>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    faults: Vec<NodeFault>,
 }
 
 async fn show(app: &Arc<App>, _: &Request) -> Result<Response> {
     let recovery_window = app.service.cluster.state().ok().and_then(|state| state.recovery_window());
-    Response::json(&Status { view: app.service.cluster.status.renderer.view().await?, recovery_window })
+    let renderer = &app.service.cluster.status.renderer;
+    Response::json(&Status { view: renderer.view().await?, recovery_window, faults: renderer.faults() })
 }
 
 impl MemberRequest {

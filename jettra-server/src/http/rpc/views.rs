@@ -7,7 +7,7 @@ use serde::Deserialize;
 
 use super::joining::Nothing;
 use super::{Caller, between_members, json_bytes};
-use crate::cluster::{DigestRequest, NodeTraffic};
+use crate::cluster::{DigestRequest, NodeTraffic, Probe};
 use crate::error::Result;
 use crate::http::app::App;
 use crate::service::activity::node;
@@ -30,9 +30,17 @@ pub(super) async fn machine(app: &Arc<App>, caller: Caller, body: Bytes) -> Resu
     json_bytes(&app.service.cluster.status.machines.own().await)
 }
 
-/// `nodes`: the members as this node sees them.
+/// `nodes`: the members as this node sees them, or its vitals if the caller sends its own.
 pub(super) async fn nodes(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    between_members::<Nothing>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<Probe>(app, caller.member()?, &body)?;
+    let observer = &app.service.cluster.local.health.observer;
+    let is_probe = call.body.vitals.is_some();
+    observer.lock().receive(call.from, call.body.vitals);
+
+    if is_probe {
+        let vitals = Some(observer.lock().own().clone());
+        return json_bytes(&Probe { vitals });
+    }
     json_bytes(&app.service.cluster.status.renderer.own_nodes()?)
 }
 

@@ -11,6 +11,7 @@ use tokio::time::Instant;
 
 use super::Shared;
 use super::entry::LogId;
+use super::sync_counts::SyncCounts;
 use super::wal::{SyncWaiters, Wal};
 use crate::sys::supervise::DropGuard;
 
@@ -37,11 +38,12 @@ pub struct Writer {
     pub has_unflushed_commit: bool,
     waiting: Vec<Waiting>,
     is_flushing: bool,
+    syncs: Arc<SyncCounts>,
 }
 
 impl Writer {
-    pub fn new(log: Box<dyn Wal>) -> Self {
-        Writer { log, has_unflushed_commit: false, waiting: Vec::new(), is_flushing: false }
+    pub fn new(log: Box<dyn Wal>, syncs: Arc<SyncCounts>) -> Self {
+        Writer { log, has_unflushed_commit: false, waiting: Vec::new(), is_flushing: false, syncs }
     }
 
     /// Queues `waiting` for the next fsync, and starts one if none is in progress.
@@ -80,7 +82,7 @@ impl Writer {
     /// The error that stopped the writer thread.
     pub fn flush(&mut self, asked: FlushWaiters) -> io::Result<()> {
         self.has_unflushed_commit = false;
-        self.log.sync(Box::new(asked)).map_err(|e| self.log.why_stopped().unwrap_or(e))
+        self.log.sync(self.syncs.track(Box::new(asked))).map_err(|e| self.log.why_stopped().unwrap_or(e))
     }
 }
 

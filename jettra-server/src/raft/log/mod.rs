@@ -13,11 +13,13 @@ mod group;
 pub(super) mod json;
 mod library;
 mod mark;
+mod progress;
 mod queue;
 mod read;
 mod recent;
 mod summary;
 mod survey;
+mod sync_counts;
 mod wal;
 
 use std::io;
@@ -49,8 +51,10 @@ use self::recent::Recent;
 use self::summary::Summary;
 pub use self::survey::{Position, Survey};
 pub(super) use self::survey::{ends_and, entries_from};
+use self::sync_counts::SyncCounts;
 pub use self::wal::{SyncDriver, SyncWaiters, Wal, WalBackend, WalRecord, WalState};
 use crate::planted::{self, Bug};
+use crate::sys::blocking::off_runtime;
 use crate::sys::environment::Environment;
 use crate::sys::fatal::FatalError;
 
@@ -80,6 +84,7 @@ struct Durable {
 }
 
 struct Shared {
+    /// Held during disk I/O. A task that waits for it can stall the whole runtime, so status is read from `summary`.
     writer: Mutex<Writer>,
     /// Locked after `writer`.
     summary: Mutex<Summary>,
@@ -93,6 +98,7 @@ struct Shared {
     /// Whether a vote, a purge or a truncation is on disk.
     has_synced: AtomicBool,
     fsyncs: Fsyncs,
+    syncs: Arc<SyncCounts>,
     chunks: Chunks,
     dir: PathBuf,
     environment: Environment,
@@ -181,13 +187,15 @@ impl LogStore {
 
         let purged = purged.map_or(0, |id| id.index + 1);
         let has_synced = vote.is_some() || purged > 0;
+        let syncs = Arc::new(SyncCounts::default());
         Ok(LogStore {
             shared: Arc::new(Shared {
                 summary: Mutex::new(Summary::of(&*log)),
                 sync_driver: log.sync_driver(),
                 environment: environment.clone(),
                 queue: Queue::default(),
-                writer: Mutex::new(Writer::new(log)),
+                writer: Mutex::new(Writer::new(log, syncs.clone())),
+                syncs,
                 recent: Mutex::new(Recent::default()),
                 durable: watch::Sender::new(Durable { last, epoch: 0 }),
                 mark: Mutex::new(mark),
@@ -316,7 +324,7 @@ impl LogStore {
 
     /// The last entry known to be committed.
     pub(super) fn committed(&self) -> Option<LogId> {
-        self.shared.writer.lock().log.state().committed
+        self.shared.summary.lock().committed
     }
 
     /// Saves a vote, and returns when it is on disk.
@@ -345,7 +353,9 @@ impl LogStore {
         }
 
         writer.has_unflushed_commit = true;
-        self.shared.note(self.shared.chunks.write(&mut *writer.log, WalRecord::Commit(committed)))
+        self.shared.note(self.shared.chunks.write(&mut *writer.log, WalRecord::Commit(committed)))?;
+        self.shared.summary.lock().committed = Some(committed);
+        Ok(())
     }
 
     /// Writes entries until the log must wait for a new chunk, and returns the remaining ones.
@@ -453,7 +463,8 @@ impl LogStore {
         }
 
         let (sender, synced) = oneshot::channel();
-        self.start_synced_write(record, Box::new(|result| drop(sender.send(result))))?;
+        // A read from a hung disk may hold the log.
+        off_runtime(|| self.start_synced_write(record, Box::new(|result| drop(sender.send(result)))))?;
         self.finish_synced_write(synced.await.ok())
     }
 

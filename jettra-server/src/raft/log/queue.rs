@@ -54,6 +54,11 @@ impl Queue {
         next
     }
 
+    /// Whether a write is queued or being executed.
+    pub fn is_active(&self) -> bool {
+        self.writes.lock().is_some()
+    }
+
     fn is_full(&self) -> bool {
         self.writes.lock().as_ref().is_some_and(|writes| writes.len() >= MAX_QUEUED)
     }
@@ -131,7 +136,7 @@ impl LogStore {
     /// Whether `bytes` can be written without waiting. If so, they are deducted from the open chunk.
     fn reserve(&self, bytes: usize) -> bool {
         let queue = &self.shared.queue;
-        if queue.writes.lock().is_some() || queue.readers.load(Ordering::Relaxed) > 0 || self.fault().is_some() {
+        if queue.is_active() || queue.readers.load(Ordering::Relaxed) > 0 || self.fault().is_some() {
             return false;
         }
 
@@ -237,6 +242,8 @@ mod tests {
         log.submit_purge(entries[0].log_id).await.unwrap();
         let second = submit(&log, &entries[2]).await;
         assert_eq!(log.bounds(), (1, 3));
+        assert_eq!(log.committed(), None);
+        assert!(log.sync_progress().is_waiting);
         assert!(log.read(2, 3, 0).await.unwrap() == entries[2..]);
         assert!(first.try_recv().is_err(), "the entry is not on disk");
 

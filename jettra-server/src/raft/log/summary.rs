@@ -12,6 +12,7 @@ pub struct Summary {
     pub purged: Option<LogId>,
     /// Never less than `purged`.
     pub last: Option<LogId>,
+    pub committed: Option<LogId>,
     pub vote: Option<Vote>,
     pub disk_bytes: u64,
     /// The bytes that can be written without filling the open chunk.
@@ -30,6 +31,7 @@ impl Summary {
         let state = log.state();
         self.purged = self.purged.max(state.purged);
         self.last = self.last.max(state.last);
+        self.committed = state.committed;
         self.vote = state.vote;
         self.disk_bytes = log.disk_bytes();
         debug_assert!(self.purged <= self.last);

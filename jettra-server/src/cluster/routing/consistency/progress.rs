@@ -16,21 +16,26 @@ const CAUGHT_UP_WITHIN: Duration = Duration::from_secs(2);
 const BEHIND_AFTER: Duration = Duration::from_secs(5);
 
 impl ReadBarrier {
-    /// Whether this node has caught up since it last had no leader, and has not fallen behind again.
+    /// Whether this node has caught up since it last had no leader, has not fallen behind again, and has no fault.
     pub fn is_current(&self) -> bool {
+        let health = self.local.health.verdicts();
+        self.keeps_up() && !health.is_impaired(health.own_id)
+    }
+
+    fn keeps_up(&self) -> bool {
         self.is_current.load(Ordering::Relaxed)
     }
 
-    /// Like [`Self::is_current`], but a node that has a leader gets `limit` to prove that it has caught up.
+    /// Like [`Self::is_current`], but ignores faults. A node that has a leader gets `limit` to prove that it has caught up.
     pub async fn confirm_current(self: &Arc<Self>, consensus: &Consensus, limit: Duration) -> bool {
         if consensus.standing().1.is_none() {
             self.is_current.store(false, Ordering::Relaxed);
-        } else if !self.is_current()
+        } else if !self.keeps_up()
             && let Err(error) = self.catch_up(&Call::internal(limit), consensus, false).await
         {
             tracing::debug!(%error, "this node has not caught up yet");
         }
-        self.is_current()
+        self.keeps_up()
     }
 
     /// Updates [`Self::is_current`]. Sends nothing to the leader while the node keeps up.
@@ -47,7 +52,7 @@ impl ReadBarrier {
 
     /// Records that a confirmed commit index was applied after `wait`.
     pub(super) fn note_applied_after(&self, wait: Duration) {
-        if !self.is_current() && wait < CAUGHT_UP_WITHIN {
+        if !self.keeps_up() && wait < CAUGHT_UP_WITHIN {
             self.is_current.store(true, Ordering::Relaxed);
         }
     }

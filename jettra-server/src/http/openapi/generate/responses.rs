@@ -35,6 +35,9 @@ pub struct ClusterView {
     /// Only in `GET /api/cluster`, from feature level 9.
     #[serde(skip_serializing_if = "Option::is_none")]
     recovery_window: Option<wire::RecoveryWindow>,
+    /// The stalled or full disks and the broken links, most severe first. Omitted if there are none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    faults: Vec<wire::NodeFault>,
 }
 
 /// The result of a statement that returns no rows.
