@@ -23,6 +23,7 @@ fn alone(dir: &std::path::Path) -> Arc<Cluster> {
         backup_dir: dir.join("backups"),
         url: "http://localhost:8080".to_owned(),
         port: 8080,
+        zone: None,
         driver_address: None,
         allowed_hosts: Vec::new(),
         distributed: true,

@@ -18,6 +18,7 @@ use crate::sys::fd_limit;
 const DEFAULT_PORT: u16 = 8080;
 /// The default of `DrainMs` in a cluster: enough for a readiness probe that runs every second.
 const CLUSTER_DRAIN: Duration = Duration::from_secs(2);
+const MAX_ZONE_BYTES: usize = 63;
 const MIB: usize = 1 << 20;
 /// What a key wants that names a certificate or its key.
 const PEM: &str = "a PEM file, such as certs/db1/cert.pem";
@@ -82,6 +83,7 @@ pub(super) fn defaults() -> Config {
         bootstrap: false,
         bootstrap_expect: 0,
         voter: true,
+        zone: None,
         peers: Vec::new(),
         advertise_url: NodeUrl::localhost(DEFAULT_PORT),
         admin_password: None,
@@ -155,6 +157,7 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         bootstrap: values.switch(keys::BOOTSTRAP)?.unwrap_or(default.bootstrap),
         bootstrap_expect: bootstrap_expect(values, &advertise_url)?,
         voter: voter(values)?,
+        zone: zone(values)?,
         peers: peers(values, &advertise_url)?,
         admin_password: secret(values, keys::ADMIN_PASSWORD)?,
         cluster_secret: cluster_secret(values, keys::CLUSTER_SECRET)?,
@@ -230,6 +233,21 @@ fn replica_set(values: &Values, url: &NodeUrl, port: Option<u16>) -> Result<Opti
         return Err(values.wrong(keys::MONGO_ADVERTISE, "a host and a port, such as db1.example.com:27017"));
     }
     Ok(Some((name, address)))
+}
+
+fn zone(values: &Values) -> Result<Option<String>, ConfigError> {
+    let Some(zone) = values.text(keys::ZONE)?.filter(|zone| !zone.is_empty()) else { return Ok(None) };
+    check_zone(&zone).map_err(|expected| values.wrong(keys::ZONE, expected))?;
+    Ok(Some(zone))
+}
+
+/// Validates the name of a zone. The error describes a valid name.
+pub(crate) fn check_zone(zone: &str) -> Result<(), &'static str> {
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    if zone.len() <= MAX_ZONE_BYTES && zone.bytes().all(is_allowed) {
+        return Ok(());
+    }
+    Err("up to 63 ASCII letters, digits, hyphens, underscores and dots, such as eu-west-1a")
 }
 
 fn host(values: &Values) -> Result<Option<String>, ConfigError> {

@@ -74,6 +74,8 @@ keys! {
         "Number of founders in Peers, which create a cluster only if all are empty; safe to leave on every node; 0 is off [default: 0]";
     VOTER = "Voter", "JETTRA_VOTER", Some("voter"), Kind::Switch,
         "Join through Peers as a voter; false joins as a read replica [default: true]";
+    ZONE = "Zone", "JETTRA_ZONE", Some("zone"), Kind::Text,
+        "Failure domain of this node, such as a data center or a rack [default: none]";
     PEERS = "Peers", "JETTRA_PEERS", Some("peers"), Kind::List,
         "URLs of nodes through which this node joins the cluster [default: none]";
     ADVERTISE_URL = "AdvertiseUrl", "JETTRA_ADVERTISE_URL", Some("advertise-url"), Kind::Text,

@@ -34,7 +34,7 @@ use std::time::Duration;
 use serde::{Serialize, Serializer};
 
 pub use crate::storage::EngineKind;
-pub(crate) use build::check_log_level;
+pub(crate) use build::{check_log_level, check_zone};
 pub use keys::{KEYS, Key, Kind};
 pub use mongo_version::MongoVersion;
 pub use types::{NodeName, NodeUrl, PASSWORD_BYTES, Secret};
@@ -77,6 +77,8 @@ pub struct Config {
     pub bootstrap_expect: usize,
     /// Whether it is to vote once its peers have registered it; else it is a read replica.
     pub voter: bool,
+    /// The node's failure domain, such as a data center or a rack.
+    pub zone: Option<String>,
     /// Nodes to ask for registration, in this order; without this node's own URL.
     pub peers: Vec<NodeUrl>,
     /// Where clients and other nodes reach this node.

@@ -56,6 +56,7 @@ pub(super) fn cluster_options(config: &Config, backend: Arc<dyn Backend>, enviro
         backup_dir: config.backup_dir.clone().unwrap_or_else(|| config.data_dir.join("backups")),
         url: config.advertise_url.as_str().to_owned(),
         port: config.port,
+        zone: config.zone.clone(),
         driver_address: config.mongo_advertise.clone(),
         allowed_hosts: config.allowed_hosts.clone(),
         distributed: config.distributed,

@@ -71,8 +71,8 @@ pub async fn change_placement(
 }
 
 fn check_placement(update: &PlacementUpdate) -> Result<()> {
-    if let Some(zone) = update.zone.as_deref().filter(|zone| !zone.is_empty()) {
-        config::check_zone(zone).map_err(|why| Error::bad_request(format!("zone: {why}")))?;
+    if let Some(zone) = update.zone.as_deref() {
+        config::check_zone(zone).map_err(|expected| Error::bad_request(format!("zone: expected {expected}")))?;
     }
     if let Some(priority) = update.priority.filter(|priority| *priority > MAX_PRIORITY) {
         return Err(Error::bad_request(format!("priority: {priority} is not an integer from 0 to {MAX_PRIORITY}")));

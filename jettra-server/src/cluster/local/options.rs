@@ -24,6 +24,8 @@ pub struct Options {
     pub url: String,
     /// The port that it listens on.
     pub port: u16,
+    /// `Zone`.
+    pub zone: Option<String>,
     /// `MongoAdvertise`, which the other members learn from this node's report.
     pub driver_address: Option<String>,
     /// Further names under which it is reached, as name or name:port.
