@@ -3,6 +3,7 @@
 //! Tests that need a real engine, the MongoDB port, metrics or a generated cluster secret are in `tests/system/cluster/`.
 
 mod announcements;
+mod autopilot;
 mod consensus;
 mod elections;
 mod failover;

@@ -325,6 +325,7 @@ async fn membership(api: &mut Api, cluster: &Cluster) {
     api.examples(node, "diagnoseCluster getCluster getFederatedStatus").await;
     api.change_members(node, "deregisterNode", node3).await;
     api.change_members(node, "deregisterNode", json!({"node": "node2"})).await;
+    api.examples(node, "updateAutopilot updatePlacement getAutopilot").await;
 }
 
 async fn users(api: &mut Api, node: &mut Node) {

@@ -1,5 +1,6 @@
 //! Clusters of real processes. Tests that need only timers and messages are in `tests/simulation/scenarios/`.
 
+mod autopilot;
 mod drain;
 mod failover;
 mod formation;

@@ -21,6 +21,7 @@ mod model;
 mod modify;
 mod modify_extended;
 mod options;
+mod placement;
 mod positions;
 mod prefetch;
 mod properties;

@@ -2,6 +2,7 @@
 //! writes continue. A dry run precedes each change, and the two must agree.
 
 mod joins;
+mod late_stop;
 mod leaving;
 mod moves;
 mod pausing;

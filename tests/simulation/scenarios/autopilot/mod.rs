@@ -1,0 +1,6 @@
+//! Leader priority, zones and the replacement of dead voters.
+
+mod api;
+mod priority;
+mod replacement;
+mod steps;
