@@ -123,7 +123,7 @@ impl Autopilot {
     ///
     /// # Errors
     /// The step has failed, or its outcome is unknown.
-    pub(super) async fn advance(&self, consensus: &Arc<Consensus>) -> Result<()> {
+    pub(super) async fn advance(&self, consensus: &Consensus) -> Result<()> {
         if !is_enabled(&consensus.state().settings().autopilot(), &consensus.state().members()) {
             self.timers.lock().restart();
             return Ok(());
@@ -162,7 +162,7 @@ impl Autopilot {
     }
 
     /// `basis` is the Raft status from which `action` was planned.
-    async fn perform(&self, consensus: &Arc<Consensus>, action: Action, basis: &Picture) -> Result<()> {
+    async fn perform(&self, consensus: &Consensus, action: Action, basis: &Picture) -> Result<()> {
         match action {
             Action::Transfer(target) => {
                 if hand_over(&self.local, consensus, target, Reason::Priority).await {

@@ -30,7 +30,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(PUT "/api/cluster/settings", Access::Role(ADMINISTER), Write, [], change_settings, BodyKind::strict::<serde_json::Value>()),
     route!(POST "/api/cluster/transfer", Access::Role(MANAGE_CLUSTER), Membership, [], transfer, NODE),
     route!(GET "/api/cluster/safe-to-stop", Access::Role(STOP_NODES), Plain, ["node"], safe_to_stop),
-    route!(GET "/api/cluster/autopilot", Access::Role(READ), Plain, [], show_autopilot),
+    route!(GET "/api/cluster/autopilot", Access::Role(MONITOR), Plain, [], show_autopilot),
     route!(POST "/api/cluster/autopilot", Access::Role(MANAGE_CLUSTER), Membership, [], change_autopilot, BodyKind::strict::<AutopilotChange>()),
     route!(POST "/api/cluster/placement", Access::Role(MANAGE_CLUSTER), Membership, [], change_placement, BodyKind::strict::<PlacementChange>()),
 ];
