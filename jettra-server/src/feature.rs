@@ -232,6 +232,8 @@ pub const CONFLICT_MESSAGES: u64 = 9;
 pub const OBSERVED_READS: u64 = 10;
 /// From this level on, a commit validates the definitions of views, validators and indexes that decided its responses.
 pub const DEFINITION_READS: u64 = 11;
+/// From this level on, a `modify` can search an index that has further keys after those of its sort.
+pub const INDEX_WALKS: u64 = 11;
 /// From this level on, a view may use `$setWindowFields`, `$fill`, `$densify`, `$median` and `$percentile`.
 /// `apply` evaluates the last two.
 pub const WINDOWS: u64 = 10;

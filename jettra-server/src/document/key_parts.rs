@@ -31,14 +31,18 @@ pub(crate) struct KeyPart<'a> {
 
 /// The value for the last of `parts`, which are the first paths of a key. `None` if the key ends too early.
 pub(crate) fn last_of<'a>(key: &'a [u8], parts: &[SortPart], model: ValueModel) -> Option<KeyPart<'a>> {
-    let (mut parser, mut last) = (Parser { rest: key, mask: 0, model }, None);
-    for &SortPart { is_descending, .. } in parts {
+    all_of(key, parts, model).nth(parts.len().checked_sub(1)?)
+}
+
+/// The values for `parts`, which are the first paths of a key, as far as the key has them.
+pub(crate) fn all_of<'a>(key: &'a [u8], parts: &[SortPart], model: ValueModel) -> impl Iterator<Item = KeyPart<'a>> {
+    let mut parser = Parser { rest: key, mask: 0, model };
+    parts.iter().map_while(move |&SortPart { is_descending, .. }| {
         let (prefix, rest) = key.split_at(key.len() - parser.rest.len());
         parser.mask = if is_descending { u8::MAX } else { 0 };
         let kind = parser.value()?;
-        last = Some(KeyPart { prefix, bytes: &rest[..rest.len() - parser.rest.len()], kind, is_descending });
-    }
-    last
+        Some(KeyPart { prefix, bytes: &rest[..rest.len() - parser.rest.len()], kind, is_descending })
+    })
 }
 
 impl KeyPart<'_> {

@@ -20,6 +20,7 @@
 //! - `semantics`: the language at each feature level; `unicode`: pinned character data; `golden`: the tests of both
 //! - [`steps`]: the work budget of a replicated command; `regex_cost`, `index_cost`: what patterns and indexes take of it
 //! - [`index`]: what an index is; [`index_key`], [`order_key`]: under which bytes it has a document
+//! - `key_conditions`, `key_walk`: searches that skip entries by the values in their keys
 //! - `index_elements`, [`multikey`]: indexes over arrays; `duplicate_key`: the errors of unique indexes
 //! - [`index_pattern`], [`special_index`], `index_fault`: the other index types; [`text`]: terms; [`geo`]: geometry
 //! - [`metadata`]: the score or distance of a search result; [`vector`]: vectors and their distances
@@ -61,7 +62,9 @@ pub mod index_key;
 pub mod index_pattern;
 pub mod json;
 mod json_schema;
+pub(crate) mod key_conditions;
 pub(crate) mod key_parts;
+pub(crate) mod key_walk;
 mod meta_kind;
 pub mod metadata;
 mod metered_pattern;

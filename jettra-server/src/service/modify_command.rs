@@ -29,12 +29,14 @@ pub(super) struct ModifyBuilder<'a> {
     pub col: &'a CollectionName,
     pub spec: &'a UpdateSpec,
     pub limit: DocumentLimit,
+    /// Whether a search on this node has just found a match.
+    pub expects_match: bool,
 }
 
 impl ModifyBuilder<'_> {
     /// The command. `found` is the result of a search on this node; without it, `apply` searches.
     pub fn build(&self, found: Option<Access>) -> Option<Modify> {
-        let ModifyBuilder { service, state, db, col, spec, limit } = *self;
+        let ModifyBuilder { service, state, db, col, spec, limit, .. } = *self;
         let modification = &spec.modification;
         let condition = &modification.condition;
 
@@ -134,7 +136,8 @@ impl ModifyBuilder<'_> {
                 scan.sort.collate(collation);
             }
 
-            let search = query::Search::new(&source, scan, is_ordered, size);
+            let mut search = query::Search::new(&source, scan, is_ordered, size, self.limit.feature_level);
+            search.expects_match = self.expects_match;
             if modification.is_many { search.by_id() } else { search.access(|probe| off_runtime(probe)) }
         };
 

@@ -205,6 +205,17 @@ async fn attempt(
         context.discount_search(service, started.elapsed());
     }
 
+    let has_match = match &gathered {
+        Ok((gathered, _)) => gathered.matched == 1,
+        Err(error) => error.has_cause(Cause::RevisionMismatch),
+    };
+    if has_match
+        && !retries.has_lease()
+        && let Some(result) = update_one::run_sorted(service, context, (db, col), spec, operation).boxed().await?
+    {
+        return Ok(result);
+    }
+
     let (Gathered { matched, mut writes, positions, rows, document, has_more, .. }, search) = match gathered {
         Ok(gathered) => gathered,
         // A repeat of what was done gets its answer, whatever the documents are like since.

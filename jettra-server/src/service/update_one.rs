@@ -2,6 +2,7 @@
 
 use futures_util::FutureExt as _;
 
+use super::activity::tracker::Tracked;
 use super::modify_command::ModifyBuilder;
 use super::sql_names::guard;
 use super::update_spec::{UpdateResult, UpdateSpec};
@@ -48,13 +49,44 @@ pub(super) async fn run_found(
     }
 
     let found = Access::Found { id: write.action.id().to_string(), only_since: search.map(|search| search.since) };
-    let command =
-        ModifyBuilder { service, state: &service.cluster.state()?, db: &write.db, col: &write.col, spec, limit }
-            .build(Some(found));
+    let command = ModifyBuilder {
+        service,
+        state: &service.cluster.state()?,
+        db: &write.db,
+        col: &write.col,
+        spec,
+        limit,
+        expects_match: true,
+    }
+    .build(Some(found));
     match command {
         Some(command) => propose(service, context, spec, command).await,
         None => Ok(None),
     }
+}
+
+/// Like [`run`] for a sorted update whose search on this node found a match. The first plan may have left the search to
+/// this node only because the queue looked empty, and `apply` can repeat it without a conflict.
+pub(super) async fn run_sorted(
+    service: &Service,
+    context: &Context,
+    (db, col): (&DatabaseName, &CollectionName),
+    spec: &UpdateSpec,
+    operation: &Tracked,
+) -> Result<Option<UpdateResult>> {
+    let limit = service.document_limit(context, spec.model)?;
+    let is_claim = !spec.modification.is_many && !spec.modification.sort.parts.is_empty();
+    if limit.feature_level < feature::INDEX_WALKS || spec.is_declined || !is_claim {
+        return Ok(None);
+    }
+
+    let command =
+        ModifyBuilder { service, state: &service.cluster.state()?, db, col, spec, limit, expects_match: true }
+            .build(None);
+    let Some(command) = command else { return Ok(None) };
+    operation.switch.check()?;
+    operation.set_committing();
+    propose(service, context, spec, command).await
 }
 
 /// The command for the update, if `apply` may be able to evaluate it. Counts the use of its indexes.
@@ -69,7 +101,7 @@ pub(super) fn prepare(
     }
     let state = &service.cluster.state()?;
     let limit = service.document_limit(context, spec.model)?;
-    let command = ModifyBuilder { service, state, db, col, spec, limit }.build(None);
+    let command = ModifyBuilder { service, state, db, col, spec, limit, expects_match: false }.build(None);
 
     // The streams of one branch are adjacent, and count as one use.
     let mut previous = None;

@@ -71,7 +71,7 @@ mod view;
 pub use apply::{MAX_TOUCHED_BYTES, UNMETERED_STEPS, is_operation_error, upsert_conflict};
 pub use command::{
     Access, Action, By, CollectionAction, Command, Condition, Edit, Extension, HistoryOp, Image, IndexBy, IndexChange,
-    Models, Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Write, stamp,
+    Models, Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Walk, Write, stamp,
 };
 pub use command::{DeferredUpdate, Definition, Head, ObservedQuery, ObservedValues, ScanPosition, StatementContext};
 pub use feed::{Scope, Subscription, Unread};

@@ -13,7 +13,7 @@
 //! - `users`: the user commands; `roles`: roles on both ports; `counters`, `monitoring`: statistics
 //! - `validation`: the concurrent writes that a transaction tolerates
 //! - `released_keys`: unique keys that a transaction holds only between its statements
-//! - `leases`: transactions under contention
+//! - `leases`: transactions under contention; `job_claims`: queues whose index has keys after the sort
 //! - `type_loss`: typed values in `json` databases
 //! - `bulk_writes`: statements that share log entries; `single_updates`: contended updates of one document
 //! - `large_jobs`: steps at limits, races and rejected documents
@@ -41,6 +41,7 @@ mod explain;
 mod framing;
 mod idle_streams;
 mod insertion_order;
+mod job_claims;
 mod kill_sessions;
 mod large_jobs;
 mod late_copies;

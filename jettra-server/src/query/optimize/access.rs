@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::range::Range;
 use crate::document::filter::{Filter, Pattern};
 use crate::document::index::PRIMARY;
+use crate::document::key_conditions::KeyConditions;
 use crate::document::key_parts::{self, KeyPart};
 use crate::document::sort::{Sort, SortPart};
 use crate::document::special_index::Layout;
@@ -46,6 +47,8 @@ pub struct IndexAccess {
     pub ranges: Vec<KeyRange>,
     /// Conditions that `ranges` do not express, and that a key can be tested for.
     pub key_filters: Vec<KeyFilter>,
+    /// The conditions on the key of each branch of an `$or` in `residual`.
+    pub alternatives: Option<KeyConditions>,
     /// The conditions that need the document. For a truncated key or a shape, the whole filter is evaluated instead.
     pub residual: Filter,
     pub order: Option<IndexOrder>,

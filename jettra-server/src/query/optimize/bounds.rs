@@ -63,7 +63,7 @@ impl KeyPath<'_> {
 
     /// Finds the bounds of a test. Returns whether they are exact and the test says nothing else.
     pub fn collect(&self, test: &Test, found: Collector<'_>) -> bool {
-        let joined = |test| self.joined(|found| self.collect(test, found));
+        let joined = |test| self.bounds_of(test);
         match test {
             Test::All(tests) => all(tests, |test| self.collect(test, found)),
             Test::Any(tests) => self.emit(self.union(tests.iter().map(joined)), found),
@@ -77,6 +77,11 @@ impl KeyPath<'_> {
             }
             Test::Expression(_) | Test::Schema(_) | Test::Search(_) => false,
         }
+    }
+
+    /// One set of bounds for a whole test.
+    pub fn bounds_of(&self, test: &Test) -> Option<Bounds> {
+        self.joined(|found| self.collect(test, found))
     }
 
     fn of_condition(&self, condition: &Condition, found: Collector<'_>) -> bool {

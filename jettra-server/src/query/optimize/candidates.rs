@@ -7,7 +7,7 @@ use super::access::{Access, IndexAccess, Sortedness, id_order, position_order, s
 use super::id_path;
 use super::implied::Implied;
 use super::index_path::Request;
-use super::special_path;
+use super::{key_alternatives, special_path};
 use crate::document::filter::Test;
 use crate::document::index::PRIMARY;
 use crate::document::multikey::Multikey;
@@ -227,7 +227,7 @@ impl<'a> Planner<'a> {
         let (mut unions, mut total, mut copied) = (Vec::new(), None, 0_usize);
         let choices = request.conjuncts.iter().enumerate().filter(|(_, test)| matches!(test, Test::Any(_)));
         for (n, test) in choices.filter(|(_, test)| !test.has_expression()) {
-            let branches = alternatives(test);
+            let branches = key_alternatives::branches(test);
             let total: usize = *total.get_or_insert_with(|| request.conjuncts.iter().map(|test| test.memory()).sum());
             copied = copied.saturating_add(branches.len() * (total - test.memory()));
             if copied > MAX_UNION_BYTES || unions.len() >= MAX_CONTENDERS / 2 {
@@ -283,7 +283,7 @@ impl<'a> Planner<'a> {
             let index = Index { multikey: Multikey::Anywhere, ..access.index.clone() };
             let other = self.with_request(|request| request.path(&index, 0));
             let is_same = other.ranges == access.ranges && other.order == access.order;
-            if !is_same || access.is_special() || !access.key_filters.is_empty() {
+            if !is_same || access.is_special() || !access.key_filters.is_empty() || access.alternatives.is_some() {
                 self.source.assume_single_key(index.id, &other.ranges);
             }
         }
@@ -312,18 +312,10 @@ fn index_paths(request: Request<'_>, index: &Index) -> Vec<Access> {
             {
                 break;
             }
-            paths.push(path);
+            paths.push(IndexAccess { alternatives: key_alternatives::of(request, &path), ..path });
         }
     }
     paths.into_iter().map(|path| Access::Index(Arc::new(path))).collect()
-}
-
-/// The branches of an `$or` and of those directly inside it.
-fn alternatives(test: &Test) -> Vec<&Test> {
-    match test.conjuncts()[..] {
-        [Test::Any(branches)] => branches.iter().flat_map(alternatives).collect(),
-        _ => vec![test],
-    }
 }
 
 /// Whether no other path can be much cheaper, whatever the data.

@@ -82,7 +82,7 @@ impl Request<'_> {
         implies(&Vec::from_iter(self.conjuncts.iter().copied().filter(is_comparable)), partial)
     }
 
-    fn key_path<'i>(&self, index: &'i Index, position: usize) -> KeyPath<'i> {
+    pub fn key_path<'i>(&self, index: &'i Index, position: usize) -> KeyPath<'i> {
         KeyPath {
             path: &index.definition.keys[position].path,
             model: self.sort.model(),
@@ -183,6 +183,7 @@ impl Request<'_> {
             equalities,
             ranges,
             key_filters,
+            alternatives: None,
             key_offset: 0,
         }
     }
@@ -330,6 +331,6 @@ fn concat(prefix: &[u8], value: &[u8]) -> Vec<u8> {
 }
 
 /// Ranges of values in the encoding and order of an index.
-fn encoded(ranges: &[Range], part: &SortPart) -> Vec<Range> {
+pub(super) fn encoded(ranges: &[Range], part: &SortPart) -> Vec<Range> {
     if part.is_descending { ranges.iter().rev().map(Range::reversed).collect() } else { ranges.to_vec() }
 }

@@ -2,8 +2,10 @@
 
 use super::access::{Access, IndexAccess, KeyRange, Ties, single_id};
 use super::candidates::{Planner, find_small};
+use super::walk::WalkPlanner;
 use crate::document::metadata::Meta;
 use crate::document::sort::NaturalOrder;
+use crate::feature;
 use crate::query::logical::Scan;
 use crate::query::source::{Entry, Source};
 use crate::state::{self, Stats};
@@ -28,6 +30,9 @@ pub struct Search<'a> {
     scan: Scan,
     /// The size of the collection; without it, neither merges nor scans are planned.
     size: Option<Stats>,
+    feature_level: u64,
+    /// Whether a search on this node has just found a match, so that even a long walk is worth a log entry.
+    pub expects_match: bool,
 }
 
 /// The parts of an access path that `apply` reads one after the other.
@@ -41,13 +46,19 @@ struct Streams {
 impl<'a> Search<'a> {
     /// Unless `is_ordered`, any matching document will do, and not only the first in the order of the scan. That never
     /// holds with the option `insertionOrder`. The scan must be collated.
-    pub fn new(source: &'a dyn Source, mut scan: Scan, is_ordered: bool, size: Option<Stats>) -> Self {
+    pub fn new(
+        source: &'a dyn Source,
+        mut scan: Scan,
+        is_ordered: bool,
+        size: Option<Stats>,
+        feature_level: u64,
+    ) -> Self {
         debug_assert!(is_ordered || size.is_none(), "a merge needs an order");
         scan.goal = (is_ordered || source.natural_order() == NaturalOrder::ByInsertion).then_some(1);
         // A document with a string as its id may be inserted before the command is applied.
         scan.sort.has_collated_ids = !scan.sort.collation.is_simple() && !scan.sort.is_natural();
         scan.sort.resolve(source.natural_order());
-        Search { source, scan, size }
+        Search { source, scan, size, feature_level, expects_match: false }
     }
 
     fn planner(&self) -> Planner<'_> {
@@ -99,8 +110,8 @@ impl<'a> Search<'a> {
         let Some(path) = paths.get(small.unwrap_or(0)) else { return self.full_scan() };
 
         match self.bounded(path) {
-            None if self.size.is_some() && self.has_few_entries(path) => self.combine(self.streams(path)?),
-            None => self.full_scan(),
+            None if self.size.is_some() && self.has_few_entries(path) => self.combine(self.streams(path, None)?),
+            None => paths.iter().find_map(|path| self.walk(path)).or_else(|| self.full_scan()),
             Some(_) if self.size.is_some() && !path.is_narrowed() && self.starts_far_from_match(path) => {
                 self.full_scan()
             }
@@ -110,7 +121,21 @@ impl<'a> Search<'a> {
 
     /// The access for a path that does not have to be read to its end.
     fn bounded(&self, path: &Access) -> Option<state::Access> {
-        self.combine(self.streams(path).filter(|streams| streams.unordered.is_empty())?)
+        self.combine(self.streams(path, None).filter(|streams| streams.unordered.is_empty())?)
+    }
+
+    /// The access for a path that gives the order except within runs of equal values. Blocks.
+    fn walk(&self, path: &Access) -> Option<state::Access> {
+        if self.feature_level < feature::INDEX_WALKS || self.size.is_none() || !path.is_ordered() {
+            return None;
+        }
+
+        let mut walks = WalkPlanner::new(self.source, &self.scan);
+        let streams = self.streams(path, Some(&mut walks))?;
+        if streams.unordered.is_empty() || !(self.expects_match || walks.is_worthwhile()) {
+            return None;
+        }
+        self.combine(streams)
     }
 
     /// Whether a path has streams, and the unordered ones are short. Blocks.
@@ -121,13 +146,13 @@ impl<'a> Search<'a> {
                 |(from, to): &KeyRange| self.source.entries(access.index.id, from, to.as_deref(), Order::Ascending);
             access.ranges.iter().flat_map(read)
         });
-        self.streams(path).is_some() && entries.nth(MAX_SORTED).is_none()
+        self.streams(path, None).is_some() && entries.nth(MAX_SORTED).is_none()
     }
 
     /// Whether an index begins with many documents that do not match, such as the finished jobs of a queue. Blocks.
     fn starts_far_from_match(&self, path: &Access) -> bool {
         // Expressions and patterns could take any time.
-        let filter = self.scan.filter.replicable(crate::feature::LEVEL);
+        let filter = self.scan.filter.replicable(feature::LEVEL);
         let is_skipped = |entry: &Entry| match self.source.document(&entry.id) {
             Ok(Some(document)) => filter.matches(&document).is_ok_and(|matches| !matches),
             _ => false,
@@ -153,7 +178,7 @@ impl<'a> Search<'a> {
         self.combine(Streams { ordered: Vec::new(), unordered: vec![state::Access::Scan] })
     }
 
-    fn streams(&self, path: &Access) -> Option<Streams> {
+    fn streams(&self, path: &Access, mut walks: Option<&mut WalkPlanner<'_>>) -> Option<Streams> {
         let mut streams = Streams::default();
         let mut spare_ranges = MAX_RANGES;
 
@@ -167,7 +192,7 @@ impl<'a> Search<'a> {
                 }
                 Access::Index(access) if !access.is_special() => {
                     spare_ranges = spare_ranges.checked_sub(access.ranges.len())?;
-                    self.add_index(access, &mut streams);
+                    self.add_index(access, &mut streams, walks.as_deref_mut())?;
                 }
                 _ => return None,
             }
@@ -175,7 +200,12 @@ impl<'a> Search<'a> {
         Some(streams)
     }
 
-    fn add_index(&self, access: &IndexAccess, streams: &mut Streams) {
+    fn add_index(
+        &self,
+        access: &IndexAccess,
+        streams: &mut Streams,
+        walks: Option<&mut WalkPlanner<'_>>,
+    ) -> Option<()> {
         let stream = |ranges: &[KeyRange], direction: Order| state::Access::Index {
             index: access.index.id,
             ranges: ranges.iter().map(|(from, to)| (to_hex(from), to.as_deref().map(to_hex))).collect(),
@@ -184,13 +214,19 @@ impl<'a> Search<'a> {
             arrays_at: access.index.multikey.changed_at(),
         };
 
-        match &access.order {
+        match (&access.order, walks) {
             _ if self.scan.goal.is_none() => streams.ordered.push(stream(&access.ranges, access.direction())),
-            Some(order) if is_order_of_apply(access) => {
+            (Some(order), _) if is_order_of_apply(access) => {
                 streams.ordered.extend(order.streams.iter().map(|(_, ranges)| stream(ranges, order.direction)));
+            }
+            (Some(order), Some(walks)) => {
+                for (_, ranges) in &order.streams {
+                    streams.unordered.push(walks.plan(access, order, ranges, stream(ranges, order.direction))?);
+                }
             }
             _ => streams.unordered.push(stream(&access.ranges, Order::Ascending)),
         }
+        Some(())
     }
 
     fn combine(&self, Streams { mut ordered, unordered }: Streams) -> Option<state::Access> {

@@ -3,8 +3,9 @@
 //! - `filter_first`, `page_first`, `top_k`, `push_down`, `prune`, `demand`: rewrite rules
 //! - `window_order`: a rule that depends on the indexes
 //! - `implied`, `range`, `bounds`: from conditions to ranges of keys
+//! - `key_alternatives`: the conditions of an `$or` on the keys of one index
 //! - `access`, `id_path`, `index_path`, `special_path`: the ways to find documents; `candidates`: those of one scan
-//! - `locate`: the access path of an update that `apply` evaluates
+//! - `locate`: the access path of an update that `apply` evaluates; `walk`: one that leaves ties to be sorted
 
 pub(super) mod access;
 mod bounds;
@@ -14,6 +15,7 @@ mod filter_first;
 mod id_path;
 pub(super) mod implied;
 mod index_path;
+mod key_alternatives;
 mod locate;
 mod page_first;
 mod prune;
@@ -21,6 +23,7 @@ mod push_down;
 pub(super) mod range;
 pub(super) mod special_path;
 mod top_k;
+mod walk;
 pub(super) mod window_order;
 
 pub use locate::Search;

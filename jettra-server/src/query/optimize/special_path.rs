@@ -67,7 +67,17 @@ pub fn unordered(
     let range = |(from, to)| Range { from: Vec::new(), to: None, shown: [format!("[{from}"), format!("{to}]")] };
     let index = as_index_on(index, path, Multikey::Anywhere);
     let bounds = vec![shown.into_iter().map(range).collect()];
-    IndexAccess { index, bounds, equalities: 0, ranges, key_filters: Vec::new(), residual, order: None, key_offset: 0 }
+    IndexAccess {
+        index,
+        bounds,
+        equalities: 0,
+        ranges,
+        key_filters: Vec::new(),
+        alternatives: None,
+        residual,
+        order: None,
+        key_offset: 0,
+    }
 }
 
 fn wildcard(request: Request<'_>, index: &Index, layout: &WildcardIndex, path: &Path) -> Option<IndexAccess> {

@@ -77,8 +77,10 @@ impl<'a> Retries<'a> {
         }
         if call.left().is_zero() {
             return Err(Error::conflict(format!(
-                "the statement conflicted with concurrent writes {} times; nothing was written: split it, for example \
-                 by ranges of _id, or allow more time with timeout=",
+                "the statement conflicted with concurrent writes {} times and waited for its turn until its deadline; \
+                 nothing was written: allow more time with timeout=; for one document, create an index on the fields that \
+                 the filter tests for equality, followed by those of the sort; for many, split it, for example by ranges \
+                 of _id",
                 self.conflicts
             )));
         }

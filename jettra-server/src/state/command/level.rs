@@ -170,6 +170,7 @@ fn of_modify(modify: &Modify) -> u64 {
         needed_if(modify.has_sql_form(), feature::SQL_MODIFY),
         needed_if(max_bson_bytes.is_some(), feature::BSON_SIZES),
         needed_if(extension.is_some(), feature::EXTENDED_MODIFY),
+        needed_if(modify.access.has_walk(), feature::INDEX_WALKS),
     ])
 }
 

@@ -49,7 +49,7 @@ pub use definition::Definition;
 pub use encode::stamp;
 pub use history::HistoryOp;
 pub use models::Models;
-pub use modify::{Access, Edit, Extension, Image, Modify};
+pub use modify::{Access, Edit, Extension, Image, Modify, Walk};
 pub use observed::{ObservedQuery, ObservedValues, ScanPosition};
 pub use op::{IndexBy, NewUser, NodeChange, Op, Search};
 pub use reads::{Range, Ranges, Reads, Seen};

@@ -4,6 +4,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use super::Range;
+use crate::document::key_conditions::KeyCondition;
 use crate::document::{CollectionName, DatabaseName, DocumentId, Environment, ValueModel};
 
 /// Updates, replaces, upserts or deletes the first document that matches a filter.
@@ -81,7 +82,7 @@ impl Edit {
     }
 }
 
-/// The candidates of a [`Modify`]. `Id`, `Index` and `Scan` are *streams*, which `Least` combines.
+/// The candidates of a [`Modify`]. `Id`, `Index`, `Walk` and `Scan` are *streams*, which `Least` combines.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Access {
@@ -103,6 +104,8 @@ pub enum Access {
         #[serde(default, skip_serializing_if = "Option::is_none")]
         arrays_at: Option<u64>,
     },
+    /// The part of an index stream that contains its first match in the order of a sort. It is an unordered stream.
+    Walk(Box<Walk>),
     /// All documents in the order of their ids. The command is declined if the collection is large or capped.
     Scan,
     /// The match that sorts first, with ties broken by id, or by insertion if the collection keeps that order.
@@ -123,6 +126,19 @@ pub enum Access {
     },
 }
 
+/// The first run of equal sort values that has a match.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Walk {
+    /// An [`Access::Index`] whose runs are in the order of the sort.
+    pub stream: Access,
+    /// The number of leading paths of the index whose values are equal within a run.
+    pub run_paths: usize,
+    /// Whether documents with equal keys are stored in the order of the sort, so that only the first match counts.
+    pub has_ordered_ties: bool,
+    /// Alternatives with hexadecimal bounds. Unless there are none, the key of a match satisfies one of them.
+    pub conditions: Vec<Vec<KeyCondition<String>>>,
+}
+
 impl Access {
     /// The documents of the largest collection that `apply` scans.
     pub const MAX_SCAN_DOCUMENTS: u64 = 2_000;
@@ -134,8 +150,16 @@ impl Access {
         matches!(self, Access::Id(_) | Access::EitherId(..) | Access::Index { .. })
     }
 
-    /// The streams that it combines, or else itself.
+    pub(super) fn has_walk(&self) -> bool {
+        self.parts().any(|part| matches!(part, Access::Walk(_)))
+    }
+
+    /// The streams that it combines, or else itself. A walk counts as its index stream.
     pub fn streams(&self) -> impl Iterator<Item = &Access> {
+        self.parts().map(|part| if let Access::Walk(walk) = part { &walk.stream } else { part })
+    }
+
+    fn parts(&self) -> impl Iterator<Item = &Access> {
         let parts: [&[Access]; 2] = match self {
             Access::Least { ordered, unordered, .. } => [ordered, unordered],
             single => [std::slice::from_ref(single), &[]],
@@ -157,11 +181,16 @@ impl Access {
         Some(ids)
     }
 
-    /// The length of its index ranges.
+    /// The length of its index ranges and key conditions.
     fn bytes(&self) -> usize {
         let ranges =
             self.streams().flat_map(|stream| if let Access::Index { ranges, .. } = stream { &ranges[..] } else { &[] });
-        ranges.map(|(from, to)| from.len() + to.as_ref().map_or(0, String::len)).sum()
+        let range_bytes: usize = ranges.map(|(from, to)| from.len() + to.as_ref().map_or(0, String::len)).sum();
+
+        let alternatives =
+            self.parts().flat_map(|part| if let Access::Walk(walk) = part { &walk.conditions[..] } else { &[] });
+        let bounds = alternatives.flatten().flat_map(|(_, ranges)| ranges);
+        range_bytes + bounds.map(|(from, to)| from.len() + to.len()).sum::<usize>()
     }
 }
 

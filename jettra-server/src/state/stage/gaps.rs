@@ -3,14 +3,16 @@
 //! A queue takes its entries from one end of a range. Each claim leaves a deleted key there, which the engine must skip until
 //! a compaction removes it, so without this memory the cost of a claim would grow with the number of earlier ones.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
+use std::ops::Bound;
 
 use super::Stage;
 use crate::state::model::{Halt, Lives};
-use crate::storage::Order;
 use crate::storage::keys;
+use crate::storage::{ChunkLimit, Order};
 
 const MAX_GAPS: usize = 32;
+const CHUNK: ChunkLimit = ChunkLimit { pairs: 256, bytes: 256 << 10 };
 
 /// Ranges of storage keys, each from its first key and before its second, that contain no live index entry. They differ
 /// between replicas and affect only speed. The most recently used one is first.
@@ -65,12 +67,9 @@ impl Stage<'_> {
     ) -> Result<Option<(Vec<u8>, String)>, Halt> {
         let (mut from, mut to) = self.gaps.narrow(bounds);
         let mut found = None;
-        while let Some((place, value)) = self.first_within(std::ops::Bound::Included(from.clone()), &to, order)? {
-            let lives = Lives::decode(&value)?;
-            if lives.is_alive() {
-                let id = keys::entry_id(&place, lives.id_length)
-                    .ok_or_else(|| Halt::damage("the id of an index entry is invalid"))?;
-                found = Some((id.to_owned(), place));
+        while let Some((place, value)) = self.first_within(Bound::Included(from.clone()), &to, order)? {
+            if let Some(id) = live_id(&place, &value)? {
+                found = Some((id, place));
                 break;
             }
             if order == Order::Ascending { from = [&place[..], &[0]].concat() } else { to = place }
@@ -85,4 +84,48 @@ impl Stage<'_> {
         }
         Ok(found.map(|(id, place)| (place, id)))
     }
+
+    /// The result of [`Self::first_live_entry`], and some of the following ones. Their number differs between replicas.
+    pub fn live_entries(&mut self, bounds: (&[u8], &[u8]), order: Order) -> Result<Vec<(Vec<u8>, String)>, Halt> {
+        let Some((first, _)) = self.first_live_entry(bounds, order)? else { return Ok(Vec::new()) };
+        let (mut from, mut to) = match order {
+            Order::Ascending => (Bound::Included(&first[..]), Bound::Excluded(bounds.1)),
+            Order::Descending => (Bound::Included(bounds.0), Bound::Included(&first[..])),
+        };
+
+        // Staged writes beyond the chunk belong to the next one.
+        let stored = self.store.chunk(from, to, order, CHUNK)?;
+        match (stored.last(), order) {
+            (Some((last, _)), Order::Ascending) => to = Bound::Included(&last[..]),
+            (Some((last, _)), Order::Descending) => from = Bound::Included(&last[..]),
+            (None, _) => {}
+        }
+        let mut pairs: BTreeMap<_, _> = stored.iter().map(|(key, value)| (key.to_vec(), Some(value))).collect();
+        for batch in [&self.run, &self.entry] {
+            pairs.extend(batch.range(from, to).map(|(key, write)| (key.to_vec(), write.value())));
+        }
+
+        let mut entries = Vec::new();
+        for (place, value) in pairs {
+            let Some(value) = value else { continue };
+            entries.extend(live_id(&place, value)?.map(|id| (place, id)));
+        }
+        if order == Order::Descending {
+            entries.reverse();
+        }
+        debug_assert!(entries.first().is_some_and(|(place, _)| *place == first));
+        Ok(entries)
+    }
+}
+
+/// The document id of an index entry, unless the entry is dead.
+fn live_id(place: &[u8], value: &[u8]) -> Result<Option<String>, Halt> {
+    let lives = Lives::decode(value)?;
+    if !lives.is_alive() {
+        return Ok(None);
+    }
+
+    let id =
+        keys::entry_id(place, lives.id_length).ok_or_else(|| Halt::damage("the id of an index entry is invalid"))?;
+    Ok(Some(id.to_owned()))
 }

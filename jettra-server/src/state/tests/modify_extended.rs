@@ -6,7 +6,7 @@ use crate::document::steps::StepBudget;
 use crate::error::Cause;
 use crate::state::stage::Stage;
 
-const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden/searches.txt");
+const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/golden");
 
 /// The documents `a` to `e`, of which `d` is deleted, with an index on `p`.
 fn fixture() -> Replica {
@@ -49,12 +49,41 @@ fn summary(outcome: Outcome) -> String {
     }
 }
 
-/// A case has the fields of a command that changes nothing, and is followed by its indented outcome.
 #[test]
 fn searches_keep_their_results_and_steps() {
-    let replica = fixture();
+    check_golden(&fixture(), "searches.txt");
+}
+
+#[test]
+fn walks_keep_their_results_and_steps_whatever_the_dead_entries() {
+    for has_dead_entries in [false, true] {
+        let mut replica = Replica::at_level(feature::INDEX_WALKS);
+        let definition = Box::new(IndexDefinition::parse(br#"{"keys":[["p",1],["lock",1]]}"#).unwrap());
+        replica.run(Op::CreateIndex { db: database("db"), col: collection("c"), definition }).unwrap();
+        while let Some((collection, index)) = replica.state.builds().first().copied() {
+            replica.run(Op::BuildIndex { collection, index }).unwrap();
+        }
+
+        // Only three jobs in the middle are unlocked. Long and short runs of locked ones surround them.
+        for lock in if has_dead_entries { 0..2 } else { 1..2 } {
+            let job = |n: u32| {
+                let p = if (100..200).contains(&n) { 100 } else { n };
+                write("db", "c", save(&n.to_string(), &format!(r#"{{"p":{p},"lock":{lock}}}"#)))
+            };
+            replica.run(Op::Batch((0..800).map(job).collect())).unwrap();
+        }
+        for (id, job) in [("a", r#"{"p":500,"lock":null}"#), ("b", r#"{"p":500}"#), ("c", r#"{"p":500}"#)] {
+            replica.save("db", "c", id, job);
+        }
+        check_golden(&replica, "walks.txt");
+    }
+}
+
+/// A case has the fields of a command that changes nothing, and is followed by its indented outcome.
+fn check_golden(replica: &Replica, file: &str) {
+    let path = format!("{GOLDEN}/{file}");
     let index = replica.state.indexes(&database("db"), &collection("c"))[0].0.id.0.to_string();
-    let golden = std::fs::read_to_string(GOLDEN).unwrap();
+    let golden = std::fs::read_to_string(&path).unwrap();
     let mut found = String::new();
 
     for case in golden.lines().filter(|line| !line.starts_with(' ')) {
@@ -72,7 +101,7 @@ fn searches_keep_their_results_and_steps() {
     // Outcomes may be added, but not changed.
     let mut lines = found.lines();
     if std::env::var_os("JETTRA_WRITE_EXPECTED").is_some() && golden.lines().all(|old| lines.any(|new| new == old)) {
-        return std::fs::write(GOLDEN, found).unwrap();
+        return std::fs::write(path, found).unwrap();
     }
     assert_eq!(found, golden);
 }

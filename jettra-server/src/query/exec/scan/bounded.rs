@@ -67,6 +67,7 @@ fn by_index(reader: &Arc<Reader>, index: &Index, bounds: &KeyBounds) -> Result<(
         equalities: 0,
         ranges: vec![range],
         key_filters: Vec::new(),
+        alternatives: None,
         residual: Filter::clone(&reader.scan.filter),
         order: None,
         key_offset: 0,

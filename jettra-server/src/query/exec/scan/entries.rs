@@ -3,8 +3,11 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use super::reader::{Hit, Pending, Reader, SEEK_COST};
 use crate::document::index_key::KEPT;
+use crate::document::key_conditions::RejectedRun;
 use crate::document::key_parts::KeyPart;
 use crate::document::special_index::geo_key::{self, RegionKeys, Verdict};
 use crate::document::value::Kind;
@@ -39,6 +42,9 @@ pub struct Entries {
     skipped: usize,
     /// The number of further runs that [`Self::skip_run`] seeks past without reading them.
     long_runs: usize,
+    rejected_run: RejectedRun,
+    /// The key of the last step, if it satisfies none of the alternatives.
+    rejected_key: Option<Bytes>,
 }
 
 impl Entries {
@@ -48,7 +54,18 @@ impl Entries {
             ranges.reverse();
         }
         let (reader, access) = (reader.clone(), access.clone());
-        Entries { reader, access, direction, ranges: ranges.into(), open: None, peeked: None, skipped: 0, long_runs: 0 }
+        Entries {
+            reader,
+            access,
+            direction,
+            ranges: ranges.into(),
+            open: None,
+            peeked: None,
+            skipped: 0,
+            long_runs: 0,
+            rejected_run: RejectedRun::default(),
+            rejected_key: None,
+        }
     }
 
     /// All entries of a path, in ascending order.
@@ -57,6 +74,7 @@ impl Entries {
     }
 
     pub fn step(&mut self) -> Result<Step> {
+        self.rejected_key = None;
         let Some((from, to)) = self.ranges.front() else { return Ok(Step::End) };
         if self.open.is_none() {
             self.reader.charge(SEEK_COST)?;
@@ -72,6 +90,9 @@ impl Entries {
         let pending = if key.len() >= KEPT {
             Pending::Filter
         } else if !self.access.key_filters.is_empty() && !self.accepts(&key)? {
+            return Ok(Step::Rejected);
+        } else if !self.satisfies_alternative(&key) {
+            self.rejected_key = Some(key);
             return Ok(Step::Rejected);
         } else if self.is_shape(&key) {
             Pending::Filter
@@ -98,7 +119,15 @@ impl Entries {
 
     /// The next hit, if its key begins with `prefix`.
     pub fn next_under(&mut self, prefix: &[u8]) -> Result<Option<Hit>> {
-        self.peeked = self.next_hit()?;
+        while self.peeked.is_none() {
+            match self.step()? {
+                Step::Hit(hit) => self.peeked = Some(hit),
+                // The run has ended, and the next hit may be far away.
+                Step::Rejected if self.rejected_key.as_ref().is_some_and(|key| !key.starts_with(prefix)) => break,
+                Step::Rejected => {}
+                Step::End => break,
+            }
+        }
         Ok(self.peeked.take_if(|hit| hit.key.starts_with(prefix)))
     }
 
@@ -171,6 +200,18 @@ impl Entries {
         }
         self.skipped = 0;
         Ok(true)
+    }
+
+    fn satisfies_alternative(&mut self, key: &[u8]) -> bool {
+        let Some(alternatives) = &self.access.alternatives else { return true };
+        let Some(target) = alternatives.skip_target(key, &self.access.index.definition, self.direction) else {
+            return true;
+        };
+
+        if let Some(target) = self.rejected_run.add(target) {
+            self.seek(Some(target));
+        }
+        false
     }
 
     /// Whether a key has only the bounds of a shape, so that the document must decide.

@@ -5,6 +5,7 @@
 
 mod program;
 mod search;
+mod walk;
 
 use bytes::Bytes;
 

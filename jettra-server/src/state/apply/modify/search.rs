@@ -12,7 +12,7 @@ use crate::error::Cause;
 use crate::state::apply::LOOKUP_STEPS;
 use crate::state::apply::amend::check_no_phantoms;
 use crate::state::command::{Access, Range};
-use crate::state::model::{AnswerOrHalt, Envelope, InsertPosition};
+use crate::state::model::{AnswerOrHalt, Envelope, Index, InsertPosition};
 use crate::state::stage::Stage;
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
@@ -27,7 +27,7 @@ const SCAN_STEPS: u64 = 64;
 pub(super) type Match = (DocumentId, Bytes);
 
 /// Receives a match with its position, and returns whether the stream ends with it.
-type Visitor<'a> = &'a mut dyn FnMut(Match, InsertPosition) -> Result<bool>;
+pub(super) type Visitor<'a> = &'a mut dyn FnMut(Match, InsertPosition) -> Result<bool>;
 
 pub(super) struct Search<'a> {
     pub program: &'a Program<'a>,
@@ -46,6 +46,8 @@ impl Search<'_> {
             // The proposer did not know the order of the collection.
             Access::Scan if self.keeps_insertion_order(stage) => Err(declined().into()),
             Access::Least { sort, ordered, unordered } => self.least(stage, sort, ordered, unordered),
+            // Only a sort can choose among the matches of a walk.
+            Access::Walk(_) => Err(declined().into()),
             stream => self.first(stage, stream),
         }
     }
@@ -55,7 +57,7 @@ impl Search<'_> {
     }
 
     /// The length of an entry's storage key without the position and the id of its document.
-    fn key_end(&self, stage: &Stage<'_>, entry: &[u8], id: &str) -> usize {
+    pub fn key_end(&self, stage: &Stage<'_>, entry: &[u8], id: &str) -> usize {
         entry.len() - id.len() - if self.keeps_insertion_order(stage) { InsertPosition::BYTES } else { 0 }
     }
 
@@ -118,14 +120,9 @@ impl Search<'_> {
         let (index, ranges, is_descending) = match stream {
             Access::Id(id) => return self.visit_id(stage, id, visitor),
             Access::Scan => return self.scan(stage, visitor),
-            Access::Index { index, ranges, is_descending, is_multikey, arrays_at } => {
-                let index = CollectionId(*index);
-                let stored = self.collection.and_then(|collection| stage.core.catalog.index(collection, index));
-                let multikey = &stored.filter(|index| index.is_ready()).ok_or_else(declined)?.multikey;
-                if multikey.is_set() != *is_multikey || multikey.changed_at() != *arrays_at {
-                    return Err(declined().into());
-                }
-                (index, ranges, *is_descending)
+            Access::Walk(walk) => return self.walk(stage, walk, visitor).map(|()| false),
+            Access::Index { ranges, is_descending, .. } => {
+                (self.planned_index(stage, stream)?.id, ranges, *is_descending)
             }
             _ => return Err(declined().into()),
         };
@@ -142,6 +139,18 @@ impl Search<'_> {
             }
         }
         Ok(false)
+    }
+
+    /// The index of a stream. The command is declined if the index has changed since the plan.
+    pub fn planned_index<'s>(&self, stage: &'s Stage<'_>, stream: &Access) -> Result<&'s Index> {
+        let Access::Index { index, is_multikey, arrays_at, .. } = stream else { return Err(declined().into()) };
+        let stored = self.collection.and_then(|collection| stage.core.catalog.index(collection, CollectionId(*index)));
+        let stored = stored.filter(|index| index.is_ready()).ok_or_else(declined)?;
+
+        if stored.multikey.is_set() != *is_multikey || stored.multikey.changed_at() != *arrays_at {
+            return Err(declined().into());
+        }
+        Ok(stored)
     }
 
     fn scan(&self, stage: &mut Stage<'_>, visitor: Visitor<'_>) -> Result<bool> {
@@ -161,7 +170,7 @@ impl Search<'_> {
         Ok(false)
     }
 
-    fn forward(&self, stage: &mut Stage<'_>, mut from: Vec<u8>, to: &[u8], visitor: Visitor<'_>) -> Result<bool> {
+    pub fn forward(&self, stage: &mut Stage<'_>, mut from: Vec<u8>, to: &[u8], visitor: Visitor<'_>) -> Result<bool> {
         while let Some((place, id)) = self.seek(stage, &from, to, Order::Ascending)? {
             if self.visit_id(stage, &id, visitor)? {
                 return Ok(true);
@@ -185,7 +194,13 @@ impl Search<'_> {
         Ok(false)
     }
 
-    fn seek(&self, stage: &mut Stage<'_>, from: &[u8], to: &[u8], order: Order) -> Result<Option<(Vec<u8>, String)>> {
+    pub fn seek(
+        &self,
+        stage: &mut Stage<'_>,
+        from: &[u8],
+        to: &[u8],
+        order: Order,
+    ) -> Result<Option<(Vec<u8>, String)>> {
         self.program.budget.charge(SEEK_STEPS)?;
         let entry = stage.first_live_entry((from, to), order)?;
 
