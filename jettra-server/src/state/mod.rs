@@ -98,6 +98,6 @@ pub use salvage::{Loss, SalvagedLog, salvage};
 pub use upkeep::{
     Backlog, Difference, Erasure, HistorySweep, Replay, SCRUB_STEP, Scrub, Scrubbed, VectorWarmer, compare,
 };
-pub use vectors::{Candidate, Extent, QuantizedQuery, RowSet};
+pub use vectors::{Candidate, Extent, FilterRanges, QuantizedQuery, RowSet, VectorTable};
 
 pub use crate::storage::keys::CollectionId;

@@ -12,6 +12,7 @@
 //! - `dumps`: the commands and database names of a whole-server restore
 //! - `users`: the user commands; `roles`: roles on both ports; `counters`, `monitoring`: statistics
 //! - `validation`: the concurrent writes that a transaction tolerates
+//! - `vector_filters`: the filter fields of a vector index
 //! - `released_keys`: unique keys that a transaction holds only between its statements
 //! - `leases`: transactions under contention; `job_claims`: queues whose index has keys after the sort
 //! - `type_loss`: typed values in `json` databases
@@ -72,6 +73,7 @@ mod user_changes;
 mod users;
 mod validation;
 mod vector_cache;
+mod vector_filters;
 mod vector_search;
 mod view_levels;
 

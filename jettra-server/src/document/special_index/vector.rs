@@ -1,5 +1,7 @@
 //! The definition of a vector index. It has no entries, so it is ready at once and never rejects a write.
 
+use std::sync::Arc;
+
 use super::{invalid, option};
 use crate::document::IndexDefinition;
 use crate::document::compose::{ArrayWriter, ObjectWriter};
@@ -9,7 +11,7 @@ use crate::document::names::shown;
 use crate::document::path::Path;
 use crate::document::place::quoted;
 use crate::document::value::{Kind, Value};
-use crate::document::vector::{MAX_DIMENSIONS, Similarity, VectorField};
+use crate::document::vector::{MAX_DIMENSIONS, MAX_FILTERS, Similarity, VectorField};
 use crate::error::Result;
 
 /// The list of vector and filter fields, as in a definition of Atlas. It is the stored form.
@@ -57,12 +59,20 @@ impl VectorIndex {
         }
 
         let mut fields = Vec::new();
+        let mut filters = Vec::new();
         let mut json = Vec::new();
         let mut array = ArrayWriter::new(&mut json);
         for field in list.elements() {
-            fields.extend(parse_field(field, array.element())?);
+            match parse_field(field, array.element())? {
+                Field::Vector(vector) => fields.push(vector),
+                Field::Filter(path) => filters.push(path),
+            }
         }
         array.end();
+
+        filters.truncate(MAX_FILTERS);
+        let filters: Arc<[Path]> = filters.into();
+        fields.iter_mut().for_each(|field| field.filters = filters.clone());
 
         if fields.is_empty() {
             return Err(invalid("fields must be an array with at least one field of the type vector"));
@@ -117,8 +127,13 @@ fn member<'a>(object: Value<'a>, name: &str) -> Value<'a> {
     object.member(name).unwrap_or(object.model().value(b"null"))
 }
 
-/// Parses a field and appends its stored form. A filter field yields `None`: a search can filter by any path.
-fn parse_field(json: Value<'_>, out: &mut Vec<u8>) -> Result<Option<VectorField>> {
+enum Field {
+    Vector(VectorField),
+    Filter(Path),
+}
+
+/// Parses a field and appends its stored form.
+fn parse_field(json: Value<'_>, out: &mut Vec<u8>) -> Result<Field> {
     let kind = member(json, "type").text();
     let is_vector = match &*kind {
         "vector" => true,
@@ -143,7 +158,7 @@ fn parse_field(json: Value<'_>, out: &mut Vec<u8>) -> Result<Option<VectorField>
     let mut object = ObjectWriter::new(out);
     push_string(object.key("type"), &kind);
     push_string(object.key("path"), path.text());
-    let field = if is_vector { Some(parse_vector(path, json, &mut object)?) } else { None };
+    let field = if is_vector { Field::Vector(parse_vector(path, json, &mut object)?) } else { Field::Filter(path) };
     object.end();
     Ok(field)
 }
@@ -169,5 +184,5 @@ fn parse_vector(path: Path, json: Value<'_>, object: &mut ObjectWriter<'_>) -> R
         }
         object.key(name).extend_from_slice(value.bytes());
     }
-    Ok(VectorField { path, dimensions, similarity })
+    Ok(VectorField { path, dimensions, similarity, filters: Arc::default() })
 }

@@ -12,6 +12,8 @@ mod similarity;
 #[allow(clippy::unwrap_used)]
 mod tests;
 
+use std::sync::Arc;
+
 pub use self::query::{Ranking, VectorQuery};
 pub use self::read::{Defect, ElementType, read};
 pub use self::score::Scoring;
@@ -21,6 +23,8 @@ use super::value::Value;
 
 /// The length of the longest vector.
 pub const MAX_DIMENSIONS: usize = 8_192;
+/// The filter fields of an index whose values are cached.
+pub const MAX_FILTERS: usize = 32;
 
 /// A path of a vector index.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -28,6 +32,8 @@ pub struct VectorField {
     pub path: Path,
     pub dimensions: usize,
     pub similarity: Similarity,
+    /// The paths of the first [`MAX_FILTERS`] filter fields of the index.
+    pub filters: Arc<[Path]>,
 }
 
 impl VectorField {

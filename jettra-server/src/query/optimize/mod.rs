@@ -8,7 +8,7 @@
 //! - `locate`: the access path of an update that `apply` evaluates; `walk`: one that leaves ties to be sorted
 
 pub(super) mod access;
-mod bounds;
+pub(super) mod bounds;
 pub(super) mod candidates;
 mod demand;
 mod filter_first;

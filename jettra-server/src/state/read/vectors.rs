@@ -17,7 +17,7 @@ use crate::state::machine::State;
 use crate::state::model::{Halt, Stats, system};
 use crate::state::pins::Pin;
 use crate::state::vectors::{
-    CacheKey, Candidate, Extent, QuantizedQuery, Row, RowChange, RowSet, VectorTable, max_rows, quantize,
+    CacheKey, Candidate, Extent, FilterKey, QuantizedQuery, Row, RowChange, RowSet, VectorTable, max_rows, quantize,
 };
 use crate::state::versions::Versions;
 use crate::state::view::View;
@@ -62,7 +62,8 @@ impl IndexedField {
         }
 
         let (codes, scaling) = quantize(buffer, self.field.similarity);
-        RowChange::Put(Row { id, codes: codes.into(), scaling })
+        let filter_keys = FilterKey::all_of(&self.field.filters, self.model.value(body));
+        RowChange::Put(Row { id, codes: codes.into(), scaling, filter_keys })
     }
 }
 

@@ -31,7 +31,13 @@ impl Fixture {
         replica.run(Op::RaiseFeatureLevel { level: feature::LEVEL }).unwrap();
 
         let path = crate::document::path::Path::parse("v", MODEL).unwrap();
-        Fixture { replica, field: VectorField { path, dimensions, similarity }, seed: 0 }
+        Fixture { replica, field: VectorField { path, dimensions, similarity, filters: Arc::default() }, seed: 0 }
+    }
+
+    /// Sets the filter fields of the indexes that are created from now on.
+    fn declare_filters(&mut self, paths: &[&str]) {
+        self.field.filters =
+            paths.iter().map(|path| crate::document::path::Path::parse(path, MODEL).unwrap()).collect();
     }
 
     fn below(&mut self, end: usize) -> usize {
@@ -51,12 +57,15 @@ impl Fixture {
     }
 
     fn create(&mut self, col: &str, documents: usize) {
-        let fields = json!([{
+        let mut fields = json!([{
             "type": "vector",
             "path": "v",
             "numDimensions": self.field.dimensions,
             "similarity": self.field.similarity.name(),
         }]);
+        let filters = self.field.filters.iter().map(|path| json!({ "type": "filter", "path": path.text() }));
+        fields.as_array_mut().unwrap().extend(filters);
+
         for definition in [
             IndexDefinition::of_vector_fields("v", MODEL.value(fields.to_string().as_bytes())),
             IndexDefinition::parse(br#"{"field":"group"}"#),
@@ -164,6 +173,7 @@ proptest! {
         cache_bytes in prop_oneof![Just(LARGE_CACHE), 3_000..16_000_usize],
         dimensions in 1..6_usize,
         similarity in 0..3_usize,
+        filter_fields in 0..3_usize,
     ) {
         let filters = [
             json!({}),
@@ -175,6 +185,7 @@ proptest! {
             json!({ "n": { "$in": [5, 305, 605] } }),
         ];
         let mut fixture = Fixture { seed, ..Fixture::new(cache_bytes, dimensions, Similarity::ALL[similarity]) };
+        fixture.declare_filters(&["n", "group"][..filter_fields]);
         fixture.create("c", 700);
 
         let mut pins = Vec::new();

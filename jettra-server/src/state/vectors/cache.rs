@@ -24,12 +24,14 @@ pub struct CacheKey {
     path: String,
     dimensions: usize,
     similarity: Similarity,
+    filters: Vec<String>,
 }
 
 impl CacheKey {
     pub fn new(collection: CollectionId, field: &VectorField) -> CacheKey {
         let path = field.path.text().to_owned();
-        CacheKey { collection, path, dimensions: field.dimensions, similarity: field.similarity }
+        let filters = field.filters.iter().map(|path| path.text().to_owned()).collect();
+        CacheKey { collection, path, dimensions: field.dimensions, similarity: field.similarity, filters }
     }
 }
 

@@ -60,9 +60,17 @@ impl RowSet {
     }
 
     pub fn intersect(&mut self, other: &RowSet) {
+        self.combine(other, |word, other| word & other);
+    }
+
+    pub fn unite(&mut self, other: &RowSet) {
+        self.combine(other, |word, other| word | other);
+    }
+
+    fn combine(&mut self, other: &RowSet, operator: impl Fn(u64, u64) -> u64) {
         debug_assert_eq!(self.0.len(), other.0.len());
         for (mask, other) in self.0.iter_mut().zip(&other.0) {
-            mask.0.iter_mut().zip(other.0).for_each(|(word, other)| *word &= other);
+            mask.0.iter_mut().zip(other.0).for_each(|(word, other)| *word = operator(*word, other));
         }
     }
 }

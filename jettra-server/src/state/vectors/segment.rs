@@ -3,6 +3,7 @@
 use std::borrow::Cow;
 use std::cmp::Ordering;
 
+use super::filter_keys::FilterKey;
 use super::quantize::{BLOCK, Scaling};
 use super::rows::MAX_ROWS;
 
@@ -18,6 +19,7 @@ pub struct Row<'a> {
     pub id: String,
     pub codes: Cow<'a, [i8]>,
     pub scaling: Scaling,
+    pub filter_keys: Vec<FilterKey>,
 }
 
 /// At least one row, in id order.
@@ -26,6 +28,8 @@ pub(super) struct Segment {
     /// The rows are adjacent. Padding at the end lets a scan read each of them in whole blocks.
     pub codes: Box<[i8]>,
     pub scalings: Box<[Scaling]>,
+    /// Sorted, each with its row.
+    pub filter_keys: Box<[(FilterKey, u8)]>,
     pub last_id: Box<str>,
     /// The length of the prefix that all ids share with `last_id`.
     prefix_length: usize,
@@ -54,10 +58,18 @@ impl Segment {
         debug_assert_eq!(codes.len(), rows.len() * dimensions);
         codes.resize(length, 0);
 
+        const { assert!(MAX_ROWS <= 1 << u8::BITS) };
+        let mut filter_keys = Vec::new();
+        for (n, row) in rows.iter().enumerate() {
+            filter_keys.extend(row.filter_keys.iter().map(|key| (*key, n as u8)));
+        }
+        filter_keys.sort_unstable();
+
         Segment {
             dimensions,
             codes: codes.into(),
             scalings: rows.iter().map(|row| row.scaling).collect(),
+            filter_keys: filter_keys.into(),
             last_id: last_id.into(),
             prefix_length,
             suffixes: suffixes.into(),
@@ -71,7 +83,7 @@ impl Segment {
 
     pub fn bytes(&self) -> usize {
         let ids = self.last_id.len() + self.suffixes.len() + size_of_val(&*self.suffix_ends);
-        size_of::<Segment>() + self.codes.len() + size_of_val(&*self.scalings) + ids
+        size_of::<Segment>() + self.codes.len() + size_of_val(&*self.scalings) + size_of_val(&*self.filter_keys) + ids
     }
 
     pub fn id(&self, row: usize) -> String {
@@ -98,9 +110,14 @@ impl Segment {
     }
 
     pub fn rows(&self) -> impl Iterator<Item = Row<'_>> {
-        (0..self.row_count()).map(|n| {
+        let mut keys_by_row = vec![Vec::new(); self.row_count()];
+        for (key, row) in &self.filter_keys {
+            keys_by_row[usize::from(*row)].push(*key);
+        }
+
+        keys_by_row.into_iter().enumerate().map(|(n, filter_keys)| {
             let codes = Cow::Borrowed(&self.codes[n * self.dimensions..][..self.dimensions]);
-            Row { id: self.id(n), codes, scaling: self.scalings[n] }
+            Row { id: self.id(n), codes, scaling: self.scalings[n], filter_keys }
         })
     }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use jettra_client::wire::Position;
 
+use super::filter_keys::FilterRanges;
 use super::rows::{RowId, RowMask, RowSet};
 use super::segment::{Row, Segment, max_rows};
 use crate::state::model::Stats;
@@ -72,6 +73,16 @@ impl VectorTable {
 
     pub fn all_rows(&self) -> RowSet {
         RowSet(self.segments.iter().map(|segment| RowMask::first(segment.row_count())).collect())
+    }
+
+    /// The rows that may have a value of a filter field in `ranges`.
+    pub fn rows_within(&self, ranges: &FilterRanges) -> RowSet {
+        let rows = |segment: &Arc<Segment>| {
+            let mut mask = RowMask::default();
+            ranges.visit_rows(&segment.filter_keys, |row| mask.insert(row));
+            mask
+        };
+        RowSet(self.segments.iter().map(rows).collect())
     }
 
     pub fn id(&self, id: RowId) -> String {

@@ -12,7 +12,7 @@ use crate::testing::cases;
 
 fn put(id: &str, vector: &[f64], similarity: Similarity) -> RowChange {
     let (codes, scaling) = quantize(vector, similarity);
-    RowChange::Put(Row { id: id.to_owned(), codes: codes.into(), scaling })
+    RowChange::Put(Row { id: id.to_owned(), codes: codes.into(), scaling, filter_keys: Vec::new() })
 }
 
 /// Searches for each of the vectors among all of them.
@@ -88,7 +88,7 @@ proptest! {
             assert!(table.segments.len() <= 1 + 4 * model.len() / max_rows(1));
 
             let scaling = quantize(&[1.0], Similarity::Cosine).1;
-            let rows = written.iter().map(|(id, code)| Row { id: id.clone(), codes: vec![*code].into(), scaling });
+            let rows = written.iter().map(|(id, code)| Row { id: id.clone(), codes: vec![*code].into(), scaling, filter_keys: Vec::new() });
             table.apply(rows.map(RowChange::Put).collect(), 1);
             model.extend(written);
 

@@ -3,8 +3,10 @@
 //! Every distance in a result is computed from its document. The cache only shows which documents need no reading.
 //!
 //! - `ranking`: reads documents in the order of their bounds
+//! - `filter_fields`: rules out documents by the cached values of the fields that the index declares
 //! - `probe`: finds the documents that an index allows the filter to match
 
+mod filter_fields;
 mod probe;
 mod ranking;
 

@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use super::filter_fields::{FilterFields, MAX_ROW_SETS};
 use super::probe::Probe;
 use crate::error::Result;
 use crate::query::cursor::Cursor;
@@ -60,10 +61,12 @@ impl<'a, 't> CachedRanking<'a, 't> {
     ) -> Result<Option<Self>> {
         let probes = Probe::all(reader)?;
         let mut unread = cached.table.all_rows();
-        if !memory.try_grow((1 + probes.len()) * unread.bytes())? {
+        let filter_sets = if top.field.filters.is_empty() { 0 } else { MAX_ROW_SETS };
+        if !memory.try_grow((1 + probes.len() + filter_sets) * unread.bytes())? {
             return Ok(None);
         }
         cached.changed.iter().filter_map(|id| cached.table.find(id)).for_each(|row| unread.remove(row));
+        FilterFields { reader, table: &cached.table, paths: &top.field.filters }.restrict(&mut unread)?;
 
         Ok(Some(CachedRanking {
             reader,
