@@ -12,6 +12,7 @@ mod harness;
 mod health;
 mod interrupted_writes;
 mod membership;
+mod skipping_reads;
 mod slow_setup;
 mod snapshots;
 mod stale_reads;

@@ -63,6 +63,7 @@ mod roles;
 mod sessions;
 mod single_updates;
 mod sizes;
+mod skipping_reads;
 mod stages;
 mod streams;
 mod suspended;

@@ -196,6 +196,16 @@ mod tests {
     }
 
     #[test]
+    fn the_footprint_of_an_import_has_each_of_its_ids() {
+        let load = r#"{"v":1,"time":7,"op":"load","db":"shop","col":"c","docs":{"a":{"_id":"a"},"b":{"_id":"b"}}}"#;
+        let footprint = Footprint::of(&load.into());
+        assert!(footprint.may_insert && !footprint.touches_everything);
+
+        let ids = footprint.targets[0].ids.as_ref().unwrap();
+        assert_eq!(["a", "b", "c"].map(|id| ids.contains(&hash_id(id))), [true, true, false]);
+    }
+
+    #[test]
     fn an_unknown_command_touches_everything() {
         for command in ["", r#"{"v":1,"time":7,"op":"new"}"#, r#"{"v":1,"op":"digest_check"}"#] {
             assert!(Footprint::of(&command.into()).touches_everything, "{command}");
