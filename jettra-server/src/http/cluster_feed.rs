@@ -30,6 +30,8 @@ const READ_JOURNAL: Duration = Duration::from_millis(500);
 const JOURNAL: usize = 200;
 /// Between two questions to the doctor.
 const EXAMINE: Duration = Duration::from_secs(2);
+/// The interval between two reads of the faults.
+const FAULTS_INTERVAL: Duration = Duration::from_millis(500);
 /// The interval between two requests for the autopilot's status.
 const AUTOPILOT_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -40,6 +42,8 @@ pub struct ClusterFeed {
     pub arrivals: watch::Sender<u64>,
     /// The event `cluster`, written out; empty before the first look.
     pub cluster: watch::Sender<Bytes>,
+    /// The encoded event `faults`; empty while it is unknown.
+    pub faults: watch::Sender<Bytes>,
     /// The encoded event `autopilot`; empty while it is unknown.
     pub autopilot: watch::Sender<Bytes>,
     /// What the doctor said last.
@@ -56,6 +60,7 @@ impl Default for ClusterFeed {
             permits,
             arrivals,
             cluster: watch::Sender::default(),
+            faults: watch::Sender::default(),
             autopilot: watch::Sender::default(),
             doctor: watch::Sender::default(),
             journal,
@@ -71,6 +76,7 @@ impl ClusterFeed {
             () = self.look(&cluster) => {}
             () = self.read_journal(&cluster) => {}
             () = self.examine(&cluster) => {}
+            () = self.poll(&self.faults, FAULTS_INTERVAL, || faults_event(&cluster)) => {}
             () = self.poll(&self.autopilot, AUTOPILOT_INTERVAL, || autopilot_event(&cluster)) => {}
             _ = stop.wait_for(|stop| *stop != Stop::Running) => {}
         }
@@ -176,6 +182,10 @@ impl ClusterFeed {
             *last = Some((view, Instant::now()));
         }
     }
+}
+
+async fn faults_event(cluster: &Cluster) -> Option<Bytes> {
+    Some(event("faults", None, &cluster.status.renderer.faults()))
 }
 
 async fn autopilot_event(cluster: &Cluster) -> Option<Bytes> {

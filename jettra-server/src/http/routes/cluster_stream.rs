@@ -15,8 +15,8 @@ use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::http::sse::event;
-use crate::service::access::READ;
 use crate::service::access::{Grant, is_event_visible, visible_findings};
+use crate::service::access::{MONITOR, READ};
 use crate::service::quotas::QuotaPermit;
 use crate::service::stream::{Disconnected, Writer};
 use crate::sys::task;
@@ -41,6 +41,7 @@ async fn stream(app: &Arc<App>, request: &Request) -> Result<Response> {
         principal,
         app: app.clone(),
         cluster: feed.cluster.subscribe(),
+        faults: feed.faults.subscribe(),
         autopilot: feed.autopilot.subscribe(),
         samples: app.service.cluster.samples.subscribe(),
         doctor: feed.doctor.subscribe(),
@@ -58,6 +59,7 @@ struct Reader {
     grant: Grant,
     principal: Principal,
     cluster: watch::Receiver<Bytes>,
+    faults: watch::Receiver<Bytes>,
     autopilot: watch::Receiver<Bytes>,
     samples: watch::Receiver<u64>,
     doctor: watch::Receiver<Option<HealthReport>>,
@@ -86,15 +88,19 @@ impl Reader {
         let mut sampled = samples.last().map_or(0, |sample| sample.time);
         out.put(event("samples", None, &samples)).await?;
         self.cluster.mark_changed();
+        self.faults.mark_changed();
         self.autopilot.mark_changed();
         self.doctor.mark_changed();
         self.journal.mark_changed();
         let mut journalled = 0;
         let mut check = tokio::time::interval(RECHECK_INTERVAL);
+        // The same permission as for `GET /api/cluster/autopilot`.
+        let sees_autopilot = self.principal.has(MONITOR);
         loop {
             tokio::select! {
                 Ok(()) = self.cluster.changed() => send_newest(&mut self.cluster, out).await?,
-                Ok(()) = self.autopilot.changed() => send_newest(&mut self.autopilot, out).await?,
+                Ok(()) = self.faults.changed() => send_newest(&mut self.faults, out).await?,
+                Ok(()) = self.autopilot.changed(), if sees_autopilot => send_newest(&mut self.autopilot, out).await?,
                 Ok(()) = self.samples.changed() => {
                     for sample in self.app.service.cluster.samples.after(sampled) {
                         sampled = sample.time;
