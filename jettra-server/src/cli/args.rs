@@ -8,8 +8,8 @@ use clap::{Arg, ArgMatches, Args, Command, FromArgMatches, Parser, Subcommand};
 
 use crate::cli::import_legacy::ImportArgs;
 use crate::config::{Flags, KEYS, Key, Kind};
-use crate::offline::recover::RecoverArgs;
 use crate::offline::recover::backup::{BackupTask, RestoreArgs};
+use crate::offline::recover::{CloneArgs, RecoverArgs};
 use crate::offline::repair::RepairArgs;
 use crate::offline::salvage::SalvageArgs;
 use crate::tls::certs::CertsArgs;
@@ -65,6 +65,8 @@ pub enum Task {
     Man,
     /// Recover a cluster that has permanently lost its majority
     Recover(RecoverArgs),
+    /// Turn a copy of a data directory into an independent single-node cluster without a backup schedule
+    Clone(CloneArgs),
 }
 
 /// How to run a node.

@@ -45,6 +45,7 @@ pub fn main() -> ExitCode {
         Task::Repair(args) => Some(args.data_dir.clone()),
         Task::Salvage(args) => Some(args.into.clone()),
         Task::Recover(args) => args.apply.clone(),
+        Task::Clone(args) => Some(args.dir.clone()),
         Task::ImportOld(args) => args.data_dir.clone(),
         Task::Restore(args) => Some(args.data_dir.clone()),
         _ => None,
@@ -55,6 +56,7 @@ pub fn main() -> ExitCode {
         Task::Repair(args) => repair::run(&args),
         Task::Salvage(args) => salvage::run(&args),
         Task::Recover(args) => recover::run(&args),
+        Task::Clone(args) => recover::run_clone(&args),
         Task::ImportOld(args) => on_runtime(import_legacy::run(args)).unwrap_or_else(|failed| failed),
         Task::Backup(task) => recover::backup::run(&task),
         Task::Completions { shell } => {

@@ -71,6 +71,7 @@ use self::local::repair::record_corruption;
 use self::local::startup::{open_log, open_state};
 use self::membership::Members;
 use self::membership::formation::{first_entries, founders};
+use self::membership::incumbents::Incumbents;
 use self::membership::join::accept_membership;
 use self::membership::leadership::transfer_leadership;
 use self::membership::replacement;
@@ -109,7 +110,9 @@ pub struct Cluster {
     /// Clients for the other nodes.
     pub peers: Arc<Peers>,
     /// Sessions that other nodes have opened with this one.
-    pub sessions: Sessions,
+    pub sessions: Arc<Sessions>,
+    /// Decides which process speaks for each member.
+    pub incumbents: Arc<Incumbents>,
     /// Counts the wrong passwords sent to this node.
     pub wrong_passwords: Arc<WindowCounter>,
     /// The cluster's statistics for the last 15 minutes.
@@ -164,7 +167,10 @@ impl Cluster {
             backups: backups.clone(),
         });
 
-        let sessions = Sessions::new(&local.environment.random);
+        let sessions = Arc::new(Sessions::new(&local.environment.random));
+        let incumbents = Incumbents::new(&local, &sessions);
+        peers.set_gatekeeper(incumbents.clone());
+
         Ok(Arc::new(Cluster {
             local,
             disk,
@@ -177,6 +183,7 @@ impl Cluster {
             tasks,
             peers,
             sessions,
+            incumbents,
             wrong_passwords,
             samples,
             backups,
@@ -220,6 +227,7 @@ impl Cluster {
         let (id, cluster) = (membership.raft_id, &membership.cluster_id);
         local.peers.set_caller(local.identity.secrets(), cluster, id);
         let store = open_state(local, &membership, &log).await.map_err(|fault| local.lifecycle.describe(&fault))?;
+        self.incumbents.hold_calls();
         let opened = Consensus::open(
             id,
             cluster,
@@ -238,7 +246,7 @@ impl Cluster {
             }
         };
         let is_founder = first_entries::initialize(&self.local, &consensus).await?;
-        self.local.lifecycle.set_running(&consensus);
+        self.incumbents.start(&consensus);
         if is_founder {
             self.keep(
                 "the assignment of the cluster id",

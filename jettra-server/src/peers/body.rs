@@ -3,7 +3,7 @@
 use bytes::{Bytes, BytesMut};
 
 /// The maximum size of an unauthenticated response.
-pub(super) const MAX_UNAUTHENTICATED_BYTES: usize = 4 << 10;
+pub(super) const MAX_UNAUTHENTICATED_BYTES: usize = 16 << 10;
 
 pub(super) async fn read_bounded(mut response: reqwest::Response, limit: usize) -> Result<Bytes, String> {
     let mut whole = BytesMut::new();

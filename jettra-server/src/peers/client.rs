@@ -227,7 +227,7 @@ impl Peer {
         if let Some((index, raft_id)) = error.removal()
             && raft_id == self.peers.caller().raft_id
         {
-            self.peers.note_removed(index);
+            self.peers.weigh_removal(self.target.raft_id, index, None);
         }
     }
 

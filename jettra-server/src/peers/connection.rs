@@ -32,10 +32,11 @@ const ADDRESS_DELAY: Duration = Duration::from_millis(250);
 /// The interval of further TCP handshakes beside an unanswered one. After a partition, they are faster than the
 /// kernel's backoff.
 const RETRY: Duration = Duration::from_secs(1);
-/// A peer whose machine has failed sends no reset, so its connections must break by themselves.
+/// A peer whose machine has failed sends no reset, so its connections must break by themselves. After its reboot, only
+/// a keepalive probe draws the reset that ends a completely sent call. `user_timeout` alone limits the silence.
 const SOCKET_OPTIONS: SocketOptions = SocketOptions {
-    keepalive_idle: Duration::from_secs(15),
-    keepalive_interval: Some(Duration::from_secs(15)),
+    keepalive_idle: Duration::from_secs(2),
+    keepalive_interval: Some(Duration::from_secs(1)),
     user_timeout: Duration::from_secs(30),
     max_unsent_bytes: None,
 };

@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::{Mutex, RwLock};
@@ -11,10 +12,12 @@ use rustls::ClientConfig;
 use super::PeerError;
 use super::clocks::Clocks;
 use super::hearing::Hearing;
+use super::introduction::{Gatekeeper, Lineage};
 use super::pool::{Pool, SharedTls, Wait};
 use super::round_trips::RoundTrips;
 use super::secret::Secrets;
 use super::slot::Slot;
+use crate::error::Error;
 use crate::sys::environment::{BoxSocket, Environment};
 
 /// The destination of a call.
@@ -41,6 +44,11 @@ pub struct Peers {
     /// The connections by URL. They outlast sessions.
     pools: Mutex<BTreeMap<String, Arc<Pool>>>,
     caller: RwLock<Caller>,
+    /// Weak, because the gatekeeper holds this node's clients.
+    gatekeeper: OnceLock<Weak<dyn Gatekeeper>>,
+    /// Sessions from an earlier epoch are not used.
+    session_epoch: AtomicU64,
+    is_cut_off: AtomicBool,
     /// The log index by which this node was removed, according to an authenticated member.
     removed: Mutex<Option<u64>>,
     table: Mutex<BTreeMap<Target, Arc<Peer>>>,
@@ -84,6 +92,14 @@ impl Peer {
         self.pool.slow_setup()
     }
 
+    /// Fails if this node is [cut off](Peers::cut_off).
+    pub(crate) fn check_not_cut_off(&self) -> Result<(), PeerError> {
+        if self.peers.is_cut_off.load(Ordering::Acquire) {
+            return Err(PeerError::NotLetIn(Error::unavailable("this node is fenced and calls no member")));
+        }
+        Ok(())
+    }
+
     /// The node that this client calls.
     pub fn target(&self) -> &Target {
         &self.target
@@ -117,6 +133,9 @@ impl Peers {
             tls: Arc::new(RwLock::new(tls)),
             pools: Mutex::default(),
             caller: RwLock::default(),
+            gatekeeper: OnceLock::new(),
+            session_epoch: AtomicU64::new(0),
+            is_cut_off: AtomicBool::new(false),
             removed: Mutex::default(),
             table: Mutex::default(),
             addresses: RwLock::default(),
@@ -171,6 +190,36 @@ impl Peers {
 
     pub(super) fn caller(&self) -> Caller {
         self.caller.read().clone()
+    }
+
+    /// Makes `gatekeeper` check all further handshakes.
+    pub(crate) fn set_gatekeeper(&self, gatekeeper: Arc<dyn Gatekeeper>) {
+        self.gatekeeper.get_or_init(|| Arc::downgrade(&gatekeeper));
+    }
+
+    pub(crate) fn gatekeeper(&self) -> Option<Arc<dyn Gatekeeper>> {
+        self.gatekeeper.get()?.upgrade()
+    }
+
+    /// Makes every client repeat its handshake, including the clients that are no longer cached.
+    pub(crate) fn expire_sessions(&self) {
+        self.session_epoch.fetch_add(1, Ordering::AcqRel);
+    }
+
+    pub(super) fn session_epoch(&self) -> u64 {
+        self.session_epoch.load(Ordering::Acquire)
+    }
+
+    /// Makes all further calls in a session fail, because this node is fenced.
+    pub(crate) fn cut_off(&self) {
+        self.is_cut_off.store(true, Ordering::Release);
+    }
+
+    /// Records that member `from` considers this node removed, unless that member's view is outdated.
+    pub(super) fn weigh_removal(&self, from: u64, index: u64, lineage: Option<&Lineage>) {
+        if self.gatekeeper().is_none_or(|gatekeeper| gatekeeper.believes_removal(from, index, lineage)) {
+            self.note_removed(index);
+        }
     }
 
     /// The log index by which this node was removed from its cluster, if a member has said so.

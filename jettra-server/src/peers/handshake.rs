@@ -7,11 +7,11 @@ use futures_util::FutureExt;
 use jettra_client::wire::ErrorCode;
 use tokio::time::Instant;
 
-use super::directory::Peer;
+use super::directory::{Caller, Peer};
+use super::introduction::{CallerHello, ResponderHello};
 use super::own_process::OwnProcess;
 use super::pool::Wait;
 use super::proof::{Handshake, same};
-use super::secret::Secrets;
 use super::slot::Session;
 use super::unauthenticated::{HANDSHAKE, checked_nonce};
 use super::{IdentityAnswer, NodeInfo, Other, PeerError, ProveAnswer, ProveRequest};
@@ -21,12 +21,22 @@ use crate::sys::task;
 /// The pause before retrying a handshake that the peer has rate-limited.
 const BUSY_RETRY: Duration = Duration::from_millis(50);
 
+/// The result of a handshake in which both sides have proved the secret.
+struct Authenticated {
+    session: Session,
+    responder: ResponderHello,
+    /// The index by which the responder considers this node removed.
+    removed: Option<u64>,
+}
+
 impl Peer {
     /// Returns the session, opening it if necessary. A separate task opens it, so that one call's timeout does not cancel a
     /// handshake that others wait for.
     pub(super) async fn session(&self) -> Result<Arc<Session>, PeerError> {
+        self.check_not_cut_off()?;
         let opening = {
             let mut state = self.slot.state.lock();
+            state.session.take_if(|session| session.epoch != self.peers.session_epoch());
             if let Some(session) = &state.session {
                 return Ok(session.clone());
             }
@@ -50,18 +60,12 @@ impl Peer {
         opening.await
     }
 
-    /// A handshake that also measures the peer's clock. Its timeout starts when a connection is available.
+    /// A handshake whose timeout starts when a connection is available.
     async fn timed_handshake(&self) -> Result<(Option<Arc<Session>>, NodeInfo), PeerError> {
         self.pool.give_back(self.pool.take(Wait::Call).await?);
 
-        let began = Instant::now();
         let outcome = tokio::time::timeout(HANDSHAKE, self.handshake()).await;
-        let outcome = outcome.unwrap_or_else(|_| Err(self.no_answer("timed out after 2 s".into())));
-        if let Ok((Some(_), node)) = &outcome {
-            // The peer read its clock about halfway through the second round trip.
-            self.peers.clocks.note(self.target.raft_id, node.clock_ms, began + began.elapsed() * 3 / 4);
-        }
-        outcome
+        outcome.unwrap_or_else(|_| Err(self.no_answer("timed out after 2 s".into())))
     }
 
     async fn open(&self) -> Result<Arc<Session>, PeerError> {
@@ -109,57 +113,88 @@ impl Peer {
     /// Returns a new session and the peer's identity. A local process of the same user that has no secret gives only its
     /// identity.
     pub(super) async fn handshake(&self) -> Result<(Option<Arc<Session>>, NodeInfo), PeerError> {
-        let caller = self.peers.caller();
+        let gatekeeper = self.peers.gatekeeper();
+        if let Some(gatekeeper) = &gatekeeper {
+            gatekeeper.wait_for_self_check().await;
+        }
+        self.check_not_cut_off()?;
 
-        // Each side contributes a nonce, so neither accepts a proof from an earlier handshake.
-        let greeting = self.pool.endpoint.identity_request();
-        let identity: IdentityAnswer = self.ask("/raft/rpc/identity", &greeting).await?;
-        let called = checked_nonce(&self.target.url, &identity)?;
-        let Some(secrets) = caller.secrets else {
-            return Err(PeerError::Unproved("this node has no cluster secret yet".into()));
-        };
+        let caller = self.peers.caller();
+        let began = Instant::now();
+        let (request, has_secret) = self.exchange_nonces(&caller).await?;
+        let round_trip = began.elapsed();
 
         // A starting peer may acquire its secret between two calls. Its nonce stays valid then.
-        if !identity.secret
+        if !has_secret
+            && caller.secrets.is_some()
             && let (mut process, IdentityAnswer { secret: false, .. }) = OwnProcess::open(self).await?
         {
             return Ok((None, process.who(&caller.cluster, caller.raft_id, self.target.raft_id).await?));
         }
 
-        // The caller proves first, so strangers get no proof from which to guess the secret. During a rotation the peer
-        // may know only one of the two secrets.
-        let mut request = ProveRequest {
+        let sent = Instant::now();
+        let Authenticated { session, responder, removed } = self.exchange_proofs(&caller, request).await?;
+        // The peer read its clock just before it responded.
+        let clock_read = Instant::now() - round_trip.min(sent.elapsed()) / 2;
+
+        if let Some(gatekeeper) = gatekeeper {
+            gatekeeper.check_responder(&self.target.url, &responder).await.map_err(PeerError::NotLetIn)?;
+        }
+        if let Some(index) = removed {
+            self.peers.weigh_removal(responder.info.raft_id.unwrap_or(0), index, responder.lineage());
+            return Err(PeerError::NotLetIn(Error::unavailable(format!(
+                "this node was removed from the cluster at or before index {index}"
+            ))));
+        }
+
+        self.peers.clocks.note(self.target.raft_id, responder.info.clock_ms, clock_read);
+        Ok((Some(Arc::new(session)), responder.info))
+    }
+
+    /// Identifies the node at this URL, if it knows the secret. The probe claims no Raft id, so neither side checks the other,
+    /// and a node with this node's own id responds too.
+    pub(crate) async fn probe(&self) -> Option<ResponderHello> {
+        debug_assert_eq!(self.target.raft_id, 0, "a probe expects no particular member");
+        let caller = Caller { secrets: self.peers.caller().secrets, ..Caller::default() };
+        let probe = async {
+            let (request, _) = self.exchange_nonces(&caller).await.ok().filter(|(_, has_secret)| *has_secret)?;
+            self.exchange_proofs(&caller, request).await.ok()
+        };
+        Some(tokio::time::timeout(HANDSHAKE, probe).await.ok()??.responder)
+    }
+
+    /// Returns the request for the second step, without proofs, and whether the peer has a secret. Each side contributes a
+    /// nonce, so neither accepts a proof from an earlier handshake.
+    async fn exchange_nonces(&self, caller: &Caller) -> Result<(ProveRequest, bool), PeerError> {
+        let greeting = self.pool.endpoint.identity_request();
+        let identity: IdentityAnswer = self.ask("/raft/rpc/identity", &greeting).await?;
+        let request = ProveRequest {
             caller: greeting.nonce,
-            called: called.as_str().to_owned(),
-            cluster: caller.cluster,
+            called: checked_nonce(&self.target.url, &identity)?.as_str().to_owned(),
+            cluster: caller.cluster.clone(),
             from: caller.raft_id,
             to: self.target.raft_id,
             url: self.target.url.clone(),
             proofs: Vec::new(),
         };
+        Ok((request, identity.secret))
+    }
+
+    async fn exchange_proofs(&self, caller: &Caller, mut request: ProveRequest) -> Result<Authenticated, PeerError> {
+        let Some(secrets) = &caller.secrets else {
+            return Err(PeerError::Unproved("this node has no cluster secret yet".into()));
+        };
+        let epoch = self.peers.session_epoch();
+        let introduction = self.peers.gatekeeper().and_then(|gatekeeper| gatekeeper.introduction());
+
+        // The caller proves first, so strangers get no proof from which to guess the secret. During a rotation the peer
+        // may know only one of the two secrets.
         request.proofs = secrets.iter().map(|secret| Handshake::of(&request).caller_proof(secret)).collect();
-        let answer = self.ask_to_prove(&request).await?;
-        self.session_of(&secrets, &request, &answer)
-    }
+        let hello = CallerHello::new(request, secrets, introduction.as_ref());
+        let answer = self.ask_to_prove(&hello).await?;
 
-    /// Retries while the peer rate-limits proofs. The caller sets the timeout.
-    async fn ask_to_prove(&self, request: &ProveRequest) -> Result<ProveAnswer, PeerError> {
-        loop {
-            match self.ask("/raft/rpc/prove", request).await {
-                Err(PeerError::Refused(e)) if e.code() == ErrorCode::Busy => tokio::time::sleep(BUSY_RETRY).await,
-                answered => return answered,
-            }
-        }
-    }
-
-    fn session_of(
-        &self,
-        secrets: &Secrets,
-        request: &ProveRequest,
-        answer: &ProveAnswer,
-    ) -> Result<(Option<Arc<Session>>, NodeInfo), PeerError> {
         let url = &self.target.url;
-        let handshake = Handshake::of(request);
+        let handshake = Handshake::of(&hello.request);
         let node = answer.node.get();
         let proves =
             |secret: &&super::Secret| same(&handshake.called_proof(secret, node, answer.removed), &answer.proof);
@@ -168,15 +203,20 @@ impl Peer {
                 "{url} does not know this cluster's secret: give it the same ClusterSecret (config) or JETTRA_CLUSTER_SECRET"
             )));
         };
-        if let Some(index) = answer.removed {
-            self.peers.note_removed(index);
-            return Err(PeerError::NotLetIn(Error::unavailable(format!(
-                "this node was removed from the cluster at or before index {index}"
-            ))));
-        }
-        let node = serde_json::from_str(node)
+
+        let responder = serde_json::from_str(node)
             .map_err(|e| PeerError::Unproved(format!("{url} sent invalid node information: {e}")))?;
-        let (name, key) = (request.called.clone(), handshake.key(secret));
-        Ok((Some(Arc::new(Session::new(name, key))), node))
+        let session = Session::new(hello.request.called.clone(), handshake.key(secret), epoch);
+        Ok(Authenticated { session, responder, removed: answer.removed })
+    }
+
+    /// Retries while the peer rate-limits proofs. The caller sets the timeout.
+    async fn ask_to_prove(&self, request: &CallerHello) -> Result<ProveAnswer, PeerError> {
+        loop {
+            match self.ask("/raft/rpc/prove", request).await {
+                Err(PeerError::Refused(e)) if e.code() == ErrorCode::Busy => tokio::time::sleep(BUSY_RETRY).await,
+                answered => return answered,
+            }
+        }
     }
 }

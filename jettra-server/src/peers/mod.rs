@@ -27,6 +27,7 @@
 //! - `pool`: its connections; `connection`, `resolver`: opening one; `body`: reading a response
 //! - [`Sessions`]: the called side; [`Pace`]: the rate limit on proofs
 //! - [`Handshake`], [`Key`]: proofs and encryption; [`Line`]: a message stream on a dedicated connection
+//! - `introduction`: the fields of a handshake that expose a copied data directory
 //! - `unauthenticated`, `own_process`: calls without a session; `socket_owner`: the owner of a local connection
 //! - [`Hearing`], `round_trips`, `clocks`: each member's last contact, distance and wall clock
 
@@ -38,6 +39,7 @@ mod directory;
 mod failure;
 mod handshake;
 mod hearing;
+mod introduction;
 mod line;
 mod own_process;
 mod pace;
@@ -57,6 +59,7 @@ pub use client::OwnLine;
 pub use directory::{Peer, Peers, Target};
 pub use failure::PeerError;
 pub use hearing::{Hearing, Other};
+pub(crate) use introduction::{CallerHello, EntryId, Gatekeeper, Introduction, Lineage, Rejection, ResponderHello};
 pub use line::{Line, Receiver, Sender};
 pub use own_process::OwnProcess;
 pub use pace::Pace;

@@ -194,7 +194,12 @@ impl Sessions {
         Ok((Admitted { from, key, sequence }, body))
     }
 
-    /// Closes every session of the member `from`, which was removed.
+    /// Closes every session, so that each caller must repeat its handshake.
+    pub(crate) fn close_all(&self) {
+        self.tables.lock().open.clear();
+    }
+
+    /// Closes every session of the member `from`.
     pub fn close(&self, from: u64) {
         self.tables.lock().open.retain(|_, session| session.from != from);
     }

@@ -13,12 +13,14 @@ use super::seal::Key;
 pub(super) struct Session {
     pub(super) name: String,
     pub(super) key: Key,
+    /// The value of `Peers::session_epoch` when the handshake began.
+    pub(super) epoch: u64,
     sequence: AtomicU64,
 }
 
 impl Session {
-    pub(super) fn new(name: String, key: Key) -> Self {
-        Session { name, key, sequence: AtomicU64::new(1) }
+    pub(super) fn new(name: String, key: Key, epoch: u64) -> Self {
+        Session { name, key, epoch, sequence: AtomicU64::new(1) }
     }
 
     /// The number of the next call.

@@ -58,7 +58,9 @@ impl AppendStream {
         request: &AppendEntriesRequest<TypeConfig>,
         bytes: usize,
     ) -> Result<(), PeerError> {
-        let mut open = match self.open.take() {
+        let open = self.open.take();
+        peer.check_not_cut_off()?;
+        let mut open = match open {
             Some(open) => open,
             None => {
                 // Boxed, so that the handshake does not enlarge the future of every append.

@@ -2,6 +2,7 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
@@ -10,6 +11,9 @@ use super::consensus::Consensus;
 use super::messages::AppendResponse;
 use super::wire::read_append;
 use crate::peers::Line;
+
+/// Delays the end of a diverged leader's stream, because that leader reconnects immediately.
+const DIVERGED_PAUSE: Duration = Duration::from_secs(2);
 
 /// Serves the requests of `leader` until the connection closes or `may_go_on` returns false. If the connection breaks, the
 /// leader may have exited: see `succession`.
@@ -27,6 +31,10 @@ pub async fn answer<R: AsyncRead + Unpin, W: AsyncWrite + Unpin>(
             }
 
             let request = read_append(request)?;
+            if consensus.is_contradicted_by(&request) {
+                reject_diverged(&consensus, leader).await;
+                return Ok(());
+            }
             if let Some(index) = backlog.admit(&request) {
                 consensus.wait_applied(index, MAX_DELAY).await;
             }
@@ -55,4 +63,12 @@ pub async fn answer<R: AsyncRead + Unpin, W: AsyncWrite + Unpin>(
         drop(line);
         consensus.has_hung_up(leader).await;
     }
+}
+
+async fn reject_diverged(consensus: &Consensus, leader: u64) {
+    tracing::error!(leader, "rejected a leader whose log contradicts this node's committed entries");
+    if let Some(gatekeeper) = consensus.peers.gatekeeper() {
+        gatekeeper.note_diverged_leader(leader);
+    }
+    tokio::time::sleep(DIVERGED_PAUSE).await;
 }

@@ -80,8 +80,8 @@ fn answer(value: &impl Serialize) -> Result<Vec<u8>> {
     serde_json::to_vec(value).map_err(|e| Error::internal(e.to_string()))
 }
 
-/// Serves a replication stream once `line` opens. `proved` is the caller's authenticated Raft id, and `hears` is called for
-/// each request.
+/// Serves a replication stream once `line` opens. `proved` is the caller's authenticated Raft id, and `admits` is called for
+/// each request. The stream ends when it returns false.
 ///
 /// # Errors
 /// As [`check`].
@@ -89,7 +89,7 @@ pub fn append<R: AsyncRead + Unpin + Send + 'static, W: AsyncWrite + Unpin + Sen
     consensus: &Arc<Consensus>,
     body: &[u8],
     proved: u64,
-    hears: impl Fn() + Send + Sync + 'static,
+    admits: impl Fn() -> bool + Send + Sync + 'static,
     line: impl Future<Output = Option<Line<R, W>>> + Send + 'static,
 ) -> Result<()> {
     accept::<()>(consensus, body, proved)?;
@@ -97,10 +97,7 @@ pub fn append<R: AsyncRead + Unpin + Send + 'static, W: AsyncWrite + Unpin + Sen
     task::spawn(async move {
         let Some(line) = line.await else { return };
         let members = own.clone();
-        let may_go_on = move || {
-            hears();
-            removed(&members, proved).is_none()
-        };
+        let may_go_on = move || admits() && removed(&members, proved).is_none();
         appends::answer(own, line, proved, may_go_on).await;
     });
     Ok(())

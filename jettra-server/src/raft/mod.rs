@@ -52,6 +52,7 @@ mod followers;
 pub mod fuzzed;
 pub mod incoming;
 mod lease;
+mod lineage;
 mod log;
 mod log_storage;
 mod machine;

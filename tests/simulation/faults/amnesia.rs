@@ -64,14 +64,15 @@ pub async fn rolled_back(cx: &Injection) -> Option<()> {
 /// The first node returns to a state from the formation of the cluster, in which it may be the only voter. Its own
 /// responses are then worthless, but the others must not be harmed.
 pub async fn rolled_back_founder(cx: &Injection) -> Option<()> {
+    let _membership = cx.claim(Resource::Membership)?;
     let _process = cx.claim_process(&cx.victim)?;
     let others = cx.others()?;
     let image = cx.shared.founder_image.take()?;
 
     cx.victim.power_off().await;
     cx.victim.disk().restore(&image);
+    cx.world.trace().set_diverged(cx.victim.id(), true);
     cx.victim.start().await;
-    cx.victim.expect_exit();
 
     // Clients may reach it before the other members do.
     let delay = cx.rng.millis(0..=5000);
@@ -83,6 +84,7 @@ pub async fn rolled_back_founder(cx: &Injection) -> Option<()> {
     tokio::join!(isolation, write_until_phase_end(cx, std::slice::from_ref(&cx.victim)));
 
     cx.victim.power_off().await;
+    cx.world.trace().set_diverged(cx.victim.id(), false);
     start_empty(cx).await;
     Some(())
 }
@@ -95,18 +97,31 @@ pub async fn copied(cx: &Injection, originals: &[Machine]) -> Option<()> {
 
     let starts = copies.iter().zip(originals).map(async |(copy, original)| {
         copy.disk().restore(&original.disk().image());
+        cx.world.trace().set_diverged(copy.id(), true);
+        copy.retire();
+
+        // Another fault may take the original down. Its copy is then a moved member, unless it finds copies in its `Peers`.
+        sleep(POLL_INTERVAL).await;
+        if !responds_with(cx, original, "/livez", "").await {
+            sleep(REQUEST_TIMEOUT).await;
+        }
+
         copy.set("NodeID", original.node_id());
         copy.set("Peers", urls.clone());
         copy.set("distributed", true);
         copy.set_feature_level(original.feature_level());
         copy.start().await;
-        copy.expect_exit();
         copy.retire();
     });
     join_all(starts).await;
     cx.announce(format!("{} as {}", names(originals), names(&copies)));
 
     write_until_phase_end(cx, &copies).await;
+    for copy in &copies {
+        if !responds_with(cx, copy, "/readyz", "is fenced").await {
+            cx.world.fail("copies", format!("the copy {} has not fenced itself", copy.name()));
+        }
+    }
     join_all(copies.iter().map(Machine::power_off)).await;
 
     for member in cx.world.members() {
@@ -117,6 +132,11 @@ pub async fn copied(cx: &Injection, originals: &[Machine]) -> Option<()> {
         }
     }
     Some(())
+}
+
+async fn responds_with(cx: &Injection, machine: &Machine, path: &str, text: &str) -> bool {
+    let request = cx.world.http().request("GET", format!("{}{path}", machine.url())).timeout(REQUEST_TIMEOUT);
+    request.send().await.is_ok_and(|response| response.text().contains(text))
 }
 
 /// Makes the history of `machines` diverge. It uses the password, because an old state may not know the token.

@@ -5,6 +5,7 @@
 mod announcements;
 mod autopilot;
 mod consensus;
+mod copies;
 mod elections;
 mod failover;
 mod formation;

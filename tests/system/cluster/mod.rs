@@ -1,6 +1,7 @@
 //! Clusters of real processes. Tests that need only timers and messages are in `tests/simulation/scenarios/`.
 
 mod autopilot;
+mod copies;
 mod drain;
 mod failover;
 mod formation;

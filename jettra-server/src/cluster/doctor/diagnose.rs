@@ -2,7 +2,7 @@
 
 use super::finding::Found;
 use super::input::{HealthInput, Standing};
-use super::{data, faults, machines, non_member, passwords, replication, split_brain, timing, votes};
+use super::{copies, data, faults, machines, non_member, passwords, replication, split_brain, timing, votes};
 
 /// One kind of finding.
 type Finding = fn(&HealthInput, &mut Vec<Found>);
@@ -11,6 +11,7 @@ type Finding = fn(&HealthInput, &mut Vec<Found>);
 const FINDINGS: &[Finding] = &[
     votes::incompatible,
     split_brain::foreign_peers,
+    copies::running,
     votes::leaderless,
     replication::digest_alarms,
     faults::stalls,
@@ -51,6 +52,7 @@ pub fn diagnose(input: &HealthInput) -> Vec<Found> {
         }
         Standing::Removed { index, data_dir } => return vec![non_member::removed(input, *index, data_dir)],
         Standing::Founds { reason } => return vec![non_member::founds(input, reason)],
+        Standing::Fenced { reason } => return vec![copies::fenced(input, reason)],
         Standing::Repairs => return vec![non_member::repairs(input)],
         Standing::Starts => return vec![non_member::starts(input)],
         Standing::Member | Standing::Alone => {}

@@ -49,6 +49,8 @@ pub enum Standing {
     Waits { url: String },
     /// It waits for the other founders.
     Founds { reason: String },
+    /// It runs on a copied or diverged data directory.
+    Fenced { reason: String },
     /// It was removed, at this index at the latest.
     Removed { index: u64, data_dir: String },
 }

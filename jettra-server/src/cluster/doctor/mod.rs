@@ -2,12 +2,13 @@
 //!
 //! - `mod`: gathers the input, on the leader if it is reachable; `input`: its types
 //! - `diagnose`: the list of checks, a pure function of the input
-//! - `votes`, `faults`, `replication`, `machines`, `timing`, `data`, `passwords`, `split_brain`, `non_member`: the checks
+//! - `votes`, `faults`, `replication`, `machines`, `timing`, `data`, `passwords`, `split_brain`, `copies`, `non_member`: the checks
 //! - `notices`, `definitions`, `zones`: conditions that do not affect health
 //! - `text`: formatting shared by the checks
 //! - `finding`: a finding, and when it was first seen
 
 mod cluster_time;
+mod copies;
 mod data;
 mod definitions;
 mod diagnose;
@@ -164,6 +165,9 @@ impl Doctor {
     /// This node's relation to its cluster.
     fn standing(&self, is_raft_running: bool, is_claimed: bool) -> Standing {
         let local = &self.local;
+        if let Some(reason) = local.split_brain.copy_fence() {
+            return Standing::Fenced { reason: reason.to_owned() };
+        }
         if is_raft_running {
             return match local.peers.removed_at() {
                 Some(index) => Standing::Removed { index, data_dir: local.full_data_dir() },

@@ -43,6 +43,7 @@ fn member(n: u64) -> MemberHealth {
         digest_index: Some(4_000),
         wrong_passwords: 0,
         foreign_peers: Vec::new(),
+        copies: Vec::new(),
         data_dir: format!("/data/node{n}"),
     };
     MemberHealth {

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jettra_client::wire::ErrorCode;
 
+use super::copies::Sightings;
 use super::data_dir::DataDir;
 use super::founding::PromiseStore;
 use super::identity_store::IdentityStore;
@@ -34,6 +35,7 @@ pub struct LocalNode {
     pub identity: IdentityStore,
     pub promise: PromiseStore,
     pub split_brain: SplitBrainGuard,
+    pub copies: Sightings,
     pub lifecycle: Lifecycle,
     pub health: Health,
     pub scheduler: Arc<Scheduler>,
@@ -56,6 +58,7 @@ impl LocalNode {
             instance: environment.random.hex::<8>(),
             promise: PromiseStore::load(&data_dir, &identity.get())?,
             split_brain: SplitBrainGuard::load(&data_dir, &identity.get())?,
+            copies: Sightings::default(),
             lifecycle: Lifecycle::new(data_dir.path.clone()),
             health: Health::default(),
             scheduler: Scheduler::new(&environment),
@@ -113,8 +116,16 @@ impl LocalNode {
         }
     }
 
-    /// Fails with `unavailable` in a second cluster. Probes and `hello` show the message to unauthenticated clients.
+    /// Fails with `unavailable` on a fenced node. Probes and `hello` show the message to unauthenticated clients.
     pub fn check_not_fenced(&self) -> Result<()> {
+        if self.split_brain.copy_fence().is_some() {
+            return Err(Error::unavailable(
+                "this node is fenced, because its data directory is a copy or has diverged from the cluster: use \
+                 another node; to continue with this one, stop it and either empty the directory or run \
+                 jettra-server clone on it; see GET /api/cluster/doctor",
+            ));
+        }
+
         let Some(claim) = self.split_brain.fence() else { return Ok(()) };
         let message = "this node is in a second cluster, created at an address of another cluster, so it rejects writes \
                        and reads: use another node, and see GET /api/cluster/doctor on this one";

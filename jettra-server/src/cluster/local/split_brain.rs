@@ -9,7 +9,8 @@
 //!   were moved without being deregistered. A younger cluster fences nothing, so the original keeps running.
 //! - If the ids do not show which cluster is older, only a cluster of one node is fenced. A recovered cluster never is.
 //!
-//! The fence is stored, so it holds after a restart even if the original is down.
+//! The fence is stored, so it holds after a restart even if the original is down. A copied or diverged node stores its fence in the same
+//! file: see `membership::incumbents`.
 
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
@@ -28,6 +29,7 @@ use super::identity::Identity;
 use super::json_file;
 use crate::raft::Consensus;
 use crate::sys::environment::Disk;
+use crate::sys::task;
 
 /// The Raft id of the node that creates a cluster, or of the first founder.
 pub const FIRST_RAFT_ID: u64 = 1;
@@ -75,6 +77,16 @@ impl Claim {
     }
 }
 
+/// How to continue with a node in `data_dir` that is fenced as a copy or as diverged.
+pub fn copy_remedies(data_dir: &str) -> String {
+    let dir = crate::sys::fatal::shell_word(data_dir);
+    format!(
+        "stop this node. To keep its data as an independent cluster, run jettra-server clone {dir}. To rejoin, move \
+         the directory aside and start with \"Bootstrap\": false, the members as Peers and a NodeID that no running \
+         member has. If you meant to move the member, stop the original and copy its directory again"
+    )
+}
+
 /// The two commands that let the node at `url`, which has lost its data, be a member again.
 pub fn register_anew(member: &str, url: &str) -> String {
     let post = |call: &str| format!("curl -X POST {member}/api/cluster/{call} -d '{{\"url\":\"{url}\"}}'");
@@ -96,19 +108,20 @@ pub struct ClaimNotice {
 struct StoredFence {
     /// The fenced cluster. A recovery gives the directory another id, which ends the fence.
     cluster_id: String,
-    claim: Claim,
+    /// Present in a second cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    claim: Option<Claim>,
+    /// Why this node is a copy or has diverged.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    copy: Option<String>,
 }
 
 impl StoredFence {
-    /// Stores and logs the fence, and returns its claim. The fence applies even if it cannot be stored. Blocks.
-    fn record(self, data_dir: &Path, disk: &dyn Disk) -> Claim {
-        if let Err(error) = json_file::write(&data_dir.join(FENCE_FILE), &self, disk) {
+    /// Stores the fence, which applies even if that fails. Blocks.
+    fn record(&self, data_dir: &Path, disk: &dyn Disk) {
+        if let Err(error) = json_file::write(&data_dir.join(FENCE_FILE), self, disk) {
             tracing::error!(%error, "failed to write {FENCE_FILE}; the fence will not survive a restart");
         }
-
-        let Claim { cluster, url, .. } = &self.claim;
-        tracing::error!(original = cluster, url, "this node is in a second cluster and serves no data: run the doctor");
-        self.claim
     }
 }
 
@@ -120,6 +133,7 @@ pub struct SplitBrainGuard {
     /// The latest claim on each member, by its Raft id in this cluster.
     on_members: Mutex<BTreeMap<u64, (Claim, Instant)>>,
     fence: Arc<OnceLock<Claim>>,
+    copy_fence: OnceLock<String>,
 }
 
 impl SplitBrainGuard {
@@ -130,24 +144,51 @@ impl SplitBrainGuard {
     pub fn load(data_dir: &DataDir, identity: &Identity) -> Result<Self, String> {
         let path = data_dir.path.join(FENCE_FILE);
         let stored = json_file::read::<StoredFence>(&path, &*data_dir.environment.disk).map_err(|e| {
-            format!("cannot read {}, which marks a second cluster: {e}: move the data directory aside", path.display())
+            format!("cannot read {}, which marks a fenced node: {e}: move the data directory aside", path.display())
         })?;
 
-        let fence = match (stored, &identity.membership) {
-            (Some(stored), Some(own)) if stored.cluster_id == own.cluster_id => OnceLock::from(stored.claim),
-            _ => OnceLock::new(),
+        let (claim, copy) = match (stored, &identity.membership) {
+            (Some(stored), Some(own)) if stored.cluster_id == own.cluster_id => (stored.claim, stored.copy),
+            _ => (None, None),
         };
+        if let Some(reason) = &copy {
+            log_copy_fence(reason, &data_dir.path.display().to_string());
+        }
         Ok(SplitBrainGuard {
             data_dir: data_dir.clone(),
             on_empty_node: watch::Sender::new(None),
             on_members: Mutex::default(),
-            fence: Arc::new(fence),
+            fence: Arc::new(claim.map_or_else(OnceLock::new, OnceLock::from)),
+            copy_fence: copy.map_or_else(OnceLock::new, OnceLock::from),
         })
     }
 
     /// The claim that has fenced this node.
     pub fn fence(&self) -> Option<&Claim> {
         self.fence.get()
+    }
+
+    /// Why this node is fenced as a copy or as diverged.
+    pub fn copy_fence(&self) -> Option<&str> {
+        self.copy_fence.get().map(String::as_str)
+    }
+
+    /// Fences this node immediately, and stores the fence in the background. The logged remedies name `full_data_dir`.
+    pub fn fence_copy(&self, cluster: &str, reason: String, full_data_dir: &str) {
+        if self.copy_fence.set(reason.clone()).is_err() {
+            return;
+        }
+        log_copy_fence(&reason, full_data_dir);
+
+        let stored = StoredFence { cluster_id: cluster.to_owned(), claim: self.fence().cloned(), copy: Some(reason) };
+        let data_dir = self.data_dir.clone();
+        task::spawn(async move {
+            let storing = data_dir.write(move |dir, environment| {
+                stored.record(dir, &*environment.disk);
+                Ok(())
+            });
+            storing.await
+        });
     }
 
     /// Records a claim on this node while it belongs to no cluster.
@@ -171,7 +212,7 @@ impl SplitBrainGuard {
 
     /// Records a claim on `member`, which may be this node, and fences this node if its cluster is a second one.
     pub async fn note_claim_on_member(&self, consensus: &Consensus, member: u64, notice: ClaimNotice) {
-        if self.fence().is_some() {
+        if self.fence().is_some() || self.copy_fence().is_some() {
             return;
         }
         if !notice.is_fenced && !self.is_conclusive(consensus, member, &notice.claim) {
@@ -180,9 +221,18 @@ impl SplitBrainGuard {
 
         // Of several concurrent claims, only the one that initializes the fence writes the file.
         let fence = self.fence.clone();
-        let stored = StoredFence { cluster_id: consensus.cluster().to_owned(), claim: notice.claim };
+        let claim = notice.claim;
+        let stored = StoredFence { cluster_id: consensus.cluster().to_owned(), claim: Some(claim.clone()), copy: None };
         let fencing = self.data_dir.write(move |dir, environment| {
-            fence.get_or_init(|| stored.record(dir, &*environment.disk));
+            fence.get_or_init(|| {
+                stored.record(dir, &*environment.disk);
+                tracing::error!(
+                    original = claim.cluster,
+                    url = claim.url,
+                    "this node is in a second cluster and serves no data: run the doctor"
+                );
+                claim
+            });
             Ok(())
         });
         if let Err(error) = fencing.await {
@@ -218,4 +268,8 @@ impl SplitBrainGuard {
         let (claim, at) = self.on_members.lock().get(&member).cloned()?;
         (at.elapsed() < CLAIM_LIFETIME).then_some(ClaimNotice { claim, is_fenced: false })
     }
+}
+
+fn log_copy_fence(reason: &str, data_dir: &str) {
+    tracing::error!(reason, next = copy_remedies(data_dir), "this node is fenced and serves no data");
 }

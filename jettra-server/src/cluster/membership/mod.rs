@@ -9,7 +9,7 @@
 //! - `join`: the joining node's side; `replacement`: a member that has lost its log
 //! - `formation`: how empty nodes agree on one cluster
 //! - `moves`: members whose URL has changed
-//! - `admission`: which callers may open a session
+//! - `admission`: which callers may open a session; `incumbents`: copied and rolled-back data directories
 
 pub mod admission;
 pub mod assess;
@@ -17,6 +17,7 @@ pub mod calls;
 pub mod changes;
 pub mod formation;
 mod handshake;
+pub mod incumbents;
 pub mod join;
 pub mod join_requests;
 pub mod leadership;

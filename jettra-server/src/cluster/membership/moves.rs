@@ -142,6 +142,7 @@ async fn prove_move(local: &LocalNode, doc: &MemberDoc, url: &str) -> Result<()>
     let at = |url: &str| local.peers.get(&Target { url: url.to_owned(), raft_id: doc.raft_id });
     let is_it = |info: &NodeInfo| info.raft_id == Some(doc.raft_id) && info.incarnation == doc.incarnation;
     let here = at(url).who().await.map_err(|e| match e {
+        PeerError::NotLetIn(e) if e.code() == ErrorCode::Unavailable => Error::unavailable(e.message().to_owned()),
         PeerError::NotLetIn(e) => {
             Error::conflict(format!("the node at {url} is not member {:?}: {}", doc.id, e.message()))
         }
@@ -150,6 +151,8 @@ async fn prove_move(local: &LocalNode, doc: &MemberDoc, url: &str) -> Result<()>
     if !is_it(&here) {
         return Err(Error::conflict(format!("the node at {url} is not member {:?}", doc.id)));
     }
+
+    // The handshake has already rejected a copy, unless it runs a version before 0.5.
     if doc.url != url
         && let Ok(there) = at(&doc.url).who().await
         && is_it(&there)

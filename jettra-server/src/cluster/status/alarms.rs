@@ -21,6 +21,8 @@ pub const DIGEST_MISMATCH: &str = "digest_mismatch";
 pub const BACKUP_MISSING: &str = "backup_missing";
 /// A full backup in the repository of the continuous backup cannot be read.
 pub const BACKUP_UNREADABLE: &str = "backup_unreadable";
+/// A node runs on a copied or rolled-back data directory of a member.
+pub const COPIED_NODE: &str = "copied_node";
 /// A member has found corruption on its disk.
 pub const CORRUPTION: &str = "corruption";
 /// A rule lacks the index that enforces it.

@@ -11,6 +11,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::machines::MachineCache;
+use crate::cluster::local::copies::Sighting;
 use crate::cluster::local::disk_guard::DiskGuard;
 use crate::cluster::local::garbage_monitor::GarbageReport;
 use crate::cluster::local::node::LocalNode;
@@ -22,6 +23,8 @@ use crate::tls;
 
 /// How long a report is used again.
 const FRESH: Duration = Duration::from_secs(2);
+/// A leader refreshes the reports more often, so an older one is from an earlier term.
+const MAX_REPORT_AGE: Duration = Duration::from_secs(15);
 /// How long another node has to tell.
 const ASK: Duration = Duration::from_millis(500);
 
@@ -76,6 +79,9 @@ pub struct Report {
     /// The URLs in its `Peers` at which a node of another cluster responds.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub foreign_peers: Vec<String>,
+    /// The copied and rolled-back nodes that it rejects.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub copies: Vec<Sighting>,
     /// Where its data lies.
     pub data_dir: String,
     /// How its certificate is, where it has one.
@@ -198,9 +204,20 @@ impl Reports {
             digest_index: consensus.and_then(|c| c.state().digest_checks().pop()).map(|check| check.index),
             wrong_passwords: self.wrong_passwords.within_a_minute(),
             foreign_peers: self.foreign_peers.lock().clone(),
+            copies: self.local.copies.current(),
             data_dir: self.local.full_data_dir(),
             tls: self.local.tls.standing(),
         }
+    }
+
+    /// The copies that this node or a cached report names, sorted by name.
+    pub fn copies(&self) -> Vec<Sighting> {
+        let mut copies = self.local.copies.current();
+        for cached in self.cache.lock().values().filter(|cached| cached.asked.elapsed() < MAX_REPORT_AGE) {
+            copies.extend(cached.report.iter().flat_map(|report| report.copies.clone()));
+        }
+        copies.sort();
+        copies
     }
 
     /// Sets [`Report::foreign_peers`].

@@ -18,7 +18,7 @@
 //! - `failure_detector`: probes the members while there is no leader; `round_trips`: probes them at all times
 //! - `health_monitor`: detects faults and moves leadership away from them; `disk_probe`: syncs an idle log
 //! - `addresses`: stores the members' addresses
-//! - `other_clusters`: finds other clusters among `Peers`, and relays their claims
+//! - `other_clusters`: finds other clusters among `Peers`, and relays their claims; `copy_alarm`: records copied nodes
 //! - `health_check`: runs the doctor for the metrics; `progress`: tracks whether this node keeps up with the leader
 //!
 //! # Adding a task
@@ -40,6 +40,7 @@ mod backups;
 mod cleanup;
 pub mod context;
 mod copies;
+mod copy_alarm;
 pub mod digests;
 mod disk_probe;
 mod elections;
@@ -85,6 +86,7 @@ pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, addresses::AddressRecorder::default());
     runner::spawn(cx, consensus, other_clusters::ForeignPeers);
     runner::spawn(cx, consensus, other_clusters::ClaimRelay);
+    runner::spawn(cx, consensus, copy_alarm::CopyAlarm::default());
     runner::spawn(cx, consensus, sampler::Sampler::default());
     runner::spawn(cx, consensus, indexes::IndexBuilds::default());
     runner::spawn(cx, consensus, expiry::Expiry::default());

@@ -191,7 +191,7 @@ async fn answer_call(
 
 /// A session ends with its member.
 fn end_if_removed(app: &App, from: u64) -> Result<()> {
-    app.service.cluster.peers.hearing.note(from);
+    app.service.cluster.incumbents.note_call(from);
     let Some(consensus) = app.service.cluster.running() else { return Ok(()) };
     match incoming::removed(&consensus, from) {
         Some(index) => {

@@ -11,7 +11,8 @@ use super::{Caller, json_bytes, parse};
 use crate::error::{Error, Result};
 use crate::http::app::App;
 use crate::peers::{
-    Handshake, IdentityAnswer, IdentityRequest, Nonce, ProveAnswer, ProveRequest, RPC_VERSION, Refused, Secret, Secrets,
+    CallerHello, Gatekeeper as _, Handshake, IdentityAnswer, IdentityRequest, Nonce, ProveAnswer, ProveRequest,
+    RPC_VERSION, Refused, ResponderHello, Secret, Secrets, not_let_in,
 };
 
 /// How long a node that starts has to know whether it belongs to a cluster: before it begins one it listens for a second.
@@ -32,7 +33,8 @@ pub(super) async fn identity(app: &Arc<App>, _: Caller, body: Bytes) -> Result<V
 /// `prove`: opens a session for who knows the secret; a process of the same user is told who this node is while it has
 /// none.
 pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let request: ProveRequest = parse(&body)?;
+    let hello: CallerHello = parse(&body)?;
+    let request = &hello.request;
     let Caller::Unauthenticated(stranger) = caller else {
         return Err(Error::bad_request("there is a session already"));
     };
@@ -44,27 +46,50 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
     }
     let Some(secrets) = cluster.local.identity.secrets() else {
         stranger.is_same_user(app).await?;
-        cluster.membership.admission.note_claim(&request).await;
-        return json_bytes(&ProveAnswer { proof: String::new(), removed: None, node: own_info(app)? });
+        cluster.membership.admission.note_claim(request).await;
+        return json_bytes(&ProveAnswer {
+            proof: String::new(),
+            removed: None,
+            node: raw_json(&cluster.local.info())?,
+        });
     };
-    let secret = match proved(app, &stranger, &secrets, &request).await {
+    let secret = match proved(app, &stranger, &secrets, request).await {
         Ok(secret) => secret,
         Err(e) => {
             // This cluster has made its secret itself, so another one that was begun on this machine has another secret.
             if request.to != 0 && cluster.local.identity.may_share_secret() && stranger.is_same_user(app).await.is_ok()
             {
-                cluster.membership.admission.note_claim(&request).await;
+                cluster.membership.admission.note_claim(request).await;
             }
             return Err(e);
         }
     };
-    let removed = cluster.membership.admission.may_open_session(&request, stranger.ends.local).await?;
-    if removed.is_none() {
-        cluster.sessions.open(secret, &request, stranger.ends.peer.ip()).map_err(refused)?;
+    json_bytes(&admit(app, &stranger, &hello, secret).await?)
+}
+
+/// Opens a session for a caller that has proved `secret`, unless it was removed or runs on a copied data directory.
+async fn admit(app: &App, stranger: &Unauthenticated, hello: &CallerHello, secret: &Secret) -> Result<ProveAnswer> {
+    let cluster = &app.service.cluster;
+    let request = &hello.request;
+    let mut removed = cluster.membership.admission.may_open_session(request, stranger.ends.local).await?;
+
+    let caller = hello.introduction(secret);
+    let rejection = cluster.incumbents.check_caller(request, caller.as_ref()).await.err();
+    if let Some(rejection) = &rejection {
+        // An older version understands only an error. Others need the reason under this node's proof.
+        let error = not_let_in("copy", Error::unavailable(rejection.to_string()));
+        if caller.is_none() {
+            return Err(error);
+        }
+        removed = None;
+    } else if removed.is_none() {
+        cluster.sessions.open(secret, request, stranger.ends.peer.ip()).map_err(refused)?;
     }
-    let node = own_info(app)?;
-    let proof = Handshake::of(&request).called_proof(secret, node.get(), removed);
-    json_bytes(&ProveAnswer { proof, removed, node })
+
+    let introduction = caller.and_then(|_| cluster.incumbents.introduction());
+    let node = raw_json(&ResponderHello { info: cluster.local.info(), introduction, rejection })?;
+    let proof = Handshake::of(request).called_proof(secret, node.get(), removed);
+    Ok(ProveAnswer { proof, removed, node })
 }
 
 /// The secret that `request` proves. Wrong ones are counted, told, and taken at a pace that keeps members in.
@@ -92,6 +117,6 @@ async fn proved<'a>(
     checked.map_err(refused)
 }
 
-fn own_info(app: &App) -> Result<Box<RawValue>> {
-    serde_json::value::to_raw_value(&app.service.cluster.local.info()).map_err(|e| Error::internal(e.to_string()))
+fn raw_json(value: &impl serde::Serialize) -> Result<Box<RawValue>> {
+    serde_json::value::to_raw_value(value).map_err(|e| Error::internal(e.to_string()))
 }

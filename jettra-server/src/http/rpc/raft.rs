@@ -46,8 +46,11 @@ raft_calls! {
 /// `append`: entries of the log and heartbeats, over a connection of their own.
 pub(super) async fn append(app: &Arc<App>, by: Admitted, body: Bytes, upgrade: OnUpgrade) -> Result<()> {
     let consensus = app.service.cluster.running().map_or_else(|| app.service.cluster.consensus(), Ok)?;
-    let (peers, from) = (app.service.cluster.peers.clone(), by.from);
-    incoming::append(&consensus, &body, from, move || peers.hearing.note(from), line(upgrade, by))
+    let incumbents = app.service.cluster.incumbents.clone();
+    let from = by.from;
+    let tenure = incumbents.note_call(from);
+    let admits = move || tenure.is_some() && incumbents.note_call(from) == tenure;
+    incoming::append(&consensus, &body, from, admits, line(upgrade, by))
 }
 
 /// Bytes that may stand beside one long command: others, and what tells them apart.

@@ -35,6 +35,37 @@ const MOST: u64 = 1 << 47;
 /// Memory for reading and writing a state, in bytes.
 const CACHE_BYTES: usize = 64 << 20;
 
+/// Whether the new cluster succeeds the old one or runs beside it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Purpose {
+    Recovery,
+    Clone,
+}
+
+/// Makes the copied directory `dir` an independent cluster.
+pub(super) fn run_clone(dir: &Path) -> Result<(), String> {
+    // The interrupted command may have been a recovery, which keeps the schedule, so its result is cloned too.
+    if super::unfinished(dir, &SystemDisk).is_some() {
+        switch::finish(&DataDir::take(dir)?).map_err(|e| format!("failed to finish an interrupted run: {e}"))?;
+    }
+
+    let copy = read_all(&[dir.to_owned()])?.swap_remove(0);
+    crate::sys::permissions::directory(copy.dir.path())?;
+    if let Some(damage) = copy.damage() {
+        return Err(format!(
+            "{} is corrupt: {damage}: copy the directory of a stopped node, or use an atomic disk snapshot",
+            dir.display()
+        ));
+    }
+
+    convert(copy, Purpose::Clone)?;
+    crate::sys::stdio::say!(
+        "The new cluster has no backup schedule and no archive. Give it its own AdvertiseUrl, Peers, BackupDir and \
+         ClusterSecret, if the configuration sets them."
+    );
+    Ok(())
+}
+
 /// Recovers from the directory `chosen`.
 pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
     if super::unfinished(chosen, &SystemDisk).is_some() {
@@ -73,7 +104,12 @@ pub(super) fn run(chosen: &Path, args: &RecoverArgs) -> Result<(), String> {
             ));
         }
     }
-    make(&chosen)?;
+    convert(chosen, Purpose::Recovery)
+}
+
+/// Builds the new cluster and puts it in place of the old content.
+fn convert(chosen: Candidate, purpose: Purpose) -> Result<(), String> {
+    make(&chosen, purpose)?;
     let Candidate { dir, state, .. } = chosen;
     drop(state);
     switch::begin(&dir).map_err(|e| format!("failed to start the switch to the recovered data: {e}"))?;
@@ -107,7 +143,7 @@ fn switched(dir: &DataDir) -> Result<(), String> {
 }
 
 /// Makes the new content.
-fn make(chosen: &Candidate) -> Result<(), String> {
+fn make(chosen: &Candidate, purpose: Purpose) -> Result<(), String> {
     let workshop = switch::workshop(chosen.dir.path());
     let failed = |e: std::io::Error| format!("{}: {e}", workshop.display());
     if workshop.exists() {
@@ -143,8 +179,13 @@ fn make(chosen: &Candidate) -> Result<(), String> {
 
     let doc = state.members().into_iter().find(|doc| doc.raft_id == chosen.membership.raft_id);
     let url = doc.map(|doc| doc.url).unwrap_or_default();
+    let identity = chosen.identity.clone();
+    if purpose == Purpose::Clone {
+        state.clear_backup_schedule().map_err(|e| e.to_string())?;
+    }
+
     let at = beginning(&state, chosen)?;
-    let (identity, raft_id) = (chosen.identity.clone(), chosen.membership.raft_id);
+    let raft_id = chosen.membership.raft_id;
     let has_secret = chosen.dir.join("secret").exists();
     begin_in(&workshop, state, NewCluster { identity, raft_id, url, at, has_secret })
 }

@@ -1,5 +1,5 @@
 //! `jettra-server recover`: a cluster has lost its majority for good; one of the data directories that are left goes on
-//! as a new cluster.
+//! as a new cluster. `jettra-server clone` does the same with a copy, while the original cluster continues.
 //!
 //! - `plan`: what each directory holds, and which one is the best
 //! - `apply`: makes one directory that of a new cluster with one member
@@ -50,12 +50,28 @@ pub struct RecoverArgs {
     pub accept_loss: bool,
 }
 
+/// The copy that becomes an independent cluster.
+#[derive(Debug, Clone, Args)]
+pub struct CloneArgs {
+    /// A copy of a node's data directory; it is changed in place
+    #[arg(value_name = "DIR")]
+    pub dir: PathBuf,
+}
+
+/// Makes a copy independent. Returns the program's exit code, like [`run`].
+pub fn run_clone(args: &CloneArgs) -> u8 {
+    exit_code(apply::run_clone(&args.dir))
+}
+
 /// Plans or applies. Returns the program's exit code: 0, or 2 with one line where a directory cannot be used.
 pub fn run(args: &RecoverArgs) -> u8 {
-    let done = match &args.apply {
+    exit_code(match &args.apply {
         None => plan::show(&args.dirs),
         Some(chosen) => apply::run(chosen, args),
-    };
+    })
+}
+
+fn exit_code(done: Result<(), String>) -> u8 {
     match done {
         Ok(()) => 0,
         Err(why) => {

@@ -1,0 +1,37 @@
+//! The findings about copied and rolled-back data directories.
+
+use std::collections::BTreeSet;
+
+use super::finding::Found;
+use super::input::HealthInput;
+use crate::cluster::local::split_brain::copy_remedies;
+
+/// The only finding of a node that has fenced itself for `reason`.
+pub(super) fn fenced(input: &HealthInput, reason: &str) -> Found {
+    Found {
+        key: "fenced".to_owned(),
+        since: None,
+        what: format!("{} is fenced: {reason}", input.asked),
+        works: "health probes and cluster status; reads and writes are rejected".to_owned(),
+        at_risk: "writes that only this node's history contains are not in the cluster".to_owned(),
+        next: copy_remedies(&input.data_dir),
+    }
+}
+
+/// One finding for each copy that a member has rejected.
+pub(super) fn running(input: &HealthInput, found: &mut Vec<Found>) {
+    let reports = input.members.iter().filter_map(|member| member.report.as_ref());
+    let copies: BTreeSet<_> = reports.flat_map(|report| &report.copies).collect();
+    found.extend(copies.into_iter().map(|copy| Found {
+        key: format!("copy of {} at {}", copy.name, copy.url),
+        since: None,
+        what: copy.to_string(),
+        works: "the members reject that node, and continue if they are a majority".to_owned(),
+        at_risk: "clients of that node may have read old data, and their writes are not in this cluster".to_owned(),
+        next: format!(
+            "stop that node; to keep its data as an independent cluster, run jettra-server clone on its data \
+             directory; for the other options, first run curl {}/api/cluster/doctor",
+            copy.url
+        ),
+    }));
+}

@@ -1,0 +1,202 @@
+//! The decisions in a handshake, on the called and on the calling side.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use tokio::time::Instant;
+
+use super::claims::Investigation;
+use super::registry::{Incumbents, Verdict, registered_url};
+use super::rules::{Objection, have_diverged, is_rolled_back_sole_voter};
+use crate::error::{Error, Result};
+use crate::peers::{Gatekeeper, Introduction, Lineage, ProveRequest, Rejection, ResponderHello};
+use crate::raft::Consensus;
+
+/// How long an objection counts unless it is repeated.
+const OBJECTION_LIFETIME: Duration = Duration::from_secs(5);
+
+/// How this node has come into contact with a peer.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Contact {
+    /// The peer has responded at its registered URL.
+    Incumbent,
+    /// The peer has called this node as a member of its cluster.
+    CalledAsMember,
+    Other,
+}
+
+impl Incumbents {
+    /// Decides whether a caller that has proved the secret gets a session. Older versions send no introduction.
+    pub async fn check_caller(self: &Arc<Self>, request: &ProveRequest, caller: Option<&Introduction>) -> Verdict {
+        let caller = caller.filter(|caller| self.is_same_cluster(caller));
+
+        // A session without a Raft id cannot act as a member. Fenced nodes use one to make themselves known.
+        if request.from == 0 {
+            if let Some(copy) = caller.filter(|caller| caller.is_fenced && !self.is_fenced()) {
+                self.local.copies.note(copy);
+            }
+            return Ok(());
+        }
+        if self.is_fenced() {
+            return Err(Rejection::Fenced);
+        }
+
+        if let Some(caller) = caller {
+            self.check(caller, if request.to == 0 { Contact::Other } else { Contact::CalledAsMember }).await?;
+        }
+        if caller.is_none_or(|caller| caller.lineage.is_none()) {
+            self.holders.lock().note_unchecked(request.from, caller.map(|caller| caller.instance.as_str()));
+        }
+        Ok(())
+    }
+
+    fn is_same_cluster(&self, peer: &Introduction) -> bool {
+        self.local.identity.cluster_id().as_ref() == Some(&peer.cluster)
+    }
+
+    /// Decides whether `peer` speaks for its Raft id, and records it for the doctor if it does not.
+    async fn check(self: &Arc<Self>, peer: &Introduction, contact: Contact) -> Verdict {
+        let verdict = self.judge(peer, contact).await;
+        if self.is_fenced() {
+            return Err(Rejection::Fenced);
+        }
+        if !matches!(verdict, Ok(()) | Err(Rejection::Undecided)) {
+            self.local.copies.note(peer);
+        }
+        verdict
+    }
+
+    async fn judge(self: &Arc<Self>, peer: &Introduction, contact: Contact) -> Verdict {
+        if peer.is_fenced {
+            return Err(Rejection::Fenced);
+        }
+        // A node ends all its sessions when its Raft starts, so the check is only postponed.
+        let (Some(consensus), Some(lineage)) = (self.local.lifecycle.running(), &peer.lineage) else { return Ok(()) };
+
+        let own = consensus.lineage();
+        if is_rolled_back_sole_voter(consensus.id(), &own, lineage) {
+            // An id is the index of a registration, so a lower one may belong to a copy of a removed member. A node that
+            // has not applied its membership may be calling an outdated URL.
+            let is_later_member = contact == Contact::CalledAsMember
+                && peer.raft_id > own.membership
+                && lineage.applied.index >= lineage.membership;
+            if contact == Contact::Incumbent || is_later_member {
+                let reason = "its data directory was rolled back to a time when it was the only voter";
+                self.fence(&consensus, reason.to_owned());
+            }
+            return Err(Rejection::Undecided);
+        }
+        if have_diverged(&own, lineage) {
+            tracing::debug!(node = peer.name, ?own, other = ?lineage, "the committed histories differ");
+            return Err(Rejection::Diverged);
+        }
+
+        if contact == Contact::Incumbent {
+            self.accept(peer.raft_id, &peer.instance, true);
+        }
+        if self.holders.lock().instance(peer.raft_id) == Some(peer.instance.as_str()) {
+            return Ok(());
+        }
+        let incumbents = self.clone();
+        Investigation { incumbents, consensus, claimant: peer.clone(), lineage: lineage.clone() }.verdict().await
+    }
+
+    async fn judge_responder(self: &Arc<Self>, url: &str, responder: &ResponderHello) -> Verdict {
+        let own_verdict = responder.rejection.clone().map_or(Ok(()), Err);
+        let peer = responder.introduction.as_ref().filter(|peer| self.is_same_cluster(peer));
+        let (Some(consensus), Some(peer)) = (self.local.lifecycle.running(), peer) else { return own_verdict };
+
+        let is_incumbent = registered_url(&consensus, peer.raft_id).as_deref() == Some(url);
+        let verdict = self.check(peer, if is_incumbent { Contact::Incumbent } else { Contact::Other }).await;
+        if is_incumbent && let Some(rejection) = &responder.rejection {
+            self.weigh_objection(&consensus, peer, rejection);
+        }
+        own_verdict.and(verdict)
+    }
+
+    /// Fences this node if its rejection by the incumbent `peer` is conclusive.
+    fn weigh_objection(&self, consensus: &Consensus, peer: &Introduction, rejection: &Rejection) {
+        let Some(objector) = &peer.lineage else { return };
+        let (reason, member_url) = match rejection {
+            Rejection::Duplicate { url, .. } => (copy_of(url), Some(url)),
+            Rejection::Diverged => (diverged_from(&peer.name), objector.voters.get(&consensus.id())),
+            Rejection::Fenced | Rejection::Undecided => return,
+        };
+        let knows_former_url =
+            member_url.is_some_and(|url| url != self.local.url() && self.former_url.lock().as_ref() == Some(url));
+
+        let own = consensus.lineage();
+        let objecting_voters = {
+            let mut objections = self.objections.lock();
+            objections.insert(peer.raft_id, Instant::now());
+            objections.retain(|id, at| own.voters.contains_key(id) && at.elapsed() < OBJECTION_LIFETIME);
+            objections.len()
+        };
+
+        let objection = Objection { rejection, own: &own, objector, knows_former_url, objecting_voters };
+        if objection.is_conclusive() {
+            self.fence(consensus, reason);
+        }
+    }
+}
+
+impl Gatekeeper for Incumbents {
+    fn introduction(&self) -> Option<Introduction> {
+        let info = self.local.info();
+        Some(Introduction {
+            cluster: info.cluster_id?,
+            raft_id: info.raft_id?,
+            name: info.name,
+            instance: info.instance,
+            url: info.url,
+            uptime_ms: u64::try_from(self.started.elapsed().as_millis()).unwrap_or(u64::MAX),
+            is_fenced: self.is_fenced(),
+            lineage: self.local.lifecycle.running().map(|consensus| consensus.lineage()),
+        })
+    }
+
+    fn wait_for_self_check(&self) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            self.may_call.subscribe().wait_for(|may_call| *may_call).await.ok();
+        })
+    }
+
+    fn check_responder<'a>(self: Arc<Self>, url: &'a str, responder: &'a ResponderHello) -> BoxFuture<'a, Result<()>> {
+        Box::pin(async move {
+            let verdict = self.judge_responder(url, responder).await;
+            verdict.map_err(|rejection| Error::unavailable(rejection.to_string()))
+        })
+    }
+
+    fn believes_removal(&self, from: u64, index: u64, lineage: Option<&Lineage>) -> bool {
+        // The next handshake repeats the report.
+        let Some(consensus) = self.local.lifecycle.running() else { return false };
+        if consensus.applied_index() >= index && consensus.state().has_member(consensus.id()) {
+            return false;
+        }
+
+        match lineage {
+            Some(lineage) => lineage.latest_membership >= consensus.lineage().membership,
+            // Without the sender's history, a leader that still replicates to this node is the better witness.
+            None => consensus.picture().believed.is_none_or(|leader| leader == from),
+        }
+    }
+
+    fn note_diverged_leader(&self, leader: u64) {
+        let Some(consensus) = self.local.lifecycle.running() else { return };
+        let is_incumbent = self.holders.lock().is_incumbent(leader);
+        if is_incumbent {
+            self.fence(&consensus, diverged_from("the leader"));
+        }
+    }
+}
+
+/// The reason for the fence of a node whose original responds at `url`.
+pub fn copy_of(url: &str) -> String {
+    format!("it runs on a copy of the data directory of the member at {url}")
+}
+
+fn diverged_from(other: &str) -> String {
+    format!("its committed history has diverged from that of {other}, after a data directory was copied or rolled back")
+}

@@ -1,0 +1,97 @@
+//! The state that the checks share, and their common steps: probing a URL, accepting a process and fencing this node.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::holders::Holders;
+use crate::cluster::local::node::LocalNode;
+use crate::peers::{Rejection, ResponderHello, Sessions, Target};
+use crate::raft::Consensus;
+
+/// Whether a process is accepted as a member.
+pub type Verdict = Result<(), Rejection>;
+
+/// Decides which process speaks for each member.
+pub struct Incumbents {
+    pub(super) local: Arc<LocalNode>,
+    pub(super) sessions: Arc<Sessions>,
+    pub(super) started: Instant,
+    pub(super) holders: Mutex<Holders>,
+    /// The investigations in progress, by the claimant's instance.
+    pub(super) investigations: Mutex<BTreeMap<String, watch::Receiver<Option<Verdict>>>>,
+    /// When each voter last rejected this node as a copy or as diverged.
+    pub(super) objections: Mutex<BTreeMap<u64, Instant>>,
+    /// The registered URL that this node has last left.
+    pub(super) former_url: Mutex<Option<String>>,
+    /// False while Raft opens, and while a node at a new URL first looks for its original.
+    pub(super) may_call: watch::Sender<bool>,
+}
+
+impl Incumbents {
+    pub fn new(local: &Arc<LocalNode>, sessions: &Arc<Sessions>) -> Arc<Self> {
+        if local.split_brain.copy_fence().is_some() {
+            local.peers.cut_off();
+        }
+        Arc::new(Incumbents {
+            local: local.clone(),
+            sessions: sessions.clone(),
+            started: Instant::now(),
+            holders: Mutex::default(),
+            investigations: Mutex::default(),
+            objections: Mutex::default(),
+            former_url: Mutex::default(),
+            may_call: watch::Sender::new(true),
+        })
+    }
+
+    /// Records a call from member `id`. Returns a number that changes when another process takes over that id, or `None` if
+    /// this node is fenced. A stream must end when the result changes.
+    pub fn note_call(&self, id: u64) -> Option<u64> {
+        self.local.peers.hearing.note(id);
+        let mut holders = self.holders.lock();
+        holders.note_call(id);
+        (!self.is_fenced()).then(|| holders.tenure(id))
+    }
+
+    pub(super) fn is_fenced(&self) -> bool {
+        self.local.split_brain.copy_fence().is_some()
+    }
+
+    /// Stops serving clients and members, also after a restart.
+    pub(super) fn fence(&self, consensus: &Consensus, reason: String) {
+        self.local.split_brain.fence_copy(consensus.cluster(), reason, &self.local.full_data_dir());
+        self.local.peers.cut_off();
+        self.sessions.close_all();
+    }
+
+    /// Accepts `instance` as member `id`, and ends the sessions of its predecessor.
+    pub(super) fn accept(&self, id: u64, instance: &str, is_incumbent: bool) {
+        if !self.holders.lock().accept(id, instance, is_incumbent) {
+            return;
+        }
+        self.sessions.close(id);
+        if is_incumbent && let Some(url) = self.local.peers.moved_to(id) {
+            self.local.peers.forget_move(id, &url);
+        }
+    }
+
+    /// The node of this cluster that responds at `url`.
+    pub(super) async fn probe(&self, url: &str) -> Option<ResponderHello> {
+        let peer = self.local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
+        peer.probe().await.filter(|found| found.info.cluster_id == self.local.identity.cluster_id())
+    }
+
+    /// The process that responds as member `id` at its registered `url`. A fenced one has given up that id.
+    pub(super) async fn find_incumbent(&self, id: u64, url: &str) -> Option<ResponderHello> {
+        self.probe(url).await.filter(|found| found.info.raft_id == Some(id) && !found.is_fenced())
+    }
+}
+
+/// The committed URL of member `id`.
+pub fn registered_url(consensus: &Consensus, id: u64) -> Option<String> {
+    consensus.state().members().into_iter().find(|member| member.raft_id == id).map(|member| member.url)
+}

@@ -1,0 +1,110 @@
+//! Compares the histories of two nodes of one cluster.
+
+use crate::peers::{Lineage, Rejection};
+
+/// Whether the committed histories differ. It is never true of a node that is merely behind, however old either summary is.
+pub fn have_diverged(one: &Lineage, other: &Lineage) -> bool {
+    let has_skipped =
+        |node: &Lineage, membership: u64| node.latest_membership < membership && membership <= node.applied.index;
+    one.applied.contradicts(other.applied) || has_skipped(one, other.membership) || has_skipped(other, one.membership)
+}
+
+/// Whether node `own_id` believes that it is the only voter, although it has since added others. Nothing commits without the
+/// only voter, so it cannot be merely behind. `own` must be the more recent summary.
+pub fn is_rolled_back_sole_voter(own_id: u64, own: &Lineage, peer: &Lineage) -> bool {
+    let is_sole_voter = |node: &Lineage| node.voters.keys().eq([&own_id]);
+    is_sole_voter(own)
+        && own.membership == own.latest_membership
+        && peer.membership > own.membership
+        && !is_sole_voter(peer)
+}
+
+/// A rejection of this node by a member that it has called at the registered URL.
+pub struct Objection<'a> {
+    pub rejection: &'a Rejection,
+    pub own: &'a Lineage,
+    pub objector: &'a Lineage,
+    /// Whether the objector has this node's id at the URL that this node has left.
+    pub knows_former_url: bool,
+    /// The voters that have recently objected, including this objector.
+    pub objecting_voters: usize,
+}
+
+impl Objection<'_> {
+    /// Whether this node must fence itself. A single objector may be outdated, or may itself follow a copy.
+    pub fn is_conclusive(&self) -> bool {
+        let is_outvoted = 2 * self.objecting_voters > self.own.voters.len();
+        match self.rejection {
+            Rejection::Duplicate { has_leader, .. } => {
+                let is_superseded = !self.own.has_leader && self.objector.membership >= self.own.membership;
+                is_outvoted || is_superseded || (self.knows_former_url && *has_leader)
+            }
+            Rejection::Diverged => {
+                // A rolled-back sole voter has a leader too: itself.
+                let has_majority = self.objector.has_leader && self.objector.voters.len() > 1;
+                is_outvoted || (self.knows_former_url && has_majority)
+            }
+            Rejection::Fenced | Rejection::Undecided => false,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::peers::EntryId;
+
+    fn lineage(term: u64, index: u64, membership: u64, voters: &[u64]) -> Lineage {
+        Lineage {
+            applied: EntryId { term, index },
+            last_index: index,
+            membership,
+            latest_membership: membership,
+            voters: voters.iter().map(|id| (*id, String::new())).collect(),
+            has_leader: true,
+        }
+    }
+
+    #[test]
+    fn a_prefix_of_a_history_has_not_diverged() {
+        let own = lineage(3, 100, 20, &[]);
+        for (term, index, membership, expected) in [
+            (0, 0, 0, false),
+            (1, 19, 5, false),
+            (3, 100, 20, false),
+            (4, 200, 150, false),
+            (4, 100, 20, true),
+            (4, 50, 20, true),
+            (2, 200, 20, true),
+            (3, 30, 5, true),
+            (3, 200, 90, true),
+        ] {
+            let other = lineage(term, index, membership, &[]);
+            assert_eq!(have_diverged(&own, &other), expected, "{other:?}");
+            assert_eq!(have_diverged(&other, &own), expected, "{other:?}");
+        }
+    }
+
+    #[test]
+    fn a_sole_voter_is_rolled_back_only_if_it_has_missed_other_voters() {
+        let alone = lineage(2, 8, 0, &[1]);
+        let grown = lineage(1, 30, 20, &[1, 5, 9]);
+        assert!(is_rolled_back_sole_voter(1, &alone, &grown));
+        assert!(!is_rolled_back_sole_voter(5, &alone, &grown), "a joiner replays the log");
+        assert!(!is_rolled_back_sole_voter(1, &lineage(1, 50, 40, &[1]), &grown), "the others were removed");
+        assert!(!is_rolled_back_sole_voter(1, &alone, &lineage(1, 30, 20, &[1])), "the peer is a read replica");
+    }
+
+    #[test]
+    fn one_objector_does_not_fence_a_working_member_that_has_not_moved() {
+        let own = lineage(1, 30, 20, &[1, 5, 9]);
+        let objector = lineage(9, 900, 800, &[1, 5, 9]);
+        for rejection in [&Rejection::Diverged, &Rejection::Duplicate { url: String::new(), has_leader: true }] {
+            let one =
+                Objection { rejection, own: &own, objector: &objector, knows_former_url: false, objecting_voters: 1 };
+            assert!(!one.is_conclusive());
+            assert!(Objection { objecting_voters: 2, ..one }.is_conclusive());
+            assert!(Objection { knows_former_url: true, ..one }.is_conclusive());
+        }
+    }
+}

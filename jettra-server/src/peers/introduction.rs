@@ -1,0 +1,164 @@
+//! The part of a handshake that distinguishes a member from a copy of its data directory.
+//!
+//! A copy knows the secret, the cluster id and the Raft id, so both sides also describe their process and their history. The
+//! [`Gatekeeper`] decides. Versions before 0.5 ignore the additional fields and send none.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD as BASE64;
+use futures_util::future::BoxFuture;
+use serde::{Deserialize, Serialize};
+
+use super::{Handshake, NodeInfo, ProveRequest, Secret, Secrets};
+use crate::error::Result;
+
+/// The caller's introduction is encrypted like a call to this path.
+const PATH: &str = "introduction";
+/// Calls begin at 1, so the session's key is used only once with this number.
+const SEQUENCE: u64 = 0;
+
+/// A process that runs on a member's data directory.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Introduction {
+    pub cluster: String,
+    pub raft_id: u64,
+    pub name: String,
+    /// See [`NodeInfo::instance`].
+    pub instance: String,
+    /// Its `AdvertiseUrl`.
+    pub url: String,
+    pub uptime_ms: u64,
+    /// Whether it has found that it is a copy or has diverged.
+    pub is_fenced: bool,
+    /// Absent until its Raft has started.
+    pub lineage: Option<Lineage>,
+}
+
+/// A summary of a node's history, and of the cluster as that node knows it.
+#[derive(Debug, Clone, Default, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct Lineage {
+    /// The last applied entry.
+    pub applied: EntryId,
+    /// The index of the last log entry.
+    pub last_index: u64,
+    /// The index of the last committed membership.
+    pub membership: u64,
+    /// The index of the last membership, which may be uncommitted.
+    pub latest_membership: u64,
+    /// The voters of the committed membership, and the URLs at which the node calls them.
+    pub voters: BTreeMap<u64, String>,
+    /// Whether the node leads a majority or is in contact with a leader.
+    pub has_leader: bool,
+}
+
+/// The term and index of a log entry.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct EntryId {
+    pub term: u64,
+    pub index: u64,
+}
+
+impl EntryId {
+    /// Whether no log can contain both entries. Terms never decrease along a log.
+    pub fn contradicts(self, other: EntryId) -> bool {
+        self.term != other.term && self.term.cmp(&other.term) != self.index.cmp(&other.index)
+    }
+}
+
+/// Why two nodes of one cluster get no session.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, thiserror::Error)]
+#[serde(tag = "reason", rename_all = "camelCase", rename_all_fields = "camelCase")]
+pub enum Rejection {
+    /// The member's incumbent responds at `url`.
+    #[error("two nodes are running on copies of one data directory, and the member is the one at {url}")]
+    Duplicate { url: String, has_leader: bool },
+    #[error("the two nodes have committed different histories: one data directory was copied or rolled back")]
+    Diverged,
+    #[error("one of the two nodes is fenced: see its doctor")]
+    Fenced,
+    /// Also stands for the reasons of later versions.
+    #[error("it is not known yet whether the member has moved or was copied: try again in a moment")]
+    #[serde(other)]
+    Undecided,
+}
+
+/// The body of `prove`.
+#[derive(Serialize, Deserialize)]
+pub struct CallerHello {
+    #[serde(flatten)]
+    pub request: ProveRequest,
+    /// The caller's [`Introduction`] under each of its secrets. It is encrypted, because the peer has not authenticated yet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    introductions: Vec<String>,
+}
+
+impl CallerHello {
+    pub(super) fn new(request: ProveRequest, secrets: &Secrets, introduction: Option<&Introduction>) -> Self {
+        let mut introductions = Vec::new();
+        if let Some(Ok(json)) = introduction.map(serde_json::to_vec) {
+            for secret in secrets.iter() {
+                let key = Handshake::of(&request).key(secret);
+                introductions.push(BASE64.encode(key.seal_call(PATH, SEQUENCE, &json)));
+            }
+        }
+        CallerHello { request, introductions }
+    }
+
+    /// The introduction of a caller that has proved `secret`.
+    pub fn introduction(&self, secret: &Secret) -> Option<Introduction> {
+        let key = Handshake::of(&self.request).key(secret);
+        self.introductions.iter().find_map(|sealed| {
+            let json = key.open_call(PATH, SEQUENCE, BASE64.decode(sealed).ok()?.into())?;
+            serde_json::from_slice(&json).ok()
+        })
+    }
+}
+
+/// The content of [`ProveAnswer::node`](super::ProveAnswer::node), which the called node's proof covers.
+#[derive(Debug, Serialize, Deserialize)]
+pub struct ResponderHello {
+    #[serde(flatten)]
+    pub info: NodeInfo,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub introduction: Option<Introduction>,
+    /// Present if the caller has no session.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rejection: Option<Rejection>,
+}
+
+impl ResponderHello {
+    pub fn lineage(&self) -> Option<&Lineage> {
+        self.introduction.as_ref()?.lineage.as_ref()
+    }
+
+    /// Whether the two are different processes with one Raft id.
+    pub fn is_duplicate_of(&self, other: &ResponderHello) -> bool {
+        self.info.raft_id == other.info.raft_id && self.info.instance != other.info.instance
+    }
+
+    pub fn is_fenced(&self) -> bool {
+        self.introduction.as_ref().is_some_and(|introduction| introduction.is_fenced)
+    }
+}
+
+/// Decides which processes this node treats as members.
+pub trait Gatekeeper: Send + Sync {
+    /// This node's introduction, if it is a member.
+    fn introduction(&self) -> Option<Introduction>;
+
+    /// Waits until this node has looked for its own original, if it runs at a new URL.
+    fn wait_for_self_check(&self) -> BoxFuture<'_, ()>;
+
+    /// Fails if the node at `url` has rejected this one, or must not be called.
+    fn check_responder<'a>(self: Arc<Self>, url: &'a str, responder: &'a ResponderHello) -> BoxFuture<'a, Result<()>>;
+
+    /// Whether to believe member `from` that this node was removed at or before `index`.
+    fn believes_removal(&self, from: u64, index: u64, lineage: Option<&Lineage>) -> bool;
+
+    /// Reports that the log of the current `leader` contradicts an entry that this node has committed.
+    fn note_diverged_leader(&self, leader: u64);
+}
