@@ -13,6 +13,7 @@ mod harness;
 mod health;
 mod interrupted_writes;
 mod membership;
+mod partial_failures;
 mod skipping_reads;
 mod slow_setup;
 mod snapshots;

@@ -7,6 +7,7 @@ mod failover;
 mod formation;
 mod health;
 mod network;
+mod partial_failures;
 mod product_example;
 mod recover;
 mod snapshot;
