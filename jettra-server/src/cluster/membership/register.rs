@@ -24,7 +24,7 @@ use crate::document::NodeName;
 use crate::error::{Error, Result};
 use crate::peers::{NodeInfo, PeerError, Target};
 use crate::raft::{Consensus, Member};
-use crate::state::{Answer, MemberDoc, Op};
+use crate::state::{Answer, MemberDoc, NodeChange, Op, Placement, PlacementUpdate};
 use crate::sys::task;
 use crate::{feature, limits};
 
@@ -126,12 +126,14 @@ pub async fn register(
         // Only its steps are queued: a node that takes long to catch up holds up nobody.
         let joined = {
             let _queue = node.lock(limits::JOIN).await?;
+            let mut placement = Placement::default();
             // Only a node's own request replaces a member: an administrator who registers it gets the conflict to resolve.
             if asked.is_none()
                 && principal == NODE_PRINCIPAL
                 && let Some(old) = remove_predecessor(&node, &consensus, &at).await?
             {
                 (description, voter) = (old.description, Some(!old.replica));
+                placement = old.placement;
             }
             let known = node.local.find_member(&at)?;
             if let Some(e) = known.as_ref().and_then(|doc| role_conflict(&node.local, doc, voter)) {
@@ -146,7 +148,9 @@ pub async fn register(
                     node.events.record_intent(&principal, "register", &at).await?;
                 }
             }
-            join_node(&node, &consensus, &at, description, voter == Some(false)).await?
+            let joined = join_node(&node, &consensus, &at, description, voter == Some(false)).await?;
+            inherit_placement(&node, &joined, placement).await?;
+            joined
         };
         if let Joined::Member { name, raft_id } = &joined {
             wait_until_joined(&node.local, &consensus, name, *raft_id).await?;
@@ -178,6 +182,18 @@ pub async fn register(
         answer["node"] = serde_json::to_value(member_view(&changes.local, &name)?).unwrap_or_default();
     }
     Ok(answer)
+}
+
+/// Gives an emptied member the placement of its predecessor. Like any replaced voter that returns, it becomes a spare.
+async fn inherit_placement(changes: &Changes, joined: &Joined, old: Placement) -> Result<()> {
+    if old.is_empty() {
+        return Ok(());
+    }
+    let (Joined::Member { name, .. } | Joined::Waiting { name, .. }) = joined;
+    let update =
+        PlacementUpdate { zone: old.zone, priority: Some(old.priority), spare: Some(old.spare || old.replaced) };
+    let change = NodeChange { placement: Some(update), ..NodeChange::of(NodeName::parse(name)?) };
+    changes.writer.propose(Op::ClusterUpdateNode { nodes: vec![change] }).await.map(drop)
 }
 
 /// Every step may be repeated: a registration that broke off is finished by the next one.

@@ -55,6 +55,23 @@ fn a_replaced_voter_that_returns_stays_as_a_spare() {
 }
 
 #[test]
+fn a_replaced_voter_that_returns_emptied_keeps_its_placement() {
+    simulate(async |world| {
+        let cluster = with_spares(&world, 3, 1).await;
+        let [leader, _, emptied, _] = &cluster.nodes[..] else { unreachable!() };
+        leader.post(PLACEMENT, json!({ "node": "node3", "zone": "c" })).await.ok();
+        enable(leader, 1, 60).await;
+        emptied.kill().await;
+        wait_for(leader, "replaced", &[3]).await;
+
+        emptied.wipe();
+        emptied.configure("Peers", cluster.urls());
+        emptied.start().await;
+        assert_eq!(wait_for(leader, "spare", &[3]).await["members"][2]["zone"], "c");
+    });
+}
+
+#[test]
 fn a_stopped_voter_is_left_alone_by_every_leader_until_it_has_run_again() {
     simulate(async |world| {
         let cluster = with_spares(&world, 3, 1).await;
