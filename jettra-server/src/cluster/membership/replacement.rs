@@ -21,7 +21,7 @@ use crate::sys::fatal::{FatalError, Kind};
 
 /// A member that has responded this recently still runs, perhaps at an address that it has not announced yet.
 const MIN_SILENCE: Duration = Duration::from_secs(1);
-/// An empty node at another URL may have a member's name by mistake, and must not replace it during a restart.
+/// An empty node at another URL may have a member's name by mistake, and must not replace it during a restart or a planned stop.
 const MIN_SILENCE_ELSEWHERE: Duration = Duration::from_secs(10);
 
 /// On the leader: removes the member whose name the empty node at `url` has, and returns its document. The caller holds the
@@ -31,7 +31,9 @@ const MIN_SILENCE_ELSEWHERE: Duration = Duration::from_secs(10);
 /// The empty node could not join, or the removal is not safe now.
 pub async fn remove_predecessor(changes: &Changes, consensus: &Consensus, url: &str) -> Result<Option<MemberDoc>> {
     let local = &changes.local;
-    let is_gone = |old: &MemberDoc| local.peers.hearing.silence_or_known(old.raft_id) >= MIN_SILENCE_ELSEWHERE;
+    let is_gone = |old: &MemberDoc| {
+        !old.placement.stopped && local.peers.hearing.silence_or_known(old.raft_id) >= MIN_SILENCE_ELSEWHERE
+    };
     let mut candidates = match local.find_member(url)? {
         Some(old) => vec![old],
         None => local.members()?.into_iter().filter(is_gone).collect(),
