@@ -119,17 +119,18 @@ impl Autopilot {
         Ok(Ok(observation.status(steps.unwrap_or_default())))
     }
 
-    /// On the leader: updates the timers, and takes the first step that is due.
+    /// On the leader: updates the timers, and takes the first step that is due if `may_act`.
     ///
     /// # Errors
     /// The step has failed, or its outcome is unknown.
-    pub(super) async fn advance(&self, consensus: &Consensus) -> Result<()> {
+    pub(super) async fn advance(&self, consensus: &Consensus, may_act: bool) -> Result<()> {
         if !is_enabled(&consensus.state().settings().autopilot(), &consensus.state().members()) {
             self.timers.lock().restart();
             return Ok(());
         }
 
-        let Some((action, step)) = self.due_step(&self.observe(consensus).await) else { return Ok(()) };
+        let due = self.due_step(&self.observe(consensus).await);
+        let Some((action, step)) = due.filter(|_| may_act) else { return Ok(()) };
         // An operator's change goes first.
         let Some(_queue) = self.changes.try_lock() else { return Ok(()) };
 

@@ -157,5 +157,6 @@ fn a_timer_restarts_with_the_term_the_condition_and_the_role() {
     assert_eq!(observe("voter impaired", 2, 30), 0);
     assert_eq!(observe("voter dead", 2, 40), 0);
     assert_eq!(observe("replaced dead", 2, 50), 0);
-    assert_eq!(observe("replaced dead", 2, 4_050), 4_000);
+    assert_eq!(observe("replaced dead", 2, 55), 5);
+    assert_eq!(observe("replaced dead", 2, 70), 0, "after a gap");
 }

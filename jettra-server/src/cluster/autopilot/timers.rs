@@ -7,9 +7,13 @@ use tokio::time::Instant;
 
 use super::input::{Condition, Input};
 
+/// After a longer pause between observations, as in a suspended process, a member may have returned unnoticed.
+const MAX_GAP: Duration = Duration::from_secs(10);
+
 #[derive(Debug, Clone, Default)]
 pub struct Timers {
     term: u64,
+    observed_at: Option<Instant>,
     /// By Raft id.
     phases: BTreeMap<u64, (Phase, Instant)>,
     short_since: Option<Instant>,
@@ -27,7 +31,8 @@ struct Phase {
 impl Timers {
     /// Records an observation, and fills in its durations.
     pub fn advance(&mut self, input: &mut Input, term: u64, now: Instant) {
-        if term != self.term {
+        let has_gap = self.observed_at.replace(now).is_some_and(|previous| now - previous > MAX_GAP);
+        if term != self.term || has_gap {
             self.term = term;
             self.restart();
         }

@@ -3,6 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::time::Instant;
+
 use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use crate::document::NodeName;
@@ -12,13 +14,14 @@ use crate::raft::Consensus;
 use crate::state::{NodeChange, Op, PlacementUpdate};
 
 const INTERVAL: Duration = Duration::from_millis(500);
-/// Each attempt writes an event, so the interval doubles after a failed step, up to this many times.
+/// Each attempt writes an event, so the pause after a failed step doubles, up to this many times.
 const MAX_DOUBLINGS: u32 = 6;
 
 /// Takes the autopilot's steps.
 #[derive(Default)]
 pub(super) struct Steps {
     consecutive_failures: u32,
+    retry_at: Option<Instant>,
 }
 
 impl PeriodicTask for Steps {
@@ -26,19 +29,22 @@ impl PeriodicTask for Steps {
     const LEADER_ONLY: bool = true;
 
     fn due(&self) -> Due {
-        Due::After(INTERVAL * 2_u32.pow(self.consecutive_failures))
+        Due::After(INTERVAL)
     }
 
     fn reset(&mut self) {
-        self.consecutive_failures = 0;
+        *self = Steps::default();
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
-        match cx.autopilot.advance(consensus).await {
-            Ok(()) => self.reset(),
+        let may_act = self.retry_at.is_none_or(|retry_at| Instant::now() >= retry_at);
+        match cx.autopilot.advance(consensus, may_act).await {
+            Ok(()) if may_act => self.reset(),
+            Ok(()) => {}
             Err(error) => {
                 tracing::warn!(%error, "the autopilot did not complete a step");
                 self.consecutive_failures = MAX_DOUBLINGS.min(self.consecutive_failures + 1);
+                self.retry_at = Some(Instant::now() + INTERVAL * 2_u32.pow(self.consecutive_failures));
             }
         }
     }
