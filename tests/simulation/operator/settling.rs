@@ -45,6 +45,13 @@ async fn reconcile(world: &World) -> Result<(), String> {
             resolve_non_member(world, &leader, machine, report).await;
             return Err(format!("{} is not a member: {report}", machine.name()));
         }
+
+        // The leader replaces an emptied member only at its registered URL.
+        let has_moved = members.iter().any(|member| member.id == machine.node_id() && member.url != machine.url());
+        if has_moved && report.contains("waiting to be registered") {
+            change(world, &leader, "deregister", json!({ "node": machine.node_id() })).await;
+            return Err(format!("{} is empty and has another URL", machine.name()));
+        }
     }
     for member in &members {
         check_member(world, &leader, member).await?;

@@ -268,19 +268,19 @@ fn a_member_whose_committed_history_the_majority_lacks_is_fenced() {
 }
 
 #[test]
-fn an_empty_node_at_another_url_replaces_its_namesake_only_when_that_is_gone() {
+fn an_empty_node_at_another_url_replaces_its_namesake_only_after_a_deregistration() {
     simulate(async |world| {
         let mut cluster = Cluster::start(&world, 3).await;
         cluster.nodes[0].write("kept").await;
         let empty = Node::new(&world, "node3", &json!({ "Peers": cluster.urls() }));
         empty.start().await;
 
-        cluster.nodes[2].kill().await;
-        sleep(5 * SECOND).await;
-        cluster.nodes[2].start().await;
-        cluster.nodes[2].read("kept").await;
-
         std::mem::replace(&mut cluster.nodes[2], empty).kill().await;
+        sleep(15 * SECOND).await;
+        let conflict = cluster.nodes[0].post("/api/cluster/register", json!({ "url": cluster.nodes[2].url() })).await;
+        assert!(conflict.status == 409 && conflict.body.contains("/api/cluster/deregister"), "{}", conflict.body);
+
+        cluster.nodes[0].post("/api/cluster/deregister", json!({ "node": "node3" })).await.ok();
         cluster.nodes[2].read("kept").await;
         cluster.settled().await;
     });

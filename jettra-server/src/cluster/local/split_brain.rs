@@ -82,8 +82,8 @@ pub fn copy_remedies(data_dir: &str) -> String {
     let dir = crate::sys::fatal::shell_word(data_dir);
     format!(
         "stop this node. To keep its data as an independent cluster, run jettra-server clone {dir}. To rejoin, move \
-         the directory aside and start with \"Bootstrap\": false, the members as Peers and a NodeID that no running \
-         member has. If you meant to move the member, stop the original and copy its directory again"
+         the directory aside and start with \"Bootstrap\": false and the members as Peers; at a new URL, also \
+         choose a new NodeID. If you meant to move the member, stop the original and copy its directory again"
     )
 }
 

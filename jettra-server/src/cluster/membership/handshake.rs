@@ -19,17 +19,10 @@ pub async fn identify_joiner(local: &LocalNode, consensus: &Consensus, url: &str
     Ok(info)
 }
 
-/// The one of `members` that the node at `url` may replace, because it is empty and has the same name.
-pub async fn identify_replacement(
-    local: &LocalNode,
-    consensus: &Consensus,
-    url: &str,
-    members: Vec<MemberDoc>,
-) -> Result<Option<MemberDoc>> {
-    let info = identify(local, consensus, url).await?;
-    Ok(members
-        .into_iter()
-        .find(|old| info.raft_id.is_none() && info.name == old.id && info.incarnation != old.incarnation))
+/// Whether the node at the URL of `old` is an empty one of the same name, which may join once `old` is removed.
+pub async fn identify_replacement(local: &LocalNode, consensus: &Consensus, old: &MemberDoc) -> Result<bool> {
+    let info = identify(local, consensus, &old.url).await?;
+    Ok(info.raft_id.is_none() && info.name == old.id && info.incarnation != old.incarnation)
 }
 
 async fn identify(local: &LocalNode, consensus: &Consensus, url: &str) -> Result<NodeInfo> {

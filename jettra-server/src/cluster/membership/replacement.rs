@@ -1,6 +1,6 @@
 //! Replaces a member that has lost its log, and with it its votes.
 //!
-//! The node asks to join under its old name, with a new incarnation. The leader first commits the removal of the old Raft
+//! The node asks to join under its old name and URL, with a new incarnation. The leader first commits the removal of the old Raft
 //! id, which needs a majority of the old voters without that node. An ordinary join then adds a learner with a new id.
 
 use std::time::Duration;
@@ -21,29 +21,18 @@ use crate::sys::fatal::{FatalError, Kind};
 
 /// A member that has responded this recently still runs, perhaps at an address that it has not announced yet.
 const MIN_SILENCE: Duration = Duration::from_secs(1);
-/// An empty node at another URL may have a member's name by mistake, and must not replace it during a restart or a planned stop.
-const MIN_SILENCE_ELSEWHERE: Duration = Duration::from_secs(10);
 
-/// On the leader: removes the member whose name the empty node at `url` has, and returns its document. The caller holds the
-/// queue of changes.
+/// On the leader: removes the member at `url` if an empty node of the same name responds there, and returns its document. The
+/// caller holds the queue of changes.
 ///
 /// # Errors
 /// The empty node could not join, or the removal is not safe now.
 pub async fn remove_predecessor(changes: &Changes, consensus: &Consensus, url: &str) -> Result<Option<MemberDoc>> {
     let local = &changes.local;
-    let is_gone = |old: &MemberDoc| {
-        !old.placement.stopped && local.peers.hearing.silence_or_known(old.raft_id) >= MIN_SILENCE_ELSEWHERE
-    };
-    let mut candidates = match local.find_member(url)? {
-        Some(old) => vec![old],
-        None => local.members()?.into_iter().filter(is_gone).collect(),
-    };
-    candidates.retain(|old| old.raft_id != consensus.id());
-    if candidates.is_empty() {
+    let Some(old) = local.find_member(url)?.filter(|old| old.raft_id != consensus.id()) else { return Ok(None) };
+    if !identify_replacement(local, consensus, &old).await? {
         return Ok(None);
     }
-    let Some(old) = identify_replacement(local, consensus, url, candidates).await? else { return Ok(None) };
-
     finish_joint_change(consensus, CHANGE_TIMEOUT).await?;
     let silence = MembershipView::gather(consensus, MIN_SILENCE).member(old.raft_id).and_then(|member| member.silence);
     if silence.is_some_and(|silence| silence < MIN_SILENCE) {
