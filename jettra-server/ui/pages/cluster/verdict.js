@@ -13,6 +13,9 @@ const ICONS = {
   bad: "M7 7l10 10M17 7L7 17",
 };
 
+// A longer list would push the nodes off the screen, so only its first finding is expanded.
+const MAX_EXPANDED = 4;
+
 export function verdictPart() {
   const icon = svg("path", { fill: "none", stroke: "currentColor", "stroke-width": 2.6, "stroke-linecap": "round", "stroke-linejoin": "round" });
   const title = h("p", { class: "cluster-verdict-title", id: "verdict" });
@@ -40,21 +43,34 @@ export function verdictPart() {
       icon.setAttribute("d", ICONS[kind]);
       setText(title, line);
       setText(text, found.length ? "" : [own.text, since && kind !== "good" ? `Since ${timeOf(since)}.` : "", own.next ? `Next step: ${own.next}` : ""].filter(Boolean).join(" "));
-      // A sentence that counts seconds is still the same finding, and keeps its focus.
-      keyed(findings, [...found, ...live.doctor?.notices ?? []], (f) => `${f.since}/${f.collection ?? ""}/${f.what.replace(/\d+/g, "")}`, makeFinding, updateFinding);
+      keyed(findings, listed([...found, ...live.doctor?.notices ?? []]), (f) => f.key, makeFinding, updateFinding);
     },
   };
 }
 
+// A finding keeps its key, and so its focus, while its sentence counts seconds. Node names often differ only in digits too.
+function listed(findings) {
+  const seen = new Map();
+  return findings.map((f, n) => {
+    const subject = `${f.since}/${f.collection ?? ""}/${f.what.replace(/\d+/g, "")}`;
+    seen.set(subject, (seen.get(subject) ?? 0) + 1);
+    return { ...f, key: `${subject}/${seen.get(subject)}`, isExpanded: n === 0 || findings.length <= MAX_EXPANDED };
+  });
+}
+
 function makeFinding() {
   const pieces = { what: h("span"), since: h("span", { class: "muted cluster-finding-since" }), works: h("dd"), risk: h("dd"), next: h("dd") };
-  const item = h("li", null, h("p", { class: "cluster-finding-what" }, pieces.what, pieces.since),
+  pieces.details = h("details", null, h("summary", { class: "cluster-finding-what" }, pieces.what, pieces.since),
     h("dl", null, h("dt", null, "Still works"), pieces.works, h("dt", null, "At risk"), pieces.risk, h("dt", null, "Next step"), pieces.next));
+  const item = h("li", null, pieces.details);
   item.pieces = pieces;
   return item;
 }
 
 function updateFinding({ pieces }, f) {
+  // The user's own choice lasts until the default changes.
+  if (pieces.isExpanded !== f.isExpanded) pieces.details.open = pieces.isExpanded = f.isExpanded;
+
   setText(pieces.what, f.what);
   setText(pieces.since, f.since ? ` · since ${timeOf(f.since)}` : "");
   setText(pieces.works, f.works);

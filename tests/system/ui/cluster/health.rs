@@ -4,16 +4,21 @@ use serde_json::json;
 
 use super::no_complaints;
 use crate::browser::Browser;
-use crate::common::{Cluster, Node, Tunnel, member_config, shell_program, slow_fsync_library};
+use crate::common::{
+    Cluster, LIMIT, Node, Tunnel, eventually, free_ports, member_config, shell_program, slow_fsync_library,
+};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Chromium and chromedriver"]
 async fn the_page_shows_zones_the_autopilot_a_broken_link_and_a_stalled_disk() {
     let mut cluster = Cluster::start(2).await;
+    let secret = cluster.nodes[0].secret();
     let faulty = cluster.add("node3", member_config("node3", false));
     let delay = faulty.dir().join("delay");
-    let inbound = Tunnel::to(faulty.port).await;
+    let port = free_ports(1);
+    let inbound = Tunnel::at(port, faulty.port).await;
     faulty.configure("AdvertiseUrl", inbound.url());
+    faulty.configure("ClusterSecret", secret);
     faulty.set_env("LD_PRELOAD", slow_fsync_library().to_str().unwrap());
     faulty.set_env("SLOW_FSYNC_FILE", delay.to_str().unwrap());
     faulty.start().await;
@@ -45,6 +50,16 @@ async fn the_page_shows_zones_the_autopilot_a_broken_link_and_a_stalled_disk() {
         "return [...new Set([...document.querySelectorAll('.cluster-link')].map((arrow) => arrow.dataset.to))]";
     assert_eq!(browser.run(targets).await, json!(["node3"]));
     browser.pictures("faults", false).await;
+
+    // The findings of the two links differ only in a digit, and neither may stay behind.
+    browser.shows("#findings", "unable to call").await;
+    let _reopened = Tunnel::at(port, cluster.nodes[2].port).await;
+    browser.is_gone("#links").await;
+    eventually(LIMIT, "no finding names a link", async || {
+        let text = browser.text("#findings").await?;
+        if text.contains("unable to call") { Err(text) } else { Ok(()) }
+    })
+    .await;
     no_complaints(&browser).await;
 }
 
