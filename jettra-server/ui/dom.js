@@ -7,7 +7,7 @@
 //   setClass(element, name, on)
 //   say(text)                       tells it to screen readers
 //   copyButton(text, label)         a button that puts text on the clipboard
-//   withCommand(sentence)           the same, with the command that is in it as code to copy
+//   withCommand(sentence)           the same, with each command in it as code to copy
 //   keyed(parent, items, key, make, update)   a list whose elements stay the same ones while their items change
 
 const SVG = "http://www.w3.org/2000/svg";
@@ -79,10 +79,11 @@ export function copyButton(text, label = "Copy") {
 }
 
 export function withCommand(sentence) {
-  const found = /(?:jettra-shell|curl) .*["']/.exec(sentence ?? "");
+  // A command ends at the last quote before the next command or clause.
+  const found = /(?:jettra-shell|curl) (?:(?!; | jettra-shell | curl ).)*["']/.exec(sentence ?? "");
   if (!found) return [sentence];
   const [command] = found;
-  return [sentence.slice(0, found.index), h("code", null, command), " ", copyButton(command), sentence.slice(found.index + command.length)];
+  return [sentence.slice(0, found.index), h("code", null, command), " ", copyButton(command), ...withCommand(sentence.slice(found.index + command.length))];
 }
 
 export function keyed(parent, items, key, make, update) {
