@@ -169,7 +169,7 @@ mod tests {
         let init = Op::ClusterInit {
             cluster_id: "c".into(),
             token_key: vec![7; 32],
-            settings: Settings::default(),
+            settings: Box::<Settings>::default(),
             feature_level: 2,
         };
         for (n, op) in std::iter::once(init).chain(ops).enumerate() {

@@ -157,7 +157,7 @@ pub enum Op {
         cluster_id: String,
         /// The key that signs tokens.
         token_key: Vec<u8>,
-        settings: Settings,
+        settings: Box<Settings>,
         feature_level: u64,
     },
     /// `cluster_register`: gives a node its id in Raft.

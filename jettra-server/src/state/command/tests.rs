@@ -123,7 +123,7 @@ fn commands() -> Vec<Command> {
             Op::ClusterInit {
                 cluster_id: "c1".into(),
                 token_key: vec![1, 2, 255],
-                settings: Settings::default(),
+                settings: Box::<Settings>::default(),
                 feature_level: 1,
             },
             Op::ClusterRegister {

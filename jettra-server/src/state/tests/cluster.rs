@@ -122,7 +122,7 @@ fn users_tokens_and_the_cluster_identity_are_hidden() {
     let init = |id: &str| Op::ClusterInit {
         cluster_id: id.into(),
         token_key: vec![7; 32],
-        settings: Settings::default(),
+        settings: Box::<Settings>::default(),
         feature_level: 1,
     };
     assert_eq!(replica.run(init("c1")), Ok(Answer::Done { changed: true }));

@@ -52,7 +52,7 @@ fn a_members_life_is_journalled_by_the_entries_themselves_each_step_once() {
     let init = Op::ClusterInit {
         cluster_id: "c1".into(),
         token_key: vec![1],
-        settings: Settings::default(),
+        settings: Box::<Settings>::default(),
         feature_level: 1,
     };
     for _ in 0..2 {

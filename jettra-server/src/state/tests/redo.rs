@@ -202,7 +202,12 @@ fn records_contain_no_secrets() {
     replica.run(Op::SetUser { user, only_if_no_admin: false, expected: None }).unwrap();
     let (settings, feature_level) = (Settings::clone(&replica.state.settings()), feature::CONTINUOUS_BACKUP);
     replica
-        .run(Op::ClusterInit { cluster_id: "secret".into(), token_key: vec![1; 32], settings, feature_level })
+        .run(Op::ClusterInit {
+            cluster_id: "secret".into(),
+            token_key: vec![1; 32],
+            settings: Box::new(settings),
+            feature_level,
+        })
         .unwrap();
     let records = backlog(&replica, 0);
     assert_eq!(records.len(), 2);

@@ -46,7 +46,7 @@ pub async fn assign_identity(changes: Arc<Changes>) {
         let op = Op::ClusterInit {
             cluster_id: consensus.cluster().to_owned(),
             token_key: changes.local.environment.random.bytes::<32>().to_vec(),
-            settings: Settings::default(),
+            settings: Box::<Settings>::default(),
             feature_level: changes.local.identity.get().feature_level,
         };
         if let Err(error) = changes.writer.propose(op).await {
