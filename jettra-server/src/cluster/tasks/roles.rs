@@ -11,6 +11,8 @@ use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use crate::cluster::membership::changes::Stopping;
 use crate::cluster::membership::leadership::transfer_leadership;
+use crate::cluster::status::report::fetch_report;
+use crate::cluster::status::view::heard_within;
 use crate::document::NodeName;
 use crate::limits;
 use crate::raft::{Cause, Consensus, Picture, ServerState};
@@ -71,7 +73,7 @@ impl PeriodicTask for Roles {
         note_phases(&mut self.since, &docs);
         let known_for = |id: u64| self.since.get(&id).map_or(Duration::ZERO, |(_, since)| since.elapsed());
         let stopping = cx.changes.stopping_now(&picture, known_for);
-        let nodes = updates(
+        let mut nodes = updates(
             &picture,
             &docs,
             &self.since,
@@ -79,12 +81,43 @@ impl PeriodicTask for Roles {
             cx.local.options().inactive_after,
             cx.changes.gone_after(),
         );
+        keep_draining_inactive(cx, consensus, &docs, &mut nodes).await;
         if !nodes.is_empty()
             && let Err(e) = cx.writer.propose(Op::ClusterUpdateNode { nodes }).await
         {
             tracing::debug!(error = %e, "failed to update the members' roles; retrying");
         }
     }
+}
+
+/// Drops the changes that would reactivate a stopped member while its old process still drains. That would end its
+/// exemption from the autopilot. `Stopping` is not enough, because another leader may have sent the stop.
+async fn keep_draining_inactive(
+    cx: &TaskContext,
+    consensus: &Consensus,
+    docs: &[MemberDoc],
+    changes: &mut Vec<NodeChange>,
+) {
+    for doc in docs.iter().filter(|doc| doc.placement.stopped) {
+        let reactivates = |change: &NodeChange| change.id.as_str() == doc.id && change.status.is_some();
+        if changes.iter().any(reactivates) && !keeps_running(cx, consensus, doc).await {
+            changes.retain(|change| !reactivates(change));
+        }
+    }
+}
+
+async fn keeps_running(cx: &TaskContext, consensus: &Consensus, doc: &MemberDoc) -> bool {
+    if doc.raft_id == consensus.id() {
+        return !cx.local.lifecycle.is_draining();
+    }
+    if let Some(report) = fetch_report(&cx.local, consensus, doc.raft_id, &doc.url).await {
+        return report.raft.is_some_and(|raft| !raft.is_draining);
+    }
+
+    // Either the process has just exited, or only its report is slow.
+    let silence = cx.changes.gone_after();
+    tokio::time::sleep(2 * silence).await;
+    heard_within(&consensus.picture(), doc.raft_id, silence)
 }
 
 /// Since when this leader knows each node, by Raft id: as one that is joining (false), as a member (true).
