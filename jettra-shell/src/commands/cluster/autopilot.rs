@@ -14,8 +14,8 @@ pub const COMMAND: Command = Command {
     name: "cluster autopilot",
     aliases: &[],
     usage: "cluster autopilot [voters=N] [replace-after=TIME] [remove-after=TIME] [stable=TIME] [--dry-run]",
-    help: "show the zones, priorities, spares and next steps of the autopilot, or change its policy; voters=N replaces \
-           dead voters with spares, and voters=0 turns that off",
+    help: "show the autopilot's state, or change its policy; voters=N replaces dead voters with spares, and voters=0 \
+           turns that off",
     arguments: &[Argument::OneOf(&["voters=", "replace-after=", "remove-after=", "stable=", "--dry-run"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

@@ -13,8 +13,8 @@ pub const COMMAND: Command = Command {
     name: "cluster log-level",
     aliases: &[],
     usage: "cluster log-level [level|default] [--node <node id or url>]",
-    help: "show the log level of the connected node or another member, or change it until the node restarts or \
-           reloads; default restores the configured level",
+    help: "show or change a node's log level; a change lasts until the node restarts or reloads, and default \
+           restores the configured level",
     arguments: &[
         Argument::OneOf(&["error", "warn", "info", "debug", "trace", "default", "--node"]),
         Argument::OneOf(&["--node"]),

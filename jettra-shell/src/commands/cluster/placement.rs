@@ -13,8 +13,8 @@ pub const COMMAND: Command = Command {
     name: "cluster placement",
     aliases: &[],
     usage: "cluster placement <node id or url> [zone=NAME] [priority=N] [spare=true|false] [--dry-run]",
-    help: "set a member's zone (zone= removes it) or leader priority (the highest leads), or mark a read replica as a \
-           spare; cluster autopilot shows them",
+    help: "set a member's zone, leader priority or spare mark; zone= removes the zone, the highest priority leads, \
+           and only a read replica can be a spare",
     arguments: &[Argument::Node, Argument::OneOf(&["zone=", "priority=", "spare=true", "spare=false", "--dry-run"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

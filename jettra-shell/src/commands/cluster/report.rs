@@ -18,7 +18,7 @@ pub const COMMAND: Command = Command {
     name: "cluster report",
     aliases: &[],
     usage: "cluster report [file]",
-    help: "write every node's status, findings, events, metrics and configuration to one JSON file for a bug report, \
+    help: "write one JSON file for a bug report: every node's status, findings, events, metrics and configuration, \
            without secrets or documents",
     arguments: &[Argument::File],
     run: |shell, arguments| Box::pin(run(shell, arguments)),

@@ -14,8 +14,7 @@ pub const COMMAND: Command = Command {
     name: "cluster safe-to-stop",
     aliases: &[],
     usage: "cluster safe-to-stop <node id or url>",
-    help: "fail if the cluster would lose its majority without this node, and name the zones that the majority would \
-           then depend on",
+    help: "fail if the majority needs this node; with zones, name those that the majority would then depend on",
     arguments: &[Argument::Node],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };

@@ -16,7 +16,7 @@ pub const COMMAND: Command = Command {
     name: "cluster status",
     aliases: &[],
     usage: "cluster status [--watch]",
-    help: "show the term, log indexes and members as the connected node sees them; --watch refreshes every second \
+    help: "show the term, log indexes and members (as the connected node sees them); --watch refreshes every second \
            until Ctrl-C",
     arguments: &[Argument::OneOf(&["--watch"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),

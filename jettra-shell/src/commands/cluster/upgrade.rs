@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     name: "cluster upgrade",
     aliases: &[],
     usage: "cluster upgrade [level] [--dry-run]",
-    help: "raise the feature level after all nodes run a version that supports it; this cannot be undone",
+    help: "raise the feature level once all nodes support it; this cannot be undone",
     arguments: &[Argument::OneOf(&["--dry-run"])],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
