@@ -80,10 +80,7 @@ impl ReadRounds {
         Fut: Future<Output = Result<u64>>,
     {
         // A round that dies takes those with it who wait for it and for the next one.
-        let ended = DropGuard::new(|| {
-            let mut rounds = self.rounds.lock();
-            (rounds.running, rounds.next) = (false, None);
-        });
+        let ended = DropGuard::new(|| *self.rounds.lock() = Rounds::default());
         loop {
             let waiting = {
                 let mut rounds = self.rounds.lock();
