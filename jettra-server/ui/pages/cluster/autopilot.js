@@ -6,6 +6,12 @@ import { h, keyed, setText } from "../../dom.js";
 import { counted, duration } from "../../format.js";
 import { live } from "../../live.js";
 
+/**
+ * @typedef {{ id: string, priority: number, voter: boolean, spare: boolean }} Placement
+ * @typedef {{ reason: string, dueInMs?: number }} Step
+ * @typedef {{ tag: string, label: string, text: string }} Cell
+ */
+
 export function autopilotPart() {
   const state = h("span", { class: "chip" });
   const facts = h("dl", { class: "facts" });
@@ -26,9 +32,11 @@ export function autopilotPart() {
       setText(state, isOn ? "on" : "off");
       state.className = isOn ? "chip good" : "chip";
       const cells = settings.flatMap(([label, value]) => [{ tag: "dt", label, text: label }, { tag: "dd", label, text: value }]);
-      keyed(facts, cells, (cell) => cell.tag + cell.label, (cell) => h(cell.tag), (item, cell) => setText(item, cell.text));
+      keyed(facts, cells, (/** @type {Cell} */ cell) => cell.tag + cell.label, (/** @type {Cell} */ cell) => h(cell.tag),
+        (/** @type {Element} */ item, /** @type {Cell} */ cell) => setText(item, cell.text));
 
-      keyed(steps, [...status.steps.entries()], ([n]) => n, () => h("li", null, h("strong"), " ", h("span")), (item, [, step]) => updateStep(item, step));
+      keyed(steps, [...status.steps.entries()], (/** @type {[number, Step]} */ [n]) => n, () => h("li", null, h("strong"), " ", h("span")),
+        (/** @type {Element} */ item, /** @type {[number, Step]} */ [, step]) => updateStep(item, step));
       idle.hidden = status.steps.length > 0;
       if (!isOn) setText(idle, "No leader priority or replacement is set.");
       else setText(idle, status.leader ? "No steps are planned." : "The autopilot is waiting for a leader.");
@@ -37,8 +45,9 @@ export function autopilotPart() {
 }
 
 // The settings that have an effect, as pairs of a label and a value.
+/** @type {(status: { policy: Record<string, number>, members: Placement[] }) => string[][]} */
 function settingsOf({ policy, members }) {
-  const names = (some) => some.map((member) => member.id).join(", ") || "none";
+  const names = (/** @type {Placement[]} */ some) => some.map((member) => member.id).join(", ") || "none";
   const settings = [];
 
   const voters = members.filter((member) => member.voter);
@@ -53,9 +62,10 @@ function settingsOf({ policy, members }) {
   return settings;
 }
 
+/** @type {(item: Element, step: Step) => void} */
 function updateStep(item, { dueInMs, reason }) {
   const isPlanned = dueInMs !== undefined;
-  const due = dueInMs < 1000 ? "Now:" : `In ${duration(dueInMs)}:`;
+  const due = isPlanned && dueInMs < 1000 ? "Now:" : `In ${duration(dueInMs)}:`;
   item.className = isPlanned ? "callout" : "callout warn";
   setText(item.firstChild, isPlanned ? due : "No action:");
   setText(item.lastChild, reason);

@@ -8,9 +8,16 @@ import { bytes, count, counted, duration, percent, UNKNOWN } from "../../format.
 import { live } from "../../live.js";
 import { faultLabel, standing } from "./words.js";
 
+/**
+ * @typedef {import("./links.js").Fault} Fault
+ * @typedef {{ id: string, status: string, description?: string, lagEntries?: number, lastContactMs?: number,
+ *   joining?: { entries: number, of: number }, metrics?: Record<string, number> }} Member
+ */
+
 const METERS = [["cpu", "CPU"], ["ram", "Memory"], ["disk", "Disk"]];
 
 export function makeCard() {
+  /** @type {Record<string, any>} */
   const part = { name: h("span", { class: "cluster-card-name" }), chip: h("span", { class: "chip" }), faults: h("ul", { class: "cluster-card-faults" }),
     about: h("p", { class: "cluster-card-about muted small-text" }), lag: h("dd"), contact: h("dd"), meters: {} };
   const meters = METERS.map(([key, label]) => {
@@ -26,13 +33,16 @@ export function makeCard() {
   return element;
 }
 
+/** @type {(element: HTMLElement & { pieces: Record<string, any> }, node: Member) => void} */
 export function updateCard(element, node) {
   const { pieces: part } = element;
   const { word, kind, text } = standing(node);
   element.dataset.node = node.id;
-  const faults = live.faults.filter((fault) => fault.node === node.id);
+  /** @type {Fault[]} */
+  const faults = live.faults.filter((/** @type {Fault} */ fault) => fault.node === node.id);
   element.className = `cluster-card ${kind}${faults.some((fault) => fault.kind !== "link") ? " faulty" : ""}`;
-  keyed(part.faults, faults, faultLabel, (fault) => h("li", null, faultLabel(fault)), (item, fault) => { item.title = fault.message; });
+  keyed(part.faults, faults, faultLabel, (/** @type {Fault} */ fault) => h("li", null, faultLabel(fault)),
+    (/** @type {HTMLElement} */ item, /** @type {Fault} */ fault) => { item.title = fault.message; });
 
   setText(part.name, node.id);
   part.name.title = node.id;
@@ -44,6 +54,7 @@ export function updateCard(element, node) {
   setText(part.lag, node.joining ? `${count(node.joining.entries)} of ${count(node.joining.of)}` : node.lagEntries === undefined ? UNKNOWN : counted(node.lagEntries, "entry", "entries"));
   setText(part.contact, contact(node));
   const m = node.status === "INACTIVE" ? undefined : node.metrics;
+  /** @type {Record<string, [number | undefined, string | undefined]>} */
   const figures = {
     cpu: [m?.cpuUsage, ""],
     ram: [m?.ramUsage, m && `${bytes(m.ramUsed)} of ${bytes(m.ramTotal)}`],
@@ -52,12 +63,13 @@ export function updateCard(element, node) {
   for (const [key, [used, title]] of Object.entries(figures)) {
     const { bar, value } = part.meters[key];
     bar.setAttribute("width", Math.min(used ?? 0, 100));
-    setClass(bar, "high", used > 90);
+    setClass(bar, "high", (used ?? 0) > 90);
     setText(value, percent(used));
     value.title = title || "";
   }
 }
 
+/** @type {(node: Member) => string} */
 function about(node) {
   const { priority, spare, stopped, replaced } = live.placement(node.id);
   const isHere = node.id === live.cluster.nodeId;
@@ -65,6 +77,7 @@ function about(node) {
     .filter(Boolean).join(" · ");
 }
 
+/** @type {(node: Member) => string} */
 export function contact(node) {
   if (node.lastContactMs === undefined) return UNKNOWN;
   // Below a second it is as it should be: heartbeats would only make it flicker.
