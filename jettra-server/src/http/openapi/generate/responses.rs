@@ -146,6 +146,7 @@ pub struct SafeToStop {
     /// Always true; otherwise the request fails.
     safe: bool,
     /// The zones after the stop, if any member has one.
+    #[serde(skip_serializing_if = "Option::is_none")]
     zones: Option<Vec<wire::ZoneStatus>>,
     #[serde(flatten)]
     plan: wire::ChangePlan,
