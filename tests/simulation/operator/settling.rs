@@ -66,7 +66,7 @@ async fn reconcile(world: &World) -> Result<(), String> {
 /// Registers a machine that waits for it, and retires one whose removal has succeeded without a response.
 async fn resolve_non_member(world: &World, leader: &Machine, machine: &Machine, report: &str) {
     if report.contains("waiting to be registered") {
-        change(world, leader, "register", json!({ "url": machine.url() })).await;
+        change(world, leader, "register", json!({ "url": machine.url(), "voter": machine.config().voter })).await;
     } else if report.contains("was removed") || report.contains("raft id") {
         machine.retire();
         machine.kill().await;
