@@ -47,13 +47,13 @@ pub async fn check(world: &World, history: History) {
 /// Every build ends, and its index has all documents.
 async fn check_indexes(world: &World, desk: &Desk, url: &str) {
     let path = format!("/api/index?{}", indexes::NAMESPACE);
-    let compare_all = async || {
-        for index in desk.fetch(url, &path).await?.as_array().unwrap() {
-            indexes::compare(world, desk, url, index["name"].as_str().unwrap(), 0).await?;
-        }
-        Some(())
-    };
-    world.until("all indexes are ready", BACKGROUND_LIMIT, compare_all).await;
+    let listed = world.until("the indexes are listed", BACKGROUND_LIMIT, async || desk.fetch(url, &path).await).await;
+
+    // Each digest check adds a log entry, which voids a comparison. On slow links, not all indexes fit between two.
+    for index in listed.as_array().unwrap() {
+        let compare = async || indexes::compare(world, desk, url, index["name"].as_str().unwrap(), 0).await;
+        world.until("an index is ready", BACKGROUND_LIMIT, compare).await;
+    }
 }
 
 /// Exactly the overdue documents have expired.
