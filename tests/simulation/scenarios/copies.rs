@@ -233,8 +233,48 @@ fn a_rolled_back_founder_is_fenced_and_rejoins_once_it_is_emptied() {
             founder.start().await;
             founder.read("kept").await;
             is_unharmed(&cluster, Writers::start(&cluster)).await;
+
+            // The members now call it by a Raft id that the old state does not know.
+            founder.kill().await;
+            founder.machine.disk().restore(&image);
+            founder.start().await;
+            is_fenced(founder).await;
+            cluster.nodes[2].write("last").await;
         });
     }
+}
+
+#[test]
+fn a_founder_that_is_rolled_back_to_before_its_move_is_fenced() {
+    simulate(async |world| {
+        let mut cluster = Cluster::start(&world, 1).await;
+        let image = cluster.nodes[0].machine.disk().image();
+        cluster.nodes[0].move_port();
+        cluster.nodes[0].restart().await;
+        is_registered(&cluster.nodes[0], &cluster.nodes[0]).await;
+
+        let peers = cluster.urls();
+        for id in ["node2", "node3"] {
+            cluster.add(id, json!({ "Peers": peers })).start().await;
+        }
+        cluster.settled().await;
+
+        // The founder registers its URL again, at an index beyond the others' ids and membership.
+        let founder = &cluster.nodes[0];
+        founder.kill().await;
+        founder.machine.disk().restore(&image);
+        world.trace().set_diverged(founder.machine.id(), true);
+        cluster.impair(&[1, 2], &[0], LinkFault::RejectOpened);
+        founder.start().await;
+        for _ in 0..50 {
+            founder.write(STAGED).await;
+        }
+        is_registered(founder, founder).await;
+        world.network().heal_all();
+
+        is_fenced(founder).await;
+        cluster.nodes[2].write("later").await;
+    });
 }
 
 #[test]

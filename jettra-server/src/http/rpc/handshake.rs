@@ -71,9 +71,10 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
 async fn admit(app: &App, stranger: &Unauthenticated, hello: &CallerHello, secret: &Secret) -> Result<ProveAnswer> {
     let cluster = &app.service.cluster;
     let request = &hello.request;
+    let caller = hello.introduction(secret);
+    cluster.incumbents.check_called_id(request, caller.as_ref());
     let mut removed = cluster.membership.admission.may_open_session(request, stranger.ends.local).await?;
 
-    let caller = hello.introduction(secret);
     let rejection = cluster.incumbents.check_caller(request, caller.as_ref()).await.err();
     if let Some(rejection) = &rejection {
         // An older version understands only an error. Others need the reason under this node's proof.

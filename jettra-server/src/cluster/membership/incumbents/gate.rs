@@ -8,13 +8,15 @@ use tokio::time::Instant;
 
 use super::claims::Investigation;
 use super::registry::{Incumbents, Verdict, registered_url};
-use super::rules::{Objection, have_diverged, is_rolled_back_sole_voter};
+use super::rules::{Objection, have_diverged, is_later_member, is_rolled_back_sole_voter};
 use crate::error::{Error, Result};
 use crate::peers::{Gatekeeper, Introduction, Lineage, ProveRequest, Rejection, ResponderHello};
 use crate::raft::Consensus;
 
 /// How long an objection counts unless it is repeated.
 const OBJECTION_LIFETIME: Duration = Duration::from_secs(5);
+
+const ROLLED_BACK: &str = "its data directory was rolled back to a time when it was the only voter";
 
 /// How this node has come into contact with a peer.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -51,6 +53,21 @@ impl Incumbents {
         Ok(())
     }
 
+    /// Fences a rolled-back sole voter that had since rejoined under a new Raft id. The members call it by that id, so their
+    /// handshakes end before [`Self::check_caller`].
+    pub fn check_called_id(&self, request: &ProveRequest, caller: Option<&Introduction>) {
+        let Some(caller) = caller.filter(|caller| self.is_same_cluster(caller) && !caller.is_fenced) else { return };
+        let (Some(consensus), Some(lineage)) = (self.local.lifecycle.running(), &caller.lineage) else { return };
+        if request.to <= consensus.id() || request.url != self.local.url() || self.is_fenced() {
+            return;
+        }
+
+        let own = self.without_own_move(&consensus.lineage());
+        if is_rolled_back_sole_voter(consensus.id(), &own, lineage) && is_later_member(caller.raft_id, lineage, &own) {
+            self.fence(&consensus, ROLLED_BACK.to_owned());
+        }
+    }
+
     fn is_same_cluster(&self, peer: &Introduction) -> bool {
         self.local.identity.cluster_id().as_ref() == Some(&peer.cluster)
     }
@@ -75,15 +92,12 @@ impl Incumbents {
         let (Some(consensus), Some(lineage)) = (self.local.lifecycle.running(), &peer.lineage) else { return Ok(()) };
 
         let own = consensus.lineage();
-        if is_rolled_back_sole_voter(consensus.id(), &own, lineage) {
-            // An id is the index of a registration, so a lower one may belong to a copy of a removed member. A node that
-            // has not applied its membership may be calling an outdated URL.
-            let is_later_member = contact == Contact::CalledAsMember
-                && peer.raft_id > own.membership
-                && lineage.applied.index >= lineage.membership;
-            if contact == Contact::Incumbent || is_later_member {
-                let reason = "its data directory was rolled back to a time when it was the only voter";
-                self.fence(&consensus, reason.to_owned());
+        let unmoved = self.without_own_move(&own);
+        if is_rolled_back_sole_voter(consensus.id(), &unmoved, lineage) {
+            let is_called_by_member =
+                contact == Contact::CalledAsMember && is_later_member(peer.raft_id, lineage, &unmoved);
+            if contact == Contact::Incumbent || is_called_by_member {
+                self.fence(&consensus, ROLLED_BACK.to_owned());
             }
             return Err(Rejection::Undecided);
         }
@@ -100,6 +114,16 @@ impl Incumbents {
         }
         let incumbents = self.clone();
         Investigation { incumbents, consensus, claimant: peer.clone(), lineage: lineage.clone() }.verdict().await
+    }
+
+    /// A rolled-back sole member commits its own new URL. That entry must not make its membership look newer than the cluster's.
+    fn without_own_move(&self, own: &Lineage) -> Lineage {
+        match *self.membership_before_move.lock() {
+            Some(index) if own.membership == own.latest_membership => {
+                Lineage { membership: index, latest_membership: index, ..own.clone() }
+            }
+            _ => own.clone(),
+        }
     }
 
     async fn judge_responder(self: &Arc<Self>, url: &str, responder: &ResponderHello) -> Verdict {

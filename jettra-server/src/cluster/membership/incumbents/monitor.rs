@@ -52,6 +52,7 @@ impl Incumbents {
         let mut alias = None;
         while !self.is_fenced() {
             if let Some(url) = self.abandoned_url(consensus).filter(|url| alias.as_ref() != Some(url)) {
+                self.note_membership_before_move(consensus);
                 match tokio::join!(self.find_incumbent(consensus.id(), &url), self.find_copied_peer(consensus)) {
                     (Some(found), _) if found.info.instance == self.local.info().instance => alias = Some(url),
                     (Some(_), _) => self.fence(consensus, copy_of(&url)),
@@ -99,6 +100,13 @@ impl Incumbents {
         let original = self.find_incumbent(voter.raft_id, &voter.url).await?;
         let is_unchanged = originals.iter().any(|one| one.info.instance == original.info.instance);
         is_unchanged.then_some(copy.info.url)
+    }
+
+    fn note_membership_before_move(&self, consensus: &Consensus) {
+        let own = consensus.lineage();
+        if own.voters.keys().eq([&consensus.id()]) && consensus.state().members().len() == 1 {
+            self.membership_before_move.lock().get_or_insert(own.latest_membership);
+        }
     }
 
     async fn record_move(&self, former_url: String) {

@@ -27,6 +27,8 @@ pub struct Incumbents {
     pub(super) objections: Mutex<BTreeMap<u64, Instant>>,
     /// The registered URL that this node has last left.
     pub(super) former_url: Mutex<Option<String>>,
+    /// The membership index before this node moved as the only member, until it accepts another one.
+    pub(super) membership_before_move: Mutex<Option<u64>>,
     /// False while Raft opens, and while a node at a new URL first looks for its original.
     pub(super) may_call: watch::Sender<bool>,
 }
@@ -44,6 +46,7 @@ impl Incumbents {
             investigations: Mutex::default(),
             objections: Mutex::default(),
             former_url: Mutex::default(),
+            membership_before_move: Mutex::default(),
             may_call: watch::Sender::new(true),
         })
     }
@@ -70,6 +73,7 @@ impl Incumbents {
 
     /// Accepts `instance` as member `id`, and ends the sessions of its predecessor.
     pub(super) fn accept(&self, id: u64, instance: &str, is_incumbent: bool) {
+        *self.membership_before_move.lock() = None;
         if !self.holders.lock().accept(id, instance, is_incumbent) {
             return;
         }

@@ -19,6 +19,13 @@ pub fn is_rolled_back_sole_voter(own_id: u64, own: &Lineage, peer: &Lineage) -> 
         && !is_sole_voter(peer)
 }
 
+/// Whether the caller with `id` and `lineage` has joined after the membership of `own`.
+pub fn is_later_member(id: u64, lineage: &Lineage, own: &Lineage) -> bool {
+    // An id is the index of a registration, so a lower one may belong to a copy of a removed member. A node that has not
+    // applied its membership may be calling an outdated URL.
+    id > own.membership && lineage.applied.index >= lineage.membership
+}
+
 /// A rejection of this node by a member that it has called at the registered URL.
 pub struct Objection<'a> {
     pub rejection: &'a Rejection,
