@@ -140,6 +140,10 @@ impl HealthMonitor {
 
             tracing::warn!(to, %fault, "transferring leadership because of a fault");
             let has_moved = hand_over(&local, &consensus, to, reason).await;
+            if has_moved && fault.kind == FaultKind::FullDisk {
+                // Log alerts match this text.
+                tracing::warn!("transferred leadership because the disk of this node is full");
+            }
             (!has_moved).then_some(to)
         });
     }
