@@ -20,13 +20,13 @@ use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::state::State;
 use crate::sys::environment::Disk;
+use crate::sys::linux;
 use crate::sys::scheduler::{JobKind, Scheduler};
 use crate::sys::supervise::Waiting;
 
 /// Characters of the longest name of a backup's file.
 const LONGEST: usize = 200;
 /// How much the thread that writes a backup gives way to clients.
-#[cfg(target_os = "linux")]
 const NICENESS: i32 = 5;
 
 /// The folder of a node's backups.
@@ -184,9 +184,7 @@ impl Shelf {
         *self.under_way.lock() = Some(name);
         self.records.store(0, Ordering::Relaxed);
         let write = move || {
-            // Elsewhere it would be the whole process.
-            #[cfg(target_os = "linux")]
-            rustix::process::setpriority_process(None, NICENESS).ok();
+            linux::set_thread_niceness(NICENESS);
             let job = shelf.scheduler.start(JobKind::Backup, &file);
             let mut rested = Instant::now();
             let mut code = ErrorCode::Internal;

@@ -28,7 +28,7 @@
 //! - [`Sessions`]: the called side; [`Pace`]: the rate limit on proofs
 //! - [`Handshake`], [`Key`]: proofs and encryption; [`Line`]: a message stream on a dedicated connection
 //! - `introduction`: the fields of a handshake that expose a copied data directory
-//! - `unauthenticated`, `own_process`: calls without a session; `socket_owner`: the owner of a local connection
+//! - `unauthenticated`, `own_process`: calls without a session
 //! - [`Hearing`], `round_trips`, `clocks`: each member's last contact, distance and wall clock
 
 mod body;
@@ -51,10 +51,9 @@ mod seal;
 mod secret;
 mod sessions;
 mod slot;
-mod socket_owner;
-mod socket_table;
 mod unauthenticated;
 
+pub use crate::sys::linux::socket_owner::{far_end_is_ours, far_end_is_trusted, listeners_at};
 pub use client::OwnLine;
 pub use directory::{Peer, Peers, Target};
 pub use failure::PeerError;
@@ -67,7 +66,6 @@ pub use proof::{Handshake, Nonce};
 pub use seal::{Key, StreamKey};
 pub use secret::{Secret, Secrets};
 pub use sessions::{Admitted, Refused, Sessions};
-pub use socket_owner::{far_end_is_ours, far_end_is_trusted, listeners_at};
 
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;

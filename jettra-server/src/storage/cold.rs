@@ -8,10 +8,10 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU32, AtomicU64};
 use std::time::Duration;
 
-use nix::sys::resource::{UsageWho, getrusage};
 use tokio::time::Instant;
 
 use crate::sys::blocking::off_runtime;
+use crate::sys::linux::thread_sleeps;
 
 /// A shorter wait does not justify a change of thread.
 const SLOW_READ: Duration = Duration::from_micros(80);
@@ -67,10 +67,6 @@ impl ColdReads {
 /// Decrements a counter and returns true, unless it is zero.
 fn count_down(counter: &AtomicU32) -> bool {
     counter.fetch_update(Relaxed, Relaxed, |left| left.checked_sub(1)).is_ok()
-}
-
-fn thread_sleeps() -> std::ffi::c_long {
-    getrusage(UsageWho::RUSAGE_THREAD).map_or(0, |usage| usage.voluntary_context_switches())
 }
 
 #[cfg(test)]

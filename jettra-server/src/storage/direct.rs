@@ -2,12 +2,11 @@
 
 use std::fs::File;
 use std::io::{self, Read, Seek, SeekFrom};
-use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
-use nix::fcntl::OFlag;
-
 use crate::sys::fd_limit::patiently;
+use crate::sys::linux::open_direct;
 
 /// `O_DIRECT` needs the buffer, the offset and the length to be multiples of the sector size.
 const ALIGNMENT: usize = 4096;
@@ -22,7 +21,7 @@ pub(super) struct DirectFile {
 
 impl DirectFile {
     pub fn open(path: &Path) -> io::Result<DirectFile> {
-        let file = match patiently(|| File::options().read(true).custom_flags(OFlag::O_DIRECT.bits()).open(path)) {
+        let file = match patiently(|| open_direct(path)) {
             Err(e) if is_rejected(&e) => patiently(|| File::open(path))?,
             opened => opened?,
         };

@@ -121,9 +121,8 @@ pub fn major_page_faults() -> Option<u64> {
 }
 
 fn status_bytes(label: &str) -> Option<u64> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let line = status.lines().find_map(|line| line.strip_prefix(label))?;
-    let kib: u64 = line.trim().strip_suffix("kB")?.trim().parse().ok()?;
+    let value = super::linux::process_status(label)?;
+    let kib: u64 = value.strip_suffix("kB")?.trim().parse().ok()?;
     Some(kib << 10)
 }
 

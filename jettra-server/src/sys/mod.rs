@@ -10,6 +10,7 @@ pub mod fd_limit;
 pub mod files;
 pub mod host_metrics;
 pub mod latencies;
+pub mod linux;
 pub mod log_level;
 pub mod log_limiter;
 pub mod permissions;

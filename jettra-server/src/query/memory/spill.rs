@@ -10,12 +10,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use jettra_client::wire::ErrorCode;
-use nix::fcntl::{FallocateFlags, fallocate};
 use parking_lot::Mutex;
 
 use super::record::Record;
 use crate::error::{Error, Result};
 use crate::sys::host_metrics::disk_space;
+use crate::sys::linux::punch_hole;
 
 const BLOCK_BYTES: u64 = 256 << 10;
 const WRITE_BUFFER_BYTES: usize = 64 << 10;
@@ -90,10 +90,9 @@ impl SpillFile {
     }
 
     fn release(&self, released: &[Block]) {
-        let flags = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
         for Block { file, offset } in released {
             // On a file system without holes, the space is reused, and is freed with the last block.
-            fallocate(file, flags, offset.cast_signed(), BLOCK_BYTES.cast_signed()).ok();
+            punch_hole(file, *offset, BLOCK_BYTES).ok();
         }
         let mut blocks = self.blocks.lock();
         blocks.free.extend(released.iter().rev().map(|block| block.offset));

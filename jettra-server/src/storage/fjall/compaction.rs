@@ -22,7 +22,7 @@ use super::tombstones::{self, KeyRange};
 use super::tree::Tree;
 use crate::storage::{Garbage, Result, StorageError, Urgency};
 use crate::sys::fatal::Kind;
-use crate::sys::fd_limit;
+use crate::sys::{fd_limit, linux};
 
 /// How long optional work waits for a running merge.
 const MERGE_WAIT: Duration = Duration::from_secs(1);
@@ -38,7 +38,6 @@ const MAX_RETRY: Duration = Duration::from_secs(60);
 /// The files that a compaction opens at once, besides the tables that it reads.
 const FILES_PER_STEP: usize = 8;
 /// At 5, a busy processor gives a merge a third of the time that it gives a client's thread.
-#[cfg(target_os = "linux")]
 const NICENESS: i32 = 5;
 
 /// The thread that merges. It ends when this is dropped.
@@ -107,9 +106,7 @@ impl Compactor {
     }
 
     fn run(&self, woken: &Receiver<()>) {
-        // On other systems this would affect the whole process.
-        #[cfg(target_os = "linux")]
-        rustix::process::setpriority_process(None, NICENESS).ok();
+        linux::set_thread_niceness(NICENESS);
 
         // A store that is only read is left as it is.
         let mut event = woken.recv().map_err(RecvTimeoutError::from);

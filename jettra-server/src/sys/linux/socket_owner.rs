@@ -6,8 +6,6 @@
 //! Two user ids prove too little. Port forwarders often run as root, and in a user namespace all foreign users appear as the
 //! overflow user. If this process runs as either, the other process must also run the same program.
 
-#![allow(clippy::disallowed_methods, reason = "simulated nodes have no loopback connections")]
-
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::Path;
 use std::sync::OnceLock;
@@ -92,8 +90,7 @@ pub fn listeners_at(port: u16) -> Vec<(SocketAddr, u32)> {
 
 /// The user that this process acts as.
 fn own_uid() -> Option<u32> {
-    let status = std::fs::read_to_string("/proc/self/status").ok()?;
-    let uids = status.lines().find_map(|line| line.strip_prefix("Uid:"))?;
+    let uids = super::process_status("Uid:")?;
     uids.split_whitespace().nth(1)?.parse().ok()
 }
 

@@ -1,0 +1,61 @@
+//! The system calls and `/proc` files that only Linux has. A port to another system starts here.
+
+pub mod socket_owner;
+mod socket_table;
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::OpenOptionsExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use nix::fcntl::{FallocateFlags, OFlag, fallocate};
+use nix::sys::resource::{UsageWho, getrusage};
+
+/// Disables transparent huge pages for this process.
+pub fn disable_huge_pages() -> nix::Result<()> {
+    nix::sys::prctl::set_thp_disable(true)
+}
+
+/// A path that executes the running program, even if its file has been removed.
+pub fn running_program() -> PathBuf {
+    std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into())
+}
+
+/// The value after `label`, such as `VmRSS:`, in the kernel's status of this process.
+pub fn process_status(label: &str) -> Option<String> {
+    let status = std::fs::read_to_string("/proc/self/status").ok()?;
+    let value = status.lines().find_map(|line| line.strip_prefix(label))?;
+    Some(value.trim().to_owned())
+}
+
+/// Sets the niceness of the calling thread, if permitted. On other systems, this call affects the whole process.
+pub fn set_thread_niceness(niceness: i32) {
+    rustix::process::setpriority_process(None, niceness).ok();
+}
+
+/// How often the calling thread has slept, for example to wait for the disk.
+pub fn thread_sleeps() -> std::ffi::c_long {
+    getrusage(UsageWho::RUSAGE_THREAD).map_or(0, |usage| usage.voluntary_context_switches())
+}
+
+/// Opens a file for reads that bypass the page cache. Some file systems reject this.
+pub fn open_direct(path: &Path) -> io::Result<File> {
+    File::options().read(true).custom_flags(OFlag::O_DIRECT.bits()).open(path)
+}
+
+/// Frees the disk space of a range of bytes, and keeps the length of the file.
+pub fn punch_hole(file: &File, offset: u64, length: u64) -> nix::Result<()> {
+    let flags = FallocateFlags::FALLOC_FL_PUNCH_HOLE | FallocateFlags::FALLOC_FL_KEEP_SIZE;
+    fallocate(file, flags, offset.cast_signed(), length.cast_signed())
+}
+
+/// Makes the kernel close the connection if sent data stays unacknowledged for `timeout`.
+pub fn set_user_timeout(socket: &socket2::Socket, timeout: Duration) -> io::Result<()> {
+    socket.set_tcp_user_timeout(Some(timeout))
+}
+
+/// Makes writes wait while the kernel holds this many bytes that it has not sent yet.
+pub fn limit_unsent_bytes(socket: &socket2::Socket, bytes: u32) -> io::Result<()> {
+    socket.set_tcp_notsent_lowat(bytes)
+}
