@@ -164,41 +164,53 @@ impl Fixture {
     }
 }
 
+/// Changes a collection at random, and compares searches at recent revisions with brute force.
+fn check_random_history(fixture: &mut Fixture) {
+    let filters = [
+        json!({}),
+        json!({}),
+        json!({ "group": 3 }),
+        json!({ "group": { "$gte": 10 }, "n": { "$lt": 500 } }),
+        json!({ "$or": [{ "group": 1 }, { "_id": { "$gt": "00650" } }] }),
+        json!({ "n": { "$gte": 200 } }),
+        json!({ "n": { "$in": [5, 305, 605] } }),
+    ];
+    fixture.create("c", 700);
+
+    let mut pins = Vec::new();
+    for _ in 0..12 {
+        for _ in 0..=fixture.below(3) {
+            fixture.change_randomly();
+            pins.push(fixture.replica.state.pin());
+        }
+        for age in [fixture.below(6), fixture.below(2)] {
+            let vector = fixture.unusual_vector();
+            let filter = &filters[fixture.below(filters.len())];
+            let limit = [1, 4, 40][fixture.below(3)];
+            fixture.check("c", &pins[pins.len().saturating_sub(1 + age)], &vector, filter, limit);
+        }
+    }
+}
+
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(8_000).div_ceil(64)))]
+    // Each case runs all six combinations of similarity and cache size.
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(8_000).div_ceil(128)))]
 
     #[test]
     fn a_cached_vector_search_equals_brute_force_at_every_pin(
         seed in any::<u64>(),
-        cache_bytes in prop_oneof![Just(LARGE_CACHE), 3_000..16_000_usize],
+        small_cache in 3_000..16_000_usize,
         dimensions in 1..6_usize,
-        similarity in 0..3_usize,
         filter_fields in 0..3_usize,
     ) {
-        let filters = [
-            json!({}),
-            json!({}),
-            json!({ "group": 3 }),
-            json!({ "group": { "$gte": 10 }, "n": { "$lt": 500 } }),
-            json!({ "$or": [{ "group": 1 }, { "_id": { "$gt": "00650" } }] }),
-            json!({ "n": { "$gte": 200 } }),
-            json!({ "n": { "$in": [5, 305, 605] } }),
-        ];
-        let mut fixture = Fixture { seed, ..Fixture::new(cache_bytes, dimensions, Similarity::ALL[similarity]) };
-        fixture.declare_filters(&["n", "group"][..filter_fields]);
-        fixture.create("c", 700);
-
-        let mut pins = Vec::new();
-        for _ in 0..12 {
-            for _ in 0..=fixture.below(3) {
-                fixture.change_randomly();
-                pins.push(fixture.replica.state.pin());
-            }
-            for age in [fixture.below(6), fixture.below(2)] {
-                let vector = fixture.unusual_vector();
-                let filter = &filters[fixture.below(filters.len())];
-                let limit = [1, 4, 40][fixture.below(3)];
-                fixture.check("c", &pins[pins.len().saturating_sub(1 + age)], &vector, filter, limit);
+        let mut seed = seed;
+        for similarity in Similarity::ALL {
+            for cache_bytes in [LARGE_CACHE, small_cache] {
+                let mut fixture = Fixture { seed, ..Fixture::new(cache_bytes, dimensions, similarity) };
+                fixture.declare_filters(&["n", "group"][..filter_fields]);
+                check_random_history(&mut fixture);
+                // The next combination gets another history.
+                seed = fixture.seed;
             }
         }
     }

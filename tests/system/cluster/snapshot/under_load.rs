@@ -17,8 +17,8 @@ fn window(writes: &[(Instant, Duration)], from: Instant, to: Instant) -> (usize,
 /// A follower misses this many writes and returns while 16 clients write. One snapshot must give it the leader's
 /// documents, in bounded memory.
 ///
-/// Latencies are only printed. The nodes and the clients share their cores, which the sender's budget does not measure.
-async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: Value) {
+/// Returns the factor by which the snapshot raised the p99 of the writes.
+async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: Value) -> f64 {
     let mut cluster = Cluster::start_with(3, settings).await;
     let leader = cluster.leader().await;
     let away = cluster.followers().await[0];
@@ -69,9 +69,10 @@ async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: V
             "{what:<28} {seconds:>6.1} s {:>8.0} writes/s   p50 {half:>6.1} ms   p99 {p99:>6.1} ms",
             count as f64 / seconds
         );
+        p99
     };
-    row("two nodes, before", calm, began);
-    row("snapshot sent and installed", began, installed);
+    let p99_before = row("two nodes, before", calm, began);
+    let p99_during = row("snapshot sent and installed", began, installed);
     row("log sent after it", installed, caught_up);
     row("three nodes, after", caught_up, ended);
     let by_writes = (began_memory - calm_memory).max(0.0) / settled.as_secs_f64() * (caught_up - began).as_secs_f64();
@@ -89,6 +90,7 @@ async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: V
     assert_eq!(digest(&cluster.nodes[away], index).await, expected);
     assert!(expected[0].0 >= missed / 2 && expected[1].0 >= 16, "{expected:?}");
     assert!(peak - began_memory < 64.0, "the leader's memory rose from {began_memory} to {peak} MiB");
+    p99_during / p99_before
 }
 
 /// Count and hash of the documents that a node shows, of both collections.
@@ -116,5 +118,9 @@ async fn a_node_comes_back_by_snapshot_beside_writers() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "it measures, for minutes, and wants the machine to itself"]
 async fn soak_two_hundred_thousand_missed_writes() {
-    comes_back_beside_writers(200_000, 15 * SECOND, json!({ "LogRetainEntries": 90_000 })).await;
+    let slowdown = comes_back_beside_writers(200_000, 15 * SECOND, json!({ "LogRetainEntries": 90_000 })).await;
+
+    // On two cores the factor is about 2: the receiver shares them, and the sender's budget does not measure that.
+    // A factor of zero means that no write was recorded.
+    assert!(slowdown > 0.0 && slowdown < 3.0, "the snapshot multiplied the p99 of writes by {slowdown:.2}");
 }
