@@ -198,6 +198,8 @@ pub const SESSION_EVICTION: u64 = 8;
 pub const SESSION_STEPS: u64 = 9;
 /// From this level on, the number of an HTTP session is rejected if another request has used it.
 pub const SESSION_HASHES: u64 = 11;
+/// From this level on, a bulk insert may take the command `insert_slice`, whose size depends on the load.
+pub const INSERT_SLICES: u64 = 11;
 /// From this level on, a command carries the value models for which it was prepared.
 pub const CARRIED_MODELS: u64 = 9;
 /// The level from which on entries say by which right they were asked for, and tokens are ended before their time.

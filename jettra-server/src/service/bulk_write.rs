@@ -1,33 +1,41 @@
 //! Bulk writes: inserts, updates and deletes that are applied in order, each atomically by itself unless it is split.
 //!
 //! Consecutive inserts share a command, with the result of inserting them one by one. In an unordered write, `apply` skips
-//! the rejected ones. Otherwise the documents before a rejected one are sent again, and then that one alone.
+//! the rejected ones. Otherwise the documents before a rejected one are sent again, and then that one alone. While
+//! other clients write, the commands are smaller (`bulk_insert`).
 //!
 //! Consecutive updates and deletes of single documents share a log entry (`update_sequence`).
 
+use bytes::Bytes;
 use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
+use super::bulk_insert::{Insert, Inserted, Inserter};
 use super::job::StepSize;
+use super::parsing::off_runtime;
 use super::update_many;
 use super::update_parts;
 use super::update_sequence::{Progress, UpdateSequence};
 use super::update_spec::{UpdateResult, UpdateSpec};
-use super::{Context, Namespace, Service, access, documents};
+use super::{Context, Namespace, Service, access};
 use crate::dialect::{BulkOperation, BulkOperations};
-use crate::document::{Document, IdentifiedDocument, ValueModel};
+use crate::document::size::DocumentLimit;
+use crate::document::{Document, ValueModel};
 use crate::error::{Cause, Error, Result};
-use crate::feature;
 use crate::limits;
-use crate::state::{Action, Answer, Condition, Op, Outcome, RULES, Write, WriteResult, is_operation_error};
+use crate::state::is_operation_error;
 
 /// Inserts share a command up to this size. It is the same on every node, so that a retry takes the same steps.
 const MAX_STEP: StepSize = StepSize::new(limits::BULK_DOCUMENTS, 2 << 20);
 
 /// Inserts and failed operations wait for nothing, so the task yields after this many operations.
 const YIELD_INTERVAL: usize = 32;
+/// After this many consecutive inserts, the following ones are parsed off the async workers.
+const MAX_INLINE_INSERTS: usize = 128;
+/// A larger document is always parsed off the async workers.
+pub const MAX_INLINE_BYTES: usize = 256 << 10;
 
 /// How a bulk write is carried out.
 pub struct Bulk {
@@ -64,7 +72,7 @@ pub struct BulkResult {
 
 /// Consecutive operations that have not been proposed yet: either inserts, or updates and deletes.
 struct Pending {
-    inserts: Vec<(usize, IdentifiedDocument)>,
+    inserts: Vec<Insert>,
     updates: UpdateSequence,
     /// The position of each statement in `updates`, and whether it is a delete.
     statements: Vec<(usize, bool)>,
@@ -74,17 +82,8 @@ struct Pending {
 
 /// An operation that is ready to run.
 enum Parsed {
-    Insert(IdentifiedDocument),
+    Insert(Insert),
     Modify(Box<UpdateSpec>),
-}
-
-/// The result of one command of inserts.
-struct Inserted {
-    /// The results of its first documents.
-    results: Vec<Result<WriteResult>>,
-    /// Whether `apply` took the documents one by one, and so may have left some.
-    is_split: bool,
-    index: u64,
 }
 
 impl BulkSummary {
@@ -140,15 +139,15 @@ impl BulkResult {
         Ok(())
     }
 
-    fn add_inserted(&mut self, batch: &[(usize, IdentifiedDocument)], inserted: Inserted) -> Result<()> {
+    fn add_inserted(&mut self, batch: &[Insert], inserted: Inserted) -> Result<()> {
         self.summary.index = inserted.index;
-        for (&(n, _), result) in batch.iter().zip(inserted.results) {
+        for (insert, result) in batch.iter().zip(inserted.results) {
             match result {
                 Ok(saved) => {
                     self.summary.rev = Some(saved.rev);
-                    self.summary.inserted.push((n, saved.id));
+                    self.summary.inserted.push((insert.position, saved.id));
                 }
-                Err(error) => self.fail(n, error)?,
+                Err(error) => self.fail(insert.position, error)?,
             }
         }
         Ok(())
@@ -185,6 +184,19 @@ fn step(service: &Service, context: &Context, (first, count): (usize, usize), is
     if is_first_command { context.renewed(service) } else { context.step(service, &format!("{first}+{count}")) }
 }
 
+fn parse_insert(service: &Service, limit: DocumentLimit, position: usize, json: &Bytes) -> Result<Parsed> {
+    let document = Document::parse_unlimited(json, limit.model)?;
+    document.check_id_at(limit.feature_level)?;
+
+    let mut has_generated_id = false;
+    let document = document.with_own_id(|model| {
+        has_generated_id = true;
+        service.id_generator()(model)
+    })?;
+    limit.check(&document.json, None)?;
+    Ok(Parsed::Insert(Insert { position, document, has_generated_id }))
+}
+
 impl Bulk {
     /// Applies the operations. One that could not be parsed fails in its turn.
     ///
@@ -217,12 +229,10 @@ impl Bulk {
     ) -> Result<()> {
         let limit = service.document_limit(context, self.model)?;
         let parse = |n: usize| match operations.costs[n].run(|| (operations.parse)(n))? {
-            BulkOperation::Insert(json) => {
-                let document = Document::parse_unlimited(&json, self.model)?;
-                document.check_id_at(limit.feature_level)?;
-                let document = document.with_own_id(service.id_generator())?;
-                limit.check(&document.json, None).map(|()| Parsed::Insert(document))
+            BulkOperation::Insert(json) if json.len() > MAX_INLINE_BYTES => {
+                off_runtime(|| parse_insert(service, limit, n, &json))
             }
+            BulkOperation::Insert(json) => parse_insert(service, limit, n, &json),
             BulkOperation::Modify(modification) => {
                 Ok(Parsed::Modify(Box::new(UpdateSpec::new(service.parse_mode(self.model), *modification))))
             }
@@ -240,6 +250,18 @@ impl Bulk {
             };
             let is_last = n + 1 == operations.costs.len();
             n = self.advance(service, context, (n, parse(n), is_last), &mut pending, result).await?;
+
+            if pending.inserts.len() == MAX_INLINE_INSERTS {
+                off_runtime(|| {
+                    // The operation that ends the inserts is parsed again in its turn.
+                    while operations.costs.get(n).is_some_and(|cost| cost.is_small())
+                        && let Ok(Parsed::Insert(insert)) = parse(n)
+                    {
+                        pending.inserts.push(insert);
+                        n += 1;
+                    }
+                });
+            }
         }
         self.insert(service, context, &pending.inserts, result).await
     }
@@ -282,7 +304,7 @@ impl Bulk {
             }
         }
         match operation {
-            Ok(Parsed::Insert(document)) => pending.inserts.push((n, document)),
+            Ok(Parsed::Insert(insert)) => pending.inserts.push(insert),
             Ok(Parsed::Modify(spec)) => {
                 let spec = UpdateSpec { is_declined: stalled == Some(true), ..*spec };
                 self.modify(service, context, (n, spec), result).await?;
@@ -351,25 +373,19 @@ impl Bulk {
         &self,
         service: &Service,
         context: &Context,
-        mut rest: &[(usize, IdentifiedDocument)],
+        mut rest: &[Insert],
         result: &mut BulkResult,
     ) -> Result<()> {
         let mut size = MAX_STEP;
-        while let Some(&(first, _)) = rest.first().filter(|_| !self.has_stopped(result)) {
-            let batch = &rest[..size.fitting(rest.iter().map(|(_, document)| document.json.len()))];
+        let mut inserter = Inserter::new(service, &self.namespace, self.model, self.is_ordered);
+        while let Some(&Insert { position: first, .. }) = rest.first().filter(|_| !self.has_stopped(result)) {
+            let batch = &rest[..size.fitting(rest.iter().map(|insert| insert.document.json.len()))];
             let is_first_command = first == 0 && size.documents() == MAX_STEP.documents();
             let context = step(service, context, (first, batch.len()), is_first_command);
 
-            match self.insert_batch(service, &context, batch).await {
+            match inserter.propose(&context, batch).await {
                 Ok(inserted) => {
                     let count = inserted.results.len();
-                    // A node with other limits split the first attempt differently, so later keys would differ too.
-                    if count == 0 || count > batch.len() || (count < batch.len() && !inserted.is_split) {
-                        return Err(Error::internal(
-                            "an earlier attempt of this request was applied in other steps: read the documents",
-                        ));
-                    }
-
                     if inserted.is_split {
                         size.resize(count);
                     }
@@ -386,50 +402,5 @@ impl Bulk {
             }
         }
         Ok(())
-    }
-
-    async fn insert_batch(
-        &self,
-        service: &Service,
-        context: &Context,
-        batch: &[(usize, IdentifiedDocument)],
-    ) -> Result<Inserted> {
-        let (db, col) = &self.namespace;
-        let write = |(_, document): &(usize, IdentifiedDocument)| Write {
-            db: db.clone(),
-            col: col.clone(),
-            action: Action::Save(document.clone()),
-            condition: Some(Condition::Absent),
-        };
-        let writes = batch.iter().map(write).collect();
-        let together = |results: Vec<WriteResult>, index| Inserted {
-            results: results.into_iter().map(Ok).collect(),
-            is_split: false,
-            index,
-        };
-        if self.is_ordered || context.transaction.is_some() || col.as_str() == RULES {
-            let written = documents::write_batch(service, context, writes).await?;
-            return Ok(together(written.results, written.index));
-        }
-
-        // Both commands have the same key, so a retry follows the first attempt even if the level has changed.
-        let is_supported = service.cluster.state()?.feature_level() >= feature::UNORDERED_BATCHES;
-        let op = if is_supported { Op::UnorderedBatch(writes) } else { Op::Batch(writes) };
-        let committed = service.propose(context, op).await?;
-
-        let unexpected = || documents::unexpected_result(committed.outcome.replayed);
-        let single = |outcome: Outcome| match outcome.result? {
-            Answer::Written(mut results) => results.pop().ok_or_else(unexpected),
-            _ => Err(unexpected()),
-        };
-        match committed.outcome.result? {
-            Answer::Written(results) if !results.is_empty() => Ok(together(results, committed.index)),
-            Answer::Sequence(outcomes) => Ok(Inserted {
-                results: outcomes.into_iter().map(single).collect(),
-                is_split: true,
-                index: committed.index,
-            }),
-            _ => Err(unexpected()),
-        }
     }
 }

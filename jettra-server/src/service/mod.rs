@@ -30,6 +30,7 @@ pub mod audit;
 pub mod autopilot;
 pub mod backup_schedule;
 pub mod backups;
+mod bulk_insert;
 mod bulk_load;
 pub mod bulk_write;
 pub mod catalog;

@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use futures_util::FutureExt as _;
 
+use super::context::Namespace;
 use super::indexes::{self, CreationStatus};
 use super::parsing::off_runtime;
 use super::shared::Service;
@@ -11,11 +12,16 @@ use crate::document::rule::{Needed, RuleCache, Rules};
 use crate::document::steps::StepBudget;
 use crate::document::{CollectionName, ValueModel};
 use crate::error::{Error, Result};
-use crate::state::{Action, RULES, Write};
+use crate::state::{Action, RULES, State, Write};
 
 /// The error for rules in a `bson` database.
 pub(super) fn unsupported() -> Error {
     Error::bad_request("a bson database does not support validation rules")
+}
+
+/// Whether rules may require that documents are written together, because they refer to each other.
+pub(super) fn may_link_documents(state: &State, (db, col): &Namespace) -> Result<bool> {
+    Ok(col.as_str() == RULES || state.count(db, &CollectionName::parse(RULES)?) > 0)
 }
 
 /// The document of rules that a write makes, if it does.

@@ -3,6 +3,7 @@
 use jettra_client::wire::ErrorCode;
 
 use super::documents::unexpected_result;
+use super::job::slice_size;
 use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{Context, Namespace, Service, update_one};
 use crate::error::Result;
@@ -13,6 +14,10 @@ use crate::state::{Answer, Command, Edit, Modify, Op, is_operation_error};
 const MAX_STATEMENTS: usize = 1_000;
 /// An entry takes no further statement once it has about this size.
 const MAX_BYTES: usize = 512 << 10;
+/// A statement takes about as long to apply as this many inserts.
+const INSERTS_PER_STATEMENT: usize = 3;
+/// This many statements share an entry even while other clients write. So many do not count as a small write.
+const MIN_SLICE: usize = 128;
 
 /// Statements that have not been proposed yet.
 pub(super) struct UpdateSequence {
@@ -44,7 +49,8 @@ impl UpdateSequence {
     }
 
     /// Adds a statement under the key of `context`, or returns false if it needs an entry of its own.
-    pub fn add(&mut self, service: &Service, context: &Context, (db, col): &Namespace, spec: &UpdateSpec) -> bool {
+    pub fn add(&mut self, service: &Service, context: &Context, namespace: &Namespace, spec: &UpdateSpec) -> bool {
+        let (db, col) = namespace;
         if !service.cluster.state().is_ok_and(|state| state.feature_level() >= feature::SEQUENCES) {
             return false;
         }
@@ -58,6 +64,13 @@ impl UpdateSequence {
         }
         self.bytes += modify.bytes();
         self.commands.push(Command { request, op: Op::Modify(Box::new(modify)) });
+
+        // Each statement has its own key, so a retry need not find the same entries.
+        if self.commands.len() == MIN_SLICE
+            && let Ok(Some(size)) = slice_size(&service.cluster, namespace)
+        {
+            self.limit = self.limit.min(MIN_SLICE.max(size.documents() / INSERTS_PER_STATEMENT));
+        }
         true
     }
 

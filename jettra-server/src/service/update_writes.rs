@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use jettra_client::wire::Position;
 
+use super::job::is_dense;
 use super::update_spec::{UpdateSpec, WritePosition};
 use crate::dialect::Change;
 use crate::document::size::DocumentLimit;
@@ -107,10 +108,7 @@ impl UpdateSpec {
             document_limit.check(new, old).and_then(|()| Document::parse_unlimited(new, self.model))
         };
         let source = database.source(col.as_str());
-        let is_densely_indexed = source
-            .indexes()
-            .iter()
-            .any(|index| index.definition.keys.is_empty() && index.definition.vector().is_none());
+        let is_densely_indexed = source.indexes().iter().any(|index| is_dense(&index.definition));
         let part = self.part.map(|part| if is_densely_indexed { part.within(DENSELY_INDEXED_BYTES) } else { part });
         source.options().map_or(Ok(()), |options| options.check_stored(col.as_str()))?;
         let database = Arc::new(database.with_notations(self.notations));

@@ -33,6 +33,8 @@ const MAX_DIGEST_CHECKS: usize = 2;
 const MAX_RUN_BYTES: usize = 32 << 20;
 /// Bytes of outcomes after which no further entry is applied in the same call: a short command can return a large document.
 const OUTCOME_BYTES: usize = 32 << 20;
+/// After a small write, further ones are expected for this long.
+const SMALL_WRITES_MS: u64 = 1_500;
 
 /// The replicated state of a node, with one writer and any number of readers. Clones share it.
 #[derive(Clone)]
@@ -53,6 +55,8 @@ struct Inner {
     checks: Mutex<VecDeque<DigestCheck>>,
     /// See [`State::staged_index`].
     staged_index: AtomicU64,
+    /// See [`State::expects_small_writes`].
+    small_write_ms: AtomicU64,
     /// The progress of the scrub.
     scrub: Mutex<ScrubTrackers>,
     /// See [`Stage::queue_fronts`].
@@ -95,6 +99,7 @@ impl State {
             feed,
             checks: Mutex::default(),
             staged_index: AtomicU64::new(0),
+            small_write_ms: AtomicU64::new(0),
             scrub: Mutex::default(),
             queue_fronts: Mutex::default(),
             expiry_cursors: Mutex::default(),
@@ -139,6 +144,11 @@ impl State {
     /// Cluster time: the greatest time of any applied command, in milliseconds since 1970.
     pub fn time_ms(&self) -> u64 {
         self.view().meta.time_ms
+    }
+
+    /// Whether this process has applied a small write from shortly before the cluster time `now_ms`.
+    pub(crate) fn expects_small_writes(&self, now_ms: u64) -> bool {
+        now_ms < self.0.small_write_ms.load(Ordering::Relaxed).saturating_add(SMALL_WRITES_MS)
     }
 
     /// The value model of a database, if it exists.
@@ -270,6 +280,7 @@ impl State {
         *expiry_cursors = std::mem::take(&mut stage.expiry_cursors);
         *highest_ids = std::mem::take(&mut stage.highest_ids);
         self.0.has_system_garbage.store(stage.has_system_garbage, Ordering::Relaxed);
+        self.0.small_write_ms.fetch_max(stage.small_write_ms, Ordering::Relaxed);
         let checks = std::mem::take(&mut stage.checks);
         let mut scrub = std::mem::take(&mut stage.scrub);
         let have_users_changed = !Arc::ptr_eq(&view.core.users, &stage.core.users);

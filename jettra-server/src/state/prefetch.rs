@@ -43,9 +43,11 @@ fn split(op: Op) -> Vec<Prefetch> {
     let single = |write| Prefetch(Op::Write(write));
     match op {
         Op::Write(write) => vec![single(write)],
-        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
-            writes.into_iter().map(single).collect()
-        }
+        Op::Batch(writes)
+        | Op::UnorderedBatch(writes)
+        | Op::InsertSlice { writes, .. }
+        | Op::Amend { writes, .. }
+        | Op::Commit { writes, .. } => writes.into_iter().map(single).collect(),
         Op::Load { db, col, documents } => {
             let save = |action| single(Write { db: db.clone(), col: col.clone(), action, condition: None });
             documents.into_iter().map(Action::Save).map(save).collect()

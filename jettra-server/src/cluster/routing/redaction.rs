@@ -74,7 +74,7 @@ pub fn without_key_holder(error: Error) -> Error {
 fn written_ids(op: &Op) -> Vec<(&DatabaseName, &DocumentId)> {
     match op {
         Op::Write(write) => vec![(&write.db, write.action.id())],
-        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Commit { writes, .. } => {
+        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::InsertSlice { writes, .. } | Op::Commit { writes, .. } => {
             writes.iter().map(|write| (&write.db, write.action.id())).collect()
         }
         Op::Load { db, documents, .. } => documents.iter().map(|document| (db, &document.id)).collect(),

@@ -20,9 +20,9 @@ use crate::mongo::encode::Writer;
 use crate::mongo::failure::{write_brief_error, write_error};
 use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
-use crate::service::bulk_write::BulkResult;
+use crate::service::bulk_write::{BulkResult, MAX_INLINE_BYTES};
 use crate::service::execute::Outcome;
-use crate::service::parsing::ParseCost;
+use crate::service::parsing::{ParseCost, off_runtime};
 use crate::service::{Namespace, access};
 
 /// Later errors of one reply have no message, so that the reply stays small.
@@ -50,7 +50,8 @@ pub async fn insert(request: &Request<'_>) -> Result<Reply> {
 
     let (namespace, parser) = target(request, true).await?;
     let parse = |n: usize| {
-        let mut json = decode::to_json(RawBsonRef::Document(documents[n]), Target::data(parser.model))?;
+        let convert = || decode::to_json(RawBsonRef::Document(documents[n]), Target::data(parser.model));
+        let mut json = if documents[n].as_bytes().len() > MAX_INLINE_BYTES { off_runtime(convert) } else { convert() }?;
         timestamps::fill(request, documents[n], &mut json)?;
         Ok(BulkOperation::Insert(json.into()))
     };

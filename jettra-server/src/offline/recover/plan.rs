@@ -112,7 +112,7 @@ impl Candidate {
         for (index, bytes) in self.survey.uncommitted.range(from..) {
             let writes: Vec<Write> = match Command::decode(bytes).map(|(command, _)| command.op) {
                 Ok(Op::Write(write)) => vec![write],
-                Ok(Op::Batch(writes) | Op::UnorderedBatch(writes)) => writes,
+                Ok(Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::InsertSlice { writes, .. }) => writes,
                 _ => {
                     others += 1;
                     continue;

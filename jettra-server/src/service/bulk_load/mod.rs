@@ -365,7 +365,8 @@ impl Loader {
         }
         self.writer.throttle()?;
         self.bytes = 0;
-        let batch = std::mem::take(&mut self.batch);
+        let mut batch = std::mem::take(&mut self.batch);
+        self.write_slices(&mut batch)?;
         let written = self.write(&batch)?;
         self.under_way = Some((batch, written));
         Ok(())

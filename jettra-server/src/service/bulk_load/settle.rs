@@ -6,11 +6,12 @@ use jettra_client::wire::ErrorCode;
 use tokio::runtime::Handle;
 
 use super::{BATCH, Lined, Loader, Mode, excerpt};
-use crate::document::CollectionName;
 use crate::document::extended::id::for_client;
 use crate::error::{Cause, Error, Result};
 use crate::feature;
-use crate::state::{Answer, Outcome, RULES, is_operation_error};
+use crate::service::job::slice_size;
+use crate::service::rules::may_link_documents;
+use crate::state::{Answer, Outcome, is_operation_error};
 
 /// The fewest that are written at once where some cannot be.
 const LEAST: usize = 16;
@@ -21,6 +22,37 @@ const REFUSED: usize = 16 * BATCH;
 type Waiting = VecDeque<(Lined, Option<Error>)>;
 
 impl Loader {
+    /// While other clients write, writes `batch` in slices. It retains the last slice, or everything from a rejected one on:
+    /// unique keys and references are checked at the end of a command, so that remainder may succeed as a whole.
+    #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
+    pub(super) fn write_slices(&mut self, batch: &mut Vec<Lined>) -> Result<()> {
+        debug_assert!(self.under_way.is_none());
+        while let Some(size) = slice_size(&self.service.cluster, &self.place)? {
+            let count = size.fitting(batch.iter().map(|(_, document)| document.json.len()));
+            if count == batch.len() {
+                break;
+            }
+
+            let written = self.write(&batch[..count])?;
+            let done = Handle::current().block_on(written).map_err(|e| Error::internal(e.to_string()))?;
+            let committed = match done {
+                Ok(committed) => committed,
+                Err(error) if is_operation_error(&error) => break,
+                Err(error) => return Err(self.stop(error)),
+            };
+            let Ok(answer) = committed.outcome.result else { break };
+
+            self.report.index = Some(committed.index);
+            if let Answer::Sequence(outcomes) = answer {
+                self.record_each(batch, outcomes)?;
+            } else {
+                self.record(&batch[..count], &answer, committed.outcome.rev);
+                batch.drain(..count);
+            }
+        }
+        Ok(())
+    }
+
     /// Waits until the batch under way is written. What keeps it from that is told or passed over, and the rest written.
     #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
     pub(super) fn settle(&mut self) -> Result<()> {
@@ -33,7 +65,8 @@ impl Loader {
                     Ok((Answer::Sequence(outcomes), index, _)) => {
                         self.report.index = Some(index);
                         self.size.resize(2 * outcomes.len());
-                        self.record_each(batch, outcomes, &mut waiting)?;
+                        self.record_each(&mut batch, outcomes)?;
+                        requeue(batch, &mut waiting);
                         self.size.documents()
                     }
                     Ok((answer, index, rev)) => {
@@ -76,10 +109,9 @@ impl Loader {
     /// Whether `apply` can write the documents one by one. A merge must retry a conflict, a restore needs the limits of
     /// `load`, and rules may require that documents are written together.
     fn may_skip_in_apply(&self) -> Result<bool> {
-        let (db, col) = &self.place;
         let state = self.service.cluster.state()?;
         let is_restore = self.report.written.is_some();
-        let has_rules = col.as_str() == RULES || state.count(db, &CollectionName::parse(RULES)?) > 0;
+        let has_rules = may_link_documents(&state, &self.place)?;
         let is_supported = state.feature_level() >= feature::UNORDERED_BATCHES;
         Ok(self.skips && is_supported && self.mode != Mode::Merge && !is_restore && !has_rules)
     }
@@ -97,12 +129,10 @@ impl Loader {
         };
     }
 
-    /// Records the outcomes of the first documents of an unordered batch, and requeues the others.
-    fn record_each(&mut self, mut batch: Vec<Lined>, outcomes: Vec<Outcome>, waiting: &mut Waiting) -> Result<()> {
+    /// Records the outcomes of the first documents of an unordered batch, and removes them.
+    fn record_each(&mut self, batch: &mut Vec<Lined>, outcomes: Vec<Outcome>) -> Result<()> {
         debug_assert!((1..=batch.len()).contains(&outcomes.len()));
-        requeue(batch.split_off(outcomes.len()), waiting);
-
-        for ((line, document), outcome) in batch.into_iter().zip(outcomes) {
+        for ((line, document), outcome) in batch.drain(..outcomes.len()).zip(outcomes) {
             match outcome.result {
                 Ok(answer) => self.record(&[(line, document)], &answer, outcome.rev),
                 Err(error) if is_operation_error(&error) => self.refuse(line, &excerpt(&document.json), &error)?,

@@ -20,7 +20,9 @@ pub fn of_command(op: &Op) -> Option<QueryShape> {
 
     match op {
         Op::Write(write) => Some(by_id(write)),
-        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } => writes.first().map(by_id),
+        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::InsertSlice { writes, .. } | Op::Amend { writes, .. } => {
+            writes.first().map(by_id)
+        }
         Op::Load { db, col, .. } => Some(shape(db.as_str(), col.as_str(), "write", BY_ID.to_owned())),
         Op::Modify(modify) => {
             let kind = if modify.update.is_some() { "update" } else { "delete" };

@@ -50,6 +50,8 @@ pub(super) use requests::outcome_of;
 pub use sequence::is_operation_error;
 pub(super) use users::{check_caller, take_users};
 
+/// A longer command is not a small write, however few documents it has.
+const MAX_SMALL_WRITE_BYTES: usize = 256 << 10;
 /// Steps to look up one key in the store.
 const LOOKUP_STEPS: u64 = 2_000;
 /// Steps assumed for a command whose work is not counted. An allowance below this keeps such commands off async threads.
@@ -83,6 +85,9 @@ fn command(stage: &mut Stage<'_>, index: u64, bytes: &Bytes) -> Result<Outcome, 
     }
     stage.meta.time_ms = stage.meta.time_ms.max(time_ms);
     stage.clock_ms = Some(time_ms);
+    if bytes.len() <= MAX_SMALL_WRITE_BYTES && command.is_small_write() {
+        stage.small_write_ms = stage.meta.time_ms;
+    }
 
     let outcome = match &command {
         Command { request: None, op: Op::Sequence { commands, is_ordered } } => {
@@ -109,6 +114,7 @@ fn base_steps(op: &Op) -> u64 {
         Op::Write(_)
         | Op::Batch(_)
         | Op::UnorderedBatch(_)
+        | Op::InsertSlice { .. }
         | Op::Amend { .. }
         | Op::Modify(_)
         | Op::Commit { .. }
@@ -155,6 +161,7 @@ fn run_for(stage: &mut Stage<'_>, head: &Head, op: &Op) -> Result<(Outcome, bool
     let is_decided = match (op, &outcome.result) {
         (Op::Amend { .. } | Op::SetUser { .. }, Err(error)) => !error.has_cause(Cause::RevisionMismatch),
         (Op::Modify(_), Err(error)) => !error.has_cause(Cause::Declined),
+        (Op::InsertSlice { .. }, Err(_)) => false,
         _ => true,
     };
     Ok((outcome, is_decided))
@@ -166,6 +173,9 @@ pub(super) fn run(stage: &mut Stage<'_>, op: &Op) -> Result<Outcome, Halt> {
         Op::Write(write) => documents::writes(stage, std::slice::from_ref(write)),
         Op::Batch(writes) => documents::writes(stage, writes),
         Op::UnorderedBatch(writes) => sequence::unordered_batch(stage, writes),
+        Op::InsertSlice { writes, step_len, skips_rejected, returns_ids } => {
+            sequence::insert_slice(stage, writes, *step_len, *skips_rejected, *returns_ids)
+        }
         Op::Amend { matched, writes, search, returned } => {
             amend::amend(stage, *matched, writes, search.as_ref(), returned.as_ref())
         }

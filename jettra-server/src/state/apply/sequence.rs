@@ -56,6 +56,22 @@ pub(super) fn unordered_batch(stage: &mut Stage<'_>, writes: &[Write]) -> Result
     Ok(outcome.result?)
 }
 
+/// `insert_slice`. Its answer is short, because the outcomes of many slices would evict those of other clients.
+pub(super) fn insert_slice(
+    stage: &mut Stage<'_>,
+    writes: &[Write],
+    step_len: u64,
+    skips_rejected: bool,
+    returns_ids: bool,
+) -> Result<Answer, AnswerOrHalt> {
+    let answer = if skips_rejected { unordered_batch(stage, writes) } else { documents::writes(stage, writes) }?;
+    let Answer::Written(results) = answer else { return Ok(answer) };
+
+    let count = results.len() as u64;
+    let ids = if returns_ids { results.into_iter().map(|result| result.id).collect() } else { Vec::new() };
+    Ok(Answer::Inserted { count, step_len, ids })
+}
+
 /// Runs the first of `count` commands, as far as the limits of one entry allow.
 fn one_by_one(
     stage: &mut Stage<'_>,

@@ -121,6 +121,12 @@ fn op(record: &Record<'_>) -> Result<Op> {
         "save" | "rewrite" | "update" | "delete" | "restore_version" => Op::Write(write(record)?),
         "batch" => Op::Batch(record.array("ops", write)?),
         "unordered_batch" => Op::UnorderedBatch(record.array("ops", write)?),
+        "insert_slice" => Op::InsertSlice {
+            writes: record.array("ops", write)?,
+            step_len: record.number("step_len")?,
+            skips_rejected: record.value("skips_rejected")?,
+            returns_ids: record.value("returns_ids")?,
+        },
         "amend" => Op::Amend {
             matched: record.number("matched")?,
             writes: record.array("ops", write)?,

@@ -77,9 +77,11 @@ fn documents_bytes(op: &Op) -> usize {
     };
     match op {
         Op::Write(write) => bytes(write),
-        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
-            writes.iter().map(bytes).sum()
-        }
+        Op::Batch(writes)
+        | Op::UnorderedBatch(writes)
+        | Op::InsertSlice { writes, .. }
+        | Op::Amend { writes, .. }
+        | Op::Commit { writes, .. } => writes.iter().map(bytes).sum(),
         Op::Load { documents, .. } => documents.iter().map(|one| one.id.as_str().len() + one.json.len() + 4).sum(),
         _ => 0,
     }
@@ -90,6 +92,7 @@ fn op_name(op: &Op) -> &'static str {
         Op::Write(write) => action_name(&write.action),
         Op::Batch(_) => "batch",
         Op::UnorderedBatch(_) => "unordered_batch",
+        Op::InsertSlice { .. } => "insert_slice",
         Op::Amend { .. } => "amend",
         Op::Modify(_) => "modify",
         Op::Sequence { .. } => "sequence",
@@ -171,6 +174,12 @@ fn op_fields(op: &Op, object: &mut Object<'_>) {
     match op {
         Op::Write(write) => write_fields(write, object),
         Op::Batch(writes) | Op::UnorderedBatch(writes) => batch(writes, object),
+        Op::InsertSlice { writes, step_len, skips_rejected, returns_ids } => {
+            object.number("step_len", *step_len);
+            object.value("skips_rejected", skips_rejected);
+            object.value("returns_ids", returns_ids);
+            batch(writes, object);
+        }
         Op::Modify(modify) => modify_fields(modify, object),
         Op::Sequence { commands, is_ordered } => {
             object.value("ordered", is_ordered);

@@ -31,6 +31,9 @@ impl Op {
                 of_writes(writes).max(needed_if(has_check, feature::TRANSACTIONS))
             }
             Op::UnorderedBatch(writes) => feature::UNORDERED_BATCHES.max(of_writes(writes)),
+            Op::InsertSlice { writes, step_len: _, skips_rejected: _, returns_ids: _ } => {
+                feature::INSERT_SLICES.max(of_writes(writes))
+            }
             Op::Amend { matched: _, writes, search, returned } => highest([
                 feature::INDEXES,
                 of_writes(writes),

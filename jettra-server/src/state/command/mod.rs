@@ -58,6 +58,9 @@ pub use write::{Action, Condition, Version, Write};
 /// The format of commands that this version writes, and the only one it reads.
 pub const COMMAND_FORMAT: u64 = 1;
 
+/// See [`Command::is_small_write`].
+const MAX_SMALL_WRITES: usize = 100;
+
 /// The metadata of a command in the log.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Head {
@@ -193,6 +196,21 @@ impl Command {
         }
     }
 
+    /// Whether it is a whole request that writes a few documents. Large writes take smaller steps beside such requests.
+    pub(in crate::state) fn is_small_write(&self) -> bool {
+        let count = match &self.op {
+            Op::Write(_) | Op::Modify(_) => 1,
+            Op::Sequence { commands, .. } => {
+                return commands.len() <= MAX_SMALL_WRITES && commands.first().is_some_and(Command::is_small_write);
+            }
+            Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+                writes.len()
+            }
+            _ => return false,
+        };
+        count <= MAX_SMALL_WRITES && !matches!(self.request, Some(RequestKey::Step { .. }))
+    }
+
     /// Checks that `encoded`, the encoding of this command, can be decoded. An undecodable entry would halt every node
     /// at every start.
     ///
@@ -200,7 +218,15 @@ impl Command {
     /// `bad_request`.
     pub fn check_readable(&self, encoded: &Bytes) -> Result<(), Error> {
         // These contain only names and documents, which were validated on arrival.
-        if matches!(self.op, Op::Write(_) | Op::Batch(_) | Op::UnorderedBatch(_) | Op::Load { .. } | Op::Modify(_)) {
+        if matches!(
+            self.op,
+            Op::Write(_)
+                | Op::Batch(_)
+                | Op::UnorderedBatch(_)
+                | Op::InsertSlice { .. }
+                | Op::Load { .. }
+                | Op::Modify(_)
+        ) {
             return Ok(());
         }
         Command::decode(encoded)

@@ -25,7 +25,10 @@ impl Op {
             Op::Write(write) => visit(&write.db),
             Op::Modify(modify) => visit(&modify.db),
             Op::Sequence { commands, .. } => commands.iter().for_each(|command| command.op.for_each_database(visit)),
-            Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } => {
+            Op::Batch(writes)
+            | Op::UnorderedBatch(writes)
+            | Op::InsertSlice { writes, .. }
+            | Op::Amend { writes, .. } => {
                 writes.iter().for_each(|write| visit(&write.db));
             }
             Op::Commit { reads, writes, .. } => {
@@ -78,9 +81,10 @@ impl Op {
             Op::Write(write) => check_write(write),
             Op::Modify(modify) => modify.col.check_creatable_in(model(&modify.db)),
             Op::Sequence { commands, .. } => commands.iter().try_for_each(|command| command.op.check_names(model)),
-            Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } => {
-                writes.iter().try_for_each(check_write)
-            }
+            Op::Batch(writes)
+            | Op::UnorderedBatch(writes)
+            | Op::InsertSlice { writes, .. }
+            | Op::Amend { writes, .. } => writes.iter().try_for_each(check_write),
             Op::Commit { reads, writes, .. } => {
                 reads.iter().try_for_each(|read| read.col.check_in(model(&read.db)))?;
                 writes.iter().try_for_each(check_write)

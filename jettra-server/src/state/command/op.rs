@@ -26,6 +26,17 @@ pub enum Op {
     Batch(Vec<Write>),
     /// `unordered_batch`: a `batch` whose writes are applied one by one if they fail together.
     UnorderedBatch(Vec<Write>),
+    /// `insert_slice`: the first inserts of a step of a bulk write, under the key of that step. If it fails, no outcome is
+    /// stored, and the proposer sends the whole step.
+    InsertSlice {
+        writes: Vec<Write>,
+        /// The number of inserts in the whole step.
+        step_len: u64,
+        /// Whether it is applied as an `unordered_batch` instead of a `batch`.
+        skips_rejected: bool,
+        /// Whether the answer lists the ids, which a retry needs if they were generated.
+        returns_ids: bool,
+    },
     /// `amend`: writes that were computed from a read. They are applied atomically if no document that was read has
     /// changed and no other one matches now. Otherwise no outcome is stored, and the proposer reads again.
     Amend {

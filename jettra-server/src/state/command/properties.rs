@@ -13,9 +13,11 @@ impl Op {
             Op::Write(write) => write.brings_in(),
             Op::Modify(modify) => modify.update.is_some(),
             Op::Sequence { commands, .. } => commands.iter().any(|command| command.op.brings_in()),
-            Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
-                writes.iter().any(Write::brings_in)
-            }
+            Op::Batch(writes)
+            | Op::UnorderedBatch(writes)
+            | Op::InsertSlice { writes, .. }
+            | Op::Amend { writes, .. }
+            | Op::Commit { writes, .. } => writes.iter().any(Write::brings_in),
             Op::Load { .. }
             | Op::CreateDatabase { .. }
             | Op::RenameDatabase { .. }
@@ -61,6 +63,7 @@ impl Op {
             Op::Write(_)
                 | Op::Batch(_)
                 | Op::UnorderedBatch(_)
+                | Op::InsertSlice { .. }
                 | Op::Amend { .. }
                 | Op::Modify(_)
                 | Op::Sequence { .. }
@@ -80,9 +83,11 @@ impl Op {
             Op::Write(write) => inside(&write.db, &write.col),
             Op::Modify(modify) => inside(&modify.db, &modify.col),
             Op::Sequence { commands, .. } => commands.iter().any(|command| command.op.modifies_staging()),
-            Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
-                writes.iter().any(|write| inside(&write.db, &write.col))
-            }
+            Op::Batch(writes)
+            | Op::UnorderedBatch(writes)
+            | Op::InsertSlice { writes, .. }
+            | Op::Amend { writes, .. }
+            | Op::Commit { writes, .. } => writes.iter().any(|write| inside(&write.db, &write.col)),
             Op::Load { db, col, .. }
             | Op::CreateCollection { db, name: col }
             | Op::CreateIndex { db, col, .. }

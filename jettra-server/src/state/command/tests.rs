@@ -353,6 +353,8 @@ fn commands() -> Vec<Command> {
         Command::new(Op::Collection { db: db(), name: "users".parse().unwrap(), action })
     }));
     commands.push(Command::new(Op::UnorderedBatch(vec![write(save("u1"), Some(Condition::Absent))])));
+    let writes = vec![write(save("u1"), Some(Condition::Absent))];
+    commands.push(Command::new(Op::InsertSlice { writes, step_len: 9, skips_rejected: true, returns_ids: false }));
     commands
 }
 

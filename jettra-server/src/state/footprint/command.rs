@@ -73,7 +73,11 @@ impl Footprint {
     fn add(&mut self, op: &Op) {
         match op {
             Op::Write(write) => self.add_write(write),
-            Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+            Op::Batch(writes)
+            | Op::UnorderedBatch(writes)
+            | Op::InsertSlice { writes, .. }
+            | Op::Amend { writes, .. }
+            | Op::Commit { writes, .. } => {
                 let count = if planted::has(Bug::ReadPastBatch) { 1 } else { writes.len() };
                 writes.iter().take(count).for_each(|write| self.add_write(write));
             }

@@ -24,6 +24,14 @@ pub enum Answer {
     None,
     /// A save, update, delete, restore or a batch of these: one result for each, in order.
     Written(Vec<WriteResult>),
+    /// An `insert_slice` whose writes have all succeeded.
+    Inserted {
+        count: u64,
+        /// As in the command.
+        step_len: u64,
+        /// Empty unless the command asked for them.
+        ids: Vec<String>,
+    },
     /// An update or a delete of many documents.
     Amended {
         /// The number of documents that matched.
@@ -97,6 +105,7 @@ impl Outcome {
                 of_writes(written) + document.as_ref().map_or(0, String::len)
             }
             Ok(Answer::Sequence(outcomes)) => outcomes.iter().map(|one| size_of_val(one) + one.memory_bytes()).sum(),
+            Ok(Answer::Inserted { ids, .. }) => ids.iter().map(|id| size_of::<String>() + id.len()).sum(),
             Ok(_) => 0,
             Err(error) => error.message().len(),
         }

@@ -60,10 +60,13 @@ impl LoggedWrites {
                 let address = Address::new(&write.db, &write.col, write.action.id().as_str());
                 self.writes.entry(address).or_default().push(write);
             }
-            Op::Batch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+            Op::Batch(writes)
+            | Op::InsertSlice { writes, skips_rejected: false, .. }
+            | Op::Amend { writes, .. }
+            | Op::Commit { writes, .. } => {
                 writes.into_iter().for_each(|write| self.add(Op::Write(write)));
             }
-            Op::UnorderedBatch(writes) => {
+            Op::UnorderedBatch(writes) | Op::InsertSlice { writes, skips_rejected: true, .. } => {
                 for write in writes {
                     let address = Address::new(&write.db, &write.col, write.action.id().as_str());
                     let is_repeated = self.writes.contains_key(&address);

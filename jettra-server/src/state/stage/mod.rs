@@ -52,6 +52,8 @@ pub struct Stage<'a> {
     pins: Vec<u64>,
     /// Whether versions of system documents that were stored for pins may still await the reclaimer.
     pub has_system_garbage: bool,
+    /// The cluster time of this run's last small write, or 0. It is not replicated state.
+    pub small_write_ms: u64,
     /// The writes of the earlier commands.
     run: Batch,
     /// The writes of the current command.
@@ -157,6 +159,7 @@ impl<'a> Stage<'a> {
             pinned: !pins.is_empty(),
             pins,
             has_system_garbage: false,
+            small_write_ms: 0,
             run: Batch::default(),
             entry: Batch::default(),
             core: view.core.clone(),

@@ -133,9 +133,11 @@ impl Claims {
     fn add_command(&mut self, op: &Op) {
         match op {
             Op::Write(write) => self.add_writes(std::slice::from_ref(write)),
-            Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
-                self.add_writes(writes)
-            }
+            Op::Batch(writes)
+            | Op::UnorderedBatch(writes)
+            | Op::InsertSlice { writes, .. }
+            | Op::Amend { writes, .. }
+            | Op::Commit { writes, .. } => self.add_writes(writes),
             Op::Load { db, col, documents, .. } => {
                 self.add_documents(db.as_str(), col.as_str(), documents.iter().map(|document| document.id.as_str()));
             }

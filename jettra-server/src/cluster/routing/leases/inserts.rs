@@ -26,7 +26,9 @@ pub(super) async fn unaffected_leases(
 ) -> BTreeSet<Ticket> {
     let writes: &[Write] = match op {
         Op::Write(write) => std::slice::from_ref(write),
-        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Commit { writes, .. } => writes,
+        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::InsertSlice { writes, .. } | Op::Commit { writes, .. } => {
+            writes
+        }
         _ => return BTreeSet::new(),
     };
     let leases = if writes.len() <= MAX_WRITES { leases() } else { Vec::new() };

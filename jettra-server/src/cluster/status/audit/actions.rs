@@ -14,7 +14,11 @@ pub(super) fn audited_action(op: &Op, caller: &str) -> Option<AuditedAction> {
     let col = |db: &DatabaseName, col: &CollectionName| format!("{db}/{col}");
     Some(match op {
         Op::Write(write) => return rules(std::slice::from_ref(write)),
-        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
+        Op::Batch(writes)
+        | Op::UnorderedBatch(writes)
+        | Op::InsertSlice { writes, .. }
+        | Op::Amend { writes, .. }
+        | Op::Commit { writes, .. } => {
             return rules(writes);
         }
         Op::History(HistoryOp::SetRetention { db, col, .. }) => ("set_retention", format!("{db}/{col}")),

@@ -36,9 +36,11 @@ pub(super) fn of(stage: &Stage<'_>, op: &Op) -> Result<Properties, Halt> {
         }
         Op::History(HistoryOp::SetRetention { db, col, .. }) => of_collection(stage, db, col),
         Op::Write(write) => of_rules(stage, std::slice::from_ref(write))?,
-        Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
-            of_rules(stage, writes)?
-        }
+        Op::Batch(writes)
+        | Op::UnorderedBatch(writes)
+        | Op::InsertSlice { writes, .. }
+        | Op::Amend { writes, .. }
+        | Op::Commit { writes, .. } => of_rules(stage, writes)?,
         _ => Properties::new(),
     })
 }
