@@ -29,7 +29,8 @@ pub(super) async fn run_in_parts(
         spec,
         size: StepSize::new(limits::BULK_DOCUMENTS, service.config.max_body_bytes / 2),
         operation: None,
-        steps: LogJob::new(job, service.cluster.state()?.applied().rev),
+        // The first search takes long enough to notice other clients.
+        steps: LogJob::new(job, service.cluster.state()?.applied().rev, false),
         was_interrupted: false,
     };
 

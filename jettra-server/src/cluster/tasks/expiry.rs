@@ -53,7 +53,10 @@ impl PeriodicTask for Expiry {
 
         let state = consensus.state();
         let began = Instant::now();
-        let start = || (LogJob::new(cx.local.scheduler.start(JobKind::Expiry, ""), state.applied().rev), began);
+        let expects_clients = state.expects_small_writes(cx.clock.time_ms());
+        let start = || {
+            (LogJob::new(cx.local.scheduler.start(JobKind::Expiry, ""), state.applied().rev, expects_clients), began)
+        };
         let (steps, since) = self.steps.get_or_insert_with(start);
         let is_urgent = since.elapsed() >= MAX_BACKLOG;
         let is_sized = !is_urgent && state.feature_level() >= feature::SIZED_STEPS;

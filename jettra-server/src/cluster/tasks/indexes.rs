@@ -50,7 +50,8 @@ impl PeriodicTask for IndexBuilds {
             }
 
             let rev = state.applied().rev;
-            let start = || LogJob::new(cx.local.scheduler.start(JobKind::IndexBuild, ""), rev);
+            let expects_clients = state.expects_small_writes(cx.clock.time_ms());
+            let start = || LogJob::new(cx.local.scheduler.start(JobKind::IndexBuild, ""), rev, expects_clients);
             let steps = self.steps.get_or_insert_with(start);
             let (done, total) = state.build_progress(&builds);
             steps.job.set_done(done);

@@ -17,6 +17,8 @@ const MIN_WORK: Duration = Duration::from_millis(1);
 const PROBE_INTERVAL: u64 = 16;
 /// Clients count as active until the job's steps have taken this long without a request.
 const ACTIVE_FOR: Duration = Duration::from_millis(250);
+/// The same for clients that were active before the job. It is shorter, because they may have only prepared the job.
+const EXPECTED_FOR: Duration = Duration::from_millis(100);
 
 /// The decision. It reads no clock.
 #[derive(Debug)]
@@ -85,10 +87,14 @@ pub struct LogJob {
 }
 
 impl LogJob {
-    /// `rev` is the applied revision, by which the job notices the writes of others.
-    pub fn new(job: Job, rev: u64) -> Self {
+    /// `rev` is the applied revision, by which the job notices the writes of others. With `expects_clients`, its
+    /// first steps are limited before it has noticed any.
+    pub fn new(job: Job, rev: u64, expects_clients: bool) -> Self {
         debug_assert!(job.kind.is_replicated());
-        let sizer = Sizer::new(rev + job.scheduler.reads.load(Ordering::Relaxed));
+        let mut sizer = Sizer::new(rev + job.scheduler.reads.load(Ordering::Relaxed));
+        if expects_clients {
+            sizer.active_for = EXPECTED_FOR;
+        }
         LogJob { job, sizer }
     }
 
