@@ -58,8 +58,14 @@ pub enum Bug {
     ReadPastCreation,
     /// A read skips a change of the validation rules.
     ReadPastRule,
-    /// A read skips the revocation of its user or token.
+    /// A read skips the revocation of its user.
     ReadPastRevocation,
+    /// A read skips the revocation of its token, as it skips a login.
+    ReadPastLogout,
+    /// A query skips the build of an index that it needs.
+    ReadPastBuild,
+    /// A read that has skipped entries does not record their time.
+    ForgetSkippedTime,
     /// A read skips writes to the sources of a view.
     ReadPastView,
     /// A read skips writes to the collection of a `$lookup`.
@@ -104,6 +110,9 @@ impl Bug {
         Bug::ReadPastCreation,
         Bug::ReadPastRule,
         Bug::ReadPastRevocation,
+        Bug::ReadPastLogout,
+        Bug::ReadPastBuild,
+        Bug::ForgetSkippedTime,
         Bug::ReadPastView,
         Bug::ReadPastLookup,
         Bug::ReadPastSubquery,
@@ -145,6 +154,9 @@ impl Bug {
             Bug::ReadPastCreation => "read-past-creation",
             Bug::ReadPastRule => "read-past-rule",
             Bug::ReadPastRevocation => "read-past-revocation",
+            Bug::ReadPastLogout => "read-past-logout",
+            Bug::ReadPastBuild => "read-past-build",
+            Bug::ForgetSkippedTime => "forget-skipped-time",
             Bug::ReadPastView => "read-past-view",
             Bug::ReadPastLookup => "read-past-lookup",
             Bug::ReadPastSubquery => "read-past-subquery",

@@ -6,6 +6,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use crate::document::{CollectionName, DatabaseName};
 use crate::planted::{self, Bug};
 use crate::state::command::{Command, HistoryOp, Modify, Op, Write};
+use crate::storage::keys::CollectionId;
 
 /// A command that writes to more collections touches everything.
 const MAX_COLLECTIONS: usize = 64;
@@ -23,6 +24,10 @@ pub struct Footprint {
     /// Whether it may add a document, which creates a missing collection.
     pub(super) may_insert: bool,
     pub(super) targets: Vec<Target>,
+    /// The database whose collections, options or indexes it may change.
+    pub(super) redefines: Option<DatabaseName>,
+    /// The collection whose index builds it advances.
+    pub(super) builds: Option<CollectionId>,
 }
 
 /// The writes of a command to one collection.
@@ -66,7 +71,8 @@ impl Footprint {
             let ids = target.ids.as_ref().map_or(0, Vec::capacity);
             target.db.as_str().len() + target.col.as_str().len() + ids * size_of::<u64>()
         });
-        size_of::<Self>() + self.targets.capacity() * size_of::<Target>() + owned.sum::<usize>()
+        let redefined = self.redefines.as_ref().map_or(0, |db| db.as_str().len());
+        size_of::<Self>() + redefined + self.targets.capacity() * size_of::<Target>() + owned.sum::<usize>()
     }
 
     /// The match has no wildcard, so that a new command must be classified. If in doubt, it touches everything.
@@ -88,6 +94,20 @@ impl Footprint {
             Op::Modify(modify) => self.add_modify(modify),
             Op::Sequence { commands, .. } => commands.iter().for_each(|command| self.add(&command.op)),
             Op::Expire | Op::ExpireUpTo { .. } => self.expires = true,
+            Op::BuildIndex { collection, .. } | Op::BuildIndexUpTo { collection, .. } => {
+                self.builds = Some(*collection)
+            }
+
+            // Unlike the drop or the renaming of a database, these change no user's roles.
+            Op::CreateCollection { db, .. }
+            | Op::DeleteCollection { db, .. }
+            | Op::Collection { db, .. }
+            | Op::RenameCollection { db, .. }
+            | Op::CreateIndex { db, .. }
+            | Op::DeleteIndex { db, .. } => self.redefines = Some(db.clone()),
+
+            // A login revokes no credentials.
+            Op::TokenIssue { .. } | Op::TokenRenew { .. } | Op::SetVerifier { .. } => {}
 
             // These change only logs in `_system`, and data that is already dropped.
             Op::Audit(_)
@@ -101,14 +121,6 @@ impl Footprint {
             | Op::DeleteDatabase { .. }
             | Op::RenameDatabase { .. }
             | Op::FinishRestore { .. }
-            | Op::CreateCollection { .. }
-            | Op::DeleteCollection { .. }
-            | Op::Collection { .. }
-            | Op::RenameCollection { .. }
-            | Op::CreateIndex { .. }
-            | Op::DeleteIndex { .. }
-            | Op::BuildIndex { .. }
-            | Op::BuildIndexUpTo { .. }
             | Op::History(_)
             | Op::ClusterInit { .. }
             | Op::ClusterRegister { .. }
@@ -116,10 +128,7 @@ impl Footprint {
             | Op::ClusterStop { .. }
             | Op::ClusterUpdateNode { .. }
             | Op::SetUser { .. }
-            | Op::SetVerifier { .. }
             | Op::DeleteUser { .. }
-            | Op::TokenIssue { .. }
-            | Op::TokenRenew { .. }
             | Op::TokenEnd { .. }
             | Op::RotateTokenKey { .. }
             | Op::SetSettings(_)
@@ -167,7 +176,8 @@ fn is_hidden_by_planted_bug(op: &Op) -> bool {
     match op {
         Op::Write(_) => planted::has(Bug::ReadPastWrite),
         Op::DeleteCollection { .. } => planted::has(Bug::ReadPastDrop),
-        Op::SetUser { .. } | Op::DeleteUser { .. } | Op::TokenEnd { .. } => planted::has(Bug::ReadPastRevocation),
+        Op::SetUser { .. } | Op::DeleteUser { .. } => planted::has(Bug::ReadPastRevocation),
+        Op::TokenEnd { .. } => planted::has(Bug::ReadPastLogout),
         _ => false,
     }
 }

@@ -8,10 +8,12 @@ use crate::document::{CollectionName, DatabaseName, DocumentId};
 use crate::planted::{self, Bug};
 use crate::state::model::Catalog;
 use crate::state::pins::Pin;
+use crate::storage::keys::CollectionId;
 
 /// The documents that a read uses, according to the catalog of one revision.
 ///
-/// That catalog holds up to the first conflict, because every change of a name, an option or a TTL is a conflict.
+/// For the read's database, that catalog holds up to the first conflict, because every change of a name, an option or a TTL
+/// in it is a conflict.
 pub struct ReadSet {
     catalog: Arc<Catalog>,
     db: DatabaseName,
@@ -48,13 +50,28 @@ impl ReadSet {
     /// Whether an entry may change the result. No entry between the revision and this one may have conflicted.
     pub fn conflicts_with(&mut self, entry: &Footprint) -> bool {
         entry.touches_everything
+            || entry.redefines.as_ref().is_some_and(|db| self.uses_definitions_of(db))
+            || entry.builds.is_some_and(|collection| self.uses_indexes_of(collection))
             || (entry.expires && self.has_ttl() && !planted::has(Bug::ReadPastExpiry))
             || entry.targets.iter().any(|target| self.overlaps(target) || (entry.may_insert && self.may_create(target)))
     }
 
+    /// The error or the warning about a missing database may name the other ones.
+    fn uses_definitions_of(&self, db: &DatabaseName) -> bool {
+        *db == self.db || self.catalog.database(self.db.as_str()).is_none()
+    }
+
+    /// A hint or a search fails until its index is ready.
+    fn uses_indexes_of(&self, collection: CollectionId) -> bool {
+        self.id.is_none() && self.stored().any(|own| own == collection) && !planted::has(Bug::ReadPastBuild)
+    }
+
+    fn stored(&self) -> impl Iterator<Item = CollectionId> {
+        self.collections.iter().filter_map(|name| self.catalog.collection(self.db.as_str(), name))
+    }
+
     fn has_ttl(&self) -> bool {
-        let mut stored = self.collections.iter().filter_map(|name| self.catalog.collection(self.db.as_str(), name));
-        stored.any(|collection| self.catalog.indexes(collection).iter().any(|index| index.due.is_some()))
+        self.stored().any(|collection| self.catalog.indexes(collection).iter().any(|index| index.due.is_some()))
     }
 
     fn overlaps(&self, target: &Target) -> bool {
@@ -67,13 +84,13 @@ impl ReadSet {
         }
     }
 
-    /// Whether the write may create its collection, and so change the catalog.
+    /// Whether the write may create its collection, and so change definitions that the read uses.
     fn may_create(&mut self, target: &Target) -> bool {
         if self.existing.as_ref().is_some_and(|(db, col)| *db == target.db && *col == target.col) {
             return false;
         }
         if self.catalog.collection(target.db.as_str(), target.col.as_str()).is_none() {
-            return !planted::has(Bug::ReadPastCreation);
+            return self.uses_definitions_of(&target.db) && !planted::has(Bug::ReadPastCreation);
         }
 
         self.existing = Some((target.db.clone(), target.col.clone()));
