@@ -1,6 +1,6 @@
 //! When this node campaigns, and how it gives up leadership.
 
-use std::sync::Weak;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use openraft::ServerState;
@@ -9,6 +9,8 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::Consensus;
+use super::step_down::Removal;
+use crate::sys::task;
 
 /// The longest delay with which a follower announces a new membership.
 const FOLLOWER_REST: Duration = Duration::from_millis(20);
@@ -109,6 +111,9 @@ pub(super) async fn follow_role(consensus: Weak<Consensus>, changes: watch::Send
         } else {
             let Some(consensus) = consensus.upgrade() else { return };
             consensus.configure_elections();
+            if let Some(removal) = Removal::of(&current) {
+                task::spawn(removal.step_down(Arc::downgrade(&consensus), consensus.election_min));
+            }
             announced = Some(current);
             changes.send_replace(());
         }

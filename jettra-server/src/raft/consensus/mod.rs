@@ -4,7 +4,7 @@
 //!
 //! - `propose`: proposals and read indexes
 //! - `membership`: membership changes
-//! - `elections`: pausing and leadership transfer
+//! - `elections`: pausing and leadership transfer; `step_down`: a leader that was removed
 //! - `picture`: Raft's status, and whether the known leader is still in contact
 //! - `upkeep`: log retention
 
@@ -12,6 +12,7 @@ mod elections;
 mod membership;
 mod picture;
 mod propose;
+mod step_down;
 mod upkeep;
 
 use std::collections::BTreeMap;
@@ -82,6 +83,7 @@ pub struct Consensus {
     /// The bytes of `in_flight` that one command takes at most.
     max_charged: usize,
     commits: Arc<Latencies>,
+    heartbeat: Duration,
     election_min: Duration,
     election_max: Duration,
     /// See [`lease`].
@@ -166,6 +168,7 @@ impl Consensus {
             peers,
             followers,
             candidates,
+            heartbeat: settings.heartbeat,
             election_min: settings.election_min,
             election_max: settings.election_max,
             lease: lease(settings.heartbeat, settings.election_min),
@@ -339,8 +342,8 @@ fn raft_config(cluster: &str, settings: &Settings) -> openraft::Config {
         // A member that has lost acknowledged entries endangers them until it has them again, so it is brought up to date
         // and the doctor reports it. Otherwise openraft repeats the rejected request forever.
         allow_log_reversion: Some(true),
-        // A removed leader must stay until its followers have learned that the removal is committed.
-        removed_leader_step_down: openraft::StepDownPolicy::After(millis(settings.election_min)),
+        // See `step_down`.
+        removed_leader_step_down: openraft::StepDownPolicy::Never,
         max_payload_entries: 4096,
         // Each commit takes a slot until it is applied, and heartbeats stop while no slot is free.
         state_machine_channel_size: Some(1 << 16),

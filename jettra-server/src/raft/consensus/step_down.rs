@@ -1,0 +1,55 @@
+//! Ends the leadership of a node that is no longer a member.
+//!
+//! openraft can do this itself, but its task for it wakes on every append and heartbeat that a follower receives, and each
+//! time wakes a second thread.
+
+use std::sync::Weak;
+use std::time::Duration;
+
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::metrics::RaftServerMetrics;
+use tokio::time::sleep;
+
+use super::Consensus;
+use crate::raft::log::{LogId, Vote};
+use crate::raft::types::TypeConfig;
+
+/// A leader's committed removal from the membership.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) struct Removal {
+    vote: Vote,
+    membership: LogId,
+}
+
+impl Removal {
+    /// The removal of this node, if it still leads.
+    pub fn of(metrics: &RaftServerMetrics<TypeConfig>) -> Option<Removal> {
+        let membership = &metrics.membership_config;
+        let is_committed = membership.log_id() == metrics.committed_membership_config.log_id();
+        if !metrics.state.is_leader() || !is_committed || membership.get_node(&metrics.id).is_some() {
+            return None;
+        }
+        Some(Removal { vote: metrics.vote, membership: (*membership.log_id())? })
+    }
+
+    /// Steps down after `delay`, in which the followers learn that the removal is committed.
+    pub async fn step_down(self, consensus: Weak<Consensus>, delay: Duration) {
+        sleep(delay).await;
+        let Some(consensus) = consensus.upgrade() else { return };
+        let current = Removal::of(&consensus.raft.server_metrics().borrow_watched());
+        if current != Some(self) {
+            return;
+        }
+
+        // A transfer spares the cluster an election timeout. Triggers fail only if Raft has stopped.
+        let picture = consensus.picture();
+        let successor = picture.voters().into_iter().max_by_key(|id| picture.matched.get(id).copied().flatten());
+        if let Some(successor) = successor {
+            consensus.raft.trigger().transfer_leader(successor).await.ok();
+        }
+
+        // The transfer may fail. openraft ignores this trigger if the vote or the membership has changed.
+        sleep(consensus.heartbeat).await;
+        consensus.raft.trigger().refresh_server_state(Some(self.vote), Some(self.membership)).await.ok();
+    }
+}
