@@ -14,6 +14,10 @@ use super::seal::SEAL;
 const LENGTH_BYTES: usize = 4;
 /// Bytes written between two reports of progress.
 const PROGRESS_BYTES: usize = 256 << 10;
+/// The size of a receive buffer, unless a message needs more.
+const BUFFER_BYTES: usize = 64 << 10;
+/// A buffer with less free space is replaced.
+const MIN_READ_BYTES: usize = 1 << 10;
 
 /// This node's two halves of a connection.
 pub struct Line<R, W> {
@@ -106,7 +110,7 @@ impl<R: AsyncRead + Unpin> Receiver<R> {
                 }
                 self.buffer.reserve(LENGTH_BYTES + length - self.buffer.len());
             } else {
-                self.buffer.reserve(16 << 10);
+                self.prepare_buffer();
             }
             if self.io.read_buf(&mut self.buffer).await? == 0 {
                 return match self.buffer.is_empty() {
@@ -114,6 +118,14 @@ impl<R: AsyncRead + Unpin> Receiver<R> {
                     false => Err(io::ErrorKind::UnexpectedEof.into()),
                 };
             }
+        }
+    }
+
+    /// Log entries keep their buffer alive, so it is filled before another is allocated.
+    fn prepare_buffer(&mut self) {
+        let spare = self.buffer.capacity() - self.buffer.len();
+        if !self.buffer.try_reclaim(BUFFER_BYTES) && spare < MIN_READ_BYTES {
+            self.buffer.reserve(BUFFER_BYTES);
         }
     }
 }
@@ -126,6 +138,24 @@ mod tests {
 
     fn key() -> Key {
         Key::new(|purpose| *blake3::hash(purpose.as_bytes()).as_bytes())
+    }
+
+    #[tokio::test]
+    async fn retained_messages_share_a_buffer() {
+        let (near, far) = tokio::io::duplex(1_000);
+        let mut sender = Sender::new(near, key().stream(1));
+        let mut receiver = Receiver::new(far, key().stream(1), &[], 1_000);
+
+        let mut messages = Vec::new();
+        for byte in 0..100 {
+            sender.send(|out| io::Write::write_all(out, &[byte; 300])).await.unwrap();
+            messages.push(receiver.next().await.unwrap().unwrap());
+        }
+
+        for (byte, message) in (0..100).zip(&messages) {
+            assert_eq!(message[..], [byte; 300]);
+            assert!(message.as_ptr().addr().abs_diff(messages[0].as_ptr().addr()) < BUFFER_BYTES);
+        }
     }
 
     #[tokio::test]
