@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use openraft::raft::AppendEntriesRequest;
 
-use super::log::StoredPayload;
+use super::log::content_bytes;
 use super::types::TypeConfig;
 
 const MAX_BACKLOG_BYTES: usize = 64 << 20;
@@ -29,7 +29,7 @@ impl ApplyBacklog {
     /// Records a request, and returns the index that should be applied before it is appended.
     pub(super) fn admit(&mut self, request: &AppendEntriesRequest<TypeConfig>) -> Option<u64> {
         let last = request.entries.last()?.log_id.index;
-        let bytes = request.entries.iter().map(|entry| StoredPayload(entry.payload.clone()).size()).sum();
+        let bytes = request.entries.iter().map(|entry| content_bytes(&entry.payload)).sum();
         self.push(bytes, last.min(request.leader_commit.map_or(0, |id| id.index)))
     }
 

@@ -331,7 +331,7 @@ async fn a_large_committed_range_is_not_held_in_memory_and_loses_no_command() {
     append(&mut log, entries.clone()).await;
 
     let streamed: Vec<Entry> = log.entries_stream(0..60).await.map(Result::unwrap).collect().await;
-    let held: usize = streamed.iter().map(|entry| super::log::StoredPayload(entry.payload.clone()).size()).sum();
+    let held: usize = streamed.iter().map(|entry| super::log::content_bytes(&entry.payload)).sum();
     assert!(held < 1 << 20, "{held}");
 
     let mut loader = Loader::default();

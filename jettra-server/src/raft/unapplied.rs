@@ -10,7 +10,7 @@ use openraft::EntryPayload;
 use parking_lot::RwLock;
 use tokio::sync::{Mutex, watch};
 
-use super::log::{Entry, LogStore, StoredPayload};
+use super::log::{Entry, LogStore, content_bytes};
 use crate::planted::{self, Bug};
 use crate::state::{Footprint, ReadSet};
 use crate::sys::environment::Blocking;
@@ -128,7 +128,7 @@ impl Unapplied {
     async fn read_footprints(&self, first: u64, last: u64) -> std::io::Result<Vec<(u64, Footprint)>> {
         debug_assert!(last <= self.committed());
         let entries = self.log.read(first, last + 1, LOAD_BYTES).await?;
-        let bytes: usize = entries.iter().map(|entry| StoredPayload(entry.payload.clone()).size()).sum();
+        let bytes: usize = entries.iter().map(|entry| content_bytes(&entry.payload)).sum();
 
         let decode = move || entries.iter().map(|entry| (entry.log_id.index, footprint(entry))).collect::<Vec<_>>();
         if bytes <= MAX_INLINE_BYTES {

@@ -60,14 +60,12 @@ const BLANK: u8 = 0;
 const COMMAND: u8 = 1;
 const MEMBERSHIP: u8 = 2;
 
-impl StoredPayload {
-    /// Bytes that the content takes, about.
-    pub fn size(&self) -> usize {
-        match &self.0 {
-            EntryPayload::Blank => 1,
-            EntryPayload::Normal(p) => p.0.len(),
-            EntryPayload::Membership(m) => 128 * m.nodes().count(),
-        }
+/// The approximate size of an entry's content.
+pub fn content_bytes(content: &Content) -> usize {
+    match content {
+        EntryPayload::Blank => 1,
+        EntryPayload::Normal(command) => command.0.len(),
+        EntryPayload::Membership(membership) => 128 * membership.nodes().count(),
     }
 }
 

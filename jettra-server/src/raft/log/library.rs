@@ -2,7 +2,7 @@
 
 use std::io;
 
-use super::codec::{StoredLogId, StoredPayload, StoredVote};
+use super::codec::{StoredLogId, StoredPayload, StoredVote, content_bytes};
 use super::wal::SyncWaiters;
 
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
@@ -20,7 +20,7 @@ impl raft_log::Types for LogTypes {
     }
 
     fn payload_size(payload: &StoredPayload) -> u64 {
-        payload.size() as u64
+        content_bytes(&payload.0) as u64
     }
 }
 

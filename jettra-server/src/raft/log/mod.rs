@@ -34,9 +34,9 @@ use tokio::sync::{Notify, oneshot, watch};
 use tokio::time::Instant;
 
 use self::chunks::Chunks;
-pub(super) use self::codec::StoredPayload;
+pub(super) use self::codec::content_bytes;
 #[cfg(any(test, feature = "fuzzing"))]
-pub(super) use self::codec::{StoredLogId, StoredVote};
+pub(super) use self::codec::{StoredLogId, StoredPayload, StoredVote};
 pub use self::entry::{Entry, LogId, Member, Vote};
 pub(super) use self::entry::{LeaderId, Proposal};
 pub(super) use self::files::FileWalBackend;

@@ -13,7 +13,7 @@ use raft_log::{RaftLogAction, WALRecord};
 
 use super::LogStore;
 use super::check::Record;
-use super::codec::StoredPayload;
+use super::codec::content_bytes;
 use super::entry::Entry;
 
 /// Entries read from disk in one go, while appends wait.
@@ -33,7 +33,7 @@ struct Reading {
 impl Reading {
     /// Adds an entry, unless that would exceed the byte limit, which ends the read.
     fn add(&mut self, entry: Entry) {
-        let size = StoredPayload(entry.payload.clone()).size();
+        let size = content_bytes(&entry.payload);
         if size > self.bytes_left && !self.entries.is_empty() {
             self.end = self.next;
             return;
@@ -142,6 +142,7 @@ fn entries_in(path: &Path, first: u64) -> io::Result<BTreeMap<u64, Entry>> {
 mod tests {
     use openraft::EntryPayload;
 
+    use super::super::codec::StoredPayload;
     use super::super::entry::{LogId, Proposal};
     use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::collections::VecDeque;
 
-use super::codec::StoredPayload;
+use super::codec::content_bytes;
 use super::entry::Entry;
 
 /// Bytes of entries kept, about.
@@ -83,5 +83,5 @@ impl Recent {
 
 fn size(entry: &Entry) -> usize {
     // Includes the entry's own size, so that small entries count.
-    StoredPayload(entry.payload.clone()).size() + 128
+    content_bytes(&entry.payload) + 128
 }

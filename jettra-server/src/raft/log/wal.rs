@@ -4,7 +4,7 @@ use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use super::codec::StoredPayload;
+use super::codec::content_bytes;
 use super::entry::{Entry, LogId, Vote};
 
 /// An upper limit on the size of a record without its payload.
@@ -37,7 +37,7 @@ impl WalRecord {
 
 /// The approximate size of the record that appends `entry`.
 pub fn entry_bytes(entry: &Entry) -> usize {
-    StoredPayload(entry.payload.clone()).size() + RECORD_BYTES
+    content_bytes(&entry.payload) + RECORD_BYTES
 }
 
 /// The result of all records so far, whether they are synced or not.
