@@ -177,7 +177,9 @@ async fn enter(
     };
     let answered = entered.await.map_err(|e| app.service.cluster.local.retryable_if_corrupt(e));
     audit.finish(answered.as_ref().err());
-    let answered = answered.unwrap_or_else(|e| span::of_failure(route, id).in_scope(|| response::error(e)));
+    let answered = answered.unwrap_or_else(|e| {
+        span::of_failure(route, id).in_scope(|| response::error(e, &app.service.environment().random))
+    });
     (answered, known)
 }
 

@@ -19,6 +19,7 @@ use crate::service::documents::Written;
 use crate::service::query::QueryResult;
 use crate::service::response_budget::{BudgetPermit, ResponseBudget};
 use crate::service::stream::{Chunk, ChunkStream, Output};
+use crate::sys::environment::Random;
 
 /// A response as the HTTP library takes it.
 pub type HttpResponse = axum::http::Response<Body>;
@@ -250,9 +251,13 @@ pub(super) fn insert_copy(headers: &mut HeaderMap, name: impl IntoHeaderName, va
     insert(headers, name, Bytes::copy_from_slice(value.as_bytes()));
 }
 
-/// An error as its JSON body, with the status of its code.
-pub fn error(e: Error) -> HttpResponse {
-    let e = if e.code() == ErrorCode::Internal { with_log_id(e) } else { e };
+/// The response for any error. The cause of an internal one goes to the log, under an id that is drawn from `random`.
+pub fn error(e: Error, random: &Random) -> HttpResponse {
+    rejection(if e.code() == ErrorCode::Internal { with_log_id(e, random) } else { e })
+}
+
+/// An error whose message is meant for the client, as a JSON body with the status of its code.
+pub fn rejection(e: Error) -> HttpResponse {
     let method_exists = e.has_cause(Cause::MethodNotAllowed);
     let status = if e.code() == ErrorCode::Unsupported && method_exists { 405 } else { e.code().status() };
     let retry = match e.code() {
@@ -275,10 +280,8 @@ pub fn error(e: Error) -> HttpResponse {
     response
 }
 
-/// What went wrong inside goes to the log; the caller gets the log line's id.
-#[allow(clippy::disallowed_methods, reason = "the id has a fixed length and influences nothing")]
-fn with_log_id(e: Error) -> Error {
-    let id = crate::sys::random::hex::<6>();
+fn with_log_id(e: Error, random: &Random) -> Error {
+    let id = random.hex::<6>();
     tracing::error!(id, error = e.message(), "a request failed with an internal error");
     Error::internal(format!("internal error: the node's log has the cause under the id {id}")).with("id", id)
 }
@@ -286,6 +289,14 @@ fn with_log_id(e: Error) -> Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn the_log_id_of_an_internal_error_comes_from_the_environment() {
+        let response = error(Error::internal("secret"), &Random::new(|bytes| bytes.fill(0xab)));
+        let body = axum::body::to_bytes(response.into_body(), 1_000).await.unwrap();
+        let body = String::from_utf8_lossy(&body);
+        assert!(body.contains("abababababab") && !body.contains("secret"), "{body}");
+    }
 
     #[tokio::test]
     async fn a_streamed_body_is_complete_only_if_its_producer_ended_it() {

@@ -41,7 +41,7 @@ pub fn router(app: Arc<App>) -> Router {
                 let message = format!("{path} does not support {}: use {allowed}", request.method());
                 let error = Error::new(ErrorCode::Unsupported, message).because(Cause::MethodNotAllowed, allowed);
                 let known = is_known(&app, &request.into_parts().0).await;
-                finish(&app, response::error(error), known)
+                finish(&app, response::rejection(error), known)
             }
         };
         router = router.route(path, methods.fallback(other));
@@ -49,7 +49,7 @@ pub fn router(app: Arc<App>) -> Router {
     let unknown = |State(app): State<Arc<App>>, request: axum::extract::Request| async move {
         let message = format!("there is no route {}: see GET /api/openapi.json", request.uri().path());
         let known = is_known(&app, &request.into_parts().0).await;
-        finish(&app, response::error(Error::new(ErrorCode::Unsupported, message)), known)
+        finish(&app, response::rejection(Error::new(ErrorCode::Unsupported, message)), known)
     };
     router.merge(rpc::router()).fallback(unknown).with_state(app)
 }

@@ -235,21 +235,17 @@ impl Stack {
     }
 }
 
-/// hyper writes the real date into the head of each response, and an internal error has a truly random log id.
+/// hyper writes the real date into the head of each response.
 fn repeatable_part(data: &[u8]) -> &[u8] {
-    const INTERNAL_ERROR: &[u8] = b"HTTP/1.1 500 ";
     static END_OF_HEAD: LazyLock<Regex> = LazyLock::new(|| Regex::new("\r\n\r\n").unwrap());
     if !data.starts_with(b"HTTP/1.1 ") {
         return data;
-    }
-    if data.starts_with(INTERNAL_ERROR) {
-        return INTERNAL_ERROR;
     }
     END_OF_HEAD.find(data).map_or(&[], |end| &data[end.end()..])
 }
 
 #[test]
-fn the_digest_covers_bodies_but_no_log_id() {
+fn the_digest_covers_bodies_but_no_date() {
     assert_eq!(repeatable_part(b"HTTP/1.1 200 OK\r\ndate: today\r\n\r\nbody"), b"body");
-    assert_eq!(repeatable_part(b"HTTP/1.1 500 Error\r\n\r\na40c"), repeatable_part(b"HTTP/1.1 500 Error\r\n\r\n3749"));
+    assert_eq!(repeatable_part(b"HTTP/1.1 500 Error\r\n\r\na40c"), b"a40c");
 }

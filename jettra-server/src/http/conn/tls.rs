@@ -47,5 +47,5 @@ pub async fn open(
 /// What is answered in the clear.
 pub fn speaks_tls() -> Response<Body> {
     let message = "this port accepts only TLS: use https:// instead of http://";
-    response::error(not_let_in(Refusal::TlsRequired.as_str(), Error::bad_request(message)))
+    response::rejection(not_let_in(Refusal::TlsRequired.as_str(), Error::bad_request(message)))
 }

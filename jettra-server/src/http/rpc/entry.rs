@@ -116,7 +116,7 @@ pub(super) async fn enter(
         },
         Err(e) => {
             let (reason, why) = (e.code(), e.message().to_owned());
-            let response = response::error(e);
+            let response = response::error(e, &app.service.environment().random);
             let Some(by) = by else {
                 // A stranger may repeat it at will.
                 app.service.cluster.sessions.refused.tell(move |times| {

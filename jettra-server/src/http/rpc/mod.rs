@@ -163,12 +163,12 @@ pub fn router() -> Router<Arc<App>> {
 
 /// Every call is a POST.
 async fn no_such_call(Path(name): Path<String>) -> HttpResponse {
-    if Call::named(&name).is_some() { wrong_method("POST") } else { response::error(unknown_call(&name)) }
+    if Call::named(&name).is_some() { wrong_method("POST") } else { response::rejection(unknown_call(&name)) }
 }
 
 fn wrong_method(allowed: &str) -> HttpResponse {
     let message = format!("this call requires {allowed}");
-    response::error(Error::new(ErrorCode::Unsupported, message).because(Cause::MethodNotAllowed, allowed))
+    response::rejection(Error::new(ErrorCode::Unsupported, message).because(Cause::MethodNotAllowed, allowed))
 }
 
 fn unknown_call(name: &str) -> Error {
@@ -187,7 +187,7 @@ async fn status(State(app): State<Arc<App>>, request: axum::extract::Request) ->
         app.service.auth.principal(header, &origin, Basis::ThisNode).await?.require(Permission::Administer)?;
         Response::json(&app.service.cluster.status.renderer.live_members()?)
     };
-    answered.await.map_or_else(response::error, Response::into_response)
+    answered.await.map_or_else(|e| response::error(e, &app.service.environment().random), Response::into_response)
 }
 
 /// A call between members, checked: from whom it says, and to this node.
