@@ -1,4 +1,4 @@
-//! `jettra-server repair`: says what of a data directory is damaged, and mends it where that is safe.
+//! `jettra-server repair`: reports the corruption in a data directory, and repairs it if that is safe.
 //!
 //! Safe is: putting back a single flipped bit of a small file, which its checksum proves; and setting aside a damaged
 //! state whose log is whole, since the log and the other members give it again. Entries that this node has
@@ -80,7 +80,7 @@ impl Report {
     }
 }
 
-/// Checks the directory, mends what can be, prints what it found. Returns the program's exit code: 0 when the node can
+/// Checks the directory, repairs what it can and prints its findings. Returns the program's exit code: 0 when the node can
 /// be started, 1 when something is left to do, 2 when the directory cannot be looked at.
 pub fn run(args: &RepairArgs) -> u8 {
     let taken = DataDir::take(&args.data_dir);
@@ -314,7 +314,7 @@ fn small_file(report: &mut Report, path: &Path, is_whole: &dyn Fn(&[u8]) -> bool
         return Small::Whole;
     }
     let corrected = (bytes.len() <= MAX_CORRECTED_BYTES).then(|| checksummed::with_one_bit_mended(&bytes, is_whole));
-    match corrected.flatten().map(|mended| write_as_before(path, &mended, disk)) {
+    match corrected.flatten().map(|bytes| write_as_before(path, &bytes, disk)) {
         Some(Ok(())) => {
             report.damaged(name, "one flipped bit", CORRECTED);
             Small::Whole

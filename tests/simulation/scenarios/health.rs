@@ -82,7 +82,8 @@ fn the_journal_tells_what_happened_and_why_the_same_on_every_node() {
         let leader = cluster.leader().await;
         cluster.settled().await;
         let heir = cluster.followers().await[0];
-        let (from, to) = (cluster.nodes[leader].id.clone(), cluster.nodes[heir].id.clone());
+        let from = cluster.nodes[leader].id.clone();
+        let to = cluster.nodes[heir].id.clone();
         cluster.nodes[leader].post("/api/cluster/transfer", json!({ "node": to })).await.ok();
         self::elected(&cluster.nodes[heir], "handed_over", &from, before).await;
 
@@ -90,7 +91,8 @@ fn the_journal_tells_what_happened_and_why_the_same_on_every_node() {
         cluster.settled().await;
         let last = eventually(LIMIT, "the journal has come to rest", async || {
             let leader = cluster.leader().await;
-            let (a, b) = (journal(&cluster.nodes[leader]).await, journal(&cluster.nodes[(leader + 1) % 3]).await);
+            let a = journal(&cluster.nodes[leader]).await;
+            let b = journal(&cluster.nodes[(leader + 1) % 3]).await;
             if a == b { Ok(a) } else { Err(format!("{} and {} events", a.len(), b.len())) }
         })
         .await;

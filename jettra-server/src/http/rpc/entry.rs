@@ -24,8 +24,8 @@ use crate::net::connection::{AuthLevel, Connection};
 use crate::peers::{Admitted, LINE, PEER_HEADER, Refused, SEALED, far_end_is_ours, not_let_in};
 use crate::raft::incoming;
 
-/// How long somebody without a session may take for a call.
-const STRANGER: Duration = Duration::from_secs(5);
+/// The time in which a caller without a session must send its body.
+const UNAUTHENTICATED_TIMEOUT: Duration = Duration::from_secs(5);
 /// Bytes of a call that brings little.
 const LITTLE: usize = 16 << 10;
 /// Bytes of a member's call that brings little; `samples` and `digests` answer more than they ask.
@@ -118,7 +118,7 @@ pub(super) async fn enter(
             let (reason, why) = (e.code(), e.message().to_owned());
             let response = response::error(e, &app.service.environment().random);
             let Some(by) = by else {
-                // A stranger may repeat it at will.
+                // An unauthenticated client must not be able to fill the log.
                 app.service.cluster.sessions.refused.tell(move |times| {
                     let from = peer.map(|peer| peer.to_string()).unwrap_or_default();
                     tracing::info!(times, from, code = reason.as_str(), why, "rejected unauthenticated node calls");
@@ -154,7 +154,7 @@ async fn answer_call(
     }
     let header = parts.headers.get(PEER_HEADER).map(|v| v.to_str().unwrap_or_default().to_owned());
     let Some(header) = header.filter(|header| app.service.cluster.sessions.knows(header)) else {
-        return answer_stranger(app, name, &parts, body).await;
+        return serve_unauthenticated(app, name, &parts, body).await;
     };
     let call = Call::named(name).ok_or_else(|| unknown_call(name))?;
     let path = parts.uri.path().to_owned();
@@ -227,8 +227,8 @@ fn unread(e: &axum::Error) -> Error {
     not_let_in("unreadable", Error::bad_request(format!("the call could not be read: {e}")))
 }
 
-/// Answers who has no session: little is read, in little time, and at a pace of its own for each connection.
-async fn answer_stranger(app: &Arc<App>, name: &str, parts: &Parts, body: Body) -> Result<Reply> {
+/// Serves a caller without a session, with limits on the body's size, its time and the connection's rate.
+async fn serve_unauthenticated(app: &Arc<App>, name: &str, parts: &Parts, body: Body) -> Result<Reply> {
     if !ConnectionInfo::of(parts)?.pace.take().await {
         return Err(busy());
     }
@@ -239,21 +239,19 @@ async fn answer_stranger(app: &Arc<App>, name: &str, parts: &Parts, body: Body) 
     }
     let call = Call::named(name).ok_or_else(|| unknown_call(name))?;
     let Handler::Whole(handler) = call.handler else { return Err(refused(Refused::UnknownSession)) };
-    let stranger = Unauthenticated { ends: ends(parts)? };
+    let caller = Unauthenticated { ends: ends(parts)? };
     match call.who {
         Audience::Unauthenticated => {}
-        Audience::SameUser if app.service.cluster.local.identity.may_share_secret() => {
-            stranger.is_same_user(app).await?
-        }
+        Audience::SameUser if app.service.cluster.local.identity.may_share_secret() => caller.is_same_user(app).await?,
         Audience::SameUser | Audience::Member => return Err(refused(Refused::UnknownSession)),
     }
-    let read = tokio::time::timeout(STRANGER, axum::body::to_bytes(body, LITTLE)).await;
+    let read = tokio::time::timeout(UNAUTHENTICATED_TIMEOUT, axum::body::to_bytes(body, LITTLE)).await;
     let read = read.map_err(|_| not_let_in("slow", Error::bad_request("the call did not arrive in time")))?;
     let read = read.map_err(|e| unread(&e))?;
-    handler(app.clone(), Caller::Unauthenticated(stranger), read).await.map(Reply::Whole)
+    handler(app.clone(), Caller::Unauthenticated(caller), read).await.map(Reply::Whole)
 }
 
-/// What strangers are told where too many of them crowd in.
+/// The error for unauthenticated calls that exceed their rate limit.
 pub(super) fn busy() -> Error {
     metrics::counter!("jettra_rpc_refused_total", "reason" => "pace").increment(1);
     Error::busy("too many calls without a session: try again in a moment")

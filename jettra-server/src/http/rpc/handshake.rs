@@ -35,7 +35,7 @@ pub(super) async fn identity(app: &Arc<App>, _: Caller, body: Bytes) -> Result<V
 pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
     let hello: CallerHello = parse(&body)?;
     let request = &hello.request;
-    let Caller::Unauthenticated(stranger) = caller else {
+    let Caller::Unauthenticated(client) = caller else {
         return Err(Error::bad_request("there is a session already"));
     };
     let cluster = &app.service.cluster;
@@ -45,7 +45,7 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
         cluster.local.wait_for_membership(WHOSE).await;
     }
     let Some(secrets) = cluster.local.identity.secrets() else {
-        stranger.is_same_user(app).await?;
+        client.is_same_user(app).await?;
         cluster.membership.admission.note_claim(request).await;
         return json_bytes(&ProveAnswer {
             proof: String::new(),
@@ -53,27 +53,26 @@ pub(super) async fn prove(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
             node: raw_json(&cluster.local.info())?,
         });
     };
-    let secret = match proved(app, &stranger, &secrets, request).await {
+    let secret = match proved(app, &client, &secrets, request).await {
         Ok(secret) => secret,
         Err(e) => {
             // This cluster has made its secret itself, so another one that was begun on this machine has another secret.
-            if request.to != 0 && cluster.local.identity.may_share_secret() && stranger.is_same_user(app).await.is_ok()
-            {
+            if request.to != 0 && cluster.local.identity.may_share_secret() && client.is_same_user(app).await.is_ok() {
                 cluster.membership.admission.note_claim(request).await;
             }
             return Err(e);
         }
     };
-    json_bytes(&admit(app, &stranger, &hello, secret).await?)
+    json_bytes(&admit(app, &client, &hello, secret).await?)
 }
 
 /// Opens a session for a caller that has proved `secret`, unless it was removed or runs on a copied data directory.
-async fn admit(app: &App, stranger: &Unauthenticated, hello: &CallerHello, secret: &Secret) -> Result<ProveAnswer> {
+async fn admit(app: &App, client: &Unauthenticated, hello: &CallerHello, secret: &Secret) -> Result<ProveAnswer> {
     let cluster = &app.service.cluster;
     let request = &hello.request;
     let caller = hello.introduction(secret);
     cluster.incumbents.check_called_id(request, caller.as_ref());
-    let mut removed = cluster.membership.admission.may_open_session(request, stranger.ends.local).await?;
+    let mut removed = cluster.membership.admission.may_open_session(request, client.ends.local).await?;
 
     let rejection = cluster.incumbents.check_caller(request, caller.as_ref()).await.err();
     if let Some(rejection) = &rejection {
@@ -84,7 +83,7 @@ async fn admit(app: &App, stranger: &Unauthenticated, hello: &CallerHello, secre
         }
         removed = None;
     } else if removed.is_none() {
-        cluster.sessions.open(secret, request, stranger.ends.peer.ip()).map_err(refused)?;
+        cluster.sessions.open(secret, request, client.ends.peer.ip()).map_err(refused)?;
     }
 
     let introduction = caller.and_then(|_| cluster.incumbents.introduction());
@@ -96,11 +95,12 @@ async fn admit(app: &App, stranger: &Unauthenticated, hello: &CallerHello, secre
 /// The secret that `request` proves. Wrong ones are counted, told, and taken at a pace that keeps members in.
 async fn proved<'a>(
     app: &App,
-    stranger: &Unauthenticated,
+    client: &Unauthenticated,
     secrets: &'a Secrets,
     request: &ProveRequest,
 ) -> Result<&'a Secret> {
-    let (sessions, peer) = (&app.service.cluster.sessions, stranger.ends.peer);
+    let sessions = &app.service.cluster.sessions;
+    let peer = client.ends.peer;
     if !sessions.is_under_way(request) {
         return Err(refused(Refused::UnknownSession));
     }

@@ -1,5 +1,6 @@
 //! Calls from other nodes: `POST /raft/rpc/<call>`, each a row of a table that says who may make it and how much it may
-//! bring. Around them: [`crate::peers`] opens what is sealed, and seals the answer. Strangers get no further than a nonce.
+//! bring. Around them: [`crate::peers`] opens what is sealed, and seals the answer.
+//! An unauthenticated client receives only a nonce.
 //!
 //! - `entry`: the way of a call from the connection to its row and back
 //! - `handshake`: `identity`, `prove`
@@ -49,7 +50,7 @@ enum Audience {
     Member,
 }
 
-/// What a call's body may take. Strangers may send little, whatever they call.
+/// The size limit of a call's body. Unauthenticated calls always have a small one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Bound {
     /// Little.
@@ -211,7 +212,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_call_has_one_row_and_strangers_two() {
+    fn a_call_has_one_row_and_only_two_need_no_authentication() {
         let mut names: Vec<_> = CALLS.iter().map(|call| call.name).collect();
         names.sort_unstable();
         names.dedup();

@@ -145,12 +145,13 @@ fn truncate_torn_tail(dir: &Path, error: &io::Error, acknowledged: Option<LogId>
 /// them.
 fn rewrite_in_place(path: &Path) -> io::Result<()> {
     let file = File::options().read(true).write(true).open(path)?;
-    let (mut piece, mut at) = (vec![0; 1 << 20], 0);
+    let mut buffer = vec![0; 1 << 20];
+    let mut at = 0;
     loop {
-        match file.read_at(&mut piece, at)? {
+        match file.read_at(&mut buffer, at)? {
             0 => return Ok(()),
             read => {
-                file.write_all_at(&piece[..read], at)?;
+                file.write_all_at(&buffer[..read], at)?;
                 at += read as u64;
             }
         }
