@@ -380,7 +380,7 @@ impl<'a> Record<'a> {
             fields.push(field);
 
             // Documents are nearly all of a command. They come last, so their end is known without a scan.
-            for name in ["doc", "docs"] {
+            for name in ["doc", "docs", "ops"] {
                 if let Some(value) = walk.rest_if(name) {
                     fields.push((name.as_bytes(), value));
                 }

@@ -391,6 +391,7 @@ fn deferred_update(update: &DeferredUpdate, object: &mut Object<'_>) {
 }
 
 fn batch(writes: &[Write], object: &mut Object<'_>) {
+    // `decode` relies on this being the last field, as it is in every release.
     object.array("ops", writes, |write, object| {
         object.text("op", action_name(&write.action));
         write_fields(write, object);
