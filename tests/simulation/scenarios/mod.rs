@@ -4,6 +4,7 @@
 
 mod announcements;
 mod autopilot;
+mod bulk_retries;
 mod consensus;
 mod copies;
 mod elections;

@@ -64,6 +64,7 @@ mod sessions;
 mod single_updates;
 mod sizes;
 mod skipping_reads;
+mod slices;
 mod stages;
 mod streams;
 mod suspended;
