@@ -122,6 +122,8 @@ pub enum Change {
     Expiry,
     /// The reading user is deleted.
     Revocation,
+    /// The token of the readers is revoked.
+    Logout,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -159,6 +161,7 @@ pub fn all(model: &str) -> Vec<Case> {
         of_statement("db.created.insertOne({})", Statement("SELECT * FROM Created"), "did you mean"),
         Case { change: Change::Expiry, read: get("/api/doc?db=@db&col=expiring&id=x"), sign: "not_found" },
         Case { change: Change::Revocation, read: GET, sign: "unauthorized" },
+        Case { change: Change::Logout, read: GET, sign: "unauthorized" },
     ]);
 
     if model == "json" {

@@ -16,7 +16,7 @@ use crate::scenarios::harness::{Answer, Cluster, LIMIT, Node, send, simulate};
 use crate::world::Rng;
 
 /// The check that each planted bug must fail.
-const CHECK: &str = "reads skip only unrelated entries";
+pub const CHECK: &str = "reads skip only unrelated entries";
 /// Less than an election timeout.
 const REPLICATION_DELAY: Duration = Duration::from_millis(150);
 
@@ -57,7 +57,7 @@ fn race_all_cases(model: &'static str, prompt: usize) {
 async fn prepare(cluster: &Cluster, change: Change, model: &str) -> String {
     let node = &cluster.nodes[0];
     match change {
-        Change::Revocation => {
+        Change::Revocation | Change::Logout => {
             let password = "the password of eva";
             let user = json!({ "username": "eva", "password": password, "role": "reader", "allowed_dbs": ["shop"] });
             node.post("/api/users", user).await.ok();
@@ -128,6 +128,14 @@ impl Race<'_> {
                 node.post(&format!("/api/tx/commit?txID={id}"), "").await
             }
             Change::Revocation => send(node.request("DELETE", "/api/users?id=eva")).await.unwrap(),
+            Change::Logout => {
+                send(node.request("POST", "/api/logout").header("authorization", &self.authorization))
+                    .await
+                    .unwrap()
+                    .ok();
+                self.is_visible.set(true);
+                return None;
+            }
             Change::Expiry => return None,
         };
 
@@ -190,12 +198,20 @@ mod planted {
 
     use jettra_server::planted::Bug;
 
-    const SCENARIO: &str = "no_read_skips_a_change_of_its_result_while_followers_apply_slowly";
+    const SCENARIOS: [&str; 3] = [
+        "no_read_skips_a_change_of_its_result_while_followers_apply_slowly",
+        "a_query_waits_for_the_index_builds_of_only_its_own_collections",
+        "a_token_expires_by_the_time_of_the_entries_that_a_read_has_skipped",
+    ];
 
     /// The failure of the check in a process that has the bug of this name.
     fn failure_with(bug: &str) -> Option<String> {
+        SCENARIOS.into_iter().find_map(|name| failure_of(name, bug))
+    }
+
+    fn failure_of(name: &str, bug: &str) -> Option<String> {
         let mut scenario = Command::new(std::env::current_exe().unwrap());
-        let output = scenario.args([SCENARIO, "--nocapture"]).env("JETTRA_PLANTED_BUG", bug).output().unwrap();
+        let output = scenario.args([name, "--nocapture"]).env("JETTRA_PLANTED_BUG", bug).output().unwrap();
         String::from_utf8_lossy(&output.stderr).lines().find(|line| line.contains(super::CHECK)).map(str::to_owned)
     }
 

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
+use serde_json::json;
 use tokio::time::sleep;
 
 use super::cases::{self, GET, Names, PUT, READS, Request, UNRELATED_WRITE};
-use crate::scenarios::harness::{Cluster, Node, simulate};
-use crate::world::World;
+use super::linearizable::CHECK;
+use crate::scenarios::harness::{Cluster, Node, SECOND, send, simulate};
+use crate::world::{ADMIN_PASSWORD, World};
 
 const STALL_MS: u64 = 1_000;
 /// Ample for a write to be committed on every node.
@@ -59,6 +61,104 @@ fn reads_do_not_wait_for_writes_to_other_documents() {
                 .await;
             }
         }
+    });
+}
+
+async fn log_in(node: &Node) -> String {
+    let login = node.post("/api/login", json!({ "username": "admin", "password": ADMIN_PASSWORD })).await;
+    login.ok()["token"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn reads_do_not_wait_for_logins_or_for_the_definitions_of_other_databases() {
+    simulate(async |world| {
+        let (cluster, names) = start(&world).await;
+        let node = &cluster.nodes[1];
+        let other = Names { db: "other".to_owned(), new: String::new() };
+        let changes = [
+            "db.created.insertOne({})",
+            "db.created.createIndex({k: 1})",
+            "db.created.renameCollection('renamed')",
+            "db.renamed.drop()",
+        ];
+
+        behind(&cluster, node, &names, UNRELATED_WRITE, async {
+            log_in(&cluster.nodes[0]).await;
+            for change in changes {
+                Request::Statement(change).run(&cluster.nodes[0], &other).await;
+            }
+
+            let before = applied_index(node).await;
+            for read in READS {
+                assert!(skips(read, node, &names).await, "{read:?}");
+            }
+            assert_eq!(applied_index(node).await, before);
+        })
+        .await;
+    });
+}
+
+#[test]
+fn a_query_waits_for_the_index_builds_of_only_its_own_collections() {
+    simulate(async |world| {
+        let (cluster, names) = start(&world).await;
+        let leader = &cluster.nodes[0];
+        let node = &cluster.nodes[1];
+        // The command that creates the index cannot build it over so much data.
+        for id in 0..3 {
+            leader
+                .post("/api/doc?db=shop&col=c", json!({ "_id": id.to_string(), "pad": "x".repeat(1 << 20) }))
+                .await
+                .ok();
+        }
+        cases::catch_up(&cluster).await;
+
+        // The leader delays the step, so that the follower applies the creation without it.
+        leader.machine.disk().set_apply_delay(Some(STALL_MS..=STALL_MS));
+        tokio::join!(Request::Statement("db.c.createIndex({t: 'text'})").run(leader, &names), async {
+            sleep(5 * COMMIT_TIME).await;
+            leader.machine.disk().set_apply_delay(None);
+            node.machine.disk().set_apply_delay(Some(STALL_MS..=STALL_MS));
+        });
+
+        for read in [Request::Statement("db.a.find()"), Request::Http("GET", "/api/doc?db=@db&col=c&id=x", "")] {
+            assert!(skips(read, node, &names).await, "{read:?}");
+        }
+        let search = send(Request::Statement("db.c.find({$text: {$search: 'x'}})").to(node, &names, "")).await.unwrap();
+        if search.status != 200 {
+            world.fail(CHECK, format!("the index is not ready after its creation: {}", search.shown()));
+        }
+    });
+}
+
+#[test]
+fn a_token_expires_by_the_time_of_the_entries_that_a_read_has_skipped() {
+    const LIFETIME_MS: i64 = 15 * 60_000;
+
+    simulate(async |world| {
+        let (cluster, names) = start(&world).await;
+        let token = log_in(&cluster.nodes[0]).await;
+
+        // By all clocks, the token then has five seconds left.
+        let shift_ms = LIFETIME_MS - 20_000;
+        cluster.nodes.iter().for_each(|node| node.machine.shift_clock(shift_ms));
+        sleep(15 * SECOND).await;
+
+        // A lead of less than ten seconds is tolerated, so the leader stamps the next write with a time after the expiry.
+        let node = &cluster.nodes[cluster.followers().await[1]];
+        cluster.nodes[cluster.leader().await].machine.shift_clock(shift_ms + 8_000);
+        let status = async || {
+            send(GET.to(node, &names, "&consistency=local").header("authorization", &token)).await.unwrap().status
+        };
+
+        behind(&cluster, node, &names, UNRELATED_WRITE, async {
+            assert_eq!(status().await, 200);
+            assert!(skips(GET, node, &names).await);
+            if status().await != 401 {
+                world.fail(CHECK, "a token outlives the time that its node has reported");
+            }
+        })
+        .await;
     });
 }
 
