@@ -72,6 +72,8 @@ pub const SCANS_OF_ONE: usize = SCANS / 4 * 3;
 pub const LISTED_OPERATIONS: usize = 1_000;
 /// Query shapes in the slow-query log of one node.
 pub const SLOW_QUERY_SHAPES: usize = 500;
+/// Pairs of a database and a user whose recent writes the leader reports.
+pub const REPORTED_WRITERS: usize = 256;
 /// How long a download or a report waits for one of those slots. A query waits until its deadline.
 pub const SCAN_TURN: Duration = Duration::from_secs(2);
 /// How long a query takes at most that does not say otherwise, unless it is for a whole collection.

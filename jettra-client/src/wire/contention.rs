@@ -14,6 +14,37 @@ pub struct ContentionList {
     pub queries: Vec<ContendedQuery>,
     /// The members that are not included, because they did not respond or the feature level is below 10.
     pub missing_nodes: Vec<String>,
+    /// One entry for each database and user, by descending `applyMs`. Present only if requested.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub writers: Vec<WriteUsage>,
+}
+
+/// The writes of one user to one database in the last 30 to 60 seconds.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+#[non_exhaustive]
+pub struct WriteUsage {
+    /// The database.
+    pub database: String,
+    /// The user. Other users are summed without a name, unless the caller may monitor the cluster.
+    pub user: Option<String>,
+    /// The commands that were applied. One command may write many documents.
+    pub writes: u64,
+    /// Their size in the log.
+    pub bytes: u64,
+    /// The milliseconds that the leader spent applying them.
+    pub apply_ms: u64,
+    /// The milliseconds that this entry covers. `applyMs` divided by it is the share of the write capacity.
+    pub period_ms: u64,
+    /// The commands that waited for admission.
+    pub waits: u64,
+    /// Their total waiting time in milliseconds.
+    pub waited_ms: u64,
+    /// The longest waiting time of one command in milliseconds.
+    pub max_waited_ms: u64,
+    /// The commands that were not admitted before their deadline.
+    pub timeouts: u64,
 }
 
 /// The conflicts and waits of one query shape.

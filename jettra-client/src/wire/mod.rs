@@ -46,7 +46,7 @@ pub use cluster::{
     Quorum, RegisterAnswer, Role, Status, TransferAnswer, UpgradeAnswer, Votes,
 };
 pub use collection::{CollectionInfo, TailBatch};
-pub use contention::{ContendedQuery, ContentionList};
+pub use contention::{ContendedQuery, ContentionList, WriteUsage};
 pub use database::{DatabaseDetails, DropReport, ValueModel};
 pub use description::{CollectionDescription, FieldDescription, StoredSize, TypeFrequency};
 pub use doctor::{Diagnosis, Finding, HealthReport};

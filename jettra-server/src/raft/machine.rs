@@ -7,6 +7,7 @@
 use std::io;
 use std::panic::AssertUnwindSafe;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::{FutureExt as _, Stream, StreamExt};
@@ -23,6 +24,7 @@ use super::{deferred, prefetch};
 use crate::document::NodeName;
 use crate::planted::{self, Bug};
 use crate::state::{Halt, Importer, LogEntry, MemberInfo, Outcome, Payload, Pin, State, UNMETERED_STEPS};
+use crate::sys::environment::Blocking;
 use crate::sys::supervise::panic_text;
 
 /// Bytes of entries applied in one batch, about.
@@ -34,6 +36,8 @@ const MAX_INLINE_BYTES: usize = 64 << 10;
 /// Steps, about two milliseconds, after which the remaining entries move to a thread that may block. A short command can
 /// be expensive, for example a patch of a large document under a schema.
 const MAX_INLINE_STEPS: u64 = UNMETERED_STEPS - 1;
+/// After this time, the entries applied so far become visible and get their responses before the batch continues.
+const MAX_RUN_TIME: Duration = Duration::from_millis(4);
 
 /// Entries that [`Bug::ApplyTwice`] applies once more.
 const REAPPLIED_ENTRIES: u64 = 16;
@@ -129,7 +133,8 @@ impl Machine {
         let bytes: usize = batch.iter().map(|(entry, _)| size(entry)).sum();
         let started = Instant::now();
         let blocking = &self.store.environment().blocking;
-        blocking.delay_apply().await;
+        let command_times = batch.iter().map(|(entry, _)| simulated_time(entry, blocking)).sum();
+        blocking.delay_apply(command_times).await;
         let state = self.store.state();
 
         // After a prefetch all reads are warm, so the store alone would report only every other batch as cold.
@@ -146,6 +151,8 @@ impl Machine {
         let work = Work {
             state: state.clone(),
             batch,
+            applied: self.applied.clone(),
+            blocking: blocking.clone(),
             is_inline,
             #[cfg(test)]
             dies: self.dies,
@@ -166,7 +173,6 @@ impl Machine {
 
         self.was_cold = cold_reads.count() > cold_before;
         metrics::histogram!("jettra_apply_seconds").record(started.elapsed().as_secs_f64());
-        self.applied.send_replace(last.index);
         self.store.look_at(&state);
         Ok(())
     }
@@ -176,6 +182,8 @@ impl Machine {
 struct Work {
     state: State,
     batch: Vec<(Entry, Option<ApplyResponder<TypeConfig>>)>,
+    applied: watch::Sender<u64>,
+    blocking: Blocking,
     /// Whether this runs on an async thread and must not block.
     is_inline: bool,
     #[cfg(test)]
@@ -188,13 +196,10 @@ impl Work {
     fn run(mut self) -> Result<Option<Work>, Halt> {
         #[cfg(test)]
         assert!(!self.dies, "a bug");
-        let outcomes = apply_with(&self.batch, |entries| match self.is_inline {
-            true => self.state.apply_within(entries, MAX_INLINE_STEPS),
-            false => self.state.apply_shared(entries),
-        })?;
-        for ((_, responder), outcome) in self.batch.drain(..outcomes.len()).zip(outcomes) {
-            if let Some(responder) = responder {
-                responder.send(outcome);
+        while !self.batch.is_empty() {
+            self.apply_run()?;
+            if self.is_inline || self.state.store().is_busy() {
+                break;
             }
         }
 
@@ -206,6 +211,45 @@ impl Work {
             self.state.reclaim_owed()?;
         }
         Ok(None)
+    }
+
+    /// Applies a prefix of the entries, publishes its index and sends its results.
+    fn apply_run(&mut self) -> Result<(), Halt> {
+        let started = Instant::now();
+        let mut staged_after = Vec::with_capacity(self.batch.len());
+        let mut continues = || {
+            let elapsed = started.elapsed();
+            staged_after.push(elapsed);
+            elapsed < MAX_RUN_TIME
+        };
+        let allowance = self.is_inline.then_some(MAX_INLINE_STEPS);
+        let outcomes = apply_with(&self.batch, |entries| self.state.apply_while(entries, allowance, &mut continues))?;
+        debug_assert_eq!(outcomes.len(), staged_after.len());
+
+        let Some(staged) = staged_after.last() else { return Ok(()) };
+        self.applied.send_replace(self.batch[outcomes.len() - 1].0.log_id.index);
+
+        // The entries share the time of the write to the store. An abandoned attempt at the next entry is not their cost.
+        let is_abandoned = self.is_inline && outcomes.len() < self.batch.len();
+        let scale = if is_abandoned || staged.is_zero() { 1.0 } else { started.elapsed().div_duration_f64(*staged) };
+
+        let mut previous = Duration::ZERO;
+        for (((entry, responder), outcome), end) in self.batch.drain(..outcomes.len()).zip(outcomes).zip(staged_after) {
+            if let Some(responder) = responder {
+                let apply_time = end.saturating_sub(previous).mul_f64(scale) + simulated_time(&entry, &self.blocking);
+                let outcome = matches!(entry.payload, EntryPayload::Normal(_)).then_some(outcome);
+                responder.send(Reply { outcome, apply_time });
+            }
+            previous = end;
+        }
+        Ok(())
+    }
+}
+
+fn simulated_time(entry: &Entry, blocking: &Blocking) -> Duration {
+    match &entry.payload {
+        EntryPayload::Normal(command) => blocking.command_time(&command.0),
+        _ => Duration::ZERO,
     }
 }
 
@@ -234,11 +278,11 @@ pub(super) fn apply_entries(
     Ok(())
 }
 
-/// Converts the entries for `apply`, which applies a prefix of them, and converts its outcomes.
+/// Converts the entries for `apply`, which applies a prefix of them.
 fn apply_with(
     batch: &[(Entry, Option<ApplyResponder<TypeConfig>>)],
     apply: impl FnOnce(&[LogEntry<'_>]) -> Result<Vec<Outcome>, Halt>,
-) -> Result<Vec<Reply>, Halt> {
+) -> Result<Vec<Outcome>, Halt> {
     let positions: Vec<[u8; 16]> = batch.iter().map(|(entry, _)| position(entry.log_id)).collect();
     let raws: Vec<Bytes> = batch
         .iter()
@@ -264,12 +308,7 @@ fn apply_with(
             },
         })
         .collect();
-    let outcomes = apply(&entries)?;
-    Ok(entries
-        .iter()
-        .zip(outcomes)
-        .map(|(entry, outcome)| Reply(matches!(entry.payload, Payload::Command(_)).then_some(outcome)))
-        .collect())
+    apply(&entries)
 }
 
 /// Installs a copy of a local view. Blocks.
@@ -392,6 +431,12 @@ impl RaftStateMachine<TypeConfig> for Machine {
             let (mut entry, responder) = next?;
             if let Some(log) = &self.log {
                 entry = loader.complete(entry, log).await?;
+            }
+
+            // The responses of small entries do not wait for a large one that follows them.
+            if size(&entry) > MAX_INLINE_BYTES && bytes <= MAX_INLINE_BYTES {
+                self.apply_batch(std::mem::take(&mut batch)).await?;
+                bytes = 0;
             }
 
             bytes += size(&entry);

@@ -1,5 +1,7 @@
 //! openraft's type configuration.
 
+use std::time::Duration;
+
 use openraft::rt::deterministic_rng::DeterministicRng;
 use openraft_rt_tokio::TokioRuntime;
 
@@ -25,6 +27,11 @@ pub(crate) type StoredMembership = openraft::alias::StoredMembershipOf<TypeConfi
 /// A snapshot's last log id and membership.
 pub(crate) type SnapshotMeta = openraft::alias::SnapshotMetaOf<TypeConfig>;
 
-/// The result of applying an entry; `None` if it is not a command.
+/// The result of applying an entry.
 #[derive(Debug, Clone)]
-pub struct Reply(pub Option<Outcome>);
+pub struct Reply {
+    /// `None` if the entry is not a command.
+    pub outcome: Option<Outcome>,
+    /// The time that this node took to apply it.
+    pub apply_time: Duration,
+}

@@ -85,6 +85,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Open cursors per node, and likewise drivers' change streams", Count(size(limits::CURSORS))),
         ("Idle time of a cursor", time(limits::CURSOR_IDLE)),
         ("Query shapes in the slow-query log of each node", Count(size(crate::limits::SLOW_QUERY_SHAPES))),
+        ("Pairs of a database and a user in the report of writers", Count(size(crate::limits::REPORTED_WRITERS))),
         ("Size of a filter", Bytes(size(ParseLimits::QUERY.filter_bytes))),
         ("Conditions in a filter", Count(size(ParseLimits::QUERY.conditions))),
         ("Values of `$in` and other lists", Count(size(ParseLimits::QUERY.list_values))),

@@ -180,12 +180,21 @@ impl State {
     ///
     /// All entries are held in memory until the end: the caller bounds a call to about 1 MiB. After an error the node stops.
     pub fn apply_within(&self, entries: &[LogEntry<'_>], allowance: u64) -> Result<Vec<Outcome>, Halt> {
-        self.apply_runs(entries, allowance, RunKind::Exclusive)
+        self.apply_runs(entries, allowance, RunKind::Exclusive, &mut || true)
     }
 
-    /// Like [`State::apply_within`] without an allowance, for entries that may take long. No reader waits for them.
-    pub(crate) fn apply_shared(&self, entries: &[LogEntry<'_>]) -> Result<Vec<Outcome>, Halt> {
-        self.apply_runs(entries, u64::MAX, RunKind::Shared)
+    /// Like [`State::apply_within`], and also stops after an entry for which `continues` returns false. Without an
+    /// allowance the entries may take long, so no reader waits for them.
+    pub(crate) fn apply_while(
+        &self,
+        entries: &[LogEntry<'_>],
+        allowance: Option<u64>,
+        continues: &mut dyn FnMut() -> bool,
+    ) -> Result<Vec<Outcome>, Halt> {
+        match allowance {
+            Some(steps) => self.apply_runs(entries, steps, RunKind::Exclusive, continues),
+            None => self.apply_runs(entries, u64::MAX, RunKind::Shared, continues),
+        }
     }
 
     /// The last entry that this process has executed. It shows progress within a run, whose writes are not readable yet.
@@ -193,7 +202,13 @@ impl State {
         self.0.staged_index.load(Ordering::Relaxed)
     }
 
-    fn apply_runs(&self, entries: &[LogEntry<'_>], mut allowance: u64, kind: RunKind) -> Result<Vec<Outcome>, Halt> {
+    fn apply_runs(
+        &self,
+        entries: &[LogEntry<'_>],
+        mut allowance: u64,
+        kind: RunKind,
+        continues: &mut dyn FnMut() -> bool,
+    ) -> Result<Vec<Outcome>, Halt> {
         let (mut outcomes, is_limited) = (Vec::with_capacity(entries.len()), allowance < u64::MAX);
         let (mut is_deferred, mut outcome_bytes) = (false, 0);
         while let Some(rest) = entries.get(outcomes.len()..).filter(|rest| !rest.is_empty() && !is_deferred) {
@@ -218,7 +233,7 @@ impl State {
                     self.record_second(stage.rev, stage.now_ms() / 1000);
                     outcome_bytes += outcome.memory_bytes();
                     outcomes.push(outcome);
-                    is_deferred = outcome_bytes > OUTCOME_BYTES;
+                    is_deferred = !continues() || outcome_bytes > OUTCOME_BYTES;
                     if is_deferred || stage.run_bytes() > MAX_RUN_BYTES {
                         break;
                     }

@@ -42,6 +42,8 @@ pub struct DeviceState {
     pub max_thread_wait: Option<Duration>,
     /// The milliseconds that a batch of log entries takes to apply.
     pub apply_delay: Option<RangeInclusive<u64>>,
+    /// The commands that contain this text take this long to apply.
+    pub slow_commands: Option<(&'static str, Duration)>,
     pub free_bytes: Option<u64>,
     /// The writes that succeed before the device fails.
     pub writes_left: Option<u64>,
@@ -160,6 +162,13 @@ impl InlineDelay for Handle {
     fn apply_delay(&self) -> Option<Duration> {
         let range = self.device.state.lock().apply_delay.clone()?;
         Some(self.rng().millis(range))
+    }
+
+    fn command_time(&self, command: &[u8]) -> Duration {
+        match self.device.state.lock().slow_commands {
+            Some((text, time)) if String::from_utf8_lossy(command).contains(text) => time,
+            _ => Duration::ZERO,
+        }
     }
 }
 

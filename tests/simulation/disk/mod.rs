@@ -91,6 +91,11 @@ impl Disk {
         self.0.state.lock().apply_delay = range;
     }
 
+    /// Makes each command that contains `text` take `time` to apply.
+    pub fn set_slow_commands(&self, text: &'static str, time: Duration) {
+        self.0.state.lock().slow_commands = Some((text, time));
+    }
+
     /// No sync completes while the disk hangs.
     pub fn set_hung(&self, is_hung: bool) {
         self.0.is_hung.send_replace(is_hung);

@@ -2,6 +2,7 @@
 //!
 //! Tests that need a real engine, the MongoDB port, metrics or a generated cluster secret are in `tests/system/cluster/`.
 
+mod admission;
 mod announcements;
 mod autopilot;
 mod bulk_retries;

@@ -17,6 +17,9 @@ use crate::peers::PeerError;
 use crate::raft::{Consensus, Envelope, Member, NotLeader};
 use crate::sys::log_limiter::LogLimiter;
 
+/// The longest interval at which a waiting request checks that this node still leads.
+const LEADER_CHECK: Duration = Duration::from_millis(250);
+
 /// One attempt: done, or who leads instead.
 pub type Attempt<T> = Result<std::result::Result<T, NotLeader>>;
 
@@ -218,6 +221,17 @@ impl Forwarder {
                 return format!("{name} is now the leader");
             }
             consensus.changed(timings.heartbeat).await;
+        }
+    }
+}
+
+/// Waits for `ready` for as long as this node leads. The caller must check again if it relies on the leadership.
+pub async fn wait_as_leader<F: Future + Unpin>(consensus: &Consensus, mut ready: F) -> Result<F::Output, NotLeader> {
+    loop {
+        consensus.check_leading()?;
+        tokio::select! {
+            output = &mut ready => return Ok(output),
+            () = consensus.changed(LEADER_CHECK) => {}
         }
     }
 }

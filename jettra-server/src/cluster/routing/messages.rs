@@ -85,7 +85,7 @@ pub enum Forwarded {
     ReadIndex(u64),
     /// A lease has ended.
     Released,
-    /// A command of a batch must wait for a lease, which would delay the others. It was not proposed: send it alone.
+    /// A command of a batch must wait for admission or a lease, which would delay the others. It was not proposed: send it alone.
     Deferred,
 }
 

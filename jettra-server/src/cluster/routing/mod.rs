@@ -6,8 +6,10 @@
 //! - `forward`: runs work here if this node leads, and otherwise on the leader; `forward_batch`: lets concurrent writes share a call
 //! - `consistency`: waits until a read is as fresh as requested
 //! - `leases`: orders writers that conflict
-//! - `write`: checks and proposes commands; `redaction`: hides the ids in errors from callers who may not read
+//! - `admission`: lets cheap writes pass expensive ones; `proposer`: puts a command into the log in its turn
+//! - `write`: checks and submits commands; `redaction`: hides the ids in errors from callers who may not read
 
+pub mod admission;
 pub mod assumed_models;
 pub mod call;
 pub mod cluster_call;
@@ -17,14 +19,17 @@ pub mod forward_batch;
 pub mod leases;
 pub mod messages;
 pub mod permission;
+mod proposer;
 pub mod redaction;
 pub mod write;
 
 use std::sync::Arc;
 
+use self::admission::Admission;
 use self::consistency::ReadBarrier;
 use self::forward::Forwarder;
 use self::leases::Leases;
+use self::proposer::Proposer;
 use self::write::Writer;
 use super::local::clock::ClusterClock;
 use super::local::disk_guard::DiskGuard;
@@ -34,6 +39,7 @@ use super::local::node::LocalNode;
 pub struct Routing {
     pub reads: Arc<ReadBarrier>,
     pub leases: Arc<Leases>,
+    pub admission: Arc<Admission>,
     pub writer: Arc<Writer>,
     pub forwarder: Arc<Forwarder>,
 }
@@ -43,7 +49,9 @@ impl Routing {
         let forwarder = Forwarder::new(local);
         let reads = ReadBarrier::new(local, &forwarder);
         let leases = Leases::new(local, &forwarder);
-        let writer = Writer::new(local, disk, clock, &forwarder, &reads, &leases.gate);
-        Routing { reads, leases, writer, forwarder }
+        let admission = Admission::new(local.options().raft.in_flight_bytes);
+        let proposer = Proposer { admission: admission.clone(), gate: leases.gate.clone(), clock: clock.clone() };
+        let writer = Writer::new(local, disk, clock, &forwarder, &reads, proposer);
+        Routing { reads, leases, admission, writer, forwarder }
     }
 }

@@ -1,21 +1,24 @@
-//! The write path: checks a command, stamps it with cluster time and proposes it on the leader.
+//! The write path: checks and encodes a command, and takes it to the leader.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use jettra_client::wire::ErrorCode;
 use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 
 use super::call::{Call, NODE_PRINCIPAL, Requester};
 use super::consistency::{Consistency, ReadBarrier};
 use super::forward::{Attempt, Forwarder, Reached, Transport};
-use super::leases::{Gate, LeaseId, WritePermit};
+use super::leases::LeaseId;
 use super::messages::{Forwarded, Work, wrong_answer};
 use super::permission::check_forwarded_permission;
+use super::proposer::{Proposal, Proposer};
 use super::redaction::hide_key_holders;
 use crate::cluster::local::clock::ClusterClock;
 use crate::cluster::local::disk_guard::DiskGuard;
@@ -26,10 +29,14 @@ use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::planted::{self, Bug};
 use crate::raft::{Committed, Consensus};
-use crate::state::{Answer, Command, Head, Models, Op, RequestKey, stamp};
+use crate::state::{Answer, Command, Head, Models, Op, RequestKey};
+use crate::sys::blocking::off_runtime;
 
 /// Commands whose size limits are checked concurrently. Each check may hold several large documents.
 const MAX_PREFLIGHTS: usize = 4;
+/// Larger commands take over a millisecond to encode or decode, for which other requests must not wait.
+const MAX_INLINE_WRITES: usize = 1_000;
+const MAX_INLINE_BYTES: usize = 512 << 10;
 
 /// Proposes commands.
 pub struct Writer {
@@ -38,7 +45,7 @@ pub struct Writer {
     clock: Arc<ClusterClock>,
     forwarder: Arc<Forwarder>,
     reads: Arc<ReadBarrier>,
-    gate: Arc<Gate>,
+    proposer: Proposer,
     preflights: Arc<Semaphore>,
 }
 
@@ -49,7 +56,7 @@ impl Writer {
         clock: &Arc<ClusterClock>,
         forwarder: &Arc<Forwarder>,
         reads: &Arc<ReadBarrier>,
-        gate: &Arc<Gate>,
+        proposer: Proposer,
     ) -> Arc<Self> {
         Arc::new(Writer {
             local: local.clone(),
@@ -57,7 +64,7 @@ impl Writer {
             clock: clock.clone(),
             forwarder: forwarder.clone(),
             reads: reads.clone(),
-            gate: gate.clone(),
+            proposer,
             preflights: Arc::new(Semaphore::new(MAX_PREFLIGHTS)),
         })
     }
@@ -179,8 +186,7 @@ impl Writer {
             self.check_bson_names(call, &command.op).boxed().await?;
         }
         self.check_feature_level(call, command.op.feature_level()).await?;
-        let unstamped = command.encode_with(&head(call, &command.op, self.local.state()?.feature_level()));
-        command.check_readable(&unstamped)?;
+        let unstamped = encode(command, &head(call, &command.op, self.local.state()?.feature_level()))?;
 
         if self.local.state()?.needs_preflight(&command.op) {
             self.preflight(call, command).boxed().await?;
@@ -193,55 +199,48 @@ impl Writer {
             if !own {
                 self.disk.check_leader_space(&consensus, &command.op)?;
             }
-            let limit = self.throttle(raw.len(), limit).await;
-            let permit = self.gate.admit(&consensus, &command.op, call.lease).await;
-            self.propose_in_turn(&consensus, permit, raw, limit).await
+            self.throttle(raw.len(), limit).await;
+            let proposal = Proposal {
+                op: &command.op,
+                unstamped: raw,
+                lease: call.lease,
+                transport: Transport::Alone,
+                deadline: call.deadline,
+                is_step: call.is_step,
+            };
+            self.proposer.propose(&consensus, &call.principal, &proposal).await
         };
-        let text = std::str::from_utf8(raw).map_err(|e| Error::internal(e.to_string()))?;
+
         let attempts = AtomicU64::new(0);
         let work = || {
             let attempt = attempts.fetch_add(1, Ordering::Relaxed);
-            let text =
-                if attempt > 0 && planted::has(Bug::ForwardAnew) { anew(command, attempt)? } else { text.to_owned() };
-            Ok(Work::Command(RawValue::from_string(text).map_err(not_json)?))
+            if attempt > 0 && planted::has(Bug::ForwardAnew) {
+                return forwarded_command(&anew(command, attempt));
+            }
+            forwarded_command(raw)
         };
         match self.forwarder.at_leader(call, repeatable, here, work).await? {
-            Reached::Here(committed) => Ok(committed),
+            Reached::Here(Forwarded::Committed(committed)) => Ok(committed),
             Reached::There(Forwarded::Committed(committed)) => {
                 if let Some((second, state)) = committed.second.zip(self.local.state().ok()) {
                     state.record_second(committed.outcome.rev, second);
                 }
                 Ok(committed)
             }
-            Reached::There(_) => Err(wrong_answer()),
+            Reached::Here(_) | Reached::There(_) => Err(wrong_answer()),
         }
     }
 
-    /// Delays a command of `bytes` if compaction is behind. Returns what remains of its time `limit`.
-    async fn throttle(&self, bytes: usize, limit: Duration) -> Duration {
+    /// Delays a command of `bytes` if compaction is behind. `limit` is the time that its request has left.
+    async fn throttle(&self, bytes: usize, limit: Duration) {
         if bytes < MIN_DELAYED_BYTES {
-            return limit;
+            return;
         }
 
         let delay = self.disk.throttle.delay(self.disk.backlog(), bytes, limit);
         if !delay.is_zero() {
             tokio::time::sleep(delay).boxed().await;
         }
-        limit - delay
-    }
-
-    /// Waits for the leases of other requests, then stamps and proposes a command.
-    async fn propose_in_turn(
-        &self,
-        consensus: &Consensus,
-        mut permit: WritePermit<'_>,
-        unstamped: &[u8],
-        limit: Duration,
-    ) -> Attempt<Committed> {
-        let waited = permit.wait(consensus, limit).await;
-        let stamped = stamp(unstamped, self.clock.time_ms())?;
-        let done = consensus.propose(stamped, limit.saturating_sub(waited), || permit.end_lease()).await?;
-        Ok(done.map(|committed| Committed { waited, is_lease_expired: permit.is_lease_expired, ..committed }))
     }
 
     /// Checks an operation with a name that only a `bson` database accepts.
@@ -312,16 +311,18 @@ impl Writer {
     /// Proposes a command that another node forwarded, if this node leads.
     pub async fn propose_forwarded(
         &self,
-        consensus: &Consensus,
+        consensus: &Arc<Consensus>,
         raw: &RawValue,
         who: &Requester,
         lease: Option<LeaseId>,
         transport: Transport,
         limit: Duration,
     ) -> Attempt<Forwarded> {
-        // What the log holds every node must be able to apply.
-        let unstamped = bytes::Bytes::copy_from_slice(raw.get().as_bytes());
-        let decoded = Command::decode(&unstamped);
+        let deadline = Instant::now() + limit;
+
+        // An entry that cannot be decoded would halt every node.
+        let unstamped = Bytes::copy_from_slice(raw.get().as_bytes());
+        let decoded = off_runtime_if(unstamped.len() > MAX_INLINE_BYTES, || Command::decode(&unstamped));
         let (command, _) = decoded.map_err(|e| Error::bad_request(format!("invalid forwarded command: {e}")))?;
         if who.principal != NODE_PRINCIPAL {
             check_forwarded_permission(&self.local, consensus, who.by.as_ref(), limit).await?;
@@ -332,14 +333,27 @@ impl Writer {
             self.preflight(&Call::internal(limit), &command).boxed().await?;
         }
 
-        let limit = self.throttle(unstamped.len(), limit).await;
-        let permit = self.gate.admit(consensus, &command.op, lease).await;
-        if permit.is_blocked() && transport == Transport::Batch && consensus.state().feature_level() >= feature::LEASES
-        {
-            return Ok(Ok(Forwarded::Deferred));
-        }
-        Ok(self.propose_in_turn(consensus, permit, &unstamped, limit).await?.map(Forwarded::Committed))
+        self.throttle(unstamped.len(), limit).await;
+        let proposal = Proposal { op: &command.op, unstamped: &unstamped, lease, transport, deadline, is_step: false };
+        self.proposer.propose(consensus, &who.principal, &proposal).await
     }
+}
+
+fn encode(command: &Command, head: &Head) -> Result<Bytes> {
+    off_runtime_if(command.op.writes().len() > MAX_INLINE_WRITES, || {
+        let unstamped = command.encode_with(head);
+        command.check_readable(&unstamped)?;
+        Ok(unstamped)
+    })
+}
+
+fn forwarded_command(unstamped: &[u8]) -> Result<Work> {
+    let parsed = off_runtime_if(unstamped.len() > MAX_INLINE_BYTES, || serde_json::from_slice(unstamped));
+    parsed.map(Work::Command).map_err(not_json)
+}
+
+fn off_runtime_if<T>(is_slow: bool, work: impl FnOnce() -> T) -> T {
+    if is_slow { off_runtime(work) } else { work() }
 }
 
 /// Whether an operation depends on its user only through the permissions that its own request has checked.
@@ -370,14 +384,14 @@ fn head(call: &Call, op: &Op, level: u64) -> Head {
 }
 
 /// What [`Bug::ForwardAnew`] sends instead of the same request.
-fn anew(command: &Command, attempt: u64) -> Result<String> {
+fn anew(command: &Command, attempt: u64) -> Bytes {
     let mut command = command.clone();
     match &mut command.request {
         Some(RequestKey::Key { key, .. } | RequestKey::Step { key, .. }) => key.push_str(&format!("+{attempt}")),
         Some(RequestKey::Session { sequence, .. }) => *sequence += attempt,
         None => {}
     }
-    String::from_utf8(command.encode_unstamped(None).to_vec()).map_err(|e| Error::internal(e.to_string()))
+    command.encode_unstamped(None)
 }
 
 fn not_json(e: serde_json::Error) -> Error {

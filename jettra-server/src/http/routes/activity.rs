@@ -15,7 +15,7 @@ pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/operations", Access::Role(READ), Plain, ["db?"], operations),
     route!(DELETE "/api/operations", Access::Role(READ), Plain, ["id"], kill),
     route!(GET "/api/slow-queries", Access::Role(READ), Plain, ["db?"], slow_queries),
-    route!(GET "/api/contention", Access::Role(READ), Plain, ["db?"], contention),
+    route!(GET "/api/contention", Access::Role(READ), Plain, ["db?", "writers?"], contention),
     route!(GET "/api/index/usage", Access::Role(READ), Plain, ["db?"], index_usage),
     route!(GET "/api/jobs", Access::Role(MONITOR), Plain, [], jobs),
 ];
@@ -38,7 +38,9 @@ async fn slow_queries(app: &Arc<App>, request: &Request) -> Result<Response> {
 }
 
 async fn contention(app: &Arc<App>, request: &Request) -> Result<Response> {
-    Response::json(&reports::contention(&app.service, &request.context, database(request)?.as_ref()).await?)
+    let db = database(request)?;
+    let includes_writers = request.query.flag("writers")?;
+    Response::json(&reports::contention(&app.service, &request.context, db.as_ref(), includes_writers).await?)
 }
 
 async fn index_usage(app: &Arc<App>, request: &Request) -> Result<Response> {

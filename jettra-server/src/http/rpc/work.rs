@@ -27,7 +27,9 @@ pub(super) async fn forward_batch(app: &Arc<App>, caller: Caller, body: Bytes) -
         return Err(Error::too_large(format!("a batch may forward at most {MAX_FORWARDED_COMMANDS} commands")));
     }
 
-    let writes = call.body.into_iter().map(|forward| app.service.cluster.do_forwarded(forward, Transport::Batch));
+    // A single command delays no other while it waits.
+    let transport = if call.body.len() == 1 { Transport::Alone } else { Transport::Batch };
+    let writes = call.body.into_iter().map(|forward| app.service.cluster.do_forwarded(forward, transport));
     json_bytes(&futures_util::future::join_all(writes).await)
 }
 

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, ForwardToLeader, LinearizableReadError, RaftError};
 use openraft::impls::ProgressResponder;
+use openraft::raft::ClientWriteResult;
 use openraft::{LinearizerOption, ReadPolicy};
 use serde::{Deserialize, Serialize};
-use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use super::{Consensus, KIB};
@@ -52,7 +53,8 @@ impl From<ForwardToLeader<TypeConfig>> for NotLeader {
 }
 
 impl Consensus {
-    /// Proposes a stamped command here, on the leader. Calls `on_ordered` once no later proposal can precede it.
+    /// Proposes a stamped command here, on the leader. Calls `on_ordered` once no later proposal can precede it, and
+    /// `on_applied` with the time that `apply` took, even if the caller has stopped waiting.
     ///
     /// # Errors
     /// Outer: `busy`, or `timeout` when the outcome is unknown. Inner: this node does not lead, and
@@ -62,6 +64,7 @@ impl Consensus {
         command: Bytes,
         limit: Duration,
         on_ordered: impl FnOnce(),
+        on_applied: impl FnOnce(Duration) + Send + Unpin + 'static,
     ) -> Result<std::result::Result<Committed, NotLeader>> {
         if command.len() > limits::COMMAND {
             return Err(Error::too_large("the request is too large for one log entry: split it into smaller requests"));
@@ -70,8 +73,19 @@ impl Consensus {
         let Ok(permit) = self.in_flight.clone().try_acquire_many_owned(size) else {
             return Err(Error::busy("too many bytes of writes are in flight: try again in a moment"));
         };
-        let (responder, answer) = ProgressResponder::complete_only();
-        let mut pending = PendingWrite(Some((answer, permit)));
+        let (responder, answer) = ProgressResponder::<TypeConfig, ClientWriteResult<TypeConfig>>::complete_only();
+        let mut pending = PendingWrite(Some(answer.map(move |decided| {
+            drop(permit);
+            let decided = decided.ok();
+            // A recognized retry says nothing about the cost of its command.
+            if let Some(Ok(done)) = &decided
+                && done.data.outcome.as_ref().is_some_and(|outcome| !outcome.replayed)
+            {
+                on_applied(done.data.apply_time);
+            }
+            decided
+        })));
+
         let began = Instant::now();
         if let Err(e) = self.raft.client_write_ff(Proposal(command), Some(responder)).await {
             return self.not_leader(RaftError::Fatal(e)).map(Err);
@@ -84,7 +98,8 @@ impl Consensus {
         match written.ok_or_else(|| Error::in_doubt("the leader has stopped: see its log"))? {
             Ok(done) => {
                 self.commits.record(began.elapsed());
-                let outcome = done.data.0.ok_or_else(|| Error::internal("a command was applied without an outcome"))?;
+                let outcome =
+                    done.data.outcome.ok_or_else(|| Error::internal("a command was applied without an outcome"))?;
                 Ok(Ok(Committed {
                     index: done.log_id.index,
                     second: self.state().recent_second(outcome.rev),
@@ -95,6 +110,18 @@ impl Consensus {
             }
             Err(e) => self.not_leader(RaftError::APIError(e)).map(Err),
         }
+    }
+
+    /// The round trip to the nearest majority, plus the mean time of an fsync. Unlike the time that writes take, it does
+    /// not grow with the unapplied entries.
+    pub fn commit_latency(&self) -> Duration {
+        let voters = self.picture().voters();
+        let mut round_trips: Vec<Duration> = voters.iter().filter_map(|id| self.peers.round_trips.get(*id)).collect();
+        round_trips.sort_unstable();
+        round_trips.truncate(voters.len() / 2);
+
+        let fsyncs = self.log.fsyncs();
+        round_trips.pop().unwrap_or_default() + fsyncs.all.div_f64(fsyncs.count.max(1) as f64)
     }
 
     /// Checks that this node considers itself the leader, without confirming it with a majority.
@@ -165,14 +192,13 @@ impl Consensus {
     }
 }
 
-/// A proposal in flight. It holds its share of the in-flight bytes until Raft decides it, even if the caller has gone.
-struct PendingWrite<R: Future + Send + Unpin + 'static>(Option<(R, OwnedSemaphorePermit)>);
+/// A proposal in flight. It holds its memory and its write capacity until Raft decides it, even if the caller has gone.
+struct PendingWrite<R: Future + Send + Unpin + 'static>(Option<R>);
 
-impl<T: Send, E: Send, R: Future<Output = std::result::Result<T, E>> + Send + Unpin> PendingWrite<R> {
+impl<T: Send, R: Future<Output = Option<T>> + Send + Unpin> PendingWrite<R> {
     /// The result, or `None` if Raft stopped first.
     async fn decided(&mut self) -> Option<T> {
-        let (answer, _) = self.0.as_mut()?;
-        let decided = answer.await.ok();
+        let decided = self.0.as_mut()?.await;
         self.0 = None;
         decided
     }
@@ -180,10 +206,9 @@ impl<T: Send, E: Send, R: Future<Output = std::result::Result<T, E>> + Send + Un
 
 impl<R: Future + Send + Unpin + 'static> Drop for PendingWrite<R> {
     fn drop(&mut self) {
-        if let Some((answer, permit)) = self.0.take() {
+        if let Some(answer) = self.0.take() {
             task::spawn(async move {
                 answer.await;
-                drop(permit);
             });
         }
     }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::future::{join, join_all};
-use jettra_client::wire::{BackgroundJob, ContendedQuery, RunningOperation, SlowQuery};
+use jettra_client::wire::{BackgroundJob, ContendedQuery, RunningOperation, SlowQuery, WriteUsage};
 use serde::{Deserialize, Serialize};
 
 use super::tracker::Tracker;
@@ -63,6 +63,8 @@ pub struct Response {
     pub(super) operations: Vec<RunningOperation>,
     pub(super) slow_queries: Vec<SlowQuery>,
     pub(super) contention: Vec<ContendedQuery>,
+    /// Filled together with `contention`.
+    pub(super) writers: Vec<WriteUsage>,
     /// For each index id: the uses, and the time at which counting began.
     pub(super) index_usage: Vec<(u64, (u64, u64))>,
     pub(super) jobs: Vec<BackgroundJob>,
@@ -93,6 +95,10 @@ pub async fn respond(service: &Service, request: Request) -> Result<Response> {
         // A rollback waits for the running statement, so that is killed first.
         (Request::KillSessions(sessions), Some(owner)) => owner.release(&sessions).await,
         (Request::Sessions { users }, Some(owner)) => response.sessions = owner.recent(users.as_ref()),
+        (Request::Contention { db }, _) => {
+            response.writers = service.cluster.routing.admission.usage();
+            response.writers.retain(|usage| db.as_ref().is_none_or(|db| *db == usage.database));
+        }
         _ => {}
     }
     Ok(response)

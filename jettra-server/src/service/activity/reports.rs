@@ -3,7 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use jettra_client::wire::{ContentionList, IndexUsage, IndexUsageList, JobList, OperationList, SlowQueryList};
+use jettra_client::wire::{
+    ContentionList, IndexUsage, IndexUsageList, JobList, OperationList, SlowQueryList, WriteUsage,
+};
 
 use super::node::{self, KillResult, Request};
 use super::{contention_log, slow_log};
@@ -131,20 +133,55 @@ pub async fn slow_queries(service: &Service, context: &Context, db: Option<&Data
     Ok(list)
 }
 
-pub async fn contention(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<ContentionList> {
+pub async fn contention(
+    service: &Service,
+    context: &Context,
+    db: Option<&DatabaseName>,
+    includes_writers: bool,
+) -> Result<ContentionList> {
     let request = Request::Contention { db: checked(context, db)? };
     let (responses, missing) = node::call_all(service, context, request).await?;
+
+    let mut list = ContentionList::default();
+    if includes_writers {
+        list.writers = visible_writers(context, responses.iter().flat_map(|response| &response.writers));
+    }
 
     let mut shapes = BTreeMap::new();
     for entry in responses.into_iter().flat_map(|response| response.contention) {
         shapes.entry(entry.query.clone()).and_modify(|totals| contention_log::add(totals, &entry)).or_insert(entry);
     }
 
-    let mut list = ContentionList::default();
     list.missing_nodes = missing;
     list.queries = shapes.into_values().filter(|totals| is_visible(context, &totals.query.database)).collect();
     list.queries.sort_by_key(|totals| Reverse((totals.waited_ms, totals.conflicts)));
     Ok(list)
+}
+
+/// Merges the reports of the recent leaders. Other users are summed without a name, unless the caller may monitor them.
+fn visible_writers<'a>(context: &Context, reported: impl Iterator<Item = &'a WriteUsage>) -> Vec<WriteUsage> {
+    let principal = &context.principal;
+    let mut merged = BTreeMap::<_, WriteUsage>::new();
+    for usage in reported.filter(|usage| is_visible(context, &usage.database)) {
+        let user = usage.user.as_ref().filter(|user| **user == principal.name || principal.has(MONITOR));
+        let totals = merged.entry((&usage.database, user)).or_default();
+        totals.database.clone_from(&usage.database);
+        totals.user = user.cloned();
+        totals.period_ms = totals.period_ms.max(usage.period_ms);
+
+        totals.writes += usage.writes;
+        totals.bytes += usage.bytes;
+        totals.apply_ms += usage.apply_ms;
+
+        totals.waits += usage.waits;
+        totals.waited_ms += usage.waited_ms;
+        totals.max_waited_ms = totals.max_waited_ms.max(usage.max_waited_ms);
+        totals.timeouts += usage.timeouts;
+    }
+
+    let mut writers: Vec<_> = merged.into_values().collect();
+    writers.sort_by_key(|usage| Reverse(usage.apply_ms));
+    writers
 }
 
 pub async fn jobs(service: &Service, context: &Context) -> Result<JobList> {

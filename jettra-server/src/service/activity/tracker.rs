@@ -117,6 +117,7 @@ impl Tracker {
         let exists = |name: &str| DatabaseName::parse(name).is_ok_and(|db| state.value_model(&db).is_some());
         self.slow_log.retain_databases(exists);
         self.contention.retain_databases(exists);
+        self.cluster.routing.admission.retain_databases(exists);
     }
 }
 

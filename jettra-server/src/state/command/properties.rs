@@ -6,6 +6,19 @@ use crate::document::{CollectionName, DatabaseName};
 use crate::state::model::staging_name;
 
 impl Op {
+    /// The writes by id that it consists of, if any.
+    pub fn writes(&self) -> &[Write] {
+        match self {
+            Op::Write(write) => std::slice::from_ref(write),
+            Op::Batch(writes)
+            | Op::UnorderedBatch(writes)
+            | Op::InsertSlice { writes, .. }
+            | Op::Amend { writes, .. }
+            | Op::Commit { writes, .. } => writes,
+            _ => &[],
+        }
+    }
+
     /// Whether the operation adds data, and so is rejected while a disk is nearly full. The others free space, or are
     /// small and needed to administer the cluster.
     pub fn brings_in(&self) -> bool {

@@ -28,6 +28,11 @@ pub trait InlineDelay: std::fmt::Debug + Send + Sync {
     fn apply_delay(&self) -> Option<Duration> {
         None
     }
+
+    /// The further time that this command takes to apply. Every call must return the same.
+    fn command_time(&self, _command: &[u8]) -> Duration {
+        Duration::ZERO
+    }
 }
 
 /// Runs blocking work. The work must not wait for another task of the node, because it may share that task's thread.
@@ -51,11 +56,21 @@ impl Blocking {
     }
 
     /// Waits for the simulated duration of a batch of log entries. A node with threads does not wait.
-    pub(crate) async fn delay_apply(&self) {
-        if let Blocking::Inline(delay) = self
-            && let Some(duration) = delay.apply_delay()
-        {
+    pub(crate) async fn delay_apply(&self, command_times: Duration) {
+        let Blocking::Inline(delay) = self else { return };
+        if let Some(duration) = delay.apply_delay() {
             tokio::time::sleep(duration).await;
+        }
+        if !command_times.is_zero() {
+            tokio::time::sleep(command_times).await;
+        }
+    }
+
+    /// The simulated time that a command takes to apply; zero on a node with threads.
+    pub(crate) fn command_time(&self, command: &[u8]) -> Duration {
+        match self {
+            Blocking::Threads => Duration::ZERO,
+            Blocking::Inline(delay) => delay.command_time(command),
         }
     }
 

@@ -13,11 +13,11 @@ use super::claims::Claims;
 use super::table::{LeaseId, MAX_LEASES, Table, Ticket};
 use super::{inserts, targets};
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::routing::forward::Attempt;
+use crate::cluster::routing::forward::{Attempt, wait_as_leader};
 use crate::cluster::routing::messages::{LeaseRequest, Namespace};
 use crate::error::Error;
 use crate::feature;
-use crate::raft::{Consensus, NotLeader};
+use crate::raft::Consensus;
 use crate::state::Op;
 use crate::sys::task;
 
@@ -27,8 +27,6 @@ const MIN_TERM: Duration = Duration::from_secs(1);
 pub const MAX_TERM: Duration = Duration::from_secs(3);
 /// After this time, or half of its own, a write proceeds in spite of leases.
 const MAX_WRITE_WAIT: Duration = Duration::from_secs(4);
-/// The longest interval at which a waiting request checks that this node still leads.
-const LEADER_CHECK: Duration = Duration::from_millis(250);
 
 /// The leases that this node enforces as the leader.
 pub struct Gate {
@@ -97,7 +95,7 @@ impl Gate {
         let entry = LeaseGuard { gate: self.clone(), ticket, id };
 
         let waited = tokio::time::timeout(limit, wait_as_leader(consensus, ready)).await;
-        if let Err(not_leader) = waited.map_err(|_| not_granted())? {
+        if let Err(not_leader) = waited.map_err(|_| not_granted())?.and_then(|_| consensus.check_leading()) {
             return Ok(Err(not_leader));
         }
         if self.queue.lock().table.find(id) != Some(ticket) {
@@ -253,16 +251,6 @@ impl Drop for WritePermit<'_> {
             }
             None => queue.table.finish_untracked(),
         });
-    }
-}
-
-async fn wait_as_leader(consensus: &Consensus, mut ready: oneshot::Receiver<()>) -> Result<(), NotLeader> {
-    loop {
-        consensus.check_leading()?;
-        tokio::select! {
-            _ = &mut ready => return consensus.check_leading(),
-            () = consensus.changed(LEADER_CHECK) => {}
-        }
     }
 }
 

@@ -19,6 +19,6 @@ mod targets;
 mod tests;
 
 pub use self::claims::Claims;
-pub use self::gate::{Gate, MAX_TERM, WritePermit};
+pub use self::gate::{Gate, MAX_TERM};
 pub use self::requester::{Lease, Leases};
 pub use self::table::LeaseId;

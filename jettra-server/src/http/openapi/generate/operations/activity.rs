@@ -4,7 +4,7 @@ use jettra_client::wire::{ContentionList, IndexUsageList, JobList, OperationList
 use serde_json::json;
 
 use crate::http::openapi::generate::operation::{Operation, operation};
-use crate::http::openapi::generate::parameters::{name, text};
+use crate::http::openapi::generate::parameters::{flag, name, text};
 
 pub fn operations() -> Vec<Operation> {
     let db = || name("db", "shop", "The database. The default is all that the user may read.");
@@ -40,6 +40,7 @@ pub fn operations() -> Vec<Operation> {
             })),
         operation("GET /api/contention", "listContention", "List conflicts and waiting time by collection and shape")
             .parameter(db())
+            .parameter(flag("writers", true, "Also list the recent writes and waits of each database and user."))
             .returns::<ContentionList>(json!({
                 "queries": [{
                     "query": {"database": "shop", "collection": "stock", "kind": "transaction", "shape": "{sku: ?}"},

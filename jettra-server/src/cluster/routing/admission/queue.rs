@@ -1,0 +1,262 @@
+//! Decides which commands enter the log. It reads no clock and wakes no task.
+//!
+//! The *backlog* is the estimated cost of the commands that are admitted but not applied. A command is admitted while the
+//! backlog is below the *window*. Otherwise it waits in its *flow*, with the commands of its tenant that have a similar
+//! cost. Flows get equal shares of time by self-clocked fair queueing: the first command of each has a virtual finish
+//! time, and the earliest goes next. The virtual time advances with every such command, so no flow starves.
+//!
+//! A few cheap commands of each flow *pass* a full window, so that they are replicated while the backlog is applied. They
+//! have a window of their own, and so cannot keep the others out.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::costs::Costs;
+use super::demand::Profile;
+use crate::limits;
+
+static TUNING: std::sync::LazyLock<[u64; 4]> = std::sync::LazyLock::new(|| {
+    [("JT_SHARED_MS", 5), ("JT_LONE_MS", 40), ("JT_SHARED_N", 1), ("JT_LONE_N", 3)]
+        .map(|(name, default)| std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default))
+});
+/// The log counts as shared for this long after commands of different clients have followed each other.
+const SHARED_FOR: Duration = Duration::from_secs(2);
+const MAX_SMALL_COST: Duration = Duration::from_micros(250);
+const MAX_MEDIUM_COST: Duration = Duration::from_millis(2);
+/// One flow may use this fraction of the window for passing commands.
+const PASSING_DIVISOR: u32 = 2;
+/// The least memory that a waiting command counts for, which limits their number.
+const MIN_WAITING_BYTES: usize = 1 << 10;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Class {
+    Small,
+    Medium,
+    Large,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct FlowId {
+    tenant: u64,
+    class: Class,
+}
+
+impl FlowId {
+    fn new(profile: &Profile, cost: Duration) -> Self {
+        let class = match cost {
+            _ if cost <= MAX_SMALL_COST => Class::Small,
+            _ if cost <= MAX_MEDIUM_COST => Class::Medium,
+            _ => Class::Large,
+        };
+        FlowId { tenant: profile.tenant, class }
+    }
+}
+
+/// The capacity that an admitted command holds until [`Queue::release`].
+#[derive(Debug)]
+pub(super) struct Charge {
+    cost: Duration,
+    /// Set if the command has passed a full window.
+    passing: Option<FlowId>,
+}
+
+/// Identifies a waiting command.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Position {
+    flow: FlowId,
+    number: u64,
+}
+
+pub(super) struct Waiter<T> {
+    pub profile: Profile,
+    pub since: Instant,
+    pub deadline: Instant,
+    /// Returned by [`Queue::pop`].
+    pub handle: T,
+}
+
+struct Flow<T> {
+    /// The virtual time at which its first command finishes.
+    finish: Duration,
+    /// In the order of arrival; never empty.
+    waiters: BTreeMap<u64, Waiter<T>>,
+}
+
+pub(super) struct Queue<T> {
+    pub costs: Costs,
+    /// The time from a proposal to its commit. It widens the window, because commands on their way delay no `apply`.
+    pub commit_latency: Duration,
+    backlog: Duration,
+    backlog_commands: usize,
+    /// The cost of the passing commands, by flow and in total. It is not part of the backlog.
+    passing: BTreeMap<FlowId, Duration>,
+    passing_total: Duration,
+    flows: BTreeMap<FlowId, Flow<T>>,
+    virtual_time: Duration,
+    next_number: u64,
+    waiting_bytes: usize,
+    max_waiting_bytes: usize,
+    /// The tenant of the latest command, and whether that was small.
+    last_client: Option<(u64, bool)>,
+    shared_until: Option<Instant>,
+}
+
+impl<T> Queue<T> {
+    pub fn new(max_waiting_bytes: usize) -> Self {
+        Queue {
+            costs: Costs::default(),
+            commit_latency: Duration::ZERO,
+            backlog: Duration::ZERO,
+            backlog_commands: 0,
+            passing: BTreeMap::new(),
+            passing_total: Duration::ZERO,
+            flows: BTreeMap::new(),
+            virtual_time: Duration::ZERO,
+            next_number: 0,
+            waiting_bytes: 0,
+            max_waiting_bytes,
+            last_client: None,
+            shared_until: None,
+        }
+    }
+
+    /// Admits a new command, unless it has to wait.
+    pub fn try_admit(&mut self, profile: &Profile, now: Instant) -> Option<Charge> {
+        let cost = self.costs.estimate(profile);
+        let flow = FlowId::new(profile, cost);
+
+        // Clients may share a user and a database, and then only the cost tells them apart.
+        let client = (flow.tenant, flow.class == Class::Small);
+        if self.last_client.replace(client).is_some_and(|last| last != client) {
+            self.shared_until = Some(now + SHARED_FOR);
+        }
+
+        if self.flows.is_empty() && self.has_capacity(now) {
+            return Some(self.charge(cost));
+        }
+        self.try_pass(flow, cost, now)
+    }
+
+    /// Admits a command whatever the backlog is.
+    pub fn force(&mut self, profile: &Profile) -> Charge {
+        self.charge(self.costs.estimate(profile))
+    }
+
+    /// Queues a command that was not admitted. Returns `None` if the waiting ones use all of their memory.
+    pub fn push(&mut self, waiter: Waiter<T>) -> Option<Position> {
+        let bytes = self.memory_of(&waiter);
+        if self.waiting_bytes + bytes > self.max_waiting_bytes {
+            return None;
+        }
+        self.waiting_bytes += bytes;
+        self.next_number += 1;
+
+        let cost = self.costs.estimate(&waiter.profile);
+        let position = Position { flow: FlowId::new(&waiter.profile, cost), number: self.next_number };
+        let finish = self.virtual_time + cost;
+        let flow = self.flows.entry(position.flow).or_insert_with(|| Flow { finish, waiters: BTreeMap::new() });
+        flow.waiters.insert(position.number, waiter);
+        Some(position)
+    }
+
+    /// Removes a command, if it is still waiting.
+    pub fn withdraw(&mut self, position: Position) -> Option<Waiter<T>> {
+        let flow = self.flows.get_mut(&position.flow)?;
+        let waiter = flow.waiters.remove(&position.number)?;
+        if flow.waiters.is_empty() {
+            self.flows.remove(&position.flow);
+        }
+
+        self.waiting_bytes -= self.memory_of(&waiter);
+        debug_assert_eq!(self.flows.is_empty(), self.waiting_bytes == 0);
+        Some(waiter)
+    }
+
+    /// The next command whose wait is over. It has no charge if it would miss its deadline. Call this after each
+    /// [`Queue::release`] until it returns `None`.
+    pub fn pop(&mut self, now: Instant) -> Option<(T, Option<Charge>)> {
+        if !self.has_capacity(now) {
+            return None;
+        }
+        let (&id, flow) = self.flows.iter().min_by_key(|(_, flow)| flow.finish)?;
+        let finish = flow.finish;
+        let number = *flow.waiters.keys().next()?;
+        let waiter = self.withdraw(Position { flow: id, number })?;
+
+        // The commands that were applied meanwhile have improved the estimate.
+        let cost = self.costs.estimate(&waiter.profile);
+        if !self.flows.is_empty() && self.is_too_late(&waiter, cost, now) {
+            return Some((waiter.handle, None));
+        }
+
+        debug_assert!(finish >= self.virtual_time);
+        self.virtual_time = finish;
+        if let Some(flow) = self.flows.get_mut(&id)
+            && let Some(next) = flow.waiters.values().next()
+        {
+            flow.finish += self.costs.estimate(&next.profile);
+        }
+        Some((waiter.handle, Some(self.charge(cost))))
+    }
+
+    /// Frees the capacity of a command that was applied or has failed.
+    pub fn release(&mut self, charge: Charge) {
+        let Some(flow) = charge.passing else {
+            self.backlog -= charge.cost;
+            self.backlog_commands -= 1;
+            debug_assert!(self.backlog_commands > 0 || self.backlog.is_zero());
+            return;
+        };
+
+        self.passing_total -= charge.cost;
+        if let Some(cost) = self.passing.remove(&flow).filter(|cost| *cost > charge.cost) {
+            self.passing.insert(flow, cost - charge.cost);
+        }
+    }
+
+    fn charge(&mut self, cost: Duration) -> Charge {
+        self.backlog += cost;
+        self.backlog_commands += 1;
+        Charge { cost, passing: None }
+    }
+
+    fn try_pass(&mut self, flow: FlowId, cost: Duration, now: Instant) -> Option<Charge> {
+        if flow.class == Class::Large || self.flows.contains_key(&flow) {
+            return None;
+        }
+        let window = self.window(now);
+        let of_flow = self.passing.get(&flow).copied().unwrap_or_default() + cost;
+        if of_flow > window / PASSING_DIVISOR || self.passing_total >= window {
+            return None;
+        }
+
+        self.passing.insert(flow, of_flow);
+        self.passing_total += cost;
+        Some(Charge { cost, passing: Some(flow) })
+    }
+
+    /// Under a lasting overload, every command reaches the front just before its deadline. Admitting those would spend all
+    /// capacity on requests that time out.
+    fn is_too_late(&self, waiter: &Waiter<T>, cost: Duration, now: Instant) -> bool {
+        let needed = self.commit_latency + 2 * (self.backlog + cost);
+        waiter.deadline.saturating_duration_since(now) <= needed.min(now - waiter.since)
+    }
+
+    fn has_capacity(&self, now: Instant) -> bool {
+        self.backlog < self.window(now) || self.backlog_commands < TUNING[3 - usize::from(self.is_shared(now))] as usize
+    }
+
+    fn window(&self, now: Instant) -> Duration {
+        self.commit_latency + Duration::from_millis(TUNING[1 - usize::from(self.is_shared(now))])
+    }
+
+    fn is_shared(&self, now: Instant) -> bool {
+        self.shared_until.is_some_and(|until| now < until)
+    }
+
+    fn memory_of(&self, waiter: &Waiter<T>) -> usize {
+        waiter.profile.bytes.max(MIN_WAITING_BYTES).min(limits::largest_share(self.max_waiting_bytes))
+    }
+}
