@@ -26,6 +26,8 @@ class MongoDB(System):
     protocols = ("mongo",)
     # Diagnostics and the log of slow operations would take CPU time from the load.
     OPTIONS = "--quiet --slowms 60000 --setParameter diagnosticDataCollectionEnabled=false".split()
+    # Searches for expired documents as often as JettraDB does, instead of once a minute.
+    OPTIONS += ["--setParameter", "ttlMonitorSleepSecs=1"]
     # The election timeout must exceed the time for which the members are suspended.
     SETTINGS = {"electionTimeoutMillis": 3_600_000, "heartbeatTimeoutSecs": 3600, "chainingAllowed": False}
 

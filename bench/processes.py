@@ -113,13 +113,13 @@ class Peak:
         self.thread.join()
 
 
-def wait_until_idle(pids, limit=30):
+def wait_until_idle(pids, limit=30, interval=0.5):
     """Waits until processes have done what was left to do: together they take less than a tenth of a processor."""
     end = time.monotonic() + limit
     while time.monotonic() < end:
         before = processor_seconds(pids)
-        time.sleep(0.5)
-        if processor_seconds(pids) - before < 0.05:
+        time.sleep(interval)
+        if processor_seconds(pids) - before < interval / 10:
             return
 
 

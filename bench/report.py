@@ -18,11 +18,26 @@ def figure(number: float) -> str:
     return f"{number:,.{0 if number >= 100 else 1 if number >= 10 else 2}f}"
 
 
+def table_row(cells: list[str]) -> str:
+    return f"| {' | '.join(cells)} |"
+
+
+def table_header(labels: list[str], figures: list[str]) -> str:
+    """`labels` are the left-aligned headings and `figures` the right-aligned ones."""
+    return f"{table_row(labels + figures)}\n|{'---|' * len(labels)}{'--:|' * len(figures)}"
+
+
 def table(title: str, labels: list[str], figures: list[str], lines: list[list[str]]) -> str:
-    """`labels` are the left-aligned headings and `figures` the right-aligned ones. A table without lines is omitted."""
-    rule = "|" + "---|" * len(labels) + "--:|" * len(figures)
-    header, *body = (f"| {' | '.join(line)} |" for line in [labels + figures, *lines])
-    return "\n".join([f"### {title}", "", header, rule, *body]) if lines else ""
+    """A table without lines is omitted."""
+    return "\n".join([f"### {title}", "", table_header(labels, figures), *map(table_row, lines)]) if lines else ""
+
+
+def print_header(labels: list[str], figures: list[str]) -> None:
+    print(f"\n{table_header(labels, figures)}")
+
+
+def print_row(cells: list[str]) -> None:
+    print(table_row(cells), flush=True)
 
 
 def verdict(ratio: float | None, target: float | None, *, is_maximum: bool = False) -> list[str]:

@@ -1,0 +1,88 @@
+"""Measures one heavy client on one system, in a new collection with one index."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from dataclasses import dataclass
+
+import processes
+from jettra import Jettra
+from system import NODES, System
+
+from . import overload
+from .database import HEAVY, Database
+from .heavy import RESTORED, Call, Heavy
+from .tenant import Latencies, Tenant
+
+LIGHT = "light"
+
+
+@dataclass
+class Sample:
+    heavy_rate: float
+    tenant: Latencies
+    elections: int
+
+
+class Run:
+    def __init__(self, system: System, round_trip_ms: int, seconds: float, follower_reads: bool) -> None:
+        self.system = system
+        self.round_trip_ms = round_trip_ms
+        self.seconds = seconds
+
+        # A cluster may hold an election when it resumes, and still has work from its previous run.
+        processes.wait_until_idle(system.pids(), limit=2, interval=0.3)
+        leader = system.leader()
+        self.http = system.cluster.nodes[leader].http if isinstance(system, Jettra) else None
+        self.port = system.port(leader, "mongo")
+        self.read_port = system.port((leader + 1) % len(NODES), "mongo") if follower_reads and self.http else self.port
+        self.first_term = self.term()
+
+    def term(self) -> int:
+        """MongoDB's replica set is configured to hold no elections."""
+        return int(self.http.metric("jettra_raft_term")) if self.http else 0
+
+    @contextlib.contextmanager
+    def collection(self) -> Iterator[Database]:
+        with contextlib.closing(Database(self.port)) as db:
+            db.index("k")
+            yield db
+
+        for name in (HEAVY, LIGHT, RESTORED):
+            with contextlib.closing(Database(self.port, name)) as db:
+                db.drop()
+
+    def measure(self, heavy: Heavy, placement: str) -> Sample:
+        tenant_database = HEAVY if placement == "same" else LIGHT
+        with (
+            self.collection() as db,
+            contextlib.closing(Tenant(self.read_port, self.port, tenant_database, self.round_trip_ms)) as tenant,
+        ):
+            call = heavy.prepare(db, self.http)
+            with contextlib.nullcontext() if placement == "alone" else tenant.running():
+                rate = self.repeat(call, heavy)
+        return Sample(rate, tenant.latencies, self.term() - self.first_term)
+
+    def repeat(self, call: Call, heavy: Heavy) -> float:
+        """Returns the units of work per second. Calls that have started run to their end."""
+        start = time.monotonic()
+
+        def client(_number: int) -> int:
+            units = 0
+            with contextlib.closing(Database(self.port)) as db:
+                while time.monotonic() < start + self.seconds and units < heavy.max_units:
+                    units += call(db)
+            return units
+
+        with ThreadPoolExecutor(heavy.connections) as pool:
+            return sum(pool.map(client, range(heavy.connections))) / (time.monotonic() - start)
+
+    def measure_overload(self) -> tuple[overload.Rates, int]:
+        """Also returns the number of elections."""
+        with self.collection():
+            rates = asyncio.run(overload.measure(self.port, self.seconds))
+        return rates, self.term() - self.first_term

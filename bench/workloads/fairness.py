@@ -1,0 +1,87 @@
+"""Measures a light tenant beside heavy clients, on three nodes of JettraDB and of MongoDB, and prints Markdown.
+
+Needs Linux and pymongo. bench/README.md describes the clients.
+"""
+
+from __future__ import annotations
+
+import argparse
+import itertools
+import math
+import resource
+import sys
+
+import clusters
+from report import MISSING, figure, print_header, print_row
+from sharing.heavy import CLIENTS
+from sharing.measuring import Run, Sample
+from system import System
+
+NAMES = [*CLIENTS, "overload"]
+PLACEMENTS = {"alone": "none", "other": "other database", "same": "same collection"}
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__)
+    clusters.add_options(parser)
+    add = parser.add_argument
+    add("--heavy", nargs="+", choices=NAMES, default=NAMES, help="the heavy clients (default: all)")
+    places = "no tenant, one in another database, or one in the same collection (default: all)"
+    add("--placements", nargs="+", choices=PLACEMENTS, default=list(PLACEMENTS), help=places)
+    add("--follower-reads", action="store_true", help="on JettraDB, the tenant reads from a follower")
+    add("--seconds", type=float, default=8, help="per measurement (default: 8)")
+    add("--rounds", type=int, default=1, help="measurements per system (default: 1)")
+    options = parser.parse_args()
+
+    if not options.seconds >= 1 or options.rounds < 1 or min(options.round_trips) < 0:
+        parser.error("--seconds and --rounds must be at least 1, and round trips at least 0")
+    return options
+
+
+def percentiles(times: list[float]) -> list[str]:
+    return [figure(sorted(times)[math.ceil(len(times) * share) - 1]) if times else MISSING for share in (0.5, 0.99)]
+
+
+def cells(sample: Sample) -> list[str]:
+    tenant = sample.tenant
+    latencies = [*percentiles(tenant.reads_ms), *percentiles(tenant.writes_ms)]
+    counts = [len(tenant.reads_ms) + len(tenant.writes_ms), len(tenant.errors), sample.elections]
+    return [figure(sample.heavy_rate), *latencies, *map(str, counts)]
+
+
+def compare_tenants(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> None:
+    figures = ["Heavy rate, /s", "Read p50, ms", "Read p99, ms", "Write p50, ms", "Write p99, ms"]
+    print_header(["Heavy client", "Tenant", "System"], [*figures, "Requests", "Failed", "Elections"])
+
+    for name, placement in itertools.product(options.heavy, options.placements):
+        if name not in CLIENTS or placement not in CLIENTS[name].placements:
+            continue
+        for system in clusters.in_turn(systems):
+            run = Run(system, round_trip_ms, options.seconds, options.follower_reads)
+            sample = run.measure(CLIENTS[name], placement)
+            print_row([name, PLACEMENTS[placement], system.name, *cells(sample)])
+            if sample.tenant.errors:
+                print(f"the tenant's first error: {sample.tenant.errors[0]}", file=sys.stderr)
+
+
+def compare_overload(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> None:
+    figures = ["Peak, /s", "Sent, /s", "Completed, /s", "Failed, /s", "Completed over peak", "Elections"]
+    print_header(["Overloaded system"], figures)
+
+    for system in clusters.in_turn(systems):
+        rates, elections = Run(system, round_trip_ms, options.seconds, options.follower_reads).measure_overload()
+        numbers = [rates.peak, rates.sent, rates.completed, rates.failed, rates.completed / rates.peak]
+        print_row([system.name, *map(figure, numbers), str(elections)])
+
+
+def main() -> None:
+    options = parse_options()
+    _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
+
+    for round_trip_ms in options.round_trips:
+        with clusters.suspended(options, round_trip_ms) as systems:
+            if CLIENTS.keys() & options.heavy:
+                compare_tenants(systems * options.rounds, round_trip_ms, options)
+            if "overload" in options.heavy:
+                compare_overload(systems * options.rounds, round_trip_ms, options)
