@@ -8,7 +8,7 @@ use super::update_spec::{UpdateResult, UpdateSpec};
 use super::{Context, Namespace, Service, update_one};
 use crate::error::Result;
 use crate::feature;
-use crate::state::{Answer, Command, Edit, Modify, Op, is_operation_error};
+use crate::state::{Access, Answer, Command, Edit, Modify, Op, is_operation_error};
 
 /// The statements of one entry.
 const MAX_STATEMENTS: usize = 1_000;
@@ -16,8 +16,10 @@ const MAX_STATEMENTS: usize = 1_000;
 const MAX_BYTES: usize = 512 << 10;
 /// A statement takes about as long to apply as this many inserts.
 const INSERTS_PER_STATEMENT: usize = 3;
-/// This many statements share an entry even while other clients write. So many do not count as a small write.
-const MIN_SLICE: usize = 128;
+/// A scan reads this many bytes in the time in which an insert writes one.
+const SCAN_SPEEDUP: u64 = 8;
+/// This many statements share an entry even while other clients write, so that a slice is not taken for a small write.
+const MIN_SLICE: usize = Command::MAX_SMALL_SEQUENCE + 1;
 
 /// Statements that have not been proposed yet.
 pub(super) struct UpdateSequence {
@@ -62,15 +64,16 @@ impl UpdateSequence {
         if may_set_timestamp(&modify) {
             return false;
         }
-        self.bytes += modify.bytes();
-        self.commands.push(Command { request, op: Op::Modify(Box::new(modify)) });
 
         // Each statement has its own key, so a retry need not find the same entries.
-        if self.commands.len() == MIN_SLICE
-            && let Ok(Some(size)) = slice_size(&service.cluster, namespace)
+        if self.commands.len() + 1 == MIN_SLICE
+            && let Ok(Some(statements)) = slice_len(service, namespace, &modify)
         {
-            self.limit = self.limit.min(MIN_SLICE.max(size.documents() / INSERTS_PER_STATEMENT));
+            self.limit = self.limit.min(statements.max(MIN_SLICE));
         }
+
+        self.bytes += modify.bytes();
+        self.commands.push(Command { request, op: Op::Modify(Box::new(modify)) });
         true
     }
 
@@ -99,6 +102,17 @@ impl UpdateSequence {
         (self.bytes, self.limit) = (0, least.max(2 * applied).min(MAX_STATEMENTS));
         Ok(progress)
     }
+}
+
+/// The number of statements like `modify` in a slice; `None` while no small write would wait for them.
+fn slice_len(service: &Service, namespace: &Namespace, modify: &Modify) -> Result<Option<usize>> {
+    let Some(size) = slice_size(&service.cluster, namespace)? else { return Ok(None) };
+    let stats = service.cluster.state()?.stats(&namespace.0, &namespace.1);
+    let rewritten = stats.bytes / stats.count.max(1);
+    let scanned = if matches!(modify.access, Access::Scan) { stats.bytes / SCAN_SPEEDUP } else { 0 };
+
+    let bytes = modify.bytes() + (rewritten + scanned) as usize;
+    Ok(Some(size.fitting(std::iter::repeat_n(bytes, size.documents() / INSERTS_PER_STATEMENT))))
 }
 
 /// The BSON timestamps of `$currentDate` are distinct only if each has its own revision.

@@ -9,7 +9,6 @@ use super::StepSize;
 use crate::cluster::Cluster;
 use crate::document::IndexDefinition;
 use crate::error::Result;
-use crate::raft::Consensus;
 use crate::service::context::Namespace;
 
 /// The `apply` time of a slice on a fast network and disk.
@@ -35,7 +34,7 @@ pub fn slice_size(cluster: &Cluster, (db, col): &Namespace) -> Result<Option<Ste
 
     let indexes = state.indexes(db, col);
     let dense = indexes.iter().filter(|(index, _)| is_dense(&index.definition)).count();
-    Ok(Some(size_for(commit_latency(cluster, &consensus), indexes.len(), dense)))
+    Ok(Some(size_for(consensus.commit_latency(), indexes.len(), dense)))
 }
 
 /// Whether an index may have an entry for each word or field of a document.
@@ -48,18 +47,6 @@ fn size_for(commit_latency: Duration, indexes: usize, dense_indexes: usize) -> S
     let documents = work_ns / (DOCUMENT_NS + indexes * INDEX_ENTRY_NS);
     let bytes = work_ns / (BYTE_NS + dense_indexes * DENSE_INDEX_BYTE_NS);
     StepSize::new(documents.max(1), bytes)
-}
-
-/// The round trip to the nearest majority, plus the mean time of an fsync.
-fn commit_latency(cluster: &Cluster, consensus: &Consensus) -> Duration {
-    let voters = consensus.picture().voters();
-    let to_voter = |id: &u64| cluster.local.peers.round_trips.get(*id);
-    let mut round_trips: Vec<Duration> = voters.iter().filter_map(to_voter).collect();
-    round_trips.sort_unstable();
-    round_trips.truncate(voters.len() / 2);
-
-    let fsyncs = consensus.log().fsyncs();
-    round_trips.pop().unwrap_or_default() + fsyncs.all.div_f64(fsyncs.count.max(1) as f64)
 }
 
 #[cfg(test)]

@@ -183,6 +183,9 @@ impl RequestKey {
 }
 
 impl Command {
+    /// The most statements of a `sequence` that is a small write.
+    pub const MAX_SMALL_SEQUENCE: usize = 10;
+
     /// A command without a request key.
     pub fn new(op: Op) -> Self {
         Command { request: None, op }
@@ -201,7 +204,8 @@ impl Command {
         let count = match &self.op {
             Op::Write(_) | Op::Modify(_) => 1,
             Op::Sequence { commands, .. } => {
-                return commands.len() <= MAX_SMALL_WRITES && commands.first().is_some_and(Command::is_small_write);
+                return commands.len() <= Self::MAX_SMALL_SEQUENCE
+                    && commands.first().is_some_and(Command::is_small_write);
             }
             Op::Batch(writes) | Op::UnorderedBatch(writes) | Op::Amend { writes, .. } | Op::Commit { writes, .. } => {
                 writes.len()
