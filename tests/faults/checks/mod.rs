@@ -34,7 +34,8 @@ impl Story {
 
     fn on(mut self, key: u32, at: (u64, u64), op: Op, outcome: Outcome) -> Self {
         let client = u32::try_from(self.0.calls.len() + 1).unwrap();
-        let (start, end) = (at.0 * 1_000, at.1 * 1_000);
+        let start = at.0 * 1_000;
+        let end = at.1 * 1_000;
         let node = "node1".into();
         let call = Call { client, key, node, way: Way::Plain, connection: 0, op, start, end, outcome };
         self.0.calls.push(call);

@@ -70,7 +70,8 @@ fn over_mongo(done: Transacted) -> Transacted {
 
 #[test]
 fn a_mongodb_transaction_reads_one_state_that_is_not_older_than_its_start() {
-    let (first, second) = (done(1, 3, &[], &["a", "b"]), done(3, 5, &[], &["a", "b"]));
+    let first = done(1, 3, &[], &["a", "b"]);
+    let second = done(3, 5, &[], &["a", "b"]);
     let reader = |since, a, b| over_mongo(done(since, 9, &[("a", Some(a)), ("b", Some(b))], &[]));
     assert!(holds(&[&first, &second, &reader(1, 3, 3), &reader(1, 5, 5)]));
     assert!(!holds(&[&first, &second, &reader(1, 3, 5)]));

@@ -106,7 +106,8 @@ const FIRST_LOCAL: u32 = 1_000;
 
 /// Sets one reader to work for each node that there is, or comes.
 fn start_local_readers(work: &Arc<Work>, seed: &Seed) -> JoinHandle<Book> {
-    let (work, seed) = (work.clone(), seed.clone());
+    let work = work.clone();
+    let seed = seed.clone();
     tokio::spawn(async move {
         let mut readers: BTreeMap<String, JoinHandle<Book>> = BTreeMap::new();
         while !work.is_over() {
