@@ -11,7 +11,7 @@
 //! - [`date_literal`], [`numeric_id`]: query operands that stand for stored strings; `expiry`: the dates of a TTL index
 //! - `date_string`: the notations of dates that conversions accept; `parse_mode`: the setting that restricts them
 //! - [`path`]: where something stands in it; [`field_set`]: the fields that a stage reads; `tokens`: reading in one pass
-//! - [`path_set`]: the parts of a document that a transaction has used
+//! - [`path_set`]: the parts of a document that a transaction has used; `member_cache`: several paths in one pass
 //! - [`filter`]: which documents are meant; [`expression`]: what is worked out from one
 //! - [`sort`], [`projection`], [`array_projection`]: in which order an answer has them, and which of their fields it shows
 //! - [`rule`]: what a database keeps of its documents; [`schema`]: that as JSON Schema; `work`: what they may take
@@ -65,6 +65,7 @@ mod json_schema;
 pub(crate) mod key_conditions;
 pub(crate) mod key_parts;
 pub(crate) mod key_walk;
+pub(crate) mod member_cache;
 mod meta_kind;
 pub mod metadata;
 mod metered_pattern;

@@ -62,12 +62,13 @@ pub(super) fn check_no_phantoms(
     let Some(collection) = stage.core.catalog.collection(db, col) else { return Ok(()) };
 
     let is_relevant = |other_db: &str, other_col: &str| other_db == db && other_col == col;
-    let is_complete = visit_changes_since(stage, since, is_relevant, |rev, changed| {
-        let id = match &changed.change {
+    let is_complete = visit_changes_since(stage, since, is_relevant, |record, change| {
+        let rev = record.first.rev;
+        let id = match change {
             Change::Renamed { db: to_db, col: to_col } if to_db == db && to_col == col => {
                 return Err(phantom_conflict(db, col, rev));
             }
-            Change::Saved { id } if changed.db == db && changed.col == col => id,
+            Change::Saved { id } if record.db == db && record.col == col => id,
             _ => return Ok(()),
         };
         if known.insert(id.clone())

@@ -16,6 +16,7 @@
 
 use bytes::Bytes;
 use jettra_client::wire::Position;
+use smallvec::{SmallVec, smallvec};
 
 use super::halt::Halt;
 use crate::document::{Value, ValueModel};
@@ -220,21 +221,59 @@ impl Changed {
 
     /// The collection's id and the changes of a record, in order and without their documents.
     pub(in crate::state) fn decode(key: &[u8], value: &[u8]) -> Result<(CollectionId, Vec<Changed>), Halt> {
+        let record = ChangeRecord::decode(key, value)?;
+        let detail = record.detail.map(Bytes::copy_from_slice);
+
+        let changes = record.changes.into_iter().zip(record.first.n..=u32::MAX).map(|(change, n)| Changed {
+            position: Position { n, ..record.first },
+            collection: record.collection.0,
+            db: record.db.to_owned(),
+            col: record.col.to_owned(),
+            change,
+            doc: None,
+            is_new: false,
+            before: None,
+            detail: detail.clone(),
+        });
+        Ok((record.collection, changes.collect()))
+    }
+}
+
+/// A record of the change log that borrows its names and its detail, which may be as large as a document.
+pub struct ChangeRecord<'a> {
+    /// The position of the first change.
+    pub first: Position,
+    pub collection: CollectionId,
+    pub db: &'a str,
+    pub col: &'a str,
+    pub changes: SmallVec<[Change; 1]>,
+    /// The end of the record.
+    pub detail: Option<&'a [u8]>,
+}
+
+impl<'a> ChangeRecord<'a> {
+    pub fn decode(key: &[u8], value: &'a [u8]) -> Result<Self, Halt> {
         let last = position_of(key)?;
-        Changed::up_to(last, value).ok_or_else(|| Halt::damage(format!("the record of change {last} cannot be read")))
+        Self::up_to(last, value).ok_or_else(|| Halt::damage(format!("the record of change {last} cannot be read")))
     }
 
-    fn up_to(last: Position, value: &[u8]) -> Option<(CollectionId, Vec<Changed>)> {
+    fn up_to(last: Position, value: &'a [u8]) -> Option<Self> {
         let (collection, rest) = value.split_first_chunk()?;
         let (operation, mut rest) = rest.split_first()?;
-        let (db, col) = (take_name(&mut rest)?, take_name(&mut rest)?);
-        let (mut operation, mut detail) = (*operation, None);
+        let db = take_name(&mut rest)?;
+        let col = take_name(&mut rest)?;
+
+        let mut operation = *operation;
+        let mut detail = None;
         if matches!(operation.checked_sub(DETAILED), Some(3 | 4 | 7 | DEFINED)) {
             let id = take_name(&mut rest)?;
-            (operation, detail, rest) = (operation - DETAILED, Some(Bytes::copy_from_slice(rest)), id.as_bytes());
+            operation -= DETAILED;
+            detail = Some(rest);
+            rest = id.as_bytes();
         }
+
         let id = move || Some(std::str::from_utf8(rest).ok()?.to_owned());
-        let mut changes = vec![match operation {
+        let change = match operation {
             3 => Change::Saved { id: id()? },
             4 => Change::Deleted { id: id()? },
             5 => Change::Dropped,
@@ -243,23 +282,21 @@ impl Changed {
             7 => Change::Expired { id: id()? },
             SAVES => Change::Saved { id: take_name(&mut rest)?.to_owned() },
             _ => return None,
-        }];
+        };
+        let mut changes: SmallVec<[Change; 1]> = smallvec![change];
         while operation == SAVES && !rest.is_empty() {
             changes.push(Change::Saved { id: take_name(&mut rest)?.to_owned() });
         }
-        let first = last.n.checked_sub(u32::try_from(changes.len() - 1).ok()?)?;
-        let changes = (first..=last.n).zip(changes).map(|(n, change)| Changed {
-            position: Position { n, ..last },
-            collection: u64::from_be_bytes(*collection),
-            db: db.to_owned(),
-            col: col.to_owned(),
-            change,
-            doc: None,
-            is_new: false,
-            before: None,
-            detail: detail.clone(),
-        });
-        Some((CollectionId(u64::from_be_bytes(*collection)), changes.collect()))
+
+        let first = Position { n: last.n.checked_sub(u32::try_from(changes.len() - 1).ok()?)?, ..last };
+        Some(ChangeRecord {
+            first,
+            collection: CollectionId(u64::from_be_bytes(*collection)),
+            db,
+            col,
+            changes,
+            detail,
+        })
     }
 }
 

@@ -70,7 +70,7 @@ pub use catalog::{
     options_of_doc, parse_id,
 };
 pub use chain::{Chain, Fingerprint, NEW_TIMELINE, short_hash};
-pub use change::{Change, Changed, Saves, position_of};
+pub use change::{Change, ChangeRecord, Changed, Saves, position_of};
 pub use clock_errors::{CLOCK_DOC, ClockDoc, ClockErrors, ClockReading, Neighbours};
 pub use cluster::{CLUSTER_DOC, ClusterDoc, ClusterIdentity, FEATURE_DOC, FeatureDoc, SETTINGS_DOC, SettingsDoc};
 pub use digest::{CheckedCollection, DigestCheck};

@@ -3,7 +3,7 @@
 use std::ops::Bound;
 
 use crate::feature;
-use crate::state::model::{AnswerOrHalt, Changed};
+use crate::state::model::{AnswerOrHalt, Change, ChangeRecord, Changed};
 use crate::state::stage::Stage;
 use crate::storage::{ChunkLimit, keys};
 
@@ -21,7 +21,7 @@ pub(in crate::state::apply) fn visit_changes_since(
     stage: &Stage<'_>,
     since: u64,
     is_relevant: impl Fn(&str, &str) -> bool,
-    mut look: impl FnMut(u64, &Changed) -> Result<(), AnswerOrHalt>,
+    mut look: impl FnMut(&ChangeRecord<'_>, &Change) -> Result<(), AnswerOrHalt>,
 ) -> Result<bool, AnswerOrHalt> {
     if since + 1 < stage.meta.changes_floor.max(stage.meta.redacted_below()) {
         return Ok(false);
@@ -45,7 +45,8 @@ pub(in crate::state::apply) fn visit_changes_since(
                 continue;
             }
 
-            for change in Changed::decode(key, value)?.1 {
+            let record = ChangeRecord::decode(key, value)?;
+            for change in &record.changes {
                 // Count changes, because chunk boundaries differ between replicas.
                 looked_at += 1;
                 if looked_at > MAX_EXAMINED_CHANGES {
@@ -54,7 +55,7 @@ pub(in crate::state::apply) fn visit_changes_since(
                 if stage.budget.charge(CHANGE_STEPS).is_err() {
                     return Ok(false);
                 }
-                look(change.position.rev, &change)?;
+                look(&record, change)?;
             }
         }
     }

@@ -1,6 +1,8 @@
 //! Finds documents that have entered the result of a scan since the snapshot.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, HashSet};
+
+use smol_str::SmolStr;
 
 use super::changes::visit_changes_since;
 use super::conflict::range_conflict;
@@ -59,11 +61,11 @@ fn check_scans(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), Ans
 
     let places: BTreeMap<_, _> =
         changed.iter().enumerate().map(|(n, one)| ((one.read.db.as_str(), one.read.col.as_str()), n)).collect();
-    let mut known = BTreeSet::new();
+    let mut known = HashSet::new();
     let is_relevant = |db: &str, col: &str| places.contains_key(&(db, col));
-    let is_complete = visit_changes_since(stage, since, is_relevant, |rev, change| {
-        let here = places.get(&(&*change.db, &*change.col));
-        let met = match &change.change {
+    let is_complete = visit_changes_since(stage, since, is_relevant, |record, change| {
+        let here = places.get(&(record.db, record.col));
+        let met = match change {
             Change::Renamed { db, col } => here.into_iter().chain(places.get(&(&**db, &**col))).min(),
             Change::Dropped => here,
             Change::Defined => None,
@@ -72,7 +74,7 @@ fn check_scans(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), Ans
                 _ => None,
             },
         };
-        met.map_or(Ok(()), |n| Err(range_conflict(stage, changed[*n].read, rev)))
+        met.map_or(Ok(()), |n| Err(range_conflict(stage, changed[*n].read, record.first.rev)))
     })?;
     if is_complete { Ok(()) } else { Err(range_conflict(stage, first.read, stage.rev)) }
 }
@@ -80,6 +82,7 @@ fn check_scans(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), Ans
 /// The scans of one collection.
 struct Scans<'a> {
     read: &'a Reads,
+    collection: Option<CollectionId>,
     ids: Ranges<'a>,
     /// Key ranges by index id.
     keys: BTreeMap<u64, Ranges<'a>>,
@@ -104,7 +107,7 @@ impl<'a> Scans<'a> {
         let mut keys: BTreeMap<u64, Vec<_>> = BTreeMap::new();
         read.seen.keys.iter().for_each(|(index, range)| keys.entry(*index).or_default().push(range));
         let keys = keys.into_iter().map(|(index, ranges)| (index, ranges.into_iter().collect())).collect();
-        Ok(Scans { read, ids: read.seen.ids.iter().collect(), keys, queries })
+        Ok(Scans { read, collection: collection(stage, read), ids: read.seen.ids.iter().collect(), keys, queries })
     }
 
     /// Whether a changed document affects one of the scans. `known` holds the documents that were already checked.
@@ -113,15 +116,15 @@ impl<'a> Scans<'a> {
         stage: &Stage<'_>,
         since: u64,
         id: &str,
-        known: &mut BTreeSet<(CollectionId, String)>,
+        known: &mut HashSet<(CollectionId, SmolStr)>,
     ) -> Result<bool, AnswerOrHalt> {
         if self.ids.contains(id) {
             return Ok(true);
         }
 
         let needs_body = !self.keys.is_empty() || !self.queries.is_empty();
-        let Some(collection) = collection(stage, self.read).filter(|_| needs_body) else { return Ok(false) };
-        if !known.insert((collection, id.to_owned())) {
+        let Some(collection) = self.collection.filter(|_| needs_body) else { return Ok(false) };
+        if !known.insert((collection, id.into())) {
             return Ok(false);
         }
         let Some(document) = stage.live(collection, id)?.filter(|document| document.rev > since) else {

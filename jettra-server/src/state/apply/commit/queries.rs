@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, HashMap};
 
 use crate::document::collation::COLLATION_SCANS;
 use crate::document::filter::MeteredFilter;
+use crate::document::member_cache::MemberCache;
 use crate::document::path::Path;
 use crate::document::path_set::PathSet;
 use crate::document::steps::{Shape, StepBudget};
@@ -19,6 +20,7 @@ use crate::state::model::InsertPosition;
 const QUERY_STEPS: u64 = 10_000;
 /// An order key costs as much as this many scans of its value at each level.
 const KEY_SCANS: u64 = 16;
+const KEY_CAPACITY: usize = 128;
 
 /// The queries on one collection.
 pub(super) struct Queries<'a> {
@@ -47,7 +49,8 @@ impl<'a> Queries<'a> {
 
             let equalities = filter.filter().scalar_equalities();
             let paths = equalities.iter().map(|(path, _)| Path::clone(path)).collect();
-            let key = equalities.iter().flat_map(|(_, value)| Collation::SIMPLE.key(*value)).collect();
+            let mut key = Vec::with_capacity(KEY_CAPACITY);
+            equalities.iter().for_each(|(_, value)| push_key(&mut key, *value));
             queries.groups.entry(paths).or_default().entry(key).or_default().push(Query { observed, filter, sort });
         }
 
@@ -76,9 +79,10 @@ impl<'a> Queries<'a> {
         let document = self.model.value(document);
         let unchanged = self.unchanged.get(id).copied().unwrap_or(&PathSet::Nothing);
 
+        let mut members = MemberCache::new(document);
         for (paths, by_key) in &self.groups {
-            let candidates = match scalar_key(paths, document, shape, budget)? {
-                Some(key) => by_key.range(key.clone()..=key),
+            let candidates = match scalar_key(paths, &mut members, shape, budget)? {
+                Some(key) => by_key.range::<Vec<u8>, _>(&key..=&key),
                 None => by_key.range(Vec::new()..),
             };
             for query in candidates.flat_map(|(_, queries)| queries) {
@@ -121,16 +125,27 @@ impl Query<'_> {
 
 /// The order key of the values at `paths`; `None` if one is not a single scalar. If one is missing, the key is
 /// empty, and no query on these paths has that key.
-fn scalar_key(paths: &[Path], document: Value<'_>, shape: Shape, budget: &StepBudget) -> Result<Option<Vec<u8>>> {
-    let mut key = Vec::new();
+fn scalar_key(
+    paths: &[Path],
+    document: &mut MemberCache<'_>,
+    shape: Shape,
+    budget: &StepBudget,
+) -> Result<Option<Vec<u8>>> {
+    let mut key = Vec::with_capacity(KEY_CAPACITY);
     for path in paths {
         budget.charge(2 * shape.walk(path))?;
-        if !path.any(document, &mut |_| true) {
+        let found = document.enter(path);
+        if !found.any(&mut |_| true) {
             return Ok(Some(Vec::new()));
         }
-        let Some(value) = path.enter(document).scalar().filter(|value| !value.is_object()) else { return Ok(None) };
+
+        let Some(value) = found.scalar().filter(|value| !value.is_object()) else { return Ok(None) };
         budget.charge(KEY_SCANS * value.len() as u64)?;
-        key.extend(Collation::SIMPLE.key(value));
+        push_key(&mut key, value);
     }
     Ok(Some(key))
+}
+
+fn push_key(key: &mut Vec<u8>, value: Value<'_>) {
+    Collation::SIMPLE.push_key(key, Some(value.bytes()), false, value.model());
 }
