@@ -8,6 +8,7 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use super::apply;
+use super::change_deltas::ChangeChains;
 use super::command::Op;
 use super::feed::{self, ChangeFeed};
 use super::model::{
@@ -67,6 +68,8 @@ struct Inner {
     gaps: Mutex<Gaps>,
     /// See [`Stage::scan_cache`]; taken after `writer`.
     scan_cache: Mutex<ScanCache>,
+    /// Taken after `writer`.
+    change_chains: Mutex<ChangeChains>,
     /// See [`Stage::has_system_garbage`].
     has_system_garbage: AtomicBool,
     /// The writes since the last [`State::reclaim_owed`].
@@ -105,6 +108,7 @@ impl State {
             expiry_cursors: Mutex::default(),
             gaps: Mutex::default(),
             scan_cache: Mutex::default(),
+            change_chains: Mutex::default(),
             has_system_garbage,
             unreclaimed: Mutex::default(),
             highest_ids: Mutex::default(),
@@ -299,11 +303,12 @@ impl State {
         let checks = std::mem::take(&mut stage.checks);
         let mut scrub = std::mem::take(&mut stage.scrub);
         let have_users_changed = !Arc::ptr_eq(&view.core.users, &stage.core.users);
-        let (batch, view) = stage.finish();
+        let (mut batch, view) = stage.finish();
         debug_assert!(batch.get(&keys::meta(META_APPLIED)).is_some(), "the position is stored with its writes");
 
         let rev = view.rev();
         let changes = feed::distinct_records(&batch);
+        self.0.change_chains.lock().shorten(&mut batch, &self.0.store, &view)?;
         scrub.note_writes(&batch);
         self.0.unreclaimed.lock().add(&batch);
         self.0.store.apply(batch)?;

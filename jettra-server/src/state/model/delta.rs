@@ -31,9 +31,12 @@ pub(super) fn take_number(input: &mut &[u8]) -> Option<u64> {
 }
 
 fn common_prefix(a: &[u8], b: &[u8]) -> usize {
-    const BLOCK: usize = 16;
-    let whole = a.chunks_exact(BLOCK).zip(b.chunks_exact(BLOCK)).take_while(|(a, b)| a == b).count() * BLOCK;
-    whole + a[whole..].iter().zip(&b[whole..]).take_while(|(a, b)| a == b).count()
+    let mut length = 0;
+    for block in [4096, 64, 8, 1] {
+        let blocks = a[length..].chunks_exact(block).zip(b[length..].chunks_exact(block));
+        length += block * blocks.take_while(|(a, b)| a == b).count();
+    }
+    length
 }
 
 /// The offsets at which `target` and `base` agree again. The steps double, so unrelated texts cost few searches.
@@ -62,7 +65,12 @@ fn next_match(target: &[u8], base: &[u8], allowance: &mut usize) -> Option<(usiz
 
 /// The delta that turns `base` into `target`, if it saves at least a quarter.
 pub(super) fn encode(target: &[u8], base: &[u8]) -> Option<Vec<u8>> {
-    let (max_bytes, mut allowance) = (target.len() / 4 * 3, MAX_PASSES * base.len());
+    encode_within(target, base, target.len() / 4 * 3)
+}
+
+/// The delta that turns `base` into `target`, if it takes about `max_bytes` at most.
+pub fn encode_within(target: &[u8], base: &[u8], max_bytes: usize) -> Option<Vec<u8>> {
+    let mut allowance = MAX_PASSES * base.len();
     let (mut out, mut rest, mut offset) = (Vec::with_capacity(64), target, 0);
     let (mut literal, mut skipped) = (0, 0);
     while !rest.is_empty() {
@@ -82,7 +90,7 @@ pub(super) fn encode(target: &[u8], base: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// The `length` bytes that `delta` makes of `base`; `None` if the three do not belong together.
-pub(super) fn decode(mut delta: &[u8], base: &[u8], length: usize) -> Option<Vec<u8>> {
+pub fn decode(mut delta: &[u8], base: &[u8], length: usize) -> Option<Vec<u8>> {
     let mut out = Vec::with_capacity(length.min(base.len() + delta.len()));
     while !delta.is_empty() && out.len() <= length {
         let literal = take_number(&mut delta)? as usize;

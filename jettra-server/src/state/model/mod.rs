@@ -28,7 +28,7 @@ mod chain;
 mod change;
 mod clock_errors;
 mod cluster;
-mod delta;
+pub(super) mod delta;
 mod digest;
 mod drops;
 mod entry;

@@ -17,6 +17,7 @@ mod indexes;
 mod inherited_history;
 mod insertion_order;
 mod journal;
+mod large_documents;
 mod model;
 mod modify;
 mod modify_extended;
