@@ -17,7 +17,7 @@ use super::model::{
 };
 use super::pins::{Pin, PinScope, Pins, RunKind};
 use super::positions::DirectoryCache;
-use super::stage::{ExpirySchedule, Gaps, ScanCache, Stage};
+use super::stage::{DigestCache, ExpirySchedule, Gaps, ScanCache, Stage};
 use super::timeline::Timeline;
 use super::vectors::VectorCache;
 use super::view::View;
@@ -68,6 +68,8 @@ struct Inner {
     gaps: Mutex<Gaps>,
     /// See [`Stage::scan_cache`]; taken after `writer`.
     scan_cache: Mutex<ScanCache>,
+    /// See [`Stage::digests`]; taken after `writer`.
+    digests: Mutex<DigestCache>,
     /// Taken after `writer`.
     change_chains: Mutex<ChangeChains>,
     /// See [`Stage::has_system_garbage`].
@@ -108,6 +110,7 @@ impl State {
             expiry_cursors: Mutex::default(),
             gaps: Mutex::default(),
             scan_cache: Mutex::default(),
+            digests: Mutex::default(),
             change_chains: Mutex::default(),
             has_system_garbage,
             unreclaimed: Mutex::default(),
@@ -288,6 +291,8 @@ impl State {
         stage.gaps = std::mem::take(&mut gaps);
         let mut scan_cache = self.0.scan_cache.lock();
         stage.scan_cache = std::mem::take(&mut scan_cache);
+        let mut digests = self.0.digests.lock();
+        stage.digests = std::mem::take(&mut digests);
         stage.without_tombstones = Arc::clone(&self.0.ledger.lock().without_tombstones);
         let outcome = write(&mut stage)?;
         for (collection, bytes) in &stage.archived {
@@ -295,6 +300,7 @@ impl State {
         }
         *gaps = std::mem::take(&mut stage.gaps);
         *scan_cache = std::mem::take(&mut stage.scan_cache);
+        *digests = std::mem::take(&mut stage.digests);
         *queue_fronts = std::mem::take(&mut stage.queue_fronts);
         *expiry_cursors = std::mem::take(&mut stage.expiry_cursors);
         *highest_ids = std::mem::take(&mut stage.highest_ids);

@@ -24,8 +24,13 @@ pub struct Stats {
 }
 
 impl Stats {
+    /// The share of one document.
+    pub(crate) fn of(id: &str, rev: u64, body: &[u8]) -> Stats {
+        Stats { count: 1, bytes: body.len() as u64, digest: hash(id, rev, body) }
+    }
+
     pub fn add(&mut self, id: &str, rev: u64, body: &[u8]) {
-        *self = self.plus(Stats { count: 1, bytes: body.len() as u64, digest: hash(id, rev, body) });
+        *self = self.plus(Stats::of(id, rev, body));
     }
 
     /// The wrapping sum, so either side may be a net decrease.
@@ -37,7 +42,7 @@ impl Stats {
         }
     }
 
-    fn minus(self, other: Stats) -> Stats {
+    pub(crate) fn minus(self, other: Stats) -> Stats {
         Stats {
             count: self.count.wrapping_sub(other.count),
             bytes: self.bytes.wrapping_sub(other.bytes),
@@ -46,7 +51,7 @@ impl Stats {
     }
 
     pub fn remove(&mut self, id: &str, rev: u64, body: &[u8]) {
-        *self = self.minus(Stats { count: 1, bytes: body.len() as u64, digest: hash(id, rev, body) });
+        *self = self.minus(Stats::of(id, rev, body));
     }
 
     /// The stored form: count u64, bytes u64, digest u128, big-endian.

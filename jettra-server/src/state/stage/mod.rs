@@ -5,6 +5,7 @@
 //! `queue` evicts system records.
 
 mod backlog;
+mod digest_cache;
 mod expiry;
 mod gaps;
 mod history;
@@ -32,6 +33,7 @@ use crate::planted::{self, Bug};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store, as_slice, is_empty_range};
 
+pub use digest_cache::DigestCache;
 pub use expiry::{ExpirySchedule, expiry_key};
 pub use gaps::Gaps;
 pub use queue::Queue;
@@ -118,6 +120,8 @@ pub struct Stage<'a> {
     pub gaps: Gaps,
     /// The documents of recently scanned collections.
     pub scan_cache: ScanCache,
+    /// The digests of recently written large documents.
+    pub digests: DigestCache,
     /// The value of the latest new index entry, with its id length and revision. The next entries usually share it.
     first_entry: Option<((u16, u64), Bytes)>,
     /// Keys from the first on and before the second that the store does not have. Only deletions reach it during a run.
@@ -196,6 +200,7 @@ impl<'a> Stage<'a> {
             expiry_cursors: ExpirySchedule::default(),
             gaps: Gaps::default(),
             scan_cache: ScanCache::default(),
+            digests: DigestCache::default(),
             first_entry: None,
             unstored: Vec::new()..Vec::new(),
             highest_ids: BTreeMap::new(),
@@ -267,6 +272,7 @@ impl<'a> Stage<'a> {
     /// Forgets what the current command has staged so far.
     pub fn discard(&mut self) {
         self.redo.discard();
+        self.digests.forget(self.rev);
         self.entry = Batch::default();
         self.saves = None;
         self.legacy_descriptions = LegacyDescriptions::default();

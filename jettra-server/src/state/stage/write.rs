@@ -34,10 +34,10 @@ impl Stage<'_> {
     ) -> Result<(), Halt> {
         let mut stats = self.stats(collection);
         if let Some((old, old_body)) = old.and_then(|old| Some((old, old.body()?))) {
-            stats.remove(id, old.rev, old_body);
+            stats = stats.minus(self.digests.of_old(collection, id, old.rev, old_body));
             self.scrub_out(collection, id, old.rev, old_body);
         }
-        stats.add(id, self.rev, &body);
+        stats = stats.plus(self.digests.of_new(collection, id, self.rev, &body));
         self.saved_bytes += body.len();
         self.redo.record(EffectKind::Save, collection, id, &body);
         self.scrub_in(collection, id, &body);
