@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::size_limits::describe_update;
 use crate::document::Value;
 use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
@@ -46,19 +47,23 @@ impl<'a> Detail<'a> {
         Some(out)
     }
 
+    /// `updated` is the previous version, if the change is an update.
     pub fn of_bson(
         &self,
+        stage: &mut Stage<'_>,
         operation: &str,
         document: Value<'_>,
-        update: Option<Vec<u8>>,
+        updated: Option<Value<'_>>,
         keeps_document: bool,
     ) -> Vec<u8> {
-        let mut out = Vec::with_capacity(96);
+        let mut out = Vec::with_capacity(512);
         let mut object = ObjectWriter::new(&mut out);
         push_string(object.key("op"), operation);
         object.key("_id").extend_from_slice(document.member("_id").map_or(b"null", Value::bytes));
         object.key("time").extend(self.now_ms.to_string().bytes());
-        update.into_iter().for_each(|update| object.key("update").extend(update));
+        if let Some(old) = updated {
+            describe_update(stage, object.key("update"), old, document);
+        }
         if keeps_document {
             object.key("doc").extend_from_slice(&document);
         }

@@ -196,7 +196,7 @@ pub(super) fn delete(
     let model = if is_expired { ValueModel::Json } else { ValueModel::Bson };
     let detail = Detail::new(stage, collection, Some(&old));
     let detail = match old.body().filter(|_| is_bson) {
-        Some(old) => Some(detail.of_bson("delete", model.value(old), None, false)),
+        Some(old) => Some(detail.of_bson(stage, "delete", model.value(old), None, false)),
         None => detail.of_json(),
     };
     stage.note_with_detail(collection, (db, col), &change, detail.as_deref());
@@ -329,17 +329,17 @@ fn one(
         }
         return Ok(written);
     }
-    let (operation, update) = match (live, &write.action) {
+    let (operation, updated) = match (live, &write.action) {
         (None, _) => ("insert", None),
         (Some((_, old)), Action::Rewrite(_) | Action::Update { .. }) => {
             stage.budget.charge(DIFFERENCE_BYTE_STEPS * (old.len() + body.len()) as u64)?;
-            ("update", Some(size_limits::describe_update(stage, model.value(old), model.value(&body))))
+            ("update", Some(model.value(old)))
         }
         (Some(_), _) => ("replace", None),
     };
     // The same entry may evict the document.
     let keeps_document = is_superseded || (detail.is_capped && !existed);
-    let detail = detail.of_bson(operation, model.value(&body), update, keeps_document);
+    let detail = detail.of_bson(stage, operation, model.value(&body), updated, keeps_document);
     stage.note_with_detail(collection, place, &Change::Saved { id: id.to_string() }, Some(&detail));
     Ok(written)
 }

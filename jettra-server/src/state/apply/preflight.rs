@@ -116,7 +116,8 @@ fn stored(stage: &Stage<'_>, write: &Write) -> Option<Bytes> {
 }
 
 fn check_description(old: &[u8], new: &[u8], total: &mut u64) -> Result<()> {
-    *total += difference::describe(ValueModel::Bson.value(old), ValueModel::Bson.value(new), 0).oversize.unwrap_or(0);
+    *total +=
+        difference::describe(&mut Vec::new(), ValueModel::Bson.value(old), ValueModel::Bson.value(new), 0).unwrap_or(0);
     if *total <= LEGACY_DESCRIPTION_BYTES {
         return Ok(());
     }

@@ -91,22 +91,24 @@ fn check_memory(subject: &str, bytes: u64, limit: u64, remedy: &str) -> Result<(
     Err(Error::too_large(message).with("limit", limit))
 }
 
-/// The description of an update for the change log.
+/// Appends the description of an update for the change log.
 ///
 /// Level 8 has no limit, and version 0.2 may have logged an update whose description fits in no memory. That one is stored in
 /// the short form too, but counted at its full length. Only the length affects later commands, through the retention of
 /// changes, and no digest covers descriptions, so both versions keep deciding alike.
-pub(super) fn describe_update(stage: &mut Stage<'_>, old: Value<'_>, new: Value<'_>) -> Vec<u8> {
+pub(super) fn describe_update(stage: &mut Stage<'_>, out: &mut Vec<u8>, old: Value<'_>, new: Value<'_>) {
     if stage.core.feature_level >= feature::SIZE_LIMITS {
-        return difference::describe(old, new, 0).json;
+        difference::describe(out, old, new, 0);
+        return;
     }
+
+    let start = out.len();
     let legacy = &mut stage.legacy_descriptions;
-    let description = difference::describe(old, new, LEGACY_DESCRIPTION_BYTES.saturating_sub(legacy.full_bytes));
-    if let Some(full_bytes) = description.oversize {
+    let allowance = LEGACY_DESCRIPTION_BYTES.saturating_sub(legacy.full_bytes);
+    if let Some(full_bytes) = difference::describe(out, old, new, allowance) {
         legacy.full_bytes += full_bytes;
-        legacy.omitted_bytes += full_bytes - description.json.len() as u64;
+        legacy.omitted_bytes += full_bytes - (out.len() - start) as u64;
     }
-    description.json
 }
 
 /// Truncates the message of an error and omits long details, because errors are stored for retries.
