@@ -5,12 +5,15 @@
 
 use super::extended::{StoredBinary, Typed, is_wrapped};
 use super::json::{skip_string, skip_value, unquote};
+use super::steps::Shape;
 use super::{ValueModel, too_large, zero_names};
 use crate::error::{Error, Result};
 use crate::{feature, limits};
 
 /// No JSON grows by more than this factor as BSON.
 const MAX_BSON_GROWTH: usize = 8;
+/// No value grows by more bytes: its type, its index in an array, and a decimal.
+const MAX_VALUE_GROWTH: usize = 32;
 /// The length and the final zero byte of a document or a string.
 const FRAME_BYTES: usize = 5;
 /// The type of an element and the zero byte after its name.
@@ -110,7 +113,15 @@ impl BsonSize {
 
 /// The size of a document or an array as BSON, if it exceeds `limit`. Short text is not scanned.
 pub fn bson_bytes_over(json: &[u8], model: ValueModel, limit: usize) -> Option<usize> {
-    (json.len() > limit / MAX_BSON_GROWTH).then(|| BsonSize::of(json, model).bytes).filter(|bytes| *bytes > limit)
+    if json.len() <= limit / MAX_BSON_GROWTH || max_bson_bytes(json) <= limit {
+        return None;
+    }
+    Some(BsonSize::of(json, model).bytes).filter(|bytes| *bytes > limit)
+}
+
+/// An upper bound of the size as BSON that is far cheaper than [`BsonSize::of`].
+fn max_bson_bytes(json: &[u8]) -> usize {
+    json.len() + MAX_VALUE_GROWTH * Shape::bound(json).values as usize
 }
 
 /// The limits on a document that is written.
@@ -186,4 +197,24 @@ impl DocumentLimit {
 fn too_large_as(format: &str, bytes: usize, limit: usize) -> Error {
     Error::too_large(format!("the document has {bytes} bytes as {format} and the limit is {limit}; split it"))
         .with("limit", limit as u64)
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn the_bound_is_at_least_the_size(
+            value in r#"0|1e999|0\.5|""|\[\]|\[\[0\]\]|\{"":0\}|\{"\$numberDecimal":"0"\}|\{"\$code":"","\$scope":\{\}\}"#,
+            count in 0..200_usize,
+        ) {
+            let json = format!("[{}]", vec![value; count].join(","));
+            for model in [ValueModel::Json, ValueModel::Bson] {
+                prop_assert!(BsonSize::of(json.as_bytes(), model).bytes <= max_bson_bytes(json.as_bytes()));
+            }
+        }
+    }
 }

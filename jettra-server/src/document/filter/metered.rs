@@ -1,5 +1,7 @@
 //! A filter that `apply` evaluates against a step budget.
 
+use std::cell::OnceCell;
+
 use super::cost::Rate;
 use super::{Condition, Filter, Test};
 use crate::document::steps::{Shape, StepBudget};
@@ -64,11 +66,21 @@ impl MeteredFilter {
     /// # Errors
     /// `too_large` if the budget is exceeded, and the errors of expressions.
     pub fn matches(&self, document: &[u8], budget: &StepBudget) -> Result<bool> {
+        self.matches_measuring(document, &OnceCell::new(), budget)
+    }
+
+    /// Like [`Self::matches`]. If the charge needs the document's shape, it is taken from `shape` or left there.
+    pub(crate) fn matches_measuring(
+        &self,
+        document: &[u8],
+        shape: &OnceCell<Shape>,
+        budget: &StepBudget,
+    ) -> Result<bool> {
         let max_estimate = if self.collation.is_simple() { MAX_ESTIMATED_STEPS } else { MAX_COLLATED_STEPS };
 
         match self.rate.map(|rate| rate.steps(Shape::bound(document))) {
             Some(estimate) if estimate <= max_estimate => budget.charge(self.collation.scale(estimate))?,
-            _ => self.filter.charge(budget, document, Shape::of(document))?,
+            _ => self.filter.charge(budget, document, *shape.get_or_init(|| Shape::of(document)))?,
         }
         self.filter.test.holds_within(self.filter.model.value(document), budget)
     }

@@ -1,9 +1,14 @@
 //! Updates that `apply` evaluates against a step budget.
 
 use super::{Form, Update, UpdateTime};
-use crate::document::Filter;
+use crate::document::json::MAX_DEPTH;
 use crate::document::steps::{Shape, StepBudget};
+use crate::document::{Filter, compose};
 use crate::error::Result;
+
+/// Operators add the levels of an operand, those of a path (at most 32), and a few for an array and a BSON type. If the
+/// document and the operands have this many together, the result needs no check.
+const SAFE_DEPTH: u64 = MAX_DEPTH as u64 - 40;
 
 impl Update {
     /// Like [`Update::apply_matched`] inside `apply`.
@@ -17,14 +22,33 @@ impl Update {
         time: UpdateTime,
         budget: &StepBudget,
     ) -> Result<Vec<u8>> {
+        self.apply_measured(document, None, filter, time, budget)
+    }
+
+    /// Like [`Update::apply_within`], for a caller that may know the shape of the document.
+    pub(crate) fn apply_measured(
+        &self,
+        document: &[u8],
+        shape: Option<Shape>,
+        filter: &Filter,
+        time: UpdateTime,
+        budget: &StepBudget,
+    ) -> Result<Vec<u8>> {
         if let Form::Pipeline(pipeline) = &self.form {
             let new = pipeline.run(document, Some(budget))?;
             budget.charge(self.steps(Shape::of(&new)))?;
             return self.replaced(document, &new);
         }
 
-        let steps = self.steps(Shape::of(document));
+        let shape = shape.unwrap_or_else(|| Shape::of(document));
+        let steps = self.steps(shape);
         budget.charge(if self.compares_values() { self.collation.scale(steps) } else { steps })?;
+
+        if self.operand_depth.is_some_and(|depth| shape.depth + depth <= SAFE_DEPTH) {
+            let new = self.changed(document, filter, time, false)?;
+            debug_assert!(compose::check_depth(&new).is_ok());
+            return Ok(new);
+        }
         self.apply_matched(document, filter, time)
     }
 
@@ -37,6 +61,33 @@ impl Update {
             self.apply_within(&self.seed(filter, time)?, filter, time, budget)
         } else {
             self.upserted(filter, time)
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::document::ValueModel;
+
+    proptest! {
+        #[test]
+        fn the_depth_limit_is_that_of_an_unmetered_update(stored in 1..99_usize, operand in 1..98_usize, names in 1..33_usize) {
+            let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
+            let document = format!(r#"{{"a":{}}}"#, nested(stored));
+            let path = vec!["b"; names].join(".");
+            let push = format!(r#"{{"$push":{{"{path}":{}}}}}"#, nested(operand));
+            let rename = format!(r#"{{"$rename":{{"a":"{path}"}}}}"#);
+
+            for text in [push, rename] {
+                let update = Update::parse(text.as_bytes(), ValueModel::Bson).unwrap();
+                let all = Filter::all(ValueModel::Bson);
+                let budget = StepBudget::new(u64::MAX);
+                let metered = update.apply_within(document.as_bytes(), &all, UpdateTime::of_ms(0), &budget);
+                prop_assert_eq!(metered.ok(), update.apply(document.as_bytes(), 0).ok());
+            }
         }
     }
 }

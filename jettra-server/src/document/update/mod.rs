@@ -66,6 +66,8 @@ pub struct Update {
     collation: Collation,
     /// The length of the update and its array filters, as a measure of the work for one array element.
     bytes: usize,
+    /// An upper bound of the nesting in its operands, if all of them are literals.
+    operand_depth: Option<u64>,
     /// Whether all of its operators are among those that `apply` evaluates.
     has_replicated_operators: bool,
     model: ValueModel,
@@ -233,6 +235,7 @@ impl Update {
             array_filters: ArrayFilters::default(),
             collation: Collation::default(),
             bytes: 0,
+            operand_depth: None,
             has_replicated_operators: true,
             semantics: Semantics::Latest,
             model,
@@ -271,6 +274,20 @@ impl Update {
     }
 
     fn applied(&self, document: &[u8], filter: &Filter, time: UpdateTime, is_insert: bool) -> Result<Vec<u8>> {
+        let after = self.changed(document, filter, time, is_insert)?;
+        compose::check_depth(&after)?;
+
+        if self.model.is_bson()
+            && self.is_replacement()
+            && let Some(id) = self.model.value(document).member("_id")
+        {
+            return Ok(with_id_first(&id, &after));
+        }
+        Ok(after)
+    }
+
+    /// The new document, whose depth has not been checked.
+    fn changed(&self, document: &[u8], filter: &Filter, time: UpdateTime, is_insert: bool) -> Result<Vec<u8>> {
         let document = self.model.value(document);
         let id = document.member("_id");
         let after = match &self.form {
@@ -315,11 +332,7 @@ impl Update {
                 self.model,
             ));
         }
-        compose::check_depth(&after)?;
-        match id.filter(|_| self.model.is_bson() && matches!(self.form, Form::Replacement(_))) {
-            Some(id) => Ok(with_id_first(&id, &after)),
-            None => Ok(after),
-        }
+        Ok(after)
     }
 }
 

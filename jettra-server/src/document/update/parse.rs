@@ -11,6 +11,7 @@ use crate::document::names::shown_in;
 use crate::document::numeric::Numeric;
 use crate::document::path::Path;
 use crate::document::place::{Place, quoted, unknown};
+use crate::document::steps::Shape;
 use crate::document::table::{self, Entry, entry};
 use crate::document::value::{Kind, Value};
 use crate::document::{ParseMode, ValueModel, date_literal, json};
@@ -162,7 +163,14 @@ impl Update {
         }
         has_replicated_operators &= !changes.list.iter().any(|(name, _)| is_insert_only(name));
         array_filters.check_used(&used, &top.below("arrayFilters"))?;
-        Ok(Update { array_filters, bytes, has_replicated_operators, ..Update::of(Form::Changes(changes), model) })
+        let operand_depth = Some(Shape::bound(&json).depth);
+        Ok(Update {
+            array_filters,
+            bytes,
+            operand_depth,
+            has_replicated_operators,
+            ..Update::of(Form::Changes(changes), model)
+        })
     }
 }
 

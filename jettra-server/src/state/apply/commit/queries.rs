@@ -91,7 +91,7 @@ impl<'a> Queries<'a> {
                 if unchanged.covers(&query.observed.paths) {
                     continue;
                 }
-                if query.filter.matches(&document, budget)?
+                if query.filter.matches_measuring(&document, &shape.into(), budget)?
                     && !query.stopped_before(id, inserted, document, shape, budget)?
                 {
                     return Ok(true);

@@ -3,6 +3,8 @@
 //! A failure of a filter, a pipeline or a `RETURNING` column declines the command. The proposer then evaluates the
 //! statement itself and reports the error, so those messages are not replicated.
 
+use std::cell::{Cell, OnceCell};
+
 use bytes::Bytes;
 use serde_json::Value as Json;
 
@@ -10,7 +12,7 @@ use super::declined;
 use crate::document::environment::PARSE_STEPS;
 use crate::document::expression::Expression;
 use crate::document::filter::MeteredFilter;
-use crate::document::steps::StepBudget;
+use crate::document::steps::{Shape, StepBudget};
 use crate::document::type_loss::without_id_hint;
 use crate::document::update::{Update, UpdatePipeline, UpdateTime};
 use crate::document::{Document, DocumentId, Environment, Filter, IdentifiedDocument, ValueModel, zero_names};
@@ -68,6 +70,8 @@ pub struct Program<'a> {
     condition: Option<Expression>,
     /// See [`Extension::columns`].
     columns: Vec<Expression>,
+    /// The last match that the filter has measured, which is usually the document to update.
+    measured: Cell<Option<(Bytes, Shape)>>,
 }
 
 impl<'a> Program<'a> {
@@ -85,7 +89,16 @@ impl<'a> Program<'a> {
         }
 
         let filter = MeteredFilter::basic(filter);
-        Ok(Program { command, budget, level, filter, update, condition: None, columns: Vec::new() })
+        Ok(Program {
+            command,
+            budget,
+            level,
+            filter,
+            update,
+            condition: None,
+            columns: Vec::new(),
+            measured: Cell::new(None),
+        })
     }
 
     fn parse_extended(
@@ -111,6 +124,7 @@ impl<'a> Program<'a> {
             update: command.update.as_ref().map(|edit| edit.parse(environment, level, model, budget)).transpose()?,
             condition: extension.condition.as_ref().map(expression).transpose()?,
             columns: extension.columns.iter().map(expression).collect::<Result<_>>()?,
+            measured: Cell::new(None),
         })
     }
 
@@ -119,10 +133,13 @@ impl<'a> Program<'a> {
         self.filter.filter().test.compares_strings() || self.update.as_ref().is_some_and(Update::compares_values)
     }
 
-    pub fn matches(&self, document: &[u8]) -> Result<bool> {
-        if !self.filter.matches(document, self.budget).map_err(|_| declined())? {
+    pub fn matches(&self, document: &Bytes) -> Result<bool> {
+        let shape = OnceCell::new();
+        if !self.filter.matches_measuring(document, &shape, self.budget).map_err(|_| declined())? {
             return Ok(false);
         }
+        self.measured.set(shape.get().map(|shape| (document.clone(), *shape)));
+
         let Some(condition) = &self.condition else { return Ok(true) };
 
         let value = condition.evaluate_decoded(document, self.budget).map_err(|_| declined())?;
@@ -134,7 +151,9 @@ impl<'a> Program<'a> {
         let Some(update) = &self.update else { return Ok(Some(Action::Delete { id: id.clone() })) };
         let model = self.command.model;
 
-        let json = self.checked(update.apply_within(old, self.filter.filter(), time, self.budget), old)?;
+        let measured = self.measured.take().filter(|(body, _)| body.as_ptr_range() == old.as_ptr_range());
+        let shape = measured.map(|(_, shape)| shape);
+        let json = self.checked(update.apply_measured(old, shape, self.filter.filter(), time, self.budget), old)?;
         if json == old {
             return Ok(None);
         }

@@ -230,7 +230,7 @@ impl Search<'_> {
     }
 
     /// Charges for a document that was read from the store, and returns whether it matches.
-    fn test(&self, body: &[u8]) -> Result<bool> {
+    fn test(&self, body: &Bytes) -> Result<bool> {
         self.program.budget.charge(LOOKUP_STEPS + body.len() as u64)?;
         Ok(self.program.matches(body)?)
     }
