@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
+use smol_str::SmolStr;
 
 use super::expression::Expression;
 use super::field_set::FieldSet;
@@ -20,7 +21,7 @@ const DIGEST_BYTES: usize = 16;
 /// The approximate size of a member in the log, without its name.
 const MEMBER_BYTES: usize = 16;
 
-type Members = BTreeMap<String, PathSet>;
+type Members = BTreeMap<SmolStr, PathSet>;
 
 /// A selection from a value. It distinguishes only the members of objects: a path that reaches an array or a scalar
 /// selects all of it.
@@ -44,7 +45,7 @@ impl PathSet {
             if depth == MAX_DEPTH || !patch.is_object() {
                 return PathSet::All;
             }
-            PathSet::Only(patch.members().map(|(name, part)| (name.into_owned(), below(part, depth + 1))).collect())
+            PathSet::Only(patch.members().map(|(name, part)| (SmolStr::new(name), below(part, depth + 1))).collect())
         }
         below(patch, 0)
     }
@@ -55,9 +56,26 @@ impl PathSet {
 
     /// Adds the value at a path, given as its names.
     pub fn add_names<'a>(&mut self, names: impl IntoIterator<Item = &'a str>) {
-        let names: Vec<&str> = names.into_iter().take(MAX_DEPTH).collect();
-        let inside = |part, name: &&str| PathSet::Only([((*name).to_owned(), part)].into());
-        self.add(&names.iter().rev().fold(PathSet::All, inside));
+        self.add_below(&mut names.into_iter().take(MAX_DEPTH));
+    }
+
+    fn add_below<'a>(&mut self, names: &mut impl Iterator<Item = &'a str>) {
+        if let PathSet::Except(_) = self {
+            let mut path = PathSet::Nothing;
+            path.add_below(names);
+            return self.add(&path);
+        }
+        let Some(name) = names.next() else {
+            *self = PathSet::All;
+            return;
+        };
+
+        if let PathSet::Nothing = self {
+            *self = PathSet::Only(Members::new());
+        }
+        if let PathSet::Only(members) = self {
+            members.entry(name.into()).or_default().add_below(names);
+        }
     }
 
     pub fn add_path(&mut self, path: &Path) {
@@ -173,7 +191,7 @@ impl PathSet {
 impl From<FieldSet> for PathSet {
     fn from(fields: FieldSet) -> PathSet {
         let Some(names) = fields.names() else { return PathSet::All };
-        PathSet::Only(names.iter().map(|name| (name.to_string(), PathSet::All)).collect())
+        PathSet::Only(names.iter().map(|name| (SmolStr::new(name), PathSet::All)).collect())
     }
 }
 
@@ -203,7 +221,7 @@ mod tests {
 
     fn path_set() -> impl Strategy<Value = PathSet> {
         prop_oneof![Just(PathSet::Nothing), Just(PathSet::All)].prop_recursive(2, 8, 2, |part| {
-            let members = prop::collection::btree_map("[ab]", part, 0..3);
+            let members = prop::collection::btree_map("[ab]".prop_map(SmolStr::new), part, 0..3);
             prop_oneof![members.clone().prop_map(PathSet::Only), members.prop_map(PathSet::Except)]
         })
     }
@@ -219,6 +237,14 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn adding_a_path_is_a_union(mut set in path_set(), names in prop::collection::vec("[ab]", 0..3)) {
+            let mut union = set.clone();
+            union.add(&names.iter().rfold(PathSet::All, |part, name| PathSet::Only([(name.into(), part)].into())));
+            set.add_names(names.iter().map(String::as_str));
+            prop_assert_eq!(set, union);
+        }
+
         #[test]
         fn a_set_detects_every_change_that_a_covered_set_detects(first in path_set(), second in path_set()) {
             let mut union = first.clone();

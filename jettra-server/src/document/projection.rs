@@ -272,7 +272,7 @@ impl Tree {
             None if are_shown => PathSet::All,
             None => PathSet::Nothing,
         };
-        let members = self.0.iter().map(|(name, part)| (name.clone(), reads(part))).collect();
+        let members = self.0.iter().map(|(name, part)| (name.as_str().into(), reads(part))).collect();
         if are_shown { PathSet::Only(members) } else { PathSet::Except(members) }
     }
 

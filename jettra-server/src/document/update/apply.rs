@@ -4,8 +4,11 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
+use smallvec::SmallVec;
+
 use super::BitOperation;
-use super::{Action, Change, Changes, Outcome, Update, UpdateTime, arrays};
+use super::changes::FEW_CHANGES;
+use super::{Action, Change, Changes, Outcome, Update, UpdateTime, arrays, buffer_for};
 use crate::document::ValueModel;
 use crate::document::compose::{self, ArrayWriter, ObjectWriter};
 use crate::document::date::Moment;
@@ -71,11 +74,12 @@ impl Context<'_> {
 impl Changes {
     /// The object after the changes; `None` where it stays as it is.
     pub(super) fn of_object<'a>(&'a self, old: Value<'a>, context: Context<'a>) -> Result<Option<Vec<u8>>> {
-        let mut out = Vec::with_capacity(old.len() + 64);
+        let mut out = buffer_for(&old);
         let mut object = ObjectWriter::new(&mut out);
-        let (mut is_changed, mut are_there) = (false, vec![false; self.list.len()]);
+        let mut is_changed = false;
+        let mut are_there = SmallVec::<[bool; FEW_CHANGES]>::from_elem(false, self.list.len());
         for field in Fields::of_object(old.bytes()).into_iter().flatten().map_while(Result::ok) {
-            let place = self.places.get(&*field.key()).copied();
+            let place = self.position(&field.key());
             let change = place.and_then(|place| Some((self.list.get(place)?, are_there.get_mut(place)?)));
             let outcome = match change {
                 None => Outcome::Kept,
@@ -133,7 +137,7 @@ impl Changes {
             let merged = change.merged_with(changes.remove(&index))?;
             changes.insert(index, merged);
         }
-        let mut out = Vec::with_capacity(old.len() + 64);
+        let mut out = buffer_for(&old);
         let mut array = ArrayWriter::new(&mut out);
         let (mut is_changed, mut length) = (false, 0);
         for element in old.elements() {
@@ -156,7 +160,8 @@ impl Changes {
 
     /// The same for an array whose elements are selected by `$[…]`.
     fn of_selected(&self, old: Value<'_>, context: Context<'_>) -> Result<Option<Vec<u8>>> {
-        let (mut out, mut is_changed) = (Vec::with_capacity(old.len() + 64), false);
+        let mut out = buffer_for(&old);
+        let mut is_changed = false;
         let mut array = ArrayWriter::new(&mut out);
         for element in old.elements() {
             context.charge(&element)?;

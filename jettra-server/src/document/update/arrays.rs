@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 
-use super::{MAX_OPERANDS, Outcome};
+use super::{MAX_OPERANDS, Outcome, buffer_for};
 use crate::document::compose::ArrayWriter;
 use crate::document::extended::is_dbref_field;
 use crate::document::filter::{ElementTest, Place, quoted};
@@ -72,7 +72,7 @@ impl Push {
             Some(slice) if slice < 0 => place(slice, all.len())..all.len(),
             Some(slice) => 0..place(slice, all.len()),
         };
-        let mut out = Vec::with_capacity(old.len() + 64);
+        let mut out = buffer_for(&old);
         let mut array = ArrayWriter::new(&mut out);
         all.get(kept).unwrap_or_default().iter().for_each(|element| array.push(element));
         array.end();
@@ -107,7 +107,7 @@ fn appended<'a>(old: &[u8], values: impl Iterator<Item = &'a [u8]>) -> Outcome<'
     if values.peek().is_none() && old != b"[]" {
         return Outcome::Kept;
     }
-    let mut out = Vec::with_capacity(old.len() + 64);
+    let mut out = buffer_for(old);
     let mut array = ArrayWriter::new(&mut out);
     if let Some(elements) =
         old.strip_prefix(b"[").and_then(|rest| rest.strip_suffix(b"]")).filter(|all| !all.is_empty())

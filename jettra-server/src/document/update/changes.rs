@@ -5,7 +5,16 @@ use crate::document::ValueModel;
 use crate::document::model::caused_by;
 use crate::error::{Error, Result, ValueFault};
 
+/// Most updates change no more members of one object, and need no map.
+pub(super) const FEW_CHANGES: usize = 8;
+
 impl Changes {
+    /// The position of the change of a member.
+    pub(super) fn position(&self, name: &str) -> Option<usize> {
+        let mut first = self.list.iter().take(FEW_CHANGES);
+        first.position(|(own, _)| own.as_str() == name).or_else(|| self.places.get(name).copied())
+    }
+
     /// Adds an action at a valid path; `at` is the position of its operator.
     pub(super) fn insert(&mut self, path: &str, at: &str, action: Action, model: ValueModel) -> Result<()> {
         let mut change = Change::Here { at: at.into(), action };
@@ -26,14 +35,16 @@ impl Changes {
 
     /// Adds a change to a member. Returns false if it conflicts with an existing one.
     fn merge(&mut self, name: &str, change: Change) -> bool {
-        if let Some((_, known)) = self.places.get(name).and_then(|place| self.list.get_mut(*place)) {
+        if let Some((_, known)) = self.position(name).and_then(|place| self.list.get_mut(place)) {
             return known.merge(change);
         }
         // As in MongoDB, an array is updated either by `$[…]` or by position.
         if self.list.first().is_some_and(|(first, _)| first.starts_with("$[") != name.starts_with("$[")) {
             return false;
         }
-        self.places.insert(name.into(), self.list.len());
+        if self.list.len() >= FEW_CHANGES {
+            self.places.insert(name.into(), self.list.len());
+        }
         self.list.push((name.into(), change));
         true
     }

@@ -30,6 +30,8 @@ use std::borrow::Cow;
 use std::cell::Cell;
 use std::collections::BTreeMap;
 
+use smol_str::SmolStr;
+
 pub(crate) use apply::is_element_conflict;
 #[cfg(test)]
 pub(crate) use parse::reference;
@@ -86,8 +88,9 @@ enum Form {
 #[derive(Debug, Clone, Default)]
 struct Changes {
     /// In the order in which they were written.
-    list: Vec<(Box<str>, Change)>,
-    places: BTreeMap<Box<str>, usize>,
+    list: Vec<(SmolStr, Change)>,
+    /// The positions in `list` after the first few, which are searched directly.
+    places: BTreeMap<SmolStr, usize>,
     /// The path of the array, if one of the names is positional.
     array: Option<Box<str>>,
 }
@@ -97,7 +100,7 @@ enum Change {
     Inside(Changes),
     /// What happens to the value itself; `at` says where the operator stands.
     Here {
-        at: Box<str>,
+        at: SmolStr,
         action: Action,
     },
 }
@@ -139,6 +142,11 @@ enum Action {
 }
 
 type BitOperation = fn(i64, i64) -> i64;
+
+/// A buffer for the next version of a container, with room to grow without being moved.
+fn buffer_for(old: &[u8]) -> Vec<u8> {
+    Vec::with_capacity(old.len() + old.len() / 64 + 64)
+}
 
 /// What becomes of a value.
 enum Outcome<'a> {

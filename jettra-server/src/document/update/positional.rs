@@ -57,6 +57,10 @@ impl ArrayFilters {
 
     /// Checks a path that may have positional names, and adds its identifiers to `used`.
     pub fn check_path(&self, path: &str, used: &mut BTreeSet<String>, model: ValueModel) -> Result<()> {
+        if !path.contains('$') {
+            return Path::parse_with(path, model, true).map(drop);
+        }
+
         let invalid =
             |reason: &str| Err(Error::bad_request(format!("invalid path {}: {reason}", shown_in(path, model))));
         let is_positional = |name: &str| name == "$" || identifier(name).is_some();
