@@ -12,6 +12,9 @@ use crate::document::{Collation, Environment, ValueModel, date_literal, json};
 use crate::error::Result;
 use crate::feature;
 
+/// Equalities of this length are within all limits of the parser.
+const MAX_LOOKUP_BYTES: usize = 2 << 10;
+
 /// A filter in the log.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct LoggedFilter {
@@ -56,11 +59,9 @@ impl Filter {
                 return None;
             }
 
-            // The parser knows the operators and limits of the level. It must also restore every operand.
             let json = test.to_json();
-            let parsed = Filter::parse_beside(&json, &environment.place(level, self.model)).ok()?;
-            let is_same = parsed.test.is_metered() && parsed.to_json() == json;
-            String::from_utf8(json).ok().filter(|_| is_same)
+            let is_restored = is_lookup(test, &json, self.model) || is_restored(&json, &environment, level, self.model);
+            String::from_utf8(json).ok().filter(|_| is_restored)
         };
 
         if let Some(json) = encode(&self.test) {
@@ -72,6 +73,26 @@ impl Filter {
         let json = encode(&Test::All(kept)).unwrap_or_else(|| "{}".to_owned());
         (LoggedFilter { json, environment }, false)
     }
+}
+
+/// The parser knows the operators and limits of the level. It must also restore every operand.
+fn is_restored(json: &[u8], environment: &Environment, level: u64, model: ValueModel) -> bool {
+    Filter::parse_beside(json, &environment.place(level, model))
+        .is_ok_and(|parsed| parsed.test.is_metered() && parsed.to_json() == json)
+}
+
+/// Whether a filter only compares fields with strings and small integers, which every level restores.
+fn is_lookup(test: &Test, json: &[u8], model: ValueModel) -> bool {
+    let is_plain = |test: &Test| {
+        let Test::At(path, Condition::Equal(operand)) = test else { return false };
+        let is_integer = operand.bytes().len() <= 9 && operand.bytes().iter().all(u8::is_ascii_digit);
+        // In a `json` database, the parser converts a number that is compared with `_id`.
+        !path.text().contains('$')
+            && (operand.bytes().starts_with(b"\"") || (is_integer && (model.is_bson() || !path.is_id())))
+    };
+
+    let conditions = if let Test::All(tests) = test { &tests[..] } else { std::slice::from_ref(test) };
+    json.len() <= MAX_LOOKUP_BYTES && conditions.iter().all(is_plain)
 }
 
 /// Whether an operand is data, such as the key of a join, that would be parsed as a date literal.
@@ -105,6 +126,8 @@ impl Test {
 
 #[cfg(test)]
 mod tests {
+    use proptest::prelude::*;
+
     use super::*;
     use crate::document::Collate;
     use crate::document::filter::Operand;
@@ -134,6 +157,24 @@ mod tests {
 
             let (logged, is_exact) = filter.logged(feature::LEVEL);
             assert_eq!((logged.json.as_str(), is_exact), ("{}", false), "{data}");
+        }
+    }
+
+    proptest! {
+        #[test]
+        fn the_parser_restores_every_lookup(
+            conditions in prop::collection::vec((r"a|a\.0|_id", r#"0|-?[1-9][0-9]{0,11}|"(1|\$a|\\u0061|2020-01-01)""#), 0..4),
+            model in prop::sample::select(vec![ValueModel::Json, ValueModel::Bson]),
+        ) {
+            let equality = |(path, value): &(String, String)| {
+                Test::At(Path::parse(path, model).unwrap(), Condition::Equal(Operand::new(model.value(value.as_bytes()))))
+            };
+            let test = Test::All(conditions.iter().map(equality).collect());
+            let json = test.to_json();
+
+            for level in feature::EXTENDED_MODIFY..=feature::LEVEL {
+                prop_assert!(!is_lookup(&test, &json, model) || is_restored(&json, &Environment::default(), level, model));
+            }
         }
     }
 }
