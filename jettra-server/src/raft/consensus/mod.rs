@@ -2,12 +2,13 @@
 //!
 //! openraft's errors are converted to API errors here.
 //!
-//! - `propose`: proposals and read indexes
+//! - `propose`: proposals and read indexes; `batcher`: proposals that share an append
 //! - `membership`: membership changes
 //! - `elections`: pausing and leadership transfer; `step_down`: a leader that was removed
 //! - `picture`: Raft's status, and whether the known leader is still in contact
 //! - `upkeep`: log retention
 
+mod batcher;
 mod elections;
 mod membership;
 mod picture;
@@ -24,6 +25,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
+use self::batcher::Batcher;
 pub use self::picture::{Picture, Replication};
 pub use self::propose::{Committed, NotLeader};
 use self::upkeep::LogKeeper;
@@ -79,6 +81,7 @@ pub struct Consensus {
     cluster: String,
     applied: watch::Receiver<u64>,
     unapplied: Arc<Unapplied>,
+    batcher: Arc<Batcher>,
     in_flight: Arc<Semaphore>,
     /// The bytes of `in_flight` that one command takes at most.
     max_charged: usize,
@@ -164,6 +167,7 @@ impl Consensus {
             unapplied,
             max_charged: crate::limits::largest_share(settings.in_flight_bytes),
             in_flight: Arc::new(Semaphore::new((settings.in_flight_bytes / KIB).min(Semaphore::MAX_PERMITS))),
+            batcher: Arc::default(),
             commits: Arc::default(),
             peers,
             followers,

@@ -87,7 +87,7 @@ impl Consensus {
         })));
 
         let began = Instant::now();
-        if let Err(e) = self.raft.client_write_ff(Proposal(command), Some(responder)).await {
+        if let Err(e) = self.submit(Proposal(command), responder).await {
             return self.not_leader(RaftError::Fatal(e)).map(Err);
         }
         on_ordered();

@@ -1,0 +1,84 @@
+//! Passes the proposals of a busy leader to Raft in batches.
+//!
+//! tokio runs a task that was just woken before all others. Without batches, Raft's task would therefore run after every
+//! request, and append its single entry. A batch waits only for tasks that are ready to run, never for a timer.
+
+use std::sync::Arc;
+
+use openraft::alias::WriteResponderOf;
+use openraft::errors::Fatal;
+use parking_lot::Mutex;
+
+use super::{Consensus, Raft};
+use crate::raft::log::Proposal;
+use crate::raft::types::TypeConfig;
+use crate::sys::task;
+
+/// With fewer unapplied entries, a proposal is unlikely to get company and goes to Raft immediately.
+const MIN_UNAPPLIED: u64 = 2;
+/// How often a growing batch lets the other tasks run.
+const MAX_YIELDS: u64 = 4;
+
+type Responder = WriteResponderOf<TypeConfig>;
+type Batch = Vec<(Proposal, Option<Responder>)>;
+
+/// The proposals that Raft has not received yet. They count against the limit of bytes in flight.
+#[derive(Default)]
+pub(super) struct Batcher {
+    /// `None` unless [`Batcher::flush`] is running.
+    waiting: Mutex<Option<Batch>>,
+}
+
+impl Consensus {
+    /// Submits a proposal. Once this returns, no later proposal can precede it.
+    pub(super) async fn submit(&self, proposal: Proposal, responder: Responder) -> Result<(), Fatal<TypeConfig>> {
+        {
+            let mut waiting = self.batcher.waiting.lock();
+            if waiting.is_none() && self.is_busy_leader() {
+                *waiting = Some(Batch::new());
+                task::spawn(self.batcher.clone().flush(self.raft.clone()));
+            }
+            if let Some(batch) = &mut *waiting {
+                batch.push((proposal, Some(responder)));
+                return Ok(());
+            }
+        }
+
+        // Boxed, because openraft's large message would otherwise be a part of every waiting write.
+        Box::pin(self.raft.client_write_ff(proposal, Some(responder))).await
+    }
+
+    fn is_busy_leader(&self) -> bool {
+        let (_, next_index) = self.log.bounds();
+        next_index > self.applied_index() + MIN_UNAPPLIED && self.raft.is_leader()
+    }
+}
+
+impl Batcher {
+    /// Sends batches until no proposal waits.
+    async fn flush(self: Arc<Self>, raft: Raft) {
+        loop {
+            let batch = self.gather().await;
+            // If Raft has stopped, the proposers learn it from their dropped responders.
+            raft.write_many(batch).await.ok();
+
+            // Only now may proposals bypass the batcher again, or they could overtake this batch.
+            if self.waiting.lock().take_if(|next| next.is_empty()).is_some() {
+                return;
+            }
+        }
+    }
+
+    /// Takes the batch once it has stopped growing.
+    async fn gather(&self) -> Batch {
+        let count = || self.waiting.lock().as_ref().map_or(0, Vec::len);
+        for _ in 0..MAX_YIELDS {
+            let before = count();
+            tokio::task::yield_now().await;
+            if count() == before {
+                break;
+            }
+        }
+        self.waiting.lock().replace(Batch::new()).unwrap_or_default()
+    }
+}
