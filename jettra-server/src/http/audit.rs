@@ -1,7 +1,7 @@
 //! Records the denials, Basic logins, exports and backups of the HTTP port in the audit log.
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
-use std::net::IpAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::atomic::Ordering;
 
 use axum::http::Uri;
@@ -36,14 +36,14 @@ pub(super) struct RequestAudit<'a> {
 }
 
 impl<'a> RequestAudit<'a> {
-    pub fn new(cluster: &'a Cluster, route: &'static Route, parts: &Parts) -> Self {
+    pub fn new(cluster: &'a Cluster, route: &'static Route, parts: &Parts, peer: SocketAddr) -> Self {
         let scheme = parts.headers.get(AUTHORIZATION).and_then(|header| header.as_bytes().first_chunk::<6>());
         RequestAudit {
             cluster,
             route,
             uri: parts.uri.clone(),
             has_password: scheme.is_some_and(|scheme| scheme.eq_ignore_ascii_case(b"basic ")),
-            address: ConnectionInfo::of(parts).ok().map(|info| info.ends.peer.ip().to_canonical()),
+            address: Some(peer.ip().to_canonical()),
             user: SmolStr::default(),
             outcome: None,
         }

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
+use axum::body::Body;
 use axum::http::header::{AUTHORIZATION, X_CONTENT_TYPE_OPTIONS};
 use axum::http::request::Parts;
-use axum::http::{HeaderValue, Method, Response};
+use axum::http::{HeaderMap, HeaderValue, Method};
 use futures_util::FutureExt as _;
 use jettra_client::wire::ErrorCode;
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
 use crate::auth::{Basis, Origin, Principal, check_host, check_one_host, check_page, is_user_changed};
-use crate::cluster::Call;
 use crate::error::{Cause, Error, Result};
 use crate::http::app::App;
 use crate::http::audit::RequestAudit;
@@ -21,166 +21,224 @@ use crate::http::expected_cluster;
 use crate::http::header_names::{INDEX, LEADER, NODE, REQUEST_ID, RESOURCE_POLICY, ROLE};
 use crate::http::meter::Meter;
 use crate::http::proxy::client as proxy;
-use crate::http::request::{Query, Request, RequestHead, call};
-use crate::http::response::{self, insert, insert_copy};
+use crate::http::request::{self, Query, Request, RequestHead};
+use crate::http::response::{self, HttpResponse, Response, insert, insert_copy};
 use crate::http::route::{Access, Kind, Route};
 use crate::http::routes::health;
 use crate::http::routes::system::LIVEZ;
 use crate::http::span;
 use crate::limits;
-use crate::net::connection::Connection;
 use crate::service::access::MONITOR;
 
-/// Answers a request to a route.
+/// Serves a request to a route.
 pub(super) async fn serve(
     app: Arc<App>,
     meter: Arc<Meter>,
-    request: axum::extract::Request,
-) -> Response<axum::body::Body> {
-    let (route, started) = (meter.route, Instant::now());
-    let (parts, body) = request.into_parts();
+    info: Arc<ConnectionInfo>,
+    mut parts: Parts,
+    body: Body,
+) -> HttpResponse {
+    let route = meter.route;
+    let started = Instant::now();
     let id = app.request_ids.assign(&parts.headers);
-    let span = span::of(route, &id, &parts);
+    let span = span::of(route, &id, info.ends.peer);
     let expected = expected_cluster::of(&parts.headers).cloned();
-    let (mut answered, known) = enter(&app, route, parts, body, &id).instrument(span).await;
-    insert_copy(answered.headers_mut(), REQUEST_ID, &id);
-    if !known && let Some(expected) = &expected {
-        expected_cluster::confirm(&app, expected, answered.headers_mut());
-    }
-    meter.record(answered.status(), started.elapsed());
-    finish(&app, answered, known)
+
+    let audit = RequestAudit::new(&app.service.cluster, route, &parts, info.ends.peer);
+    let mut exchange =
+        Exchange { app: &app, route, info: &info, id: &id, expected: expected.as_ref(), audit, is_known: false };
+    let result = exchange.run(&mut parts, body).instrument(span.clone()).await;
+    let response = span.in_scope(|| exchange.respond(result));
+
+    meter.record(response.status(), started.elapsed());
+    response
 }
 
-/// Answers a request, and says whether the sender was let in.
-async fn enter(
-    app: &Arc<App>,
+/// One request, from its head to its response.
+struct Exchange<'a> {
+    app: &'a Arc<App>,
     route: &'static Route,
-    parts: Parts,
-    body: axum::body::Body,
-    id: &str,
-) -> (Response<axum::body::Body>, bool) {
-    let mut known = false;
-    // No route reads the body of a GET: it takes no memory while the request waits.
-    let body = if route.method == Method::GET { axum::body::Body::empty() } else { body };
-    let connection = ConnectionInfo::of(&parts).ok().map(|info| info.connection.clone());
-    let mut audit = RequestAudit::new(&app.service.cluster, route, &parts);
-    let entered = async {
+    info: &'a ConnectionInfo,
+    id: &'a str,
+    /// The cluster that the request names.
+    expected: Option<&'a HeaderValue>,
+    audit: RequestAudit<'a>,
+    /// Whether the caller is authenticated, and may learn about this node.
+    is_known: bool,
+}
+
+/// The result of checking a request's head.
+struct Admitted {
+    origin: Origin,
+    principal: Principal,
+    query: Query,
+}
+
+impl Exchange<'_> {
+    async fn run(&mut self, parts: &mut Parts, body: Body) -> Result<HttpResponse> {
+        let route = self.route;
+        // No route reads the body of a GET, so it takes no memory while the request waits.
+        let body = Some(body).filter(|_| route.method != Method::GET);
+
+        let admitted = self.admit(parts).await?;
+        let (request, _reserved) = self.read_request(admitted, parts, body).await?;
+        let response = self.call_handler(&request).await?;
+
+        // A public route that changes something is a login.
+        self.is_known |= route.method != Method::GET;
+        // Public responses are a part of the program, and take no memory of their own.
+        let budget = (route.access != Access::Public).then_some(&self.app.service.response_budget);
+        response.into_response_on(&self.info.connection, budget, route.method == Method::GET, request.headers)
+    }
+
+    /// Checks the request's origin, user and parameters.
+    async fn admit(&mut self, parts: &Parts) -> Result<Admitted> {
+        let service = &self.app.service;
+        let route = self.route;
         // Probes and pages do not need the state. A login does.
-        if route.access != Access::Public || route.method != Method::GET {
-            app.service.cluster.local.lifecycle.wait_started(app.service.config.request_timeout).await;
+        let is_public_read = route.access == Access::Public && route.method == Method::GET;
+        if !is_public_read {
+            service.cluster.local.lifecycle.wait_started(service.config.request_timeout).await;
         }
+
         // Before authentication, so that another cluster's credentials do not count as a failed login.
-        expected_cluster::check(app, expected_cluster::of(&parts.headers))?;
+        expected_cluster::check(self.app, self.expected)?;
         check_one_host(&parts.headers)?;
         if route.kind != Kind::Page || route.access == Access::Machine {
-            check_page(&parts.headers, authority(&parts))?;
+            check_page(&parts.headers, authority(parts))?;
         }
-        let origin = origin(app, &parts, route.access == Access::Machine)?;
-        audit.address = Some(origin.address);
+        let origin = origin(self.app, self.info, parts, route.access == Access::Machine);
+        self.audit.address = Some(origin.address);
         if route.access == Access::Public && route.path != LIVEZ {
-            app.service.auth.check_public(&origin).await?;
+            service.auth.check_public(&origin).await?;
         }
+
         let query = Query::parse(parts.uri.query().unwrap_or_default());
-        let basis = query.as_ref().map_or(Basis::Cluster, |query| basis(route, query));
-        let authorization = parts.headers.get(AUTHORIZATION).cloned();
-        let principal = if route.access == Access::Public && route.method == Method::GET {
-            let header = authorization.as_ref().and_then(|value| value.to_str().ok());
-            app.service.auth.recognize(header, &origin).await.unwrap_or_else(Principal::nobody)
+        let authorization = parts.headers.get(AUTHORIZATION);
+        let principal = if is_public_read {
+            let header = authorization.and_then(|value| value.to_str().ok());
+            service.auth.recognize(header, &origin).await.unwrap_or_else(Principal::nobody)
         } else {
-            authenticate(app, route.access, authorization.as_ref(), &origin, basis).await?
+            let basis = query.as_ref().map_or(Basis::Cluster, |query| basis(route, query));
+            authenticate(self.app, route.access, authorization, &origin, basis).await?
         };
-        audit.authenticated(&principal, ConnectionInfo::of(&parts)?);
+        self.audit.authenticated(&principal, self.info);
+
         let principal = authorize(route.access, principal)?;
         span::note_user(&principal);
-        if let Some(connection) = &connection
-            && let Access::Role(_) = route.access
-        {
-            come_in(app, connection, &principal, authorization.is_some())?;
+        if let Access::Role(_) = route.access {
+            self.info.connection.admit(&principal, &service.quotas.connections, authorization.is_some())?;
         }
-        known = route.access != Access::Public || !principal.is_nobody();
-        let mut query = query?;
+        self.is_known = route.access != Access::Public || !principal.is_nobody();
+
+        let query = query?;
         route.check(&query, &parts.headers)?;
+        Ok(Admitted { origin, principal, query })
+    }
+
+    /// Builds the handler's request, which takes the headers. Its body stays reserved until the second result is dropped.
+    async fn read_request(
+        &self,
+        admitted: Admitted,
+        parts: &mut Parts,
+        mut body: Option<Body>,
+    ) -> Result<(Request, Option<body::Body>)> {
+        let Admitted { origin, principal, mut query } = admitted;
+        let route = self.route;
         let path = percent_encoding::percent_decode_str(parts.uri.path()).decode_utf8();
         let path = path.map_err(|_| Error::bad_request("the path is not UTF-8"))?.into_owned();
-        let call_of = |query: &Query| {
-            call(query, &parts.headers, &principal, id, app.service.config.request_timeout)
-                .map(|call| Call { address: Some(origin.address), ..call })
+        let headers = std::mem::take(&mut parts.headers);
+
+        // The deadline includes the time in which the body arrives.
+        let timeout = self.app.service.config.request_timeout;
+        let mut call = request::call(&query, &headers, &principal, self.id, timeout)?;
+
+        let upload = body.take_if(|_| route.kind == Kind::Upload);
+        let whole = match body {
+            Some(body) => Some(self.read_body(body, &headers, &origin, &principal).await?),
+            None => None,
         };
-        let mut call = call_of(&query)?;
-        // A stranger may name a user and a password.
-        let limit = match (route.access, &route.method) {
-            (_, &Method::GET) => 0,
-            (Access::Public, _) => limits::PUBLIC_BODY,
-            _ => app.service.config.max_body_bytes,
-        };
-        // Strangers' bodies have a room of their own, so that they hold up strangers only; and questions no writes.
-        let bodies = match (route.access, route.kind) {
-            (Access::Public, _) => &app.public_bodies,
-            // A command may write.
-            (_, Kind::Read) if route.path != "/api/command" => &app.read_bodies,
-            _ => &app.service.request_budget,
-        };
-        let (mut whole, mut upload) = (None, None);
-        if route.kind == Kind::Upload {
-            upload = Some(body);
-        } else if limit > 0 {
-            let network = (route.access == Access::Public).then(|| origin.network());
-            let own = match &network {
-                Some(network) => Some(body::Own { all: &app.service.quotas.unauthenticated, of: network, free: 0 }),
-                None if app.service.quotas.bodies.exempts(&principal) => None,
-                None => Some(body::Own { all: &app.service.quotas.bodies, of: &principal.name, free: body::SHORT }),
-            };
-            let read = body::read(bodies, own, &parts.headers, body, limit, limit).await;
-            whole = Some(read.map_err(|e| match e.code() {
-                ErrorCode::TooLarge if route.access == Access::Public => login_too_large(),
-                _ => e,
-            })?);
-        }
-        let mut bytes = whole.as_ref().map(|b| body::without_mark(&b.bytes)).unwrap_or_default();
+        let mut bytes = whole.as_ref().map(|whole| body::without_mark(&whole.bytes)).unwrap_or_default();
         if route.body.move_parameters(route.parameter_names(), &mut bytes, &mut query)? {
-            call = call_of(&query)?;
+            call = request::call(&query, &headers, &principal, self.id, timeout)?;
         }
+        call.address = Some(origin.address);
+
         // A HEAD request is served as a GET, and the HTTP library drops the body.
-        let head = RequestHead { method: route.method.clone(), path, query, headers: parts.headers };
-        let deadline = call.deadline;
-        let mut request = Request::new(head, bytes, origin.clone(), principal, call);
+        let head = RequestHead { method: route.method.clone(), path, query, headers };
+        let mut request = Request::new(head, bytes, origin, principal, call);
         *request.upload.get_mut() = upload;
+        Ok((request, whole))
+    }
+
+    /// Reads a body within its memory budget. Logins and reads have their own, so that they cannot block writes.
+    async fn read_body(
+        &self,
+        body: Body,
+        headers: &HeaderMap,
+        origin: &Origin,
+        principal: &Principal,
+    ) -> Result<body::Body> {
+        let service = &self.app.service;
+        if self.route.access == Access::Public {
+            let network = origin.network();
+            let quota = body::Own { all: &service.quotas.unauthenticated, of: &network, free: 0 };
+            let limit = limits::PUBLIC_BODY;
+            let read = body::read(&self.app.public_bodies, Some(quota), headers, body, limit, limit).await;
+            return read.map_err(|e| if e.code() == ErrorCode::TooLarge { login_too_large() } else { e });
+        }
+
+        // A command may write.
+        let is_read = self.route.kind == Kind::Read && self.route.path != "/api/command";
+        let budget = if is_read { &self.app.read_bodies } else { &service.request_budget };
+        let quota = body::Own { all: &service.quotas.bodies, of: &principal.name, free: body::SHORT };
+        let quota = Some(quota).filter(|quota| !quota.all.exempts(principal));
+        let limit = service.config.max_body_bytes;
+        body::read(budget, quota, headers, body, limit, limit).await
+    }
+
+    /// Runs the request here or on the owner of its transaction. Rare branches are boxed, to keep the future small.
+    async fn call_handler(&self, request: &Request) -> Result<Response> {
+        let app = self.app;
+        let route = self.route;
         // Pages accept any parameters, so `tx` means nothing there.
-        let answered = match proxy::transaction_owner(&app.service, &request).filter(|_| route.kind != Kind::Page) {
-            // Boxed, to keep the future of every other request small.
-            Some(owner) => Box::pin(proxy::to_owner(&app.service, &owner, &request)).await,
+        let result = match proxy::transaction_owner(&app.service, request).filter(|_| route.kind != Kind::Page) {
+            Some(owner) => Box::pin(proxy::to_owner(&app.service, &owner, request)).await,
             None => {
-                let run = || (route.handler)(app, &request);
+                let run = || (route.handler)(app, request);
                 app.service.with_current_models(&request.context, run).await
             }
         };
-        let answer = match answered {
+
+        match result {
             // A partly applied request keeps its error, which reports how much was written.
             Err(e) if is_user_changed(&e) && !e.has_cause(Cause::PartlyApplied) => {
-                let again = authenticate(app, route.access, authorization.as_ref(), &origin, Basis::Cluster);
+                let authorization = request.headers.get(AUTHORIZATION);
+                let again = authenticate(app, route.access, authorization, &request.origin, Basis::Cluster);
                 let again = again.map(|principal| authorize(route.access, principal?)).boxed();
-                let limit = deadline.saturating_duration_since(Instant::now());
-                return Err(Box::pin(app.service.auth.error_for_changed_user(&e, limit, again)).await);
+                Err(Box::pin(app.service.auth.error_for_changed_user(&e, request.context.call.left(), again)).await)
             }
-            answered => answered?,
-        };
-        // What is public and changes something lets somebody in.
-        known |= route.method != Method::GET;
-        match &connection {
-            // What everybody may read is part of the program and takes no memory of its own.
-            Some(connection) => {
-                let room = (route.access != Access::Public).then_some(&app.service.response_budget);
-                answer.into_response_on(connection, room, route.method == Method::GET)
-            }
-            None => Ok(answer.into_response()),
+            result => result,
         }
-    };
-    let answered = entered.await.map_err(|e| app.service.cluster.local.retryable_if_corrupt(e));
-    audit.finish(answered.as_ref().err());
-    let answered = answered.unwrap_or_else(|e| {
-        span::of_failure(route, id).in_scope(|| response::error(e, &app.service.environment().random))
-    });
-    (answered, known)
+    }
+
+    /// Audits the result, and adds the common headers.
+    fn respond(self, result: Result<HttpResponse>) -> HttpResponse {
+        let service = &self.app.service;
+        let result = result.map_err(|e| service.cluster.local.retryable_if_corrupt(e));
+        self.audit.finish(result.as_ref().err());
+
+        let mut response = result.unwrap_or_else(|e| {
+            span::of_failure(self.route, self.id).in_scope(|| response::error(e, &service.environment().random))
+        });
+        insert_copy(response.headers_mut(), REQUEST_ID, self.id);
+        if !self.is_known
+            && let Some(expected) = self.expected
+        {
+            expected_cluster::confirm(self.app, expected, response.headers_mut());
+        }
+        finish(self.app, response, self.is_known)
+    }
 }
 
 /// The limit on bodies without credentials is fixed, so the error must not suggest raising `MaxBodyBytes`.
@@ -190,32 +248,27 @@ fn login_too_large() -> Error {
         .with("limit", limit as u64)
 }
 
-/// Notes what a connection's client has shown, and sends it away where it is on a place that is kept for others.
-fn come_in(app: &App, connection: &Connection, principal: &Principal, has_shown: bool) -> Result<()> {
-    connection.admit(principal, &app.service.quotas.connections, has_shown)
-}
-
 pub(super) fn authority(parts: &Parts) -> Option<&str> {
     parts.uri.authority().map(|authority| authority.as_str())
 }
 
 /// Where the request comes from. The name that this node was called by is looked at where somebody may be let in without
 /// credentials: until there is a password, and where the route `is_open` to this machine.
-pub(super) fn origin(app: &App, parts: &Parts, is_open: bool) -> Result<Origin> {
-    let info = ConnectionInfo::of(parts)?;
+pub(super) fn origin(app: &App, info: &ConnectionInfo, parts: &Parts, is_open: bool) -> Origin {
     let origin = Origin::of(&info.far_end, &parts.headers).through(&app.service.config.trusted_proxies, &parts.headers);
     if !is_open && !app.service.auth.is_protected_mode() {
-        return Ok(origin);
+        return origin;
     }
     let is_own = |name: &str| {
         app.hosts.iter().any(|host| host == name) || app.service.cluster.membership.admission.was_reached_as(name)
     };
-    Ok(origin.with_host(check_host(&parts.headers, authority(parts), info.ends.local, is_own)))
+    origin.with_host(check_host(&parts.headers, authority(parts), info.ends.local, is_own))
 }
 
 /// Whether the sender of a request to no route would be let in. Strangers are told nothing of the node.
 pub(super) async fn is_known(app: &App, parts: &Parts) -> bool {
-    let Ok(origin) = origin(app, parts, false) else { return false };
+    let Ok(info) = ConnectionInfo::of(parts) else { return false };
+    let origin = origin(app, info, parts, false);
     let header = parts.headers.get(AUTHORIZATION).and_then(|v| v.to_str().ok());
     app.service.auth.principal(header, &origin, Basis::ThisNode).await.is_ok()
 }
@@ -262,11 +315,11 @@ fn authorize(access: Access, principal: Principal) -> Result<Principal> {
 }
 
 /// Adds what every answer carries, and what those are told of the node who were let in.
-pub(super) fn finish(app: &App, mut response: Response<axum::body::Body>, known: bool) -> Response<axum::body::Body> {
+pub(super) fn finish(app: &App, mut response: HttpResponse, known: bool) -> HttpResponse {
     let headers = response.headers_mut();
     // An answer is what its type says, and for pages of this node alone.
-    insert(headers, X_CONTENT_TYPE_OPTIONS, "nosniff");
-    insert(headers, RESOURCE_POLICY, "same-origin");
+    headers.insert(X_CONTENT_TYPE_OPTIONS, const { HeaderValue::from_static("nosniff") });
+    headers.insert(RESOURCE_POLICY, const { HeaderValue::from_static("same-origin") });
     if !known {
         headers.remove(INDEX);
         return response;

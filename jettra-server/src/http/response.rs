@@ -176,7 +176,7 @@ impl Response {
         self
     }
 
-    /// The response on a connection, counted among the answers under way where there is a `room` for it.
+    /// The response on a connection, counted against `budget` if there is one. It reuses the memory of `spare_headers`.
     ///
     /// # Errors
     /// `busy` where there is no room for it, and it may be refused.
@@ -185,6 +185,7 @@ impl Response {
         by: &Arc<Connection>,
         budget: Option<&ResponseBudget>,
         may_refuse: bool,
+        spare_headers: HeaderMap,
     ) -> Result<HttpResponse> {
         let body = match std::mem::replace(&mut self.content, Content::Whole(Bytes::new())) {
             Content::Whole(bytes) => response_body::whole(bytes, self.permit.take(), budget, may_refuse, by)?,
@@ -199,16 +200,22 @@ impl Response {
             Content::Stream(body) => response_body::written(body, by),
         };
         self.content = Content::Stream(body);
-        Ok(self.into_response())
+        Ok(self.render(spare_headers))
     }
 
     pub(super) fn into_response(self) -> HttpResponse {
+        self.render(HeaderMap::new())
+    }
+
+    fn render(self, spare_headers: HeaderMap) -> HttpResponse {
         let mut response = HttpResponse::new(match self.content {
             Content::Whole(bytes) => Body::from(bytes),
             Content::Stream(body) => body,
         });
         *response.status_mut() = self.status;
         let headers = response.headers_mut();
+        *headers = spare_headers;
+        headers.clear();
         headers.reserve(USUAL_HEADERS);
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(self.content_type));
         if let Some(rev) = self.etag {

@@ -1,33 +1,77 @@
-//! Which function answers which path: the areas' tables behind the gate, and the calls between nodes.
+//! Finds the handler of a request: a row of the route table, or a call between nodes.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 
-use axum::Router;
+use axum::Extension;
 use axum::extract::State;
 use axum::routing::MethodRouter;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use jettra_client::wire::ErrorCode;
+use tower::ServiceExt as _;
 
 use crate::error::{Cause, Error};
 use crate::http::app::App;
+use crate::http::conn::info::ConnectionInfo;
 use crate::http::meter::Meter;
 use crate::http::middleware::{finish, is_known, serve};
-use crate::http::response;
+use crate::http::response::{self, HttpResponse};
 use crate::http::{routes, rpc};
 
+/// The routes of each path.
+type Table = HashMap<&'static str, Vec<Arc<Meter>>>;
+
 /// The router of all routes.
-pub fn router(app: Arc<App>) -> Router {
-    let mut paths: Vec<&'static str> = routes::all().map(|r| r.path).collect();
+pub struct Router {
+    app: Arc<App>,
+    table: Table,
+    /// Serves paths with parameters, `HEAD`, unknown routes and calls between nodes. Its layers cost nine allocations, so
+    /// a request that matches the table exactly bypasses it.
+    general: axum::Router,
+}
+
+impl Router {
+    pub fn new(app: Arc<App>) -> Self {
+        let mut table = Table::new();
+        for route in routes::all() {
+            table.entry(route.path).or_default().push(Arc::new(Meter::new(route)));
+        }
+        Router { general: general_router(app.clone(), &table), app, table }
+    }
+
+    /// Serves a request that has arrived on the connection `info`.
+    pub fn call(
+        &self,
+        info: Arc<ConnectionInfo>,
+        mut request: axum::extract::Request,
+    ) -> BoxFuture<'static, HttpResponse> {
+        let mut meters = self.table.get(request.uri().path()).into_iter().flatten();
+        if let Some(meter) = meters.find(|meter| meter.route.method == *request.method()) {
+            let (parts, body) = request.into_parts();
+            return serve(self.app.clone(), meter.clone(), info, parts, body).boxed();
+        }
+
+        request.extensions_mut().insert(info);
+        self.general.clone().oneshot(request).map(|Ok(response)| response).boxed()
+    }
+}
+
+fn general_router(app: Arc<App>, table: &Table) -> axum::Router {
+    let mut paths: Vec<&'static str> = table.keys().copied().collect();
     paths.sort_unstable();
-    paths.dedup();
-    let mut router = Router::new();
+
+    let mut router = axum::Router::new();
     for path in paths {
         let mut methods = MethodRouter::new();
         let mut allowed = Vec::new();
-        for route in routes::all().filter(|r| r.path == path) {
-            let meter = Arc::new(Meter::new(route));
-            let enter = move |State(app): State<Arc<App>>, request: axum::extract::Request| {
-                // In a box: the layers of the router would each copy all of its state.
-                Box::pin(serve(app, meter, request))
+        for meter in table[path].clone() {
+            let route = meter.route;
+            let enter = move |State(app): State<Arc<App>>,
+                              Extension(info): Extension<Arc<ConnectionInfo>>,
+                              request: axum::extract::Request| {
+                let (parts, body) = request.into_parts();
+                serve(app, meter, info, parts, body).boxed()
             };
             let filter = axum::routing::MethodFilter::try_from(route.method.clone());
             let Ok(filter) = filter else { continue };

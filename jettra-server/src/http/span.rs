@@ -4,16 +4,15 @@
 //! takes it along, and every line that is logged on the way stands in a span with it. So one search for an id shows the
 //! request on all nodes.
 
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use axum::http::HeaderMap;
-use axum::http::request::Parts;
 use smol_str::{SmolStr, format_smolstr};
 use tracing::Span;
 use tracing::field::Empty;
 
 use crate::auth::Principal;
-use crate::http::conn::info::ends;
 use crate::http::header_names::REQUEST_ID;
 use crate::http::route::{Kind, Route};
 use crate::sys::environment::Random;
@@ -50,15 +49,14 @@ fn is_plain(id: &str) -> bool {
 
 /// The span of a request. Reads and writes of one document are many and log little: theirs is there where the log is for
 /// debugging.
-pub(super) fn of(route: &Route, id: &str, parts: &Parts) -> Span {
-    let from = || ends(parts).map(|ends| ends.peer.to_string()).unwrap_or_default();
+pub(super) fn of(route: &Route, id: &str, peer: SocketAddr) -> Span {
     let (method, path) = (route.method.as_str(), route.path);
     match route.kind {
         Kind::Page | Kind::Plain | Kind::Read | Kind::WriteOne => {
-            tracing::debug_span!("request", id, method, path, from = from(), user = Empty)
+            tracing::debug_span!("request", id, method, path, from = peer.to_string(), user = Empty)
         }
         Kind::Write | Kind::Upload | Kind::Membership => {
-            tracing::info_span!("request", id, method, path, from = from(), user = Empty)
+            tracing::info_span!("request", id, method, path, from = peer.to_string(), user = Empty)
         }
     }
 }

@@ -12,6 +12,25 @@ async fn save(node: &Node, header: (&str, &str), body: &str) -> Answer {
     node.send(node.request("POST", THINGS).header(header.0, header.1).body(body.to_owned())).await
 }
 
+/// A `GET` is dispatched directly, and a `HEAD` by the general router.
+#[tokio::test(flavor = "multi_thread")]
+async fn get_and_head_have_the_same_headers_and_none_of_the_request() {
+    let node = Node::standalone(json!({})).await;
+    node.post(THINGS, r#"{"_id":"a"}"#).await.ok();
+    let head_of = async |method: &str, path: &str| {
+        let request = node.request(method, path).header("X-Request-Id", "same").header("X-Private", "1");
+        let mut response = node.send(request).await;
+        assert!(response.headers.remove("date").is_some() && response.headers.remove("x-jettra-index").is_some());
+        assert!(!response.headers.contains_key("x-private"));
+        (response.status, response.headers)
+    };
+
+    for query in ["&id=a", "&id=missing", "&unknown=1"] {
+        let path = format!("{THINGS}{query}");
+        assert_eq!(head_of("GET", &path).await, head_of("HEAD", &path).await, "{path}");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn an_idempotent_retry_gets_the_first_response_on_any_node() {
     let mut cluster = Cluster::start(3).await;

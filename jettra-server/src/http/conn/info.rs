@@ -20,8 +20,7 @@ pub struct Ends {
     pub local: SocketAddr,
 }
 
-/// The state that the requests of one connection share. It is a single request extension, because each extension costs an
-/// allocation per request.
+/// The state that the requests of one connection share.
 pub struct ConnectionInfo {
     pub connection: Arc<Connection>,
     pub ends: Ends,
@@ -33,7 +32,7 @@ pub struct ConnectionInfo {
 }
 
 impl ConnectionInfo {
-    /// The connection of a request.
+    /// The connection of a request that has passed through axum's router.
     pub fn of(parts: &Parts) -> Result<&ConnectionInfo> {
         let info = parts.extensions.get::<Arc<ConnectionInfo>>();
         info.map(Arc::as_ref).ok_or_else(|| Error::internal("a request without a connection"))

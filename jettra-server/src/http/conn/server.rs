@@ -1,23 +1,23 @@
 //! Connections: accepted up to a bound, HTTP/1.1 and HTTP/2 cleartext, finished before the node stops.
 
+use std::convert::Infallible;
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::body::HttpBody as _;
+use axum::body::{Body, HttpBody as _};
 use axum::extract::Request;
 use axum::http::Version;
 use axum::http::header::{CONNECTION, HeaderValue, UPGRADE};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::GracefulShutdown;
-use tower::ServiceExt as _;
 
 use crate::auth::FarEnd;
 use crate::http::app::App;
 use crate::http::conn::info::{ConnectionInfo, Ends};
 use crate::http::conn::request_line::RequestLineFilter;
 use crate::http::conn::tls;
-use crate::http::router::router;
+use crate::http::router::Router;
 use crate::limits;
 use crate::net::acceptor::{Accepted, Acceptor};
 use crate::net::connection::Wire;
@@ -34,7 +34,7 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
     let send_timeout = app.service.config.send_timeout;
     let tls = app.service.cluster.tls.clone();
     let cluster = app.service.cluster.clone();
-    let router = router(app);
+    let router = Arc::new(Router::new(app));
     let graceful = GracefulShutdown::new();
     // Who has not greeted yet when the node stops is not waited for.
     let (greeting, _) = tokio::sync::watch::channel(());
@@ -72,12 +72,11 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
         let own = place.connection().clone();
         let (http, watcher, mut stops) = (http.clone(), graceful.watcher(), greeting.subscribe());
         let service = move |in_the_clear: bool| {
-            hyper::service::service_fn(move |mut request: Request<hyper::body::Incoming>| {
+            hyper::service::service_fn(move |request: Request<hyper::body::Incoming>| {
                 if request.version() == Version::HTTP_2 {
                     own.carries_streams();
                 }
                 own.is_of_old(request.version() == Version::HTTP_10);
-                request.extensions_mut().insert(info.clone());
                 // Behind a request that makes another connection of this one, no other request begins.
                 let length = request.body().size_hint().exact().filter(|_| !request.headers().contains_key(UPGRADE));
                 let asking = own.asks(length);
@@ -85,19 +84,17 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
                 let closes = request.version() == Version::HTTP_11
                     && !request.uri().path().starts_with("/raft/")
                     && cluster.local.lifecycle.is_draining();
-                let answered = (!in_the_clear).then(|| router.clone().oneshot(request));
+                let answered = (!in_the_clear).then(|| router.call(info.clone(), request.map(Body::new)));
                 async move {
-                    let answered = match answered {
+                    let mut response = match answered {
                         Some(answered) => answered.await,
-                        None => Ok(tls::speaks_tls()),
+                        None => tls::speaks_tls(),
                     };
                     drop(asking);
-                    answered.map(|mut response| {
-                        if closes {
-                            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-                        }
-                        response
-                    })
+                    if closes {
+                        response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+                    }
+                    Ok::<_, Infallible>(response)
                 }
             })
         };

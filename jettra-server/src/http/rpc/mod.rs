@@ -34,6 +34,7 @@ use crate::auth::{Basis, Permission, check_one_host, check_page};
 use crate::document::names::shown;
 use crate::error::{Cause, Error, Result};
 use crate::http::app::App;
+use crate::http::conn::info::ConnectionInfo;
 use crate::http::middleware::{authority, origin};
 use crate::http::response::{self, HttpResponse, Response};
 use crate::peers::Admitted;
@@ -183,7 +184,7 @@ async fn status(State(app): State<Arc<App>>, request: axum::extract::Request) ->
         let (parts, _) = request.into_parts();
         check_one_host(&parts.headers)?;
         check_page(&parts.headers, authority(&parts))?;
-        let origin = origin(&app, &parts, false)?;
+        let origin = origin(&app, ConnectionInfo::of(&parts)?, &parts, false);
         let header = parts.headers.get("authorization").and_then(|v| v.to_str().ok());
         app.service.auth.principal(header, &origin, Basis::ThisNode).await?.require(Permission::Administer)?;
         Response::json(&app.service.cluster.status.renderer.live_members()?)
