@@ -8,6 +8,8 @@ use axum::body::{Body, HttpBody as _};
 use axum::extract::Request;
 use axum::http::Version;
 use axum::http::header::{CONNECTION, HeaderValue, UPGRADE};
+use futures_util::TryFutureExt as _;
+use futures_util::future::BoxFuture;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::server::conn::auto::Builder;
 use hyper_util::server::graceful::GracefulShutdown;
@@ -16,7 +18,7 @@ use crate::auth::FarEnd;
 use crate::http::app::App;
 use crate::http::conn::info::{ConnectionInfo, Ends};
 use crate::http::conn::request_line::RequestLineFilter;
-use crate::http::conn::tls;
+use crate::http::conn::{self_wakes, tls};
 use crate::http::router::Router;
 use crate::limits;
 use crate::net::acceptor::{Accepted, Acceptor};
@@ -110,16 +112,17 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
                 Err(e) => return tracing::debug!(peer = %peer, error = %e, "TLS handshake failed"),
             };
             let channel = RequestLineFilter::new(channel, place.connection().clone());
-            let connection = http.serve_connection_with_upgrades(TokioIo::new(channel), service(in_the_clear));
-            let connection = watcher.watch(connection.into_owned());
-            tokio::pin!(connection);
-            let ended = tokio::select! {
-                biased;
-                ended = &mut connection => ended,
-                () = place.connection().is_cut() => return,
+            let serving: BoxFuture<'static, ()> = {
+                let connection = http.serve_connection_with_upgrades(TokioIo::new(channel), service(in_the_clear));
+                let connection = watcher.watch(connection.into_owned());
+                Box::pin(
+                    connection.unwrap_or_else(move |e| tracing::debug!(peer = %peer, error = %e, "connection failed")),
+                )
             };
-            if let Err(e) = ended {
-                tracing::debug!(peer = %peer, error = %e, "connection failed");
+            tokio::select! {
+                biased;
+                () = self_wakes::absorb(serving) => {}
+                () = place.connection().is_cut() => {}
             }
         });
     }
