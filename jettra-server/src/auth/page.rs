@@ -3,11 +3,14 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use axum::http::HeaderMap;
 use axum::http::header::{HOST, ORIGIN};
+use axum::http::{HeaderMap, HeaderName};
+use smol_str::StrExt as _;
 
 use crate::document::names::shown;
 use crate::error::{Error, Result};
+
+const FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// Rejects two `Host` headers, because a proxy may have used the other one.
 ///
@@ -26,7 +29,7 @@ pub fn check_one_host(headers: &HeaderMap) -> Result<()> {
 /// # Errors
 /// `forbidden`, naming the page.
 pub fn check_page(headers: &HeaderMap, authority: Option<&str>) -> Result<()> {
-    let site = headers.get("sec-fetch-site");
+    let site = headers.get(FETCH_SITE);
     if site.is_some_and(|site| site.as_bytes().eq_ignore_ascii_case(b"cross-site")) {
         return Err(Error::forbidden("cross-site requests are not allowed"));
     }
@@ -56,7 +59,7 @@ pub fn check_host(
     is_own: impl Fn(&str) -> bool,
 ) -> Result<()> {
     let host = called(headers, authority)?;
-    let name = host_of(host).to_ascii_lowercase();
+    let name = host_of(host).to_ascii_lowercase_smolstr();
     let ip = name.trim_matches(['[', ']']).parse::<IpAddr>().map(|ip| ip.to_canonical());
     let allowed = match ip {
         // A literal address cannot be rebound: it must be one that this connection really has.

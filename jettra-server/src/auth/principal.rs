@@ -1,6 +1,6 @@
 //! The caller of a request, and the check of their permissions that both ports use.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use super::{ADMIN, Role};
 use crate::document::names::shown;
@@ -39,9 +39,10 @@ impl Principal {
     }
 
     pub(super) fn admin() -> Self {
+        static ROLES: LazyLock<Arc<Roles>> = LazyLock::new(|| Roles::admin().into());
         Principal {
             name: ADMIN.to_owned(),
-            roles: Roles::admin().into(),
+            roles: ROLES.clone(),
             rev: 0,
             token: None,
             authorization: Authorization::default(),

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
+use std::fmt::Display;
 use std::str::FromStr;
 use std::time::Duration;
 
 use axum::body::Body;
-use axum::http::header::{IF_MATCH, IF_NONE_MATCH};
+use axum::http::header::{AsHeaderName, IF_MATCH, IF_NONE_MATCH};
 use axum::http::{HeaderMap, Method};
 use bytes::Bytes;
 use parking_lot::Mutex;
@@ -15,6 +16,7 @@ use smol_str::SmolStr;
 use tokio::time::Instant;
 
 use super::fingerprint::Fingerprint;
+use super::header_names::{FORWARD, IDEMPOTENCY_KEY, SESSION};
 use crate::auth::{Origin, Principal};
 use crate::cluster::{AssumedModels, Call};
 use crate::document::names::shown;
@@ -233,7 +235,7 @@ impl Request {
         if self.headers.contains_key(IF_MATCH) && self.headers.contains_key(IF_NONE_MATCH) {
             return Err(Error::bad_request("send If-Match or If-None-Match, not both"));
         }
-        if let Some(text) = self.header("if-match")? {
+        if let Some(text) = self.header(IF_MATCH)? {
             let rev = text.strip_prefix("W/").unwrap_or(text).trim_matches('"').parse();
             let rev = rev.map_err(|_| {
                 Error::bad_request(format!(
@@ -243,7 +245,7 @@ impl Request {
             })?;
             return Ok(Some(Condition::Rev(rev)));
         }
-        match self.header("if-none-match")? {
+        match self.header(IF_NONE_MATCH)? {
             None => Ok(None),
             Some("*") => Ok(Some(Condition::Absent)),
             Some(other) => {
@@ -257,7 +259,7 @@ impl Request {
     /// # Errors
     /// `bad_request`.
     pub fn reject_idempotency_key(&self) -> Result<()> {
-        match ["idempotency-key", "jettra-session"].into_iter().find(|name| self.headers.contains_key(*name)) {
+        match [IDEMPOTENCY_KEY, SESSION].into_iter().find(|name| self.headers.contains_key(name)) {
             Some(name) => Err(Error::bad_request(format!(
                 "{name}: this route is not idempotent, because it is more than one write: leave the header out"
             ))),
@@ -270,7 +272,8 @@ impl Request {
     /// # Errors
     /// `bad_request` for a malformed header or both.
     fn key(&self) -> Result<Option<RequestKey>> {
-        let (key, session) = (self.header("idempotency-key")?, self.header("jettra-session")?);
+        let key = self.header(IDEMPOTENCY_KEY)?;
+        let session = self.header(SESSION)?;
         let principal = || self.context.principal.name.clone();
         match (key, session) {
             (None, None) => Ok(None),
@@ -321,8 +324,8 @@ impl Request {
     ///
     /// # Errors
     /// `bad_request` where it is not text, or given twice.
-    pub fn header(&self, name: &str) -> Result<Option<&str>> {
-        let mut values = self.headers.get_all(name).iter();
+    pub fn header(&self, name: impl AsHeaderName + Clone + Display) -> Result<Option<&str>> {
+        let mut values = self.headers.get_all(name.clone()).iter();
         let first = values.next();
         if values.next().is_some() {
             return Err(Error::bad_request(format!("{name}: the header appears twice: send it once")));
@@ -353,7 +356,7 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
             Error::bad_request(format!("timeout: {} is not a duration such as 500ms, 2s or 10 (seconds)", shown(text)))
         })?,
     };
-    let never = headers.get("x-jettra-forward").is_some_and(|v| v.as_bytes().eq_ignore_ascii_case(b"never"));
+    let never = headers.get(FORWARD).is_some_and(|v| v.as_bytes().eq_ignore_ascii_case(b"never"));
     let forward = !never && may_forward(query)?;
     let deadline = Instant::now() + limit.min(limits::TIMEOUT);
     Ok(Call {
