@@ -10,6 +10,7 @@ use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use smallvec::SmallVec;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::Notify;
 use tokio::time::{Instant, Sleep};
@@ -17,6 +18,9 @@ use tokio::time::{Instant, Sleep};
 use crate::auth::Principal;
 use crate::error;
 use crate::service::quotas::{Quota, QuotaPermit};
+
+/// The parts of a write up to this size are copied into one buffer.
+const MAX_JOINED_BYTES: usize = 2048;
 
 /// What the client of a connection has shown of itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -292,6 +296,13 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for Wire<S> {
         context: &mut Context<'_>,
         slices: &[IoSlice<'_>],
     ) -> Poll<Result<usize>> {
+        // A short copy and `send` cost less than `writev`, which passes through the kernel's file layer.
+        if slices.iter().map(|slice| slice.len()).sum::<usize>() <= MAX_JOINED_BYTES {
+            let mut joined = SmallVec::<[u8; MAX_JOINED_BYTES]>::new();
+            slices.iter().for_each(|slice| joined.extend_from_slice(slice));
+            return self.poll_write(context, &joined);
+        }
+
         let written = Pin::new(&mut self.stream).poll_write_vectored(context, slices);
         self.written(context, written)
     }
