@@ -1,7 +1,9 @@
-//! Failed leadership transfers, and heartbeats on slow disks and links.
+//! Leadership transfers, batches of proposals, and heartbeats on slow disks and links.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -74,6 +76,23 @@ fn a_leader_that_cannot_be_paused_accepts_writes_again() {
         leader.post("/api/cluster/pause", json!({ "node": "node1" })).await.error("conflict");
         leader.write("after").await;
         assert!(term(leader).await > before);
+    });
+}
+
+#[test]
+fn each_write_of_a_batch_gets_its_own_result() {
+    simulate(async |world| {
+        let cluster = Cluster::start(&world, 3).await;
+        let leader = &cluster.nodes[cluster.leader().await];
+        leader.write("before").await;
+
+        let save = async |id: usize| {
+            let saved = leader.post("/api/doc?db=shop&col=orders", json!({ "_id": id.to_string() })).await.ok();
+            assert_eq!(saved["id"], id.to_string());
+            saved["rev"].as_u64().unwrap()
+        };
+        let revisions: BTreeSet<u64> = join_all((0..60).map(save)).await.into_iter().collect();
+        assert_eq!(revisions.len(), 60);
     });
 }
 

@@ -97,6 +97,11 @@ impl ReadRounds {
                 self.rounds.lock().under_way = Some(waiting.clone());
             }
             waiting.send_replace(Some(round().await));
+
+            // A round costs as much as several reads. On a busy node, the requests that are ready to run join the next one.
+            if is_shared {
+                tokio::task::yield_now().await;
+            }
         }
         ended.done();
     }
