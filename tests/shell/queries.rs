@@ -298,3 +298,15 @@ async fn conflicts_are_listed_by_collection() {
     let output = printed(&node, "show contention shop").await;
     assert!(output.contains("shop/items") && output.contains("transaction {"), "{output}");
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn writers_are_listed_by_database() {
+    let node = Node::standalone(json!({})).await;
+    contention::create_items(&node).await;
+    node.post("/api/doc?db=blog&col=posts", json!({"_id": "a"})).await.ok();
+
+    let all = printed(&node, "show writers").await;
+    assert!(all.contains("Capacity") && all.contains("shop") && all.contains("blog"), "{all}");
+    let one = printed(&node, "show writers blog").await;
+    assert!(one.contains("blog") && !one.contains("shop"), "{one}");
+}

@@ -54,6 +54,28 @@ impl JettraClient {
         self.outside().call_json(Request::read("/api/contention").maybe("db", database)).await
     }
 
+    /// Like [`get_contention`](Self::get_contention), and fills [`ContentionList::writers`] with the databases and users
+    /// that recently took the write capacity or waited for it.
+    ///
+    /// # Errors
+    /// Code `bad_request` from a node older than 0.5.0.
+    ///
+    /// ```
+    /// # #[tokio::main(flavor = "current_thread")]
+    /// # async fn main() -> jettra_client::Result<()> {
+    /// # let node = jettra_client::testing::FakeNode::start().unwrap();
+    /// # let client = node.client();
+    /// for writer in client.get_contention_with_writers(None).await?.writers {
+    ///     println!("{}: {:.0} %", writer.database, writer.capacity_share() * 100.0);
+    /// }
+    /// # Ok(())
+    /// # }
+    /// ```
+    pub async fn get_contention_with_writers(&self, database: Option<&str>) -> Result<ContentionList> {
+        let request = Request::read("/api/contention").maybe("db", database).param("writers", "true");
+        self.outside().call_json(request).await
+    }
+
     /// The background jobs of all nodes and their progress. Only administrators may list them.
     ///
     /// # Errors

@@ -47,6 +47,13 @@ pub struct WriteUsage {
     pub timeouts: u64,
 }
 
+impl WriteUsage {
+    /// The share of the period that the leader spent applying these writes, from 0 to 1.
+    pub fn capacity_share(&self) -> f64 {
+        (self.apply_ms as f64 / self.period_ms.max(1) as f64).min(1.0)
+    }
+}
+
 /// The conflicts and waits of one query shape.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]

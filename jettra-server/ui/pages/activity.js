@@ -1,9 +1,9 @@
-// The Activity page: running operations, background jobs, slow queries, contention and index usage of all nodes.
+// The Activity page: running operations, background jobs, writers, slow queries, contention and index usage of all nodes.
 
 import { api, pause, session } from "../api.js";
 import { confirm, failure } from "../dialog.js";
 import { fill, h } from "../dom.js";
-import { ago, bytes, count, dateOf, duration } from "../format.js";
+import { ago, bytes, count, dateOf, duration, percent } from "../format.js";
 import { chip, codeView, link, panel, update } from "../panel.js";
 
 /**
@@ -15,6 +15,8 @@ import { chip, codeView, link, panel, update } from "../panel.js";
  *   keysExamined: number, documentsExamined: number, returned: number, lastSeen: number, suggestedIndexes: Suggestion[]}} SlowQuery
  * @typedef {{query: Shape, conflicts: number, waits: number, waitedMs: number, maxWaitedMs: number,
  *   lastSeen: number}} ContendedQuery
+ * @typedef {{database: string, user: string | null, writes: number, bytes: number, applyMs: number, periodMs: number,
+ *   waits: number, waitedMs: number, maxWaitedMs: number, timeouts: number}} WriteUsage
  * @typedef {{database: string, collection: string, name: string, uses: number, since: number, bytes: number,
  *   unique: boolean, ttl: boolean}} IndexUsage
  * @typedef {{node: string, kind: string, subject: string, done: number, total?: number, unit: string,
@@ -27,6 +29,13 @@ import { chip, codeView, link, panel, update } from "../panel.js";
  */
 
 const REFRESH_MS = 2000;
+
+/** @type {Column<ContendedQuery | WriteUsage>[]} */
+const WAIT_COLUMNS = [
+  { name: "Waits", class: "number", cell: ({ waits }) => count(waits) },
+  { name: "Total wait", class: "number", cell: ({ waitedMs }) => duration(waitedMs) },
+  { name: "Longest wait", class: "number", cell: ({ maxWaitedMs }) => duration(maxWaitedMs) },
+];
 
 /** @param {HTMLElement} main */
 export function activityPage(main) {
@@ -42,21 +51,23 @@ export function activityPage(main) {
   const running = panel("operations", "Running operations", operationColumns(perform), (operation) => operation.id);
   const seesJobs = session.can("monitor");
   const jobs = panel("jobs", "Background jobs", jobColumns(), ({ position }) => String(position));
+  const capacity = panel("writers", "Write capacity", writerColumns(), ({ database, user }) => JSON.stringify([database, user]));
   const slow = panel("slow-queries", "Slow queries", slowColumns(perform), ({ query }) => JSON.stringify(query));
   const contention = panel("contention", "Contention", contentionColumns(), ({ query }) => JSON.stringify(query));
   const usage = panel("index-usage", "Index usage", usageColumns(), (index) => `${index.database}/${index.collection}/${index.name}`);
   fill(main, h("div", { class: "stack activity-page" }, h("h1", { class: "visually-hidden" }, "Activity"),
-    problem, outcome, running.element, seesJobs && jobs.element, slow.element, contention.element, usage.element));
+    problem, outcome, running.element, seesJobs && jobs.element, capacity.element, slow.element, contention.element, usage.element));
 
   async function refresh() {
     try {
-      const paths = ["operations", "slow-queries", "contention", "index/usage", ...(seesJobs ? ["jobs"] : [])];
+      const paths = ["operations", "slow-queries", "contention?writers=true", "index/usage", ...(seesJobs ? ["jobs"] : [])];
       const lists = await Promise.all(paths.map((path) => api.get(`/api/${path}`)));
-      const [{ operations }, { queries, thresholdMs }, { queries: contended }, { indexes }, background] = lists;
+      const [{ operations }, { queries, thresholdMs }, { queries: contended, writers = [] }, { indexes }, background] = lists;
       /** @type {Omit<Job, "position">[]} */
       const listed = background?.jobs ?? [];
       jobs.show(listed.map((job, position) => ({ ...job, position })), "On all nodes, oldest first", "No job is running.");
       running.show(operations, "On all nodes, oldest first", "No operation is running.");
+      capacity.show(writers, "In the last 30 to 60 s, largest share first", "There are no recent writes.");
       slow.show(queries, `Took at least ${duration(thresholdMs)}, timed out or were killed`, "No slow query has been recorded.");
       contention.show(contended, "Conflicts and waits of concurrent writers", "No write has conflicted or waited.");
       usage.show(indexes, "Summed over all nodes, least used first", "There are no secondary indexes.");
@@ -166,14 +177,31 @@ function jobColumns() {
   ];
 }
 
+/** @returns {Column<WriteUsage>[]} */
+function writerColumns() {
+  /** @param {WriteUsage} usage */
+  function share({ applyMs, periodMs }) {
+    const value = Math.min(100, 100 * applyMs / Math.max(1, periodMs));
+    return h("div", { class: "row activity-share" },
+      h("progress", { value, max: 100, "aria-hidden": "true" }), value < 1 ? "< 1 %" : percent(value));
+  }
+  return [
+    { name: "Database", cell: ({ database, timeouts }) => h("div", { class: "row" },
+      link({ database, collection: "" }), timeouts > 0 && chip(`${count(timeouts)} timed out`, "bad")) },
+    { name: "User", cell: ({ user }) => h("bdi", null, user ?? "other users") },
+    { name: "Share", cell: share },
+    { name: "Writes", class: "number", cell: ({ writes }) => count(writes) },
+    { name: "Size", class: "number", cell: (usage) => bytes(usage.bytes) },
+    ...WAIT_COLUMNS,
+  ];
+}
+
 /** @returns {Column<ContendedQuery>[]} */
 function contentionColumns() {
   return [
     { name: "Query", class: "activity-query", cell: ({ query }) => queryCell(query) },
     { name: "Conflicts", class: "number", cell: ({ conflicts }) => count(conflicts) },
-    { name: "Waits", class: "number", cell: ({ waits }) => count(waits) },
-    { name: "Total wait", class: "number", cell: ({ waitedMs }) => duration(waitedMs) },
-    { name: "Longest wait", class: "number", cell: ({ maxWaitedMs }) => duration(maxWaitedMs) },
+    ...WAIT_COLUMNS,
     { name: "Last seen", class: "number", cell: ({ lastSeen }) => ago(lastSeen) },
   ];
 }

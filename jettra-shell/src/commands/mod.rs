@@ -81,6 +81,7 @@ pub const TABLE: &[Command] = &[
     activity::show_index_usage::COMMAND,
     activity::show_slow_queries::COMMAND,
     activity::show_contention::COMMAND,
+    activity::show_writers::COMMAND,
     activity::show_jobs::COMMAND,
     activity::show_operations::COMMAND,
     activity::kill::COMMAND,

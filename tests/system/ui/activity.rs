@@ -65,3 +65,17 @@ async fn background_jobs_are_listed() {
     browser.shows("#jobs", "of about").await;
     assert_eq!(browser.complaints().await, Vec::<String>::new());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn writers_are_listed_with_their_share_of_the_capacity() {
+    let node = Node::standalone(json!({})).await;
+    let browser = Browser::open(&format!("{}/#/activity", node.url())).await;
+    browser.shows("#writers", "There are no recent writes").await;
+
+    fill(&node).await;
+    browser.shows("#writers tbody", "shop").await;
+    browser.shows("#writers .activity-share", "%").await;
+    browser.pictures("writers", true).await;
+    assert_eq!(browser.complaints().await, Vec::<String>::new());
+}

@@ -7,3 +7,4 @@ pub mod show_index_usage;
 pub mod show_jobs;
 pub mod show_operations;
 pub mod show_slow_queries;
+pub mod show_writers;
