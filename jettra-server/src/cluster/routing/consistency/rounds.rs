@@ -96,6 +96,7 @@ impl ReadRounds {
             {
                 self.rounds.lock().under_way = Some(waiting.clone());
             }
+            let is_shared = waiting.receiver_count() > 1;
             waiting.send_replace(Some(round().await));
 
             // A round costs as much as several reads. On a busy node, the requests that are ready to run join the next one.
