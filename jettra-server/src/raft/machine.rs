@@ -150,6 +150,7 @@ impl Machine {
         let is_inline = bytes <= MAX_INLINE_BYTES && !is_cold && !state.may_delay_writes();
         let work = Work {
             state: state.clone(),
+            is_limited: is_inline || (bytes <= MAX_INLINE_BYTES && batch.len() > 1),
             batch,
             applied: self.applied.clone(),
             blocking: blocking.clone(),
@@ -186,6 +187,8 @@ struct Work {
     blocking: Blocking,
     /// Whether this runs on an async thread and must not block.
     is_inline: bool,
+    /// Whether the next run ends before an expensive entry, so that the cheap ones do not wait for it.
+    is_limited: bool,
     #[cfg(test)]
     dies: bool,
 }
@@ -222,15 +225,20 @@ impl Work {
             staged_after.push(elapsed);
             elapsed < MAX_RUN_TIME
         };
-        let allowance = self.is_inline.then_some(MAX_INLINE_STEPS);
-        let outcomes = apply_with(&self.batch, |entries| self.state.apply_while(entries, allowance, &mut continues))?;
+
+        let is_limited = std::mem::take(&mut self.is_limited);
+        debug_assert!(is_limited || !self.is_inline);
+        let allowance = if is_limited { MAX_INLINE_STEPS } else { u64::MAX };
+        let outcomes = apply_with(&self.batch, |entries| {
+            self.state.apply_while(entries, allowance, !self.is_inline, &mut continues)
+        })?;
         debug_assert_eq!(outcomes.len(), staged_after.len());
 
         let Some(staged) = staged_after.last() else { return Ok(()) };
         self.applied.send_replace(self.batch[outcomes.len() - 1].0.log_id.index);
 
         // The entries share the time of the write to the store. An abandoned attempt at the next entry is not their cost.
-        let is_abandoned = self.is_inline && outcomes.len() < self.batch.len();
+        let is_abandoned = is_limited && outcomes.len() < self.batch.len();
         let scale = if is_abandoned || staged.is_zero() { 1.0 } else { started.elapsed().div_duration_f64(*staged) };
 
         let mut previous = Duration::ZERO;
@@ -434,7 +442,8 @@ impl RaftStateMachine<TypeConfig> for Machine {
             }
 
             // The responses of small entries do not wait for a large one that follows them.
-            if size(&entry) > MAX_INLINE_BYTES && bytes <= MAX_INLINE_BYTES {
+            let is_slow = !simulated_time(&entry, &self.store.environment().blocking).is_zero();
+            if (size(&entry) > MAX_INLINE_BYTES || is_slow) && bytes <= MAX_INLINE_BYTES {
                 self.apply_batch(std::mem::take(&mut batch)).await?;
                 bytes = 0;
             }

@@ -190,18 +190,16 @@ impl State {
         self.apply_runs(entries, allowance, RunKind::Exclusive, &mut || true)
     }
 
-    /// Like [`State::apply_within`], and also stops after an entry for which `continues` returns false. Without an
-    /// allowance the entries may take long, so no reader waits for them.
+    /// Like [`State::apply_within`], and also stops after an entry for which `continues` returns false. If the call
+    /// `may_block`, no reader waits for it.
     pub(crate) fn apply_while(
         &self,
         entries: &[LogEntry<'_>],
-        allowance: Option<u64>,
+        allowance: u64,
+        may_block: bool,
         continues: &mut dyn FnMut() -> bool,
     ) -> Result<Vec<Outcome>, Halt> {
-        match allowance {
-            Some(steps) => self.apply_runs(entries, steps, RunKind::Exclusive, continues),
-            None => self.apply_runs(entries, u64::MAX, RunKind::Shared, continues),
-        }
+        self.apply_runs(entries, allowance, if may_block { RunKind::Shared } else { RunKind::Exclusive }, continues)
     }
 
     /// The last entry that this process has executed. It shows progress within a run, whose writes are not readable yet.

@@ -82,8 +82,30 @@ fn a_light_write_waits_for_one_heavy_write() {
 
         let report = writers(&cluster.nodes[2]).await;
         assert_eq!([&report[0]["database"], &report[0]["user"], &report[1]["database"]], ["bulk", "admin", "shop"]);
-        assert_eq!([&report[0]["applyMs"], &report[1]["applyMs"], &report[1]["waits"]], [8_100, 100, 0]);
+        assert_eq!([&report[0]["applyMs"], &report[1]["applyMs"]], [8_100, 100]);
         assert!(report[0]["maxWaitedMs"].as_u64().unwrap() > 3_000, "{report}");
+    });
+}
+
+#[test]
+fn a_write_that_waits_for_a_heavy_one_delays_no_read_of_its_document() {
+    simulate(async |world| {
+        let cluster = start(&world).await;
+        let leader = &cluster.nodes[0];
+        let writes = async {
+            for _ in 0..10 {
+                run(leader, "db=shop", LIGHT).await.ok();
+            }
+        };
+        let reads = async {
+            for _ in 0..80 {
+                timeout(COST / 3, leader.get("/api/doc?db=shop&col=items&id=small")).await.unwrap().ok();
+            }
+        };
+        during_burst(leader, async {
+            tokio::join!(writes, reads);
+        })
+        .await;
     });
 }
 

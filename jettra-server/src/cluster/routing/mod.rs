@@ -49,7 +49,7 @@ impl Routing {
         let forwarder = Forwarder::new(local);
         let reads = ReadBarrier::new(local, &forwarder);
         let leases = Leases::new(local, &forwarder);
-        let admission = Admission::new(local.options().raft.in_flight_bytes);
+        let admission = Admission::new(local);
         let proposer = Proposer { admission: admission.clone(), gate: leases.gate.clone(), clock: clock.clone() };
         let writer = Writer::new(local, disk, clock, &forwarder, &reads, proposer);
         Routing { reads, leases, admission, writer, forwarder }

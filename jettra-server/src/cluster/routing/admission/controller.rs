@@ -11,15 +11,21 @@ use tokio::time::Instant;
 use super::demand::Demand;
 use super::queue::{Charge, Position, Queue, Waiter};
 use super::usage::Usage;
+use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::forward::{Attempt, wait_as_leader};
 use crate::error::{Error, Result};
 use crate::raft::Consensus;
+use crate::sys::task;
 
 /// The interval at which the commit latency is estimated while commands arrive.
 const LATENCY_INTERVAL: Duration = Duration::from_millis(500);
+/// The longest pause of large commands for a checkpoint, and the interval at which the write buffer is checked.
+const MAX_PAUSE: Duration = Duration::from_millis(500);
+const PAUSE_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The write capacity of this node as the leader.
 pub struct Admission {
+    local: Arc<LocalNode>,
     shared: Mutex<Shared>,
 }
 
@@ -30,13 +36,18 @@ struct Shared {
 }
 
 impl Shared {
-    /// Frees a charge, and wakes the commands whose turn it is.
     fn release(&mut self, charge: Charge, now: Instant) {
         self.queue.release(charge);
+        self.dispatch(now);
+    }
+
+    /// Wakes the commands whose turn it is.
+    fn dispatch(&mut self, now: Instant) {
         while let Some((waiter, charge)) = self.queue.pop(now) {
             if let Some(charge) = charge
                 && let Err(unused) = waiter.send(charge)
             {
+                self.queue.note_woken();
                 self.queue.release(unused);
             }
         }
@@ -44,11 +55,11 @@ impl Shared {
 }
 
 impl Admission {
-    pub fn new(max_waiting_bytes: usize) -> Arc<Self> {
+    pub fn new(local: &Arc<LocalNode>) -> Arc<Self> {
         let now = Instant::now();
-        let queue = Queue::new(max_waiting_bytes);
+        let queue = Queue::new(local.options().raft.in_flight_bytes);
         let shared = Shared { queue, usage: Usage::new(now), latency_due: now };
-        Arc::new(Admission { shared: Mutex::new(shared) })
+        Arc::new(Admission { local: local.clone(), shared: Mutex::new(shared) })
     }
 
     /// Admits or queues a command.
@@ -91,6 +102,27 @@ impl Admission {
     /// Forgets the usage of dropped databases.
     pub fn retain_databases(&self, exists: impl Fn(&str) -> bool) {
         self.shared.lock().usage.retain_databases(exists);
+    }
+
+    /// Leaves the rest of a nearly full write buffer to small commands, because a full one stops `apply` for all.
+    fn pause_for_checkpoint(self: &Arc<Self>, now: Instant) {
+        if !self.is_buffer_filling() || !self.shared.lock().queue.pause(now) {
+            return;
+        }
+
+        let admission = self.clone();
+        task::spawn(async move {
+            while admission.is_buffer_filling() && now.elapsed() < MAX_PAUSE {
+                tokio::time::sleep(PAUSE_INTERVAL).await;
+            }
+            let mut shared = admission.shared.lock();
+            shared.queue.unpause();
+            shared.dispatch(Instant::now());
+        });
+    }
+
+    fn is_buffer_filling(&self) -> bool {
+        self.local.state().is_ok_and(|state| state.is_filling())
     }
 }
 
@@ -145,6 +177,10 @@ impl Ticket {
     /// Records that the command was applied in `apply_time`.
     pub fn complete(mut self, apply_time: Duration) {
         let now = Instant::now();
+        if self.charge.as_ref().is_some_and(Charge::is_large) {
+            self.admission.pause_for_checkpoint(now);
+        }
+
         let mut shared = self.admission.shared.lock();
         shared.queue.costs.record(&self.demand.profile, apply_time);
         shared.usage.totals(&self.demand, now).add_write(self.demand.profile.bytes, apply_time);
@@ -165,13 +201,17 @@ impl Ticket {
     fn stop_waiting(&mut self) {
         let Some(mut waiting) = self.waiting.take() else { return };
         metrics::gauge!("jettra_admission_waiting").decrement(1.0);
-        if self.charge.is_some() {
-            return;
-        }
 
-        // Charges are sent under the lock, so none can arrive after the withdrawal.
-        self.admission.shared.lock().queue.withdraw(waiting.position);
-        self.charge = waiting.admitted.try_recv().ok();
+        let mut shared = self.admission.shared.lock();
+        if self.charge.is_none() {
+            // Charges are sent under the lock, so none can arrive after the withdrawal.
+            shared.queue.withdraw(waiting.position);
+            self.charge = waiting.admitted.try_recv().ok();
+        }
+        if self.charge.is_some() {
+            shared.queue.note_woken();
+            shared.dispatch(Instant::now());
+        }
     }
 
     fn release(&mut self) {

@@ -6,7 +6,8 @@
 //! time, and the earliest goes next. The virtual time advances with every such command, so no flow starves.
 //!
 //! A few cheap commands of each flow *pass* a full window, so that they are replicated while the backlog is applied. They
-//! have a window of their own, and so cannot keep the others out.
+//! have a window of their own, and so cannot keep the others out. They do not pass a long backlog: once a write is
+//! committed, the reads of its document have to wait for everything before it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -17,8 +18,8 @@ use super::costs::Costs;
 use super::demand::Profile;
 use crate::limits;
 
-static TUNING: std::sync::LazyLock<[u64; 4]> = std::sync::LazyLock::new(|| {
-    [("JT_SHARED_MS", 5), ("JT_LONE_MS", 40), ("JT_SHARED_N", 1), ("JT_LONE_N", 3)]
+static TUNING: std::sync::LazyLock<[u64; 6]> = std::sync::LazyLock::new(|| {
+    [("JT_SHARED_MS", 5), ("JT_LONE_MS", 40), ("JT_SHARED_N", 1), ("JT_LONE_N", 3), ("JT_PASS_MS", 15), ("JT_PAUSE", 1)]
         .map(|(name, default)| std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default))
 });
 /// The log counts as shared for this long after commands of different clients have followed each other.
@@ -29,6 +30,8 @@ const MAX_MEDIUM_COST: Duration = Duration::from_millis(2);
 const PASSING_DIVISOR: u32 = 2;
 /// The least memory that a waiting command counts for, which limits their number.
 const MIN_WAITING_BYTES: usize = 1 << 10;
+/// Cheap commands may exceed the memory limit by this fraction, so that large ones cannot have them rejected.
+const RESERVE_DIVISOR: usize = 16;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Class {
@@ -60,6 +63,12 @@ pub(super) struct Charge {
     cost: Duration,
     /// Set if the command has passed a full window.
     passing: Option<FlowId>,
+}
+
+impl Charge {
+    pub fn is_large(&self) -> bool {
+        self.cost > MAX_MEDIUM_COST
+    }
 }
 
 /// Identifies a waiting command.
@@ -94,6 +103,10 @@ pub(super) struct Queue<T> {
     passing: BTreeMap<FlowId, Duration>,
     passing_total: Duration,
     flows: BTreeMap<FlowId, Flow<T>>,
+    /// The commands that have left the queue, and whose tasks have not run yet.
+    waking: usize,
+    /// Whether large commands wait whatever the backlog is.
+    is_paused: bool,
     virtual_time: Duration,
     next_number: u64,
     waiting_bytes: usize,
@@ -113,6 +126,8 @@ impl<T> Queue<T> {
             passing: BTreeMap::new(),
             passing_total: Duration::ZERO,
             flows: BTreeMap::new(),
+            waking: 0,
+            is_paused: false,
             virtual_time: Duration::ZERO,
             next_number: 0,
             waiting_bytes: 0,
@@ -133,7 +148,7 @@ impl<T> Queue<T> {
             self.shared_until = Some(now + SHARED_FOR);
         }
 
-        if self.flows.is_empty() && self.has_capacity(now) {
+        if self.flows.is_empty() && self.has_capacity(now) && self.is_eligible(flow) {
             return Some(self.charge(cost));
         }
         self.try_pass(flow, cost, now)
@@ -146,14 +161,15 @@ impl<T> Queue<T> {
 
     /// Queues a command that was not admitted. Returns `None` if the waiting ones use all of their memory.
     pub fn push(&mut self, waiter: Waiter<T>) -> Option<Position> {
+        let cost = self.costs.estimate(&waiter.profile);
         let bytes = self.memory_of(&waiter);
-        if self.waiting_bytes + bytes > self.max_waiting_bytes {
+        let reserve = if cost <= MAX_MEDIUM_COST { self.max_waiting_bytes / RESERVE_DIVISOR } else { 0 };
+        if self.waiting_bytes + bytes > self.max_waiting_bytes + reserve {
             return None;
         }
         self.waiting_bytes += bytes;
         self.next_number += 1;
 
-        let cost = self.costs.estimate(&waiter.profile);
         let position = Position { flow: FlowId::new(&waiter.profile, cost), number: self.next_number };
         let finish = self.virtual_time + cost;
         let flow = self.flows.entry(position.flow).or_insert_with(|| Flow { finish, waiters: BTreeMap::new() });
@@ -174,13 +190,19 @@ impl<T> Queue<T> {
         Some(waiter)
     }
 
-    /// The next command whose wait is over. It has no charge if it would miss its deadline. Call this after each
-    /// [`Queue::release`] until it returns `None`.
+    /// The next command whose wait is over. It has no charge if it would miss its deadline. Call this until it returns
+    /// `None` after [`Queue::release`], [`Queue::note_woken`] and [`Queue::unpause`].
     pub fn pop(&mut self, now: Instant) -> Option<(T, Option<Charge>)> {
         if !self.has_capacity(now) {
             return None;
         }
-        let (&id, flow) = self.flows.iter().min_by_key(|(_, flow)| flow.finish)?;
+        let (&id, flow) =
+            self.flows.iter().filter(|(id, _)| self.is_eligible(**id)).min_by_key(|(_, flow)| flow.finish)?;
+        // Tasks that are woken together run in any order, and a large command must not overtake the others.
+        if id.class == Class::Large && self.waking > 0 {
+            return None;
+        }
+
         let finish = flow.finish;
         let number = *flow.waiters.keys().next()?;
         let waiter = self.withdraw(Position { flow: id, number })?;
@@ -191,14 +213,28 @@ impl<T> Queue<T> {
             return Some((waiter.handle, None));
         }
 
-        debug_assert!(finish >= self.virtual_time);
-        self.virtual_time = finish;
+        self.waking += 1;
+        self.virtual_time = self.virtual_time.max(finish);
         if let Some(flow) = self.flows.get_mut(&id)
             && let Some(next) = flow.waiters.values().next()
         {
-            flow.finish += self.costs.estimate(&next.profile);
+            flow.finish = self.virtual_time + self.costs.estimate(&next.profile);
         }
         Some((waiter.handle, Some(self.charge(cost))))
+    }
+
+    /// Records that the task of a command has received its charge from [`Queue::pop`].
+    pub fn note_woken(&mut self) {
+        self.waking -= 1;
+    }
+
+    /// Holds back large commands if the log is shared. Returns whether this call has started a pause.
+    pub fn pause(&mut self, now: Instant) -> bool {
+        TUNING[5] == 1 && self.is_shared(now) && !std::mem::replace(&mut self.is_paused, true)
+    }
+
+    pub fn unpause(&mut self) {
+        self.is_paused = false;
     }
 
     /// Frees the capacity of a command that was applied or has failed.
@@ -223,7 +259,8 @@ impl<T> Queue<T> {
     }
 
     fn try_pass(&mut self, flow: FlowId, cost: Duration, now: Instant) -> Option<Charge> {
-        if flow.class == Class::Large || self.flows.contains_key(&flow) {
+        let is_backlog_long = self.backlog > self.commit_latency + Duration::from_millis(TUNING[4]);
+        if flow.class == Class::Large || is_backlog_long || self.flows.contains_key(&flow) {
             return None;
         }
         let window = self.window(now);
@@ -242,6 +279,10 @@ impl<T> Queue<T> {
     fn is_too_late(&self, waiter: &Waiter<T>, cost: Duration, now: Instant) -> bool {
         let needed = self.commit_latency + 2 * (self.backlog + cost);
         waiter.deadline.saturating_duration_since(now) <= needed.min(now - waiter.since)
+    }
+
+    fn is_eligible(&self, flow: FlowId) -> bool {
+        !self.is_paused || flow.class != Class::Large
     }
 
     fn has_capacity(&self, now: Instant) -> bool {

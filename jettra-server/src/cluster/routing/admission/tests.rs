@@ -65,7 +65,10 @@ impl Leader {
         self.queue.release(charge);
 
         while let Some((next, charge)) = self.queue.pop(self.now) {
-            self.timeouts += usize::from(charge.is_none());
+            match charge {
+                Some(_) => self.queue.note_woken(),
+                None => self.timeouts += 1,
+            }
             self.log.extend(charge.map(|charge| (next, charge)));
         }
         Some(client)
@@ -91,8 +94,34 @@ fn a_light_command_has_one_heavy_command_ahead_of_it() {
         leader.send(light, 1);
         leader.send(HEAVY, 20);
         leader.send(light, 1);
-        assert_eq!(leader.log.iter().map(|(client, _)| *client).collect::<Vec<_>>(), [light, HEAVY, light]);
+        assert_eq!([(); 4].map(|()| leader.apply().unwrap()), [light, HEAVY, light, HEAVY]);
     }
+}
+
+#[test]
+fn a_light_command_is_committed_behind_a_short_backlog_only() {
+    for (cost_us, in_log) in [(8_000, 3), (HEAVY.cost_us, 2)] {
+        let mut leader = Leader::new();
+        leader.send(LIGHT, 1);
+        leader.send(Client { cost_us, ..HEAVY }, 5);
+        leader.send(LIGHT, 1);
+        assert_eq!(leader.log.len(), in_log);
+    }
+}
+
+#[test]
+fn a_pause_holds_back_only_large_commands_of_a_shared_log() {
+    let mut leader = Leader::new();
+    leader.send(HEAVY, 1);
+    assert!(!leader.queue.pause(leader.now));
+
+    leader.send(LIGHT, 1);
+    assert!(leader.queue.pause(leader.now));
+    leader.send(HEAVY, 1);
+    assert_eq!([(); 3].map(|()| leader.apply()), [Some(HEAVY), Some(LIGHT), None]);
+
+    leader.queue.unpause();
+    assert!(leader.queue.pop(leader.now).is_some());
 }
 
 #[test]
@@ -134,7 +163,7 @@ fn no_capacity_is_spent_on_commands_that_would_miss_their_deadline() {
 }
 
 #[test]
-fn a_full_queue_rejects_only_commands_that_must_wait() {
+fn a_full_queue_rejects_only_large_commands() {
     let mut leader = Leader::new();
     leader.send(HEAVY, 3);
     let positions: Vec<_> = std::iter::from_fn(|| leader.queue.push(leader.waiter(HEAVY))).collect();
@@ -143,6 +172,7 @@ fn a_full_queue_rejects_only_commands_that_must_wait() {
 
     assert!(leader.queue.withdraw(positions[7]).is_some());
     assert!(leader.queue.withdraw(positions[7]).is_none());
+    leader.queue.withdraw(positions[8]);
     leader.send(HEAVY, 1);
 }
 
