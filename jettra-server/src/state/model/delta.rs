@@ -31,12 +31,24 @@ pub(super) fn take_number(input: &mut &[u8]) -> Option<u64> {
 }
 
 fn common_prefix(a: &[u8], b: &[u8]) -> usize {
-    let mut length = 0;
-    for block in [4096, 64, 8, 1] {
-        let blocks = a[length..].chunks_exact(block).zip(b[length..].chunks_exact(block));
-        length += block * blocks.take_while(|(a, b)| a == b).count();
-    }
-    length
+    let length = skip_equal::<4096>(a, b, 0);
+    let length = skip_equal::<16>(a, b, length);
+    skip_equal::<1>(a, b, length)
+}
+
+/// The end of the equal blocks from `start` on.
+fn skip_equal<const BLOCK: usize>(a: &[u8], b: &[u8], start: usize) -> usize {
+    let blocks = a[start..].as_chunks::<BLOCK>().0.iter().zip(b[start..].as_chunks::<BLOCK>().0);
+    start + BLOCK * blocks.take_while(|(a, b)| a == b).count()
+}
+
+fn find(haystack: &[u8], needle: &[u8; NEEDLE]) -> Option<usize> {
+    // A loop without an exit gets vector instructions, and three bytes rule out most unrelated text.
+    let samples = haystack.iter().zip(haystack.get(NEEDLE / 2..)?).zip(haystack.get(NEEDLE - 1..)?);
+    let may_occur = samples.fold(false, |found, ((first, middle), last)| {
+        found | ((*first == needle[0]) & (*middle == needle[NEEDLE / 2]) & (*last == needle[NEEDLE - 1]))
+    });
+    if may_occur { haystack.windows(NEEDLE).position(|piece| piece == needle) } else { None }
 }
 
 /// The offsets at which `target` and `base` agree again. The steps double, so unrelated texts cost few searches.
@@ -52,7 +64,7 @@ fn next_match(target: &[u8], base: &[u8], allowance: &mut usize) -> Option<(usiz
             let start = skipped.saturating_sub(behind);
             let haystack = base.get(start..base.len().min(skipped + ahead))?;
             *allowance = allowance.checked_sub(haystack.len())?;
-            haystack.windows(NEEDLE).position(|piece| piece == needle).map(|at| start + at)
+            find(haystack, needle).map(|at| start + at)
         };
         if let Some(found) = found {
             let pairs = target[..skipped].iter().rev().zip(base[..found].iter().rev());
@@ -125,6 +137,12 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn the_first_occurrence_is_found(text in prop::collection::vec(0u8..4, 60), at in 0..44_usize, end in 0..60_usize) {
+            let needle = text[at..].first_chunk::<NEEDLE>().unwrap();
+            prop_assert_eq!(find(&text[..end], needle), text[..end].windows(NEEDLE).position(|piece| piece == needle));
+        }
+
         #[test]
         fn a_delta_restores_its_target(
             base in prop::collection::vec(0u8..3, 0..600),
