@@ -86,6 +86,19 @@ fn an_assigned_field_and_a_whole_document_conflict_with_concurrent_changes() {
 }
 
 #[test]
+fn the_sale_in_the_guide_commits_unless_it_read_a_changed_value() {
+    let cases = [
+        (r#"db.c.find({_id: "a"}, {stock: 1})"#, VIEW, true),
+        (r#"db.c.find({_id: "a"}, {stock: 1})"#, SELL, false),
+        (r#"db.c.find({_id: "a"})"#, VIEW, false),
+    ];
+    for (read, other, commits) in cases {
+        let result = race(&mut replica(OBSERVED_READS, ValueModel::Bson), &format!("{read} ; {SELL}"), other);
+        assert_eq!(result.is_ok(), commits, "{read} against {other}");
+    }
+}
+
+#[test]
 fn a_conflict_names_further_changed_documents() {
     let error = race(&mut replica(OBSERVED_READS, ValueModel::Json), "db.c.find({}, {views: 1})", VIEW).unwrap_err();
     assert_eq!(error.detail("lost_to").unwrap()["id"], "a");
