@@ -5,9 +5,7 @@ from __future__ import annotations
 import argparse
 import contextlib
 import shutil
-import tempfile
 from collections.abc import Iterator, Sequence
-from pathlib import Path
 
 import harness
 from harness import program
@@ -46,9 +44,9 @@ def suspended(options: argparse.Namespace, round_trip_ms: int) -> Iterator[list[
         raise SystemExit("--systems selects no available system: add --baseline or --mongod")
 
     with contextlib.ExitStack() as stack:
-        folder = stack.enter_context(tempfile.TemporaryDirectory(prefix="jettra-bench-", dir=options.dir))
+        folder = stack.enter_context(harness.scratch(options.dir))
         for system in systems:
-            stack.enter_context(system.running(Path(folder, system.name)))
+            stack.enter_context(system.running(folder / system.name))
             system.suspend()
 
         print(f"\n## Round trip of {round_trip_ms} ms\n\n{'; '.join(system.version for system in systems)}")

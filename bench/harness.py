@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import argparse
+import contextlib
 import json
 import os
+import resource
 import shutil
 import signal
 import subprocess
 import sys
-from collections.abc import Callable
+import tempfile
+import time
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from launcher import Failed
@@ -32,11 +36,51 @@ def run(main: Callable[[], int | None]) -> None:
         sys.exit(130)
 
 
+def parser(description: str | None) -> argparse.ArgumentParser:
+    """Returns a parser with the options `--programs` and `--dir`."""
+    parser = argparse.ArgumentParser(description=description)
+    parser.add_argument("--programs", metavar="DIR", help=PROGRAMS)
+    parser.add_argument("--dir", default="/var/tmp", help="a folder on the disk to measure (default: /var/tmp)")
+    return parser
+
+
+def positive(text: str) -> int:
+    if int(text) < 1:
+        raise ValueError(text)
+    return int(text)
+
+
+def counts(text: str) -> list[int]:
+    return [positive(part) for part in text.split(",")]
+
+
 def program(text: str) -> str:
     """Parses an option that names an executable."""
     if path := shutil.which(text):
         return os.path.abspath(path)
     raise argparse.ArgumentTypeError(f"{text} is not an executable file")
+
+
+@contextlib.contextmanager
+def scratch(parent: str) -> Iterator[Path]:
+    with tempfile.TemporaryDirectory(prefix="jettra-bench-", dir=parent) as folder:
+        yield Path(folder)
+
+
+def raise_open_file_limit() -> None:
+    _, maximum = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (maximum, maximum))
+
+
+def timed(work: Callable[[], object]) -> float:
+    start = time.monotonic()
+    work()
+    return time.monotonic() - start
+
+
+def curl(*arguments: str | Path) -> None:
+    """Streams a large body, for which Python would take too much CPU time."""
+    subprocess.run(["curl", "-sSf", *arguments], check=True, stdout=subprocess.DEVNULL)
 
 
 def version(path: str) -> str:

@@ -1,4 +1,4 @@
-"""Formats the samples of `compare` as Markdown tables. Every figure is a median over the rounds."""
+"""Markdown tables, and the report of `compare`, in which every figure is a median over the rounds."""
 
 from __future__ import annotations
 
@@ -38,6 +38,13 @@ def print_header(labels: list[str], figures: list[str]) -> None:
 
 def print_row(cells: list[str]) -> None:
     print(table_row(cells), flush=True)
+
+
+def print_columns(heading: str, columns: dict[str, dict[str, float]]) -> None:
+    """Each column has its figures by the name of their row."""
+    print_header([heading], list(columns))
+    for name in dict.fromkeys(name for column in columns.values() for name in column):
+        print_row([name, *(figure(column[name]) if name in column else MISSING for column in columns.values())])
 
 
 def verdict(ratio: float | None, target: float | None, *, is_maximum: bool = False) -> list[str]:

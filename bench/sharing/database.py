@@ -51,7 +51,7 @@ class Database(Client):
         return self.run("insert", documents=documents, **self.write_options(True))["n"]
 
     def fill(self, count: int, **fields: object) -> None:
-        batch = Batch(**fields)
+        batch = Batch(BATCH, **fields)
         for _ in range(count // BATCH):
             self.insert(batch.next())
 

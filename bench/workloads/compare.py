@@ -24,7 +24,7 @@ import harness
 import peers
 import processes
 import rows
-from harness import program
+from harness import counts, positive, program
 from jettra import Jettra
 from report import Report
 from rounds import WARM_UP_SECONDS, Runner, say, settle
@@ -37,16 +37,6 @@ JOBS_PER_SECOND = 10_000
 
 def names(text: str) -> list[str]:
     return text.split(",")
-
-
-def positive(text: str) -> int:
-    if int(text) < 1:
-        raise ValueError(text)
-    return int(text)
-
-
-def counts(text: str) -> list[int]:
-    return [positive(part) for part in names(text)]
 
 
 def parse_options() -> argparse.Namespace:

@@ -7,11 +7,14 @@ from __future__ import annotations
 
 import argparse
 import itertools
+import json
 import math
-import resource
 import sys
+from collections.abc import Iterator
+from pathlib import Path
 
 import clusters
+import harness
 from report import MISSING, figure, print_header, print_row
 from sharing.heavy import CLIENTS
 from sharing.measuring import Run, Sample
@@ -31,6 +34,7 @@ def parse_options() -> argparse.Namespace:
     add("--follower-reads", action="store_true", help="on JettraDB, the tenant reads from a follower")
     add("--seconds", type=float, default=8, help="per measurement (default: 8)")
     add("--rounds", type=int, default=1, help="measurements per system (default: 1)")
+    add("--json", metavar="FILE", type=Path, help="also write every row but those of overload to this file")
     options = parser.parse_args()
 
     if not options.seconds >= 1 or options.rounds < 1 or min(options.round_trips) < 0:
@@ -38,18 +42,32 @@ def parse_options() -> argparse.Namespace:
     return options
 
 
-def percentiles(times: list[float]) -> list[str]:
-    return [figure(sorted(times)[math.ceil(len(times) * share) - 1]) if times else MISSING for share in (0.5, 0.99)]
+def percentile(times: list[float], share: float) -> float | None:
+    return sorted(times)[math.ceil(len(times) * share) - 1] if times else None
 
 
-def cells(sample: Sample) -> list[str]:
+def summarize(sample: Sample) -> dict[str, float | None]:
     tenant = sample.tenant
-    latencies = [*percentiles(tenant.reads_ms), *percentiles(tenant.writes_ms)]
-    counts = [len(tenant.reads_ms) + len(tenant.writes_ms), len(tenant.errors), sample.elections]
-    return [figure(sample.heavy_rate), *latencies, *map(str, counts)]
+    return {
+        "heavy_rate": sample.heavy_rate,
+        "read_p50_ms": percentile(tenant.reads_ms, 0.5),
+        "read_p99_ms": percentile(tenant.reads_ms, 0.99),
+        "write_p50_ms": percentile(tenant.writes_ms, 0.5),
+        "write_p99_ms": percentile(tenant.writes_ms, 0.99),
+        "requests": len(tenant.reads_ms) + len(tenant.writes_ms),
+        "failed": len(tenant.errors),
+        "elections": sample.elections,
+    }
 
 
-def compare_tenants(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> None:
+def cell(value: float | None) -> str:
+    if value is None:
+        return MISSING
+    return str(value) if isinstance(value, int) else figure(value)
+
+
+def compare_tenants(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> Iterator[object]:
+    """Prints each row, and yields it for the JSON file."""
     figures = ["Heavy rate, /s", "Read p50, ms", "Read p99, ms", "Write p50, ms", "Write p99, ms"]
     print_header(["Heavy client", "Tenant", "System"], [*figures, "Requests", "Failed", "Elections"])
 
@@ -59,9 +77,12 @@ def compare_tenants(systems: list[System], round_trip_ms: int, options: argparse
         for system in clusters.in_turn(systems):
             run = Run(system, round_trip_ms, options.seconds, options.follower_reads)
             sample = run.measure(CLIENTS[name], placement)
-            print_row([name, PLACEMENTS[placement], system.name, *cells(sample)])
             if sample.tenant.errors:
                 print(f"the tenant's first error: {sample.tenant.errors[0]}", file=sys.stderr)
+
+            row = summarize(sample)
+            print_row([name, PLACEMENTS[placement], system.name, *map(cell, row.values())])
+            yield {"heavy": name, "placement": placement, "system": system.name, "round_trip_ms": round_trip_ms, **row}
 
 
 def compare_overload(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> None:
@@ -76,12 +97,15 @@ def compare_overload(systems: list[System], round_trip_ms: int, options: argpars
 
 def main() -> None:
     options = parse_options()
-    _, max_files = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (max_files, max_files))
+    harness.raise_open_file_limit()
 
+    samples = []
     for round_trip_ms in options.round_trips:
         with clusters.suspended(options, round_trip_ms) as systems:
             if CLIENTS.keys() & options.heavy:
-                compare_tenants(systems * options.rounds, round_trip_ms, options)
+                for sample in compare_tenants(systems * options.rounds, round_trip_ms, options):
+                    samples.append(sample)
+                    if options.json:
+                        options.json.write_text(json.dumps({"samples": samples}, indent=1))
             if "overload" in options.heavy:
                 compare_overload(systems * options.rounds, round_trip_ms, options)

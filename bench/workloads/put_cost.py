@@ -1,6 +1,6 @@
-"""Counts the work of a put on three nodes together, for servers and for the floor, and prints Markdown.
+"""Counts the work of a put on three nodes together, and prints Markdown.
 
-The floor is openraft and the server's log with an empty state machine. Kernel events come from perf, which needs root.
+Kernel events come from perf, which needs root.
 Instructions and allocations come from a second, much slower run under callgrind."""
 
 from __future__ import annotations
@@ -10,36 +10,19 @@ import contextlib
 import json
 import os
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from pathlib import Path
 
 import counters
 import harness
 from jettra import Jettra
-from launcher import Endpoint, Launch, Server, free_ports, wait_until
-from raw_http import Client, connect, request
-from system import NODES, System
+from launcher import Launch
+from raw_http import Client, connect, request, send_all
+from system import System
 
 WARM_UP_PUTS = 100
 KEYS = 10_000
 VALUE_BYTES = 256
-
-
-class Floor(System):
-    """The example `floor` of jettra-server."""
-
-    def __init__(self, program: str, launcher: list[str]) -> None:
-        self.program = program
-        self.launch = Launch(prefix=launcher)
-
-    def start(self, folder: Path, cleanup: contextlib.ExitStack) -> None:
-        first = free_ports(2 * len(NODES))
-        commands = [[self.program, str(node), str(first), f"{folder}/{node}"] for node in NODES]
-        self.start_nodes([Server(commands[node], first + node, folder, self.launch) for node in NODES], cleanup)
-
-    def leader(self) -> int:
-        wait_until("the floor has a leader", lambda: Endpoint(self.nodes[0].port).answers("/"))
-        return 0
 
 
 def put_request(number: int) -> bytes:
@@ -48,13 +31,7 @@ def put_request(number: int) -> bytes:
 
 
 def put(clients: list[Client], count: int) -> None:
-    """Sends exactly `count` puts, with one in flight per client."""
-    for number in range(count + len(clients)):
-        client = clients[number % len(clients)]
-        if number >= len(clients):
-            client.receive()
-        if number < count:
-            client.socket.sendall(put_request(number))
+    send_all(clients, map(put_request, range(count)))
 
 
 @contextlib.contextmanager
@@ -66,13 +43,15 @@ def connected(system: System, count: int) -> Iterator[list[Client]]:
         yield clients
 
 
-def measure(
-    create: Callable[[list[str]], System], tool: counters.Tool, puts: int, options: argparse.Namespace
-) -> Iterator[list[float]]:
+def measure(program: str, tool: counters.Tool, puts: int, options: argparse.Namespace) -> Iterator[list[float]]:
     """Yields the tool's counts per put, for each number of clients."""
     with contextlib.ExitStack() as cleanup:
         folder = cleanup.enter_context(tempfile.TemporaryDirectory(prefix="jettra-bench-", dir=options.dir))
-        system = create(tool.launcher(folder))
+        system = Jettra("JettraDB", program)
+        system.launch = Launch(prefix=tool.launcher(folder), has_own_session=True)
+        # A node under callgrind is too slow for the default timeouts.
+        system.settings.update(ElectionMinMs=8000, ElectionMaxMs=9000)
+
         cleanup.enter_context(system.running(Path(folder)))
         for count in options.clients:
             with connected(system, count) as clients, tool.counting(system.pids(), folder) as totals:
@@ -81,16 +60,7 @@ def measure(
 
 
 def report(program: str, options: argparse.Namespace, tools: list[tuple[counters.Tool, int]]) -> None:
-    def create(launcher: list[str]) -> System:
-        if program == options.floor:
-            return Floor(program, launcher)
-        system = Jettra("JettraDB", program)
-        system.launch = Launch(prefix=launcher, has_own_session=True)
-        # A node under callgrind is too slow for the default timeouts.
-        system.settings.update(ElectionMinMs=8000, ElectionMaxMs=9000)
-        return system
-
-    results = [list(measure(create, tool, puts, options)) for tool, puts in tools]
+    results = [list(measure(program, tool, puts, options)) for tool, puts in tools]
     for row, clients in enumerate(options.clients):
         cells = [f"{count:,.{int(count < 100)}f}" for result in results for count in result[row]]
         print(f"| {os.path.basename(program)} | {clients} | {' | '.join(cells)} |", flush=True)
@@ -99,19 +69,17 @@ def report(program: str, options: argparse.Namespace, tools: list[tuple[counters
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
-    add("servers", nargs="*", type=os.path.abspath, help="jettra-server binaries (default: build one and the floor)")
-    add("--floor", type=os.path.abspath, help="the binary of the example floor")
+    add("servers", nargs="*", type=os.path.abspath, help="jettra-server binaries (default: build one)")
     add("--clients", type=int, nargs="+", default=[1, 64], help="numbers of clients (default: 1 64)")
     add("--puts", type=int, default=5000, help="puts under perf; 0 skips that run (default: 5000)")
     add("--traced-puts", type=int, default=640, help="puts under callgrind; 0 skips that run (default: 640)")
     add("--dir", type=os.path.abspath, default="/var/tmp", help="a folder on a disk (default: /var/tmp)")
     options = parser.parse_args()
-    if not options.servers and not options.floor:
-        built = harness.build("--bin", "jettra-server", "--example", "floor")
-        options.servers, options.floor = [built["jettra-server"]], built["floor"]
+    servers = options.servers or [harness.build_server()]
+
     wanted = [(counters.Perf(), options.puts), (counters.Callgrind(), options.traced_puts)]
     tools = [(tool, puts) for tool, puts in wanted if puts > 0]
     columns = [column for tool, _ in tools for column in tool.columns]
     print(f"| Program | Clients | {' | '.join(columns)} |\n|---|{'--:|' * (1 + len(columns))}")
-    for program in filter(None, [options.floor, *options.servers]):
+    for program in servers:
         report(program, options, tools)
