@@ -31,6 +31,8 @@ pub(crate) struct Together {
     pub metadata: Mutex<MetaSet>,
     /// Whether an operator converts strings under [`Notations::Strict`].
     pub has_strict_conversion: AtomicBool,
+    /// Whether an operator may take long on a small document.
+    pub has_slow_operator: AtomicBool,
     /// The seed of `$rand` inside `apply`, and the number of values that were drawn.
     seed: Option<(u64, AtomicU64)>,
 }

@@ -36,6 +36,8 @@ pub enum Cause {
     Killed,
     /// An election has ended a leadership transfer, and its target has not won.
     TransferFailed,
+    /// An inline run of a query has ended early. The query starts again, and no client sees this error.
+    NeedsThread,
 }
 
 impl Cause {
@@ -53,6 +55,7 @@ impl Cause {
             Self::PeerRefused => "peer",
             Self::PartlyApplied => "result",
             Self::Killed => "killed",
+            Self::NeedsThread => "needsThread",
             Self::TransferFailed => "transferFailed",
         }
     }

@@ -98,6 +98,8 @@ impl Collections for WithViews {
         if scan.bounds.is_some() {
             return Err(CollectionFault::IsView.error(format!("min and max need an index: query {}", view.source)));
         }
+        // The stages of a view may have long steps.
+        budget.require_thread()?;
         budget.step()?;
         let collation = self.collation(&scan.collection);
         if scan.collation.as_ref().is_some_and(|own| *own != collation) {

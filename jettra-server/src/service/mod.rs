@@ -21,7 +21,7 @@
 //! - [`sessions`]: identifies and selects the sessions of drivers
 //! - [`history`]: the size, retention and erasure of history
 //! - [`relay`]: operations of a transaction that another node owns
-//! - [`stream`], [`parsing`], [`response_budget`], [`quotas`], `query_pool`, `snapshots`: the resources that requests share
+//! - [`stream`], [`parsing`], [`response_budget`], [`quotas`], `query_pool`, `inline`, `snapshots`: the resources that requests share
 
 pub mod access;
 pub mod activity;
@@ -49,6 +49,7 @@ pub mod history;
 pub mod import;
 mod index_change;
 pub mod indexes;
+mod inline;
 pub mod integrity;
 mod job;
 pub mod limit_table;

@@ -93,6 +93,11 @@ impl QueryPool {
         result.await
     }
 
+    /// Whether jobs are waiting for a lane.
+    pub(super) fn has_backlog(&self) -> bool {
+        !self.0.state.lock().queue.is_empty()
+    }
+
     fn enqueue(&self, job: Job) -> Queued<'_> {
         let mut state = self.0.state.lock();
         let number = state.next_number();

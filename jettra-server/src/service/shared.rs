@@ -1,6 +1,7 @@
 //! The state that all operations of a node share, and their common steps.
 
 use std::collections::BTreeSet;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
@@ -9,12 +10,13 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::Instant;
 
 use super::activity::contention_log::Delay;
-use super::activity::tracker::Tracker;
+use super::activity::tracker::{Tracked, Tracker};
 use super::contention::registry::Attempts;
 use super::contention::shapes;
 use super::context::Context;
 use super::cursors::cursor::Cursor;
 use super::cursors::registry::Registry;
+use super::inline::TIME_SLICE;
 use super::parsing::ParseBudget;
 use super::query_pool::QueryPool;
 use super::quotas::Quotas;
@@ -32,7 +34,7 @@ use crate::document::size::DocumentLimit;
 use crate::document::{DocumentId, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::query::memory::{Pool, SpillFile};
+use crate::query::memory::{Budget, Pool, SpillFile};
 use crate::raft::Committed;
 use crate::state::{Command, Halt, Op, Outcome, State};
 use crate::sys::environment::Environment;
@@ -244,6 +246,33 @@ impl Service {
     /// Waits for permission to scan a collection.
     pub(super) async fn scan_permit(&self, timeout: Duration) -> Result<OwnedSemaphorePermit> {
         stream::scan_permit(&self.scans, timeout).await
+    }
+
+    /// Runs a search [inline](super::inline). `None` means that the caller must run it on a thread, although `search` may
+    /// have been called. It must therefore have no effect before its last use of the budget. It must also have short steps.
+    pub(super) fn try_inline<T>(
+        &self,
+        operation: &Tracked,
+        state: &State,
+        deadline: Instant,
+        search: impl FnOnce(Budget) -> Result<T>,
+    ) -> Option<Result<T>> {
+        let shape = operation.shape_hash?;
+        let _worker = self.activity.inline.try_admit(shape)?;
+        // Under overload the queue keeps queries in order, and its threads need no wakeup.
+        if self.query_pool.has_backlog() || state.is_cold() || state.is_busy() {
+            return None;
+        }
+        let _scan = self.scans.try_acquire().ok()?;
+        let _memory = self.response_budget.try_acquire(stream::MAX_BUFFERED_BYTES)?;
+
+        let budget = Budget::inline(&self.query_memory, deadline.min(Instant::now() + TIME_SLICE));
+        let result = catch_unwind(AssertUnwindSafe(|| search(budget.clone())));
+        if budget.is_abandoned() {
+            self.activity.inline.record_abandoned(shape);
+            return None;
+        }
+        Some(result.unwrap_or_else(|_| Err(internal("the query was aborted before it produced a result"))))
     }
 
     /// Runs `produce` in the query pool, and returns the head and the output that it writes.

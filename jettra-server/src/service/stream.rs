@@ -23,7 +23,7 @@ use crate::state::Halt;
 /// Pieces that wait for the client.
 const MAX_QUEUED_CHUNKS: usize = 2;
 /// Bytes of such an answer that are held at once: here, and by HTTP on its way to the kernel.
-const MAX_BUFFERED_BYTES: usize = 2 * MAX_QUEUED_CHUNKS * CHUNK_BYTES;
+pub(super) const MAX_BUFFERED_BYTES: usize = 2 * MAX_QUEUED_CHUNKS * CHUNK_BYTES;
 /// Bytes that are written before they are sent on: each piece wakes two threads. A client shows that it takes something once in so
 /// many bytes.
 const CHUNK_BYTES: usize = 64 << 10;

@@ -8,7 +8,7 @@ use super::source::{Noting, Within};
 use super::writes::Documents;
 use crate::document::Sort;
 use crate::document::path_set::PathSet;
-use crate::error::Result;
+use crate::error::{Cause, Result};
 use crate::query::logical::Scan;
 use crate::query::source::{Candidates, Found, Items, Observable, Observer, Source};
 use crate::state::{ObservedQuery, ScanPosition};
@@ -88,6 +88,7 @@ impl Observer for ScanObserver {
         Ok(Box::new(matches.enumerate().map(move |(position, found)| {
             match &found {
                 _ if position > max_matches => {}
+                Err(error) if error.has_cause(Cause::NeedsThread) => {}
                 Ok(found) if position < max_matches => {
                     let paths = if position < observer.offset { &observer.query.paths } else { &observer.used };
                     observer.record_document(&found.id, &found.body, paths);

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 
 use super::work::{RecordRange, Work};
-use crate::error::Result;
+use crate::error::{Cause, Result};
 use crate::query::source::Items;
 
 /// A scan that records how far it was read: when it is dropped, or when the transaction commits.
@@ -43,7 +43,12 @@ impl<T: Clone> Iterator for RecordedScan<T> {
 
     fn next(&mut self) -> Option<Self::Item> {
         let next = self.items.next();
-        *self.progress.lock() = if let Some(Ok(item)) = &next { Progress::At(item.clone()) } else { Progress::End };
+        *self.progress.lock() = match &next {
+            Some(Ok(item)) => Progress::At(item.clone()),
+            // The statement starts again, and records its reads then.
+            Some(Err(error)) if error.has_cause(Cause::NeedsThread) => Progress::Recorded,
+            Some(Err(_)) | None => Progress::End,
+        };
         next
     }
 }

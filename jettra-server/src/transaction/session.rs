@@ -61,6 +61,15 @@ impl Entered {
 }
 
 impl Session {
+    /// Whether the transaction has written so little that a scan can index its documents in one short step.
+    pub fn is_small(&self) -> bool {
+        const MAX_WRITES: usize = 128;
+        const MAX_BYTES: usize = 128 << 10;
+
+        let work = self.work.lock();
+        work.writes.count() <= MAX_WRITES && work.writes.bytes() <= MAX_BYTES
+    }
+
     /// A document.
     ///
     /// # Errors

@@ -214,6 +214,11 @@ impl Expression {
         matches!(self.node, Node::Meta(_))
     }
 
+    /// Whether its evaluation takes time in proportion to the document. SQL's operators are not classified.
+    pub fn is_linear(&self) -> bool {
+        !self.json.is_empty() && !self.together.has_slow_operator.load(Ordering::Relaxed)
+    }
+
     /// Whether it can compute a large value from a small document.
     pub fn can_expand(&self) -> bool {
         self.node.can_expand()

@@ -28,6 +28,16 @@ pub(super) fn find(name: &str, semantics: Semantics) -> Option<&'static Operator
     all().find(|operator| operator.name == name && replicated::exists(name, semantics))
 }
 
+/// Whether an operator is known to take time in proportion to its arguments, and to yield no more than their size.
+pub(super) fn is_linear(name: &str) -> bool {
+    matches!(name, "$eq" | "$ne" | "$lt" | "$lte" | "$gt" | "$gte" | "$cmp" | "$in")
+        || matches!(name, "$and" | "$or" | "$not" | "$cond" | "$switch" | "$ifNull")
+        || matches!(name, "$add" | "$subtract" | "$multiply" | "$divide" | "$abs" | "$round" | "$floor" | "$ceil")
+        || matches!(name, "$sum" | "$avg" | "$min" | "$max" | "$size" | "$first" | "$last" | "$arrayElemAt" | "$slice")
+        || matches!(name, "$concat" | "$toLower" | "$toUpper" | "$toString" | "$type" | "$isArray" | "$getField")
+        || matches!(name, "$year" | "$month" | "$dayOfMonth" | "$dayOfWeek" | "$hour" | "$dateToString" | "$dateTrunc")
+}
+
 pub(crate) fn names(semantics: Semantics) -> impl Iterator<Item = &'static str> {
     all().map(|operator| operator.name).filter(move |name| replicated::exists(name, semantics))
 }

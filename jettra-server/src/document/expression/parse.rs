@@ -180,6 +180,9 @@ impl Parser {
             let known: Vec<&str> = operators::names(at.semantics).chain([LITERAL]).collect();
             return Err(caused_by(unknown(&name, at, &here, &known), ValueFault::UnknownExpression, at.model));
         };
+        if !operators::is_linear(operator.name) {
+            at.together.has_slow_operator.store(true, Ordering::Relaxed);
+        }
         let mut arguments = self.arguments(operator, operand, &here)?;
         if operator.name == "$getField"
             && let [field] | [field, None] = &mut *arguments

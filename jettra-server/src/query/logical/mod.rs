@@ -13,6 +13,7 @@
 //! - `sources`: the collections whose writes a query must wait for
 //! - `target`: the operands of `$out` and `$merge`; `granularity`: the bounds of `$bucketAuto`
 //! - `report`: the stages that return statistics; `view_level`: the stages that an older member cannot read
+//! - `short_steps`, `shape_hash`: whether a plan may run inline, and the key of its history
 //! - `redact`: a plan without its values; `collate`: a plan under a collation
 
 pub(super) mod accumulator;
@@ -42,6 +43,8 @@ pub(super) mod ranking;
 mod reads;
 mod redact;
 mod report;
+mod shape_hash;
+mod short_steps;
 mod sources;
 mod target;
 mod unwind;
@@ -65,6 +68,7 @@ pub(super) use plan::{Facets, Lookup};
 pub use plan::{IndexChoice, Input, KeyBounds, Operator, Pipeline, Plan, Scan, Stage};
 pub use projection::FindProjection;
 pub use report::{Report, ReportKind};
+pub use shape_hash::ShapeHash;
 pub use target::{Merge, Target, WhenMatched, WhenNotMatched};
 pub(super) use unwind::Unwind;
 #[cfg(test)]

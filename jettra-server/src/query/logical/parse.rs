@@ -1,6 +1,7 @@
 //! From JSON to stages. Whatever is wrong is named with the place where it stands.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use jettra_client::nearest;
 
@@ -301,7 +302,8 @@ fn stages_from(json: Value<'_>, first: usize, at: &Place) -> Result<Pipeline> {
         positions::keep(&mut stages);
     }
     let memory = PARSED_BYTES_PER_BYTE * json.len() + at.together.compiled_bytes();
-    Ok(Pipeline { stages, target, model: at.model, memory, metadata: *at.together.metadata.lock() })
+    let has_slow_operator = at.together.has_slow_operator.load(Ordering::Relaxed);
+    Ok(Pipeline { stages, target, model: at.model, memory, has_slow_operator, metadata: *at.together.metadata.lock() })
 }
 
 /// A search needs an index, so it must be the first stage.

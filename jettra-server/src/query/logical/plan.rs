@@ -111,6 +111,8 @@ pub struct Pipeline {
     pub model: ValueModel,
     /// An estimate of the memory of the operands, including compiled patterns.
     pub(super) memory: usize,
+    /// Whether an expression in it may take long on a small document.
+    pub(super) has_slow_operator: bool,
     pub(in crate::query) metadata: MetaSet,
 }
 
@@ -294,7 +296,14 @@ impl Plan {
 
 impl Pipeline {
     pub fn empty(model: ValueModel) -> Pipeline {
-        Pipeline { stages: Vec::new(), target: None, model, memory: 0, metadata: MetaSet::default() }
+        Pipeline {
+            stages: Vec::new(),
+            target: None,
+            model,
+            memory: 0,
+            has_slow_operator: false,
+            metadata: MetaSet::default(),
+        }
     }
 
     /// Whether it begins with `$documents`, and therefore does not read its input.

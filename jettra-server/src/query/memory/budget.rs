@@ -8,10 +8,13 @@ use tokio::time::Instant;
 
 use super::pool::{Account, MAX_REQUIRED_BYTES, Pool};
 use super::spill::{RunWriter, SpillFile};
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 
 /// Steps between two cancellation checks. One step can be long, such as a regular expression over a large text.
 const CHECK_INTERVAL: usize = 8;
+
+/// Reading this much of a document counts as one step of [`Budget::work`].
+const BYTES_PER_STEP: usize = 4 << 10;
 
 type Check = Box<dyn Fn() -> Result<()> + Send>;
 
@@ -31,6 +34,9 @@ struct Shared {
     documents: AtomicUsize,
     document_bytes: AtomicUsize,
     has_sorted_window: AtomicBool,
+    /// See [`Budget::inline`].
+    is_inline: AtomicBool,
+    is_abandoned: AtomicBool,
 }
 
 impl Drop for Shared {
@@ -75,6 +81,10 @@ fn add(counter: &AtomicUsize, amount: usize) -> usize {
     sum
 }
 
+fn needs_thread() -> Error {
+    Error::internal("the query needs a thread of its own").because(Cause::NeedsThread, true)
+}
+
 impl Budget {
     /// A budget in `pool`. `check` is called regularly and ends the query with its error. Reserving memory may block.
     pub fn new(pool: &Arc<Pool>, check: impl Fn() -> Result<()> + Send + 'static) -> Self {
@@ -88,7 +98,39 @@ impl Budget {
             documents: AtomicUsize::new(0),
             document_bytes: AtomicUsize::new(0),
             has_sorted_window: AtomicBool::new(false),
+            is_inline: AtomicBool::new(false),
+            is_abandoned: AtomicBool::new(false),
         }))
+    }
+
+    /// A budget for a run on an async worker. The run is *abandoned* at `end`, and before it would wait, spill or process
+    /// a large row.
+    pub fn inline(pool: &Arc<Pool>, end: Instant) -> Self {
+        let budget = Budget::new(pool, move || if Instant::now() < end { Ok(()) } else { Err(needs_thread()) });
+        budget.0.is_inline.store(true, Relaxed);
+        budget
+    }
+
+    /// Precedes work that may block, or that may take long without a step.
+    ///
+    /// # Errors
+    /// In an inline run, which this abandons.
+    pub fn require_thread(&self) -> Result<()> {
+        if !self.0.is_inline.load(Relaxed) {
+            return Ok(());
+        }
+        self.0.is_abandoned.store(true, Relaxed);
+        Err(needs_thread())
+    }
+
+    /// Whether the result of the run is void. An operator may have postponed the error that says so.
+    pub fn is_abandoned(&self) -> bool {
+        self.0.is_abandoned.load(Relaxed)
+    }
+
+    /// The steps so far, with large documents counting as several.
+    pub fn work(&self) -> usize {
+        self.0.steps.load(Relaxed) + self.0.document_bytes.load(Relaxed) / BYTES_PER_STEP
     }
 
     /// A budget for work on a few given documents. It never blocks or spills, so an async task can use it.
@@ -105,6 +147,8 @@ impl Budget {
 
     /// Replaces the cancellation check when another request continues the query.
     pub fn resume(&self, check: impl Fn() -> Result<()> + Send + 'static) {
+        debug_assert!(!self.is_abandoned());
+        self.0.is_inline.store(false, Relaxed);
         *self.0.check.lock() = Box::new(check);
     }
 
@@ -123,7 +167,11 @@ impl Budget {
 
     /// Fails if the query was canceled.
     pub fn check(&self) -> Result<()> {
-        (self.0.check.lock())()
+        let checked = (self.0.check.lock())();
+        if checked.is_err() || self.is_abandoned() {
+            self.require_thread()?;
+        }
+        checked
     }
 
     /// Records that an index entry was read.
@@ -218,7 +266,7 @@ impl Budget {
     pub(super) fn try_resize_rows(&self, old: usize, new: usize) -> bool {
         let mut account = self.0.account.lock();
         if new > old {
-            return self.0.pool.try_required(&mut account, 0, new - old);
+            return !self.0.is_inline.load(Relaxed) && self.0.pool.try_required(&mut account, 0, new - old);
         }
         account.rows -= old - new;
         self.0.pool.trim(&mut account);
@@ -239,6 +287,7 @@ impl Budget {
     /// # Errors
     /// Those of `compute` and of the cancellation check.
     pub fn expand<T>(&self, compute: impl FnOnce() -> Result<T>) -> Result<T> {
+        self.require_thread()?;
         loop {
             if let Some(_slot) = self.0.pool.expansion_slot() {
                 return compute();
@@ -248,6 +297,7 @@ impl Budget {
     }
 
     pub(super) fn wait_for_memory(&self) -> Result<()> {
+        self.require_thread()?;
         self.0.pool.wait_for_release();
         self.check()
     }
@@ -344,6 +394,7 @@ impl Reservation {
     /// # Errors
     /// `too_large` if the pool has no spill file.
     pub fn spill(&self) -> Result<RunWriter> {
+        self.budget.require_thread()?;
         let pool = &self.budget.0.pool;
         pool.spill().map(SpillFile::writer).ok_or_else(|| self.consumer.too_large(pool.max_operator_bytes()))
     }

@@ -1,5 +1,6 @@
 //! The query of an operation. It is described only if the operation is listed, is slow, or leaves a cursor.
 
+use std::hash::Hasher as _;
 use std::sync::Arc;
 
 use jettra_client::wire::QueryShape;
@@ -8,7 +9,7 @@ use crate::dialect::{Modification, Operation, Select};
 use crate::document::CollectionName;
 use crate::document::path::Path;
 use crate::query::advice::Advice;
-use crate::query::logical::{Input, Pipeline, Plan, Scan};
+use crate::query::logical::{Input, Pipeline, Plan, Scan, ShapeHash};
 
 /// A longer shape is truncated.
 const MAX_SHAPE_BYTES: usize = 1024;
@@ -60,6 +61,32 @@ impl Subject {
             }
             _ => Subject::Other("command"),
         }
+    }
+
+    /// The key of the query in the history of inline runs; `None` if it always runs on a thread.
+    pub fn shape_hash(&self, database: &str) -> Option<u64> {
+        let mut hash = ShapeHash::default();
+        hash.add_name(database);
+        match self {
+            Subject::Scan(kind, scan) => {
+                hash.add_name(kind);
+                hash.add_scan(scan);
+            }
+            Subject::Distinct(path, scan) => {
+                hash.add_name(path.text());
+                hash.add_scan(scan);
+            }
+            Subject::Aggregate(scan, pipeline) => {
+                hash.add_scan(scan);
+                hash.add_pipeline(pipeline);
+            }
+            Subject::Modify(collection, modification) => {
+                hash.add_name(collection.as_str());
+                hash.add_filter((**modification).as_ref().condition.filter());
+            }
+            _ => return None,
+        }
+        Some(hash.finish())
     }
 
     pub fn describe(&self) -> Description {

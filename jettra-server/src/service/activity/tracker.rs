@@ -21,6 +21,7 @@ use crate::error::{Cause, Error};
 use crate::query::Budget;
 use crate::query::advice::is_wasteful;
 use crate::service::context::Context;
+use crate::service::inline::InlineRuns;
 use crate::service::sessions::SessionId;
 use crate::state::CatalogVersion;
 
@@ -35,6 +36,7 @@ pub struct Tracker {
     pub(super) slow_log: SlowLog,
     pub(super) contention: ContentionLog,
     pub indexes: IndexCounters,
+    pub inline: InlineRuns,
     /// The catalog with which `indexes` was last synchronized.
     catalog: Mutex<CatalogVersion>,
 }
@@ -50,6 +52,7 @@ impl Tracker {
             slow_log: SlowLog::default(),
             contention: ContentionLog::default(),
             indexes: IndexCounters::new(environment.clock.clone()),
+            inline: InlineRuns::new(environment),
             catalog: Mutex::default(),
             cluster,
         })
@@ -70,6 +73,7 @@ impl Tracker {
             database: database.clone(),
             is_in_transaction: context.transaction.is_some(),
             started: Instant::now(),
+            shape_hash: subject.shape_hash(database.as_str()),
             subject,
             description: OnceLock::new(),
             switch: Arc::default(),
@@ -132,6 +136,7 @@ pub struct Tracked {
     is_in_transaction: bool,
     started: Instant,
     subject: Subject,
+    pub shape_hash: Option<u64>,
     description: OnceLock<Arc<Description>>,
     /// Separate, because the budget of a cursor refers to it after the operation has ended.
     pub switch: Arc<KillSwitch>,
@@ -196,7 +201,20 @@ impl Tracked {
     /// Runs `search`, and attributes the work that `budget` counts meanwhile to this operation.
     pub fn run<T>(&self, budget: &Budget, search: impl FnOnce() -> T) -> T {
         self.enter(Phase::Running(budget.clone(), Examined::by(budget)));
+        let returned = self.returned.load(Relaxed);
+        let started = Instant::now();
         let result = search();
+
+        // Only the run that replaces an abandoned one is counted.
+        if budget.is_abandoned() {
+            self.progress.lock().phase = Phase::Queued;
+            self.returned.store(returned, Relaxed);
+            return result;
+        }
+
+        if let Some(shape) = self.shape_hash {
+            self.tracker.inline.record(shape, started.elapsed(), budget.work());
+        }
         self.enter(Phase::Finishing);
         budget.report_used_indexes(|index| self.tracker.indexes.count(index));
         result

@@ -49,8 +49,23 @@ pub struct FirstBatch<'a> {
 /// Receives the rows of a batch as JSON. It returns false to leave a row for the next batch, but never for the first.
 pub type RowSink<'a> = &'a mut (dyn FnMut(&[u8], ValueModel) -> Result<bool> + Send);
 
-/// Builds the plan of a query on a query thread. SQL runs its subqueries there.
-pub(super) type Planner = Box<dyn FnOnce(&View) -> Result<Plan> + Send>;
+type BuildPlan = Box<dyn FnOnce(&View) -> Result<Plan> + Send>;
+
+/// The source of a query's plan.
+pub(super) enum Planner {
+    Ready(Box<Plan>),
+    /// Builds the plan on a query thread. SQL runs its subqueries there.
+    Deferred(BuildPlan),
+}
+
+impl Planner {
+    pub(super) fn into_plan(self, view: &View) -> Result<Plan> {
+        match self {
+            Planner::Ready(plan) => Ok(*plan),
+            Planner::Deferred(build) => build(view),
+        }
+    }
+}
 
 /// A query that has not started.
 struct Query {
@@ -114,7 +129,7 @@ pub(super) async fn open(
         }
     }
 
-    let query = Query { scope, subject, plan: Box::new(|_| Ok(plan)), max_batch_delay: None };
+    let query = Query { scope, subject, plan: Planner::Ready(Box::new(plan)), max_batch_delay: None };
     start(service, context, query, batch).await
 }
 
@@ -140,15 +155,33 @@ async fn start(
 
     let namespace = scope.namespace.clone();
     let transaction = context.transaction.clone();
-    let started = view::compute(service, context, scope, subject, move |view, executor| {
-        let query = Box::new(Resumable::start(plan(view)?, executor)?);
+    let first_batch = move |plan: Plan, view: &View| -> Result<Cursor> {
+        let query = Box::new(Resumable::start(plan, &view.executor)?);
         let (buffer, rest) = read(query, limit, &view.operation)?;
-        let model = view.database.model();
-        let pin = view.pin.clone();
-        Ok(Cursor { namespace, model, transaction, pin, batch_timeout, max_batch_delay, batches: 0, buffer, rest })
-    });
+        Ok(Cursor {
+            namespace: namespace.clone(),
+            model: view.database.model(),
+            transaction: transaction.clone(),
+            pin: view.pin.clone(),
+            batch_timeout,
+            max_batch_delay,
+            batches: 0,
+            buffer,
+            rest,
+        })
+    };
 
-    started.await?.try_map(|mut cursor| {
+    let query = view::admit(service, context, scope, subject).await?;
+    let inline = match &plan {
+        Planner::Ready(plan) if plan.has_short_steps() => query.try_inline(|view| first_batch(Plan::clone(plan), view)),
+        _ => None,
+    };
+    let started = match inline {
+        Some(started) => started,
+        None => query.compute(move |view| first_batch(plan.into_plan(view)?, view)).await,
+    };
+
+    started?.try_map(|mut cursor| {
         cursor.deliver(size, sink)?;
         let stays_open = !is_single_batch && !cursor.is_exhausted();
         stays_open.then(|| service.cursors.insert(context, cursor, &service.environment().random)).transpose()

@@ -12,16 +12,16 @@ use crate::document::{Collate, CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::query::exec;
 use crate::query::logical::{FindProjection, Input, Operator, Pipeline, Plan, Scan};
-use crate::query::source::Index;
+use crate::query::source::{Index, Items};
 use crate::service::activity::subject::Subject;
 use crate::service::context::Context;
 use crate::service::cursors::{self, FirstBatch, Planner, batches};
 use crate::service::options;
 use crate::service::query::rows::QueryResult;
 use crate::service::query::sources;
-use crate::service::query::view::{self, BUFFERED_BYTES, Head, QueryError, Scope, View};
+use crate::service::query::view::{self, Admitted, BUFFERED_BYTES, Producer, Scope, View};
 use crate::service::shared::Service;
-use crate::service::stream::{Output, Sink};
+use crate::service::stream::Output;
 use crate::state::CLUSTERNODES;
 
 /// A page with a larger offset gets the time limit of a full scan.
@@ -45,9 +45,6 @@ impl Delivery<'_> {
         size.map_or(Delivery::Whole, |size| Delivery::Batches { size, at: None })
     }
 }
-
-/// Writes a result on a query thread.
-type Producer = Box<dyn FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send>;
 
 pub(super) async fn execute(
     service: &Service,
@@ -79,10 +76,7 @@ pub(super) async fn execute(
     let subject = Subject::of_read(&operation);
     let (outcome, produce) = match (operation, delivery) {
         (Operation::Count(scan), _) => {
-            let count = view::compute(service, context, scope, subject, move |view, _| {
-                view.count(&scan).inspect(|count| view.operation.add_returned(*count))
-            });
-            return count.await.map(Outcome::Count);
+            return count(view::admit(service, context, scope, subject).await?, scan).await.map(Outcome::Count);
         }
         (Operation::ListCollectionNames, _) => {
             let (collections, _) = options::list(service, context, &scope.namespace.0).await?;
@@ -105,9 +99,58 @@ pub(super) async fn execute(
             let batch = batches::first(service, context, scope, subject, planner(operation)?, size);
             return batch.boxed().await.map(Outcome::Rows);
         }
-        (operation, delivery) => producer(operation, matches!(delivery, Delivery::Page { .. }))?,
+        (operation, delivery) => {
+            let is_paged = matches!(delivery, Delivery::Page { .. });
+            return respond(view::admit(service, context, scope, subject).await?, operation, is_paged).await;
+        }
     };
     view::stream(service, context, scope, subject, produce).await.map(outcome)
+}
+
+async fn count(query: Admitted<'_>, scan: Scan) -> Result<QueryResult<u64>> {
+    let has_short_steps = scan.has_short_steps();
+    let count = move |view: &View| view.count(&scan).inspect(|count| view.operation.add_returned(*count));
+    if has_short_steps && let Some(result) = query.try_inline(&count) {
+        return result;
+    }
+    query.compute(count).await
+}
+
+/// Returns the result of an operation in one response.
+async fn respond(query: Admitted<'_>, operation: Operation<'_>, is_paged: bool) -> Result<Outcome> {
+    if let Some(result) = try_rows_inline(&query, &operation, is_paged) {
+        return result.map(Outcome::Rows);
+    }
+    let (outcome, produce) = producer(operation, is_paged)?;
+    query.stream(produce).await.map(outcome)
+}
+
+fn try_rows_inline(
+    query: &Admitted<'_>,
+    operation: &Operation<'_>,
+    is_paged: bool,
+) -> Option<Result<QueryResult<Output>>> {
+    let run = |view: &View, plan: Plan| view.collect_rows(exec::run(plan, &view.executor)?);
+    let mut next = None;
+    let result = match operation {
+        Operation::Find(find) if !find.is_one && find.fields.is_plain() && find.scan.has_short_steps() => query
+            .try_inline(|view| {
+                if !is_paged {
+                    return run(view, Plan::find(find.scan.clone(), find.fields.clone()));
+                }
+                let page = read_page(view, find.scan.clone(), find.fields.clone())?;
+                next = page.next;
+                view.collect_rows(page.rows)
+            }),
+        Operation::Distinct { scan, path } if scan.has_short_steps() => {
+            query.try_inline(|view| run(view, Plan::distinct(scan.clone(), path.clone())))
+        }
+        Operation::Aggregate { scan, pipeline } if scan.has_short_steps() && pipeline.has_short_steps() => {
+            query.try_inline(|view| run(view, Plan { input: Input::Scan(scan.clone()), pipeline: pipeline.clone() }))
+        }
+        _ => None,
+    };
+    Some(result?.map(|result| QueryResult { next, ..result.map(Output::Complete) }))
 }
 
 /// A producer, and the kind of its result.
@@ -123,7 +166,11 @@ fn producer(operation: Operation<'_>, is_paged: bool) -> Result<Response> {
                 .unwrap_or(Ok(Bytes::from_static(b"null")))
         }),
         Operation::Find(find) if is_paged => {
-            (Outcome::Rows, Box::new(move |sink, view| write_page(sink, view, find.scan, find.fields)))
+            let write: Producer = Box::new(move |sink, view| {
+                let page = read_page(view, find.scan, find.fields)?;
+                view.write_rows(sink, page.rows, page.next)
+            });
+            (Outcome::Rows, write)
         }
         Operation::ListIndexes { collection } => rows(move |view| {
             let source = view.database.source(collection.as_str());
@@ -132,7 +179,10 @@ fn producer(operation: Operation<'_>, is_paged: bool) -> Result<Response> {
                 .chain(source.indexes().iter().filter(|index| !index.definition.is_built_in()).map(describe));
             Ok(Plan { input: Input::Documents(indexes.collect()), pipeline: Pipeline::empty(source.model()) })
         }),
-        operation => rows(planner(operation)?),
+        operation => {
+            let planner = planner(operation)?;
+            rows(|view| planner.into_plan(view))
+        }
     })
 }
 
@@ -147,10 +197,9 @@ fn has_rows(operation: &Operation<'_>) -> bool {
 
 fn planner(operation: Operation<'_>) -> Result<Planner> {
     if let Operation::Select(select) = operation {
-        return Ok(Box::new(move |view| select.plan(&view.executor)));
+        return Ok(Planner::Deferred(Box::new(move |view| select.plan(&view.executor))));
     }
-    let plan = operation.into_plan()?;
-    Ok(Box::new(|_| Ok(plan)))
+    Ok(Planner::Ready(Box::new(operation.into_plan()?)))
 }
 
 fn rows(plan: impl FnOnce(&View) -> Result<Plan> + Send + 'static) -> Response {
@@ -161,9 +210,17 @@ fn value<T: AsRef<[u8]>>(json: impl FnOnce(&View) -> Result<T> + Send + 'static)
     (Outcome::Value, Box::new(|sink, view| Ok(sink.complete(view.head(), BytesMut::from(json(view)?.as_ref()))?)))
 }
 
-/// Writes one page. The token for the next page precedes the rows, so the page is first read to its end.
-fn write_page(sink: &mut Sink<Head>, view: &View, mut scan: Scan, fields: FindProjection) -> Result<(), QueryError> {
-    let Some(limit) = scan.limit else { return view.write_plan(sink, Plan::find(scan, fields)) };
+struct Page {
+    rows: Items<Bytes>,
+    /// The token of the next page.
+    next: Option<String>,
+}
+
+/// Starts one page. The token for the next page precedes the rows, so the page is first read to its end.
+fn read_page(view: &View, mut scan: Scan, fields: FindProjection) -> Result<Page> {
+    let Some(limit) = scan.limit else {
+        return Ok(Page { rows: exec::run(Plan::find(scan, fields), &view.executor)?, next: None });
+    };
     let collation = scan.collation.clone().unwrap_or_else(|| view.executor.default_collation(&scan.collection));
     if view.executor.collections.is_observed(&scan.collection) {
         scan.reads = fields.reads();
@@ -193,7 +250,7 @@ fn write_page(sink: &mut Sink<Head>, view: &View, mut scan: Scan, fields: FindPr
         plan.pipeline.collate(&collation);
         plan.input = Input::Documents(buffered.into());
     }
-    view.write_rows(sink, exec::run(plan, &view.executor)?, next)
+    Ok(Page { rows: exec::run(plan, &view.executor)?, next })
 }
 
 /// An index as a row of `getIndexes()`, with the option names of `createIndex()`.

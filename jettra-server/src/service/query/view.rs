@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{BufMut as _, Bytes, BytesMut};
 use jettra_client::wire::ErrorCode;
@@ -11,22 +12,24 @@ use tokio::time::Instant;
 
 use super::rows::{QueryResult, ReadPosition};
 use super::sources;
-use crate::document::ValueModel;
+use crate::document::compose::ArrayWriter;
 use crate::document::vector::Scoring;
-use crate::document::{CollectionName, DatabaseName};
+use crate::document::{CollectionName, DatabaseName, Notations, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::query::exec::Executor;
 use crate::query::logical::{Plan, Scan};
 use crate::query::source::{Items, Source};
+use crate::query::views::Reporter;
 use crate::query::{self, Budget, Database, Held};
 use crate::service::access::{self, Grant};
 use crate::service::activity::subject::Subject;
 use crate::service::activity::tracker::Tracked;
 use crate::service::context::{Context, Namespace};
+use crate::service::quotas::QuotaPermit;
 use crate::service::shared::{Service, internal};
 use crate::service::snapshots::{NEWEST, Snapshots};
-use crate::service::stream::{Output, Sink, StreamError};
+use crate::service::stream::{MAX_BUFFERED_BYTES, Output, Sink, StreamError};
 use crate::service::{system_views, transactions};
 use crate::state::{Pin, State};
 use crate::transaction::{Entered, Session};
@@ -36,6 +39,9 @@ pub const BUFFERED_BYTES: usize = 1 << 20;
 
 /// The part of a result that precedes its bytes: the log index and the cursor of the next page, or an error.
 pub type Head = Result<(Option<u64>, Option<String>)>;
+
+/// Writes a result on a query thread.
+pub type Producer = Box<dyn FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send>;
 
 /// The data that a query reads.
 pub struct Scope {
@@ -110,11 +116,33 @@ impl View {
         self.write_rows(sink, query::exec::run(plan, &self.executor)?, None)
     }
 
+    /// Collects the rows of an inline run as a JSON array. A result that must be streamed abandons the run.
+    pub fn collect_rows(&self, rows: Items<Bytes>) -> Result<Bytes> {
+        let mut collected = Vec::new();
+        let mut bytes = b"[]".len();
+        for row in rows {
+            let row = row?;
+            bytes += row.len() + 1;
+            if bytes > MAX_BUFFERED_BYTES {
+                self.executor.budget.require_thread()?;
+            }
+            collected.push(row);
+        }
+        self.operation.add_returned(collected.len() as u64);
+
+        let mut json = Vec::with_capacity(bytes);
+        let mut array = ArrayWriter::new(&mut json);
+        for row in &collected {
+            array.push(&row[..]);
+        }
+        array.end();
+        Ok(json.into())
+    }
+
     /// Writes rows as a JSON array. `next` is the token of the next page.
     pub fn write_rows(
         &self,
         sink: &mut Sink<Head>,
-
         rows: Items<Bytes>,
         mut next: Option<String>,
     ) -> Result<(), QueryError> {
@@ -163,79 +191,169 @@ pub async fn stream(
     subject: Subject,
     produce: impl FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send + 'static,
 ) -> Result<QueryResult<Output>> {
+    admit(service, context, scope, subject).await?.stream(produce).await
+}
+
+/// Like [`stream`], for a small result that is returned as a value.
+pub async fn compute<T: Send + 'static>(
+    service: &Service,
+    context: &Context,
+    scope: Scope,
+    subject: Subject,
+    compute: impl FnOnce(&View, &Executor) -> Result<T> + Send + 'static,
+) -> Result<QueryResult<T>> {
+    admit(service, context, scope, subject).await?.compute(move |view| compute(view, &view.executor)).await
+}
+
+/// Checks the access, and waits for the revision and for the user's quota.
+pub async fn admit<'a>(
+    service: &'a Service,
+    context: &Context,
+    scope: Scope,
+    subject: Subject,
+) -> Result<Admitted<'a>> {
     let check = if scope.is_inspection { access::check_inspect } else { access::check_read };
     check(&context.principal, &scope.namespace.0)?;
     service.check_name(context, &scope.namespace.0, &scope.namespace.1).await?;
+
     let operation = service.activity.register(context, &scope.namespace.0, subject);
-    let query = pin!(admit_and_run(service, context, scope, operation.clone(), produce));
-    operation.switch.unless_killed(query).await.inspect_err(|error| operation.end(Some(error)))
+    let admission = pin!(Admitted::wait(service, context, scope, operation.clone()));
+    operation.switch.unless_killed(admission).await.inspect_err(|error| operation.end(Some(error)))
 }
 
-async fn admit_and_run(
-    service: &Service,
-    context: &Context,
-    Scope { namespace, at, is_full_scan, model, resumed, sources, .. }: Scope,
-    operation: Arc<Tracked>,
-    produce: impl FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send + 'static,
-) -> Result<QueryResult<Output>> {
-    let entered = transactions::enter(service, context).await?;
-    let has_snapshot = entered.is_some() || resumed.is_some();
-    let reflected =
-        if has_snapshot { 0 } else { wait_for_revision(service, context, &namespace.0, at, sources).await? };
-    // In a transaction, its own revision and the newest one both mean the transaction's view.
-    let at = at.filter(|rev| entered.as_ref().is_none_or(|entered| entered.pin.rev() != *rev && *rev != NEWEST));
-    let new_snapshot = (at == Some(NEWEST)).then(|| namespace.clone());
-    let at = at.map(|rev| (rev, service.snapshots.clone(), context.principal.name.clone()));
-    let (state, overlay) =
-        (service.cluster.state()?, service.cluster.status.renderer.overlay(&namespace.0, &namespace.1)?);
-    let grant = Grant::of(&context.principal);
-    let pool = service.query_memory.clone();
-    let deadline = query_deadline(context, is_full_scan);
-    let admission_time = || deadline.saturating_duration_since(Instant::now()).min(limits::SCAN);
-    let has_space = disk_check(service);
-    let reporter = super::statistics::reporter(service, context, &namespace.0);
-    let notations = service.notations();
-    let scoring = if service.config.mongo_vector_scores { Scoring::MongoDb } else { Scoring::Native };
+/// A query that may start.
+pub struct Admitted<'a> {
+    service: &'a Service,
+    opener: Box<Opener>,
+    /// The budget of a suspended query that continues.
+    resumed: Option<Budget>,
+    deadline: Instant,
+    /// An index that the result reflects even if its snapshot is older.
+    reflected: u64,
+}
 
-    let quota = service.quotas.queries.acquire(&context.principal, 1, admission_time()).await?;
-    let job = move |sink: &mut Sink<Head>| {
-        let (_quota, session, db) = (quota, entered.map(Entered::session), namespace.0.clone());
-        let (is_wanted, is_authorized) =
-            (sink.cancellation_check(deadline), grant.clone().periodic_check(state.clone()));
-        let switch = operation.switch.clone();
-        let check =
-            move || switch.check().and_then(|()| is_wanted()).and_then(|()| is_authorized()).and_then(|()| has_space());
-        let (pin, budget) = match resumed {
-            Some((pin, budget)) => {
-                budget.resume(check);
-                (Some(pin), budget)
-            }
-            None => (None, Budget::new(&pool, check)),
-        };
-        let view = open(&state, namespace, &overlay, (at, pin), session.as_ref(), model).and_then(|(database, pin)| {
-            let actual = database.model();
-            let database = Arc::new(database.with_reporter(reporter).with_notations(notations).with_scoring(scoring));
-            if model.is_some_and(|expected| expected != actual) {
-                return Err(actual.mismatch(db.as_str()));
-            }
-            // Another database may have been renamed to this name since the access check.
-            grant.check(&state)?;
-            Ok(View { executor: database.executor(budget), database, pin, operation: operation.clone() })
+impl<'a> Admitted<'a> {
+    async fn wait(service: &'a Service, context: &Context, scope: Scope, operation: Arc<Tracked>) -> Result<Self> {
+        let Scope { namespace, at, is_full_scan, model, resumed, sources, .. } = scope;
+        let session = transactions::enter(service, context).await?.map(Entered::session);
+        let has_snapshot = session.is_some() || resumed.is_some();
+        let reflected =
+            if has_snapshot { 0 } else { wait_for_revision(service, context, &namespace.0, at, sources).await? };
+
+        let state = service.cluster.state()?;
+        let deadline = query_deadline(context, is_full_scan);
+        let quota = service.quotas.queries.acquire(&context.principal, 1, admission_time(deadline)).await?;
+
+        // In a transaction, its own revision and the newest one both mean the transaction's view.
+        let at = at.filter(|rev| session.as_ref().is_none_or(|session| session.pin.rev() != *rev && *rev != NEWEST));
+        let (held, resumed) = resumed.unzip();
+        let opener = Box::new(Opener {
+            state,
+            overlay: service.cluster.status.renderer.overlay(&namespace.0, &namespace.1)?,
+            reporter: super::statistics::reporter(service, context, &namespace.0),
+            namespace,
+            at: at.map(|rev| (rev, service.snapshots.clone(), context.principal.name.to_string())),
+            held,
+            session,
+            model,
+            grant: Grant::of(&context.principal),
+            notations: service.notations(),
+            scoring: if service.config.mongo_vector_scores { Scoring::MongoDb } else { Scoring::Native },
+            operation,
+            _quota: quota,
         });
-        let _core = state.occupy_core();
-        let run = |view: View| operation.run(&view.executor.budget, || produce(sink, &view));
-        let result = view.map_err(QueryError::Failed).and_then(run);
-        conclude(sink, &operation, result)
-    };
-    let (head, output) = service.stream(admission_time(), job).await?;
-    let (index, next) = head?;
-    let Some(index) = index else { return Ok(QueryResult { value: output, position: None, next }) };
-    let index = index.max(reflected);
-    let rev = service.cluster.state()?.rev_of(index);
-    if let Some((db, col)) = new_snapshot.filter(|_| next.is_none()) {
-        service.snapshots.release((&db, &col), rev);
+        Ok(Admitted { service, opener, resumed, deadline, reflected })
     }
-    Ok(QueryResult { value: output, position: Some(ReadPosition { index, rev: Some(rev) }), next })
+
+    /// Runs a query with short steps on this thread, as [`Service::try_inline`] describes.
+    pub fn try_inline<T>(&self, query: impl FnOnce(&View) -> Result<T>) -> Option<Result<QueryResult<T>>> {
+        debug_assert!(self.resumed.is_none(), "a cursor cannot start again");
+        let Opener { state, operation, at, session, .. } = &*self.opener;
+        if at.is_some() || session.as_ref().is_some_and(|session| !session.is_small()) {
+            return None;
+        }
+
+        let positioned = |view: &View| -> Result<QueryResult<T>> {
+            let position = position(state, view.pin.index(), self.reflected);
+            Ok(QueryResult { value: query(view)?, position, next: None })
+        };
+        let result =
+            self.service.try_inline(operation, state, self.deadline, |budget| self.opener.run(budget, positioned))?;
+        operation.end(result.as_ref().err());
+        Some(result)
+    }
+
+    /// Runs `compute` on a thread that may block.
+    pub async fn compute<T: Send + 'static>(
+        self,
+        compute: impl FnOnce(&View) -> Result<T> + Send + 'static,
+    ) -> Result<QueryResult<T>> {
+        let (sender, mut receiver) = oneshot::channel();
+        let result = self.stream(move |sink, view| {
+            sender.send(compute(view)?).ok();
+            Ok(sink.complete(view.head(), BytesMut::new())?)
+        });
+        result.await?.try_map(|_| receiver.try_recv().map_err(internal))
+    }
+
+    /// Runs `produce` on a thread that may block, and returns the output that it writes.
+    pub async fn stream(
+        self,
+        produce: impl FnOnce(&mut Sink<Head>, &View) -> Result<(), QueryError> + Send + 'static,
+    ) -> Result<QueryResult<Output>> {
+        let operation = self.opener.operation.clone();
+        let mut query = Box::pin(self.run_in_pool(Box::new(produce)));
+        operation.switch.unless_killed(query.as_mut()).await.inspect_err(|error| operation.end(Some(error)))
+    }
+
+    async fn run_in_pool(self, produce: Producer) -> Result<QueryResult<Output>> {
+        let Admitted { service, opener, resumed, deadline, reflected } = self;
+        let new_snapshot = matches!(opener.at, Some((NEWEST, ..))).then(|| opener.namespace.clone());
+        let pool = service.query_memory.clone();
+        let has_space = disk_check(service);
+
+        let job = move |sink: &mut Sink<Head>| {
+            let is_wanted = sink.cancellation_check(deadline);
+            let is_authorized = opener.grant.clone().periodic_check(opener.state.clone());
+            let switch = opener.operation.switch.clone();
+            let check = move || {
+                switch.check()?;
+                is_wanted()?;
+                is_authorized()?;
+                has_space()
+            };
+            let budget = match resumed {
+                Some(budget) => {
+                    budget.resume(check);
+                    budget
+                }
+                None => Budget::new(&pool, check),
+            };
+
+            let result = opener.run(budget, |view| produce(sink, view));
+            conclude(sink, &opener.operation, result)
+        };
+        let (head, output) = service.stream(admission_time(deadline), job).await?;
+        let (index, next) = head?;
+
+        let position = position(&service.cluster.state()?, index, reflected);
+        if let Some((db, col)) = new_snapshot.filter(|_| next.is_none())
+            && let Some(ReadPosition { rev: Some(rev), .. }) = position
+        {
+            service.snapshots.release((&db, &col), rev);
+        }
+        Ok(QueryResult { value: output, position, next })
+    }
+}
+
+/// The position of a result whose snapshot has the log index `pinned`.
+fn position(state: &State, pinned: Option<u64>, reflected: u64) -> Option<ReadPosition> {
+    let index = pinned?.max(reflected);
+    Some(ReadPosition { index, rev: Some(state.rev_of(index)) })
+}
+
+fn admission_time(deadline: Instant) -> Duration {
+    deadline.saturating_duration_since(Instant::now()).min(limits::SCAN)
 }
 
 /// Waits until the query can take its snapshot. Returns an index that its result reflects even if the snapshot is older.
@@ -305,46 +423,70 @@ fn conclude(sink: &mut Sink<Head>, operation: &Tracked, result: Result<(), Query
     }
 }
 
-/// Like [`stream`], for a small result that is returned as a value.
-pub async fn compute<T: Send + 'static>(
-    service: &Service,
-    context: &Context,
-    scope: Scope,
-    subject: Subject,
-    compute: impl FnOnce(&View, &Executor) -> Result<T> + Send + 'static,
-) -> Result<QueryResult<T>> {
-    let (sender, mut receiver) = oneshot::channel();
-    let result = stream(service, context, scope, subject, move |sink, view| {
-        sender.send(compute(view, &view.executor)?).ok();
-        Ok(sink.complete(view.head(), BytesMut::new())?)
-    });
-    result.await?.try_map(|_| receiver.try_recv().map_err(internal))
+/// Opens the [`View`] of a query on the thread that runs it.
+struct Opener {
+    state: State,
+    namespace: Namespace,
+    /// Replaces stored documents of the namespace's collection, by id.
+    overlay: HashMap<String, Bytes>,
+    /// The revision that the client has named, the snapshots that may have it, and the user.
+    at: Option<(u64, Snapshots, String)>,
+    /// The revision of a suspended query.
+    held: Option<Pin>,
+    session: Option<Session>,
+    /// The value model in which the query was parsed.
+    model: Option<ValueModel>,
+    grant: Grant,
+    reporter: Option<Arc<Reporter>>,
+    notations: Notations,
+    scoring: Scoring,
+    operation: Arc<Tracked>,
+    _quota: QuotaPermit,
 }
 
-/// Opens a database at the newest revision, at the revision of a snapshot, or as a transaction sees it. `overlay` replaces
-/// stored documents of the namespace's collection, by id.
-fn open(
-    state: &State,
-    (db, col): Namespace,
-    overlay: &HashMap<String, Bytes>,
-    (at, held): (Option<(u64, Snapshots, String)>, Option<Pin>),
-    session: Option<&Session>,
-    expected: Option<ValueModel>,
-) -> Result<(Database, Pin)> {
-    let pin = match (session, &at) {
-        (_, Some((rev, snapshots, user))) => snapshots.at(state, (&db, &col), *rev, user)?,
-        (Some(session), None) => session.pin.clone(),
-        (None, None) => held.unwrap_or_else(|| state.pin()),
-    };
-    let model =
-        state.value_model_at(&db, &pin).or(expected).or_else(|| state.value_model(&db)).unwrap_or(ValueModel::Json);
-    let database = Database::at(state.clone(), db.clone(), pin.clone(), model);
-    let database = system_views::add_to(database, db.clone(), pin.clone());
-    if !overlay.is_empty() {
-        return Ok((database.with(col.as_str(), overlaid(state, (&db, &col), overlay, &pin, model)?), pin));
+impl Opener {
+    fn run<T, E: From<Error>>(&self, budget: Budget, query: impl FnOnce(&View) -> Result<T, E>) -> Result<T, E> {
+        let view = self.open(budget)?;
+        let _core = self.state.occupy_core();
+        self.operation.run(&view.executor.budget, || query(&view))
     }
-    // Another revision contains none of the transaction's writes and never changes, so it is not part of the read set.
-    Ok((session.filter(|_| at.is_none()).map_or(database, |session| session.database(db, model)), pin))
+
+    /// Opens the newest revision, that of a snapshot or a cursor, or the view of a transaction.
+    fn open(&self, budget: Budget) -> Result<View> {
+        let (db, col) = &self.namespace;
+        let pin = match (&self.session, &self.at) {
+            (_, Some((rev, snapshots, user))) => snapshots.at(&self.state, (db, col), *rev, user)?,
+            (Some(session), None) => session.pin.clone(),
+            (None, None) => self.held.clone().unwrap_or_else(|| self.state.pin()),
+        };
+
+        let model = self.state.value_model_at(db, &pin).or(self.model);
+        let model = model.or_else(|| self.state.value_model(db)).unwrap_or(ValueModel::Json);
+        if self.model.is_some_and(|expected| expected != model) {
+            return Err(model.mismatch(db.as_str()));
+        }
+        // Another database may have been renamed to this name since the access check.
+        self.grant.check(&self.state)?;
+
+        let database = self.database(&pin, model)?.with_reporter(self.reporter.clone());
+        let database = Arc::new(database.with_notations(self.notations).with_scoring(self.scoring));
+        Ok(View { executor: database.executor(budget), database, pin, operation: self.operation.clone() })
+    }
+
+    fn database(&self, pin: &Pin, model: ValueModel) -> Result<Database> {
+        let (db, col) = &self.namespace;
+        // Another revision contains none of the transaction's writes and never changes, so it is not part of the read set.
+        if let Some(session) = self.session.as_ref().filter(|_| self.at.is_none() && self.overlay.is_empty()) {
+            return Ok(session.database(db.clone(), model));
+        }
+
+        let database = Database::at(self.state.clone(), db.clone(), pin.clone(), model);
+        let database = system_views::add_to(database, db.clone(), pin.clone());
+        if self.overlay.is_empty() {
+            return Ok(database);
+        }
+        Ok(database.with(col.as_str(), overlaid(&self.state, (db, col), &self.overlay, pin, model)?))
+    }
 }
 
 fn overlaid(

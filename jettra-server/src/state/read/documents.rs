@@ -49,6 +49,11 @@ impl State {
         self.store().is_busy()
     }
 
+    /// Whether recent reads have waited for the disk.
+    pub(crate) fn is_cold(&self) -> bool {
+        self.store().cold_reads().are_likely()
+    }
+
     /// The newest version of a document, if it exists.
     pub fn get(&self, db: &DatabaseName, col: &CollectionName, id: &DocumentId) -> Result<Option<Doc>, Halt> {
         let Some(collection) = self.view().core.catalog.collection(db.as_str(), col.as_str()) else {

@@ -37,7 +37,10 @@ pub fn start(observer: Box<dyn Observer>, scan: &Scan, budget: &Budget) -> Resul
 
     let source = observer.source();
     let started = resolved(&*source, &whole).and_then(|whole| start_planned(&source, &whole, budget));
-    let (matches, choice) = started.inspect_err(|_| observer.record_failure())?;
+    if started.is_err() && !budget.is_abandoned() {
+        observer.record_failure();
+    }
+    let (matches, choice) = started?;
 
     // `take` stops without asking for another match, so the observer does not mistake the limit for the end.
     let matches = observer.record(matches, candidates(&choice.path))?.take(scan.end().unwrap_or(usize::MAX));

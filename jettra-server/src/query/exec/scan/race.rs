@@ -85,6 +85,7 @@ fn compete(
             match result {
                 Ok(true) => return Ok((runner.path, Some(trial.finish(path)))),
                 Ok(false) => runner.trial = Some(trial),
+                Err(error) if reader.budget.is_abandoned() => return Err(error),
                 Err(_) if !trial.reader.work.is_over_limit() => {
                     // The error recurs in the winner, unless it concerns a document that the winner does not read.
                     runner.estimate = u64::MAX;
