@@ -1,6 +1,7 @@
 //! Paths into documents: `address.city`, `lines.0.sku`.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use super::extended::UNDEFINED;
 use super::model::ValueModel;
@@ -17,13 +18,13 @@ const DEEPEST: usize = 32;
 /// for the member of each element that is an object, and, where it is a number, for the element at that place too.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Path {
-    text: Box<str>,
-    names: Box<[Name]>,
+    text: Arc<str>,
+    names: Arc<[Name]>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 struct Name {
-    text: Box<str>,
+    text: Arc<str>,
     /// What it is in an array.
     place: Option<usize>,
 }
@@ -49,6 +50,11 @@ impl Path {
         if text.is_empty() {
             return wrong("it is empty");
         }
+        if text.len() <= LONGEST && !text.bytes().any(|byte| matches!(byte, b'.' | b'$')) {
+            let name = Name { text: text.into(), place: place(text) };
+            return Ok(Path { text: name.text.clone(), names: Arc::new([name]) });
+        }
+
         if text.len() > LONGEST || text.split('.').count() > DEEPEST {
             return wrong(&format!("it has more than {LONGEST} bytes or {DEEPEST} names"));
         }

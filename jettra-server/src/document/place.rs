@@ -174,7 +174,7 @@ impl Place {
     pub fn below(&self, name: &str) -> Place {
         let dot = if self.text.is_empty() { "" } else { "." };
         let name = &name[..name.floor_char_boundary(self.limits.position_bytes.saturating_sub(self.text.len()))];
-        let text = format!("{}{dot}{name}", self.text);
+        let text = [self.text.as_str(), dot, name].concat();
         Place { text, depth: self.depth + 1, together: Arc::clone(&self.together), ..*self }
     }
 

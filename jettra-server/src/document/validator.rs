@@ -111,7 +111,7 @@ impl Clause {
             Test::All(tests) => Clause::All(each(tests)?),
             Test::Any(tests) => Clause::Any(each(tests)?),
             Test::Not(test) => Clause::Not(Box::new(Clause::of(test, at)?)),
-            Test::Expression(expression) => Clause::Expression(expression.clone()),
+            Test::Expression(expression) => Clause::Expression(Expression::clone(expression).into()),
             Test::Schema(schema) => Clause::Schema(schema.clone()),
             Test::At(path, _) if !test.has_expression() => {
                 let filter = Box::new(Filter::new(test.clone(), at.model));

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use smol_str::SmolStr;
 
 use super::cursor::Cursor;
 use super::exec::{Collections, Executor, Sources};
@@ -197,7 +198,7 @@ pub struct Database {
     reporter: Option<Arc<Reporter>>,
     notations: Notations,
     scoring: Scoring,
-    sources: Mutex<BTreeMap<String, Arc<dyn Source>>>,
+    sources: Mutex<BTreeMap<SmolStr, Arc<dyn Source>>>,
     model: ValueModel,
 }
 
@@ -251,7 +252,7 @@ impl Database {
     /// Replaces one collection.
     #[must_use]
     pub fn with(mut self, collection: &str, source: Arc<dyn Source>) -> Self {
-        self.sources.get_mut().insert(collection.to_owned(), source);
+        self.sources.get_mut().insert(collection.into(), source);
         self
     }
 
@@ -261,7 +262,7 @@ impl Database {
 
     /// A collection, which is empty if it does not exist.
     pub fn source(&self, collection: &str) -> Arc<dyn Source> {
-        self.sources.lock().entry(collection.to_owned()).or_insert_with(|| (self.open)(collection)).clone()
+        self.sources.lock().entry(collection.into()).or_insert_with(|| (self.open)(collection)).clone()
     }
 
     /// The same documents, for reads that a transaction does not validate at its commit.

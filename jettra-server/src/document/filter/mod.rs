@@ -66,7 +66,7 @@ pub(crate) enum Test {
     /// What stands at a path is so.
     At(Path, Condition),
     /// The value of an expression counts as true.
-    Expression(Box<Expression>),
+    Expression(std::sync::Arc<Expression>),
     /// `$text` or `$near`.
     Search(std::sync::Arc<Search>),
     /// The document satisfies a `$jsonSchema`. It is never part of a replicated search.
@@ -239,12 +239,16 @@ impl Filter {
 
 impl Test {
     pub fn conjuncts(&self) -> Vec<&Test> {
+        let mut all = Vec::new();
+        self.add_conjuncts(&mut all);
+        all
+    }
+
+    fn add_conjuncts<'a>(&'a self, all: &mut Vec<&'a Test>) {
         match self {
-            Test::All(tests) => tests.iter().flat_map(Test::conjuncts).collect(),
-            Test::Any(tests) if tests.len() == 1 && self.search().is_some() => tests[0].conjuncts(),
-            Test::At(..) | Test::Any(_) | Test::Not(_) | Test::Expression(_) | Test::Schema(_) | Test::Search(_) => {
-                vec![self]
-            }
+            Test::All(tests) => tests.iter().for_each(|test| test.add_conjuncts(all)),
+            Test::Any(tests) if tests.len() == 1 && self.search().is_some() => tests[0].add_conjuncts(all),
+            _ => all.push(self),
         }
     }
 

@@ -343,7 +343,7 @@ impl Parser {
             return Err(at.error("the filter of an index cannot contain $expr"));
         }
         self.count(at)?;
-        Ok(Test::Expression(Box::new(Expression::parse(json, at)?)))
+        Ok(Test::Expression(Expression::parse(json, at)?.into()))
     }
 
     fn element(&mut self, json: Value<'_>, at: &Place) -> Result<ElementTest> {

@@ -1,6 +1,6 @@
 //! The index keys that a document must have to satisfy a condition.
 
-use super::range::{Range, complement, in_order, missing};
+use super::range::{Range, complement, in_order, missing, shown_value};
 use crate::document::extended::UNDEFINED;
 use crate::document::filter::{Comparison, Condition, DateCondition, ElementTest, Operand, Test, TypeName};
 use crate::document::filter::{has_null, is_nan};
@@ -298,7 +298,7 @@ impl Bounds {
             return None;
         }
         let value = operand.collation().key(operand.value());
-        let text = String::from_utf8_lossy(operand.bytes()).chars().take(64).collect::<String>();
+        let text = shown_value(operand.bytes());
         let mut range = Range::of_kind(operand.kind(), model);
         if model.is_bson() && operand.kind() == Kind::Number {
             // NaN sorts below all numbers without being less than them.

@@ -130,11 +130,11 @@ impl<'a> Planner<'a> {
             Some(IndexChoice::Keys(keys)) => keys,
         };
         let mut matching = self.source.indexes().iter().filter(|index| index.definition.has_pattern(keys));
-        let keys = String::from_utf8_lossy(&keys.to_json()).into_owned();
+        let shown = || String::from_utf8_lossy(&keys.to_json()).into_owned();
         match (matching.next(), matching.next()) {
             (Some(index), None) => Ok(Some(&index.definition.name)),
-            (None, _) => Err(Error::bad_request(format!("hint: there is no index on {keys}"))),
-            _ => Err(Error::bad_request(format!("hint: several indexes are on {keys}; name one of them"))),
+            (None, _) => Err(Error::bad_request(format!("hint: there is no index on {}", shown()))),
+            _ => Err(Error::bad_request(format!("hint: several indexes are on {}; name one of them", shown()))),
         }
     }
 

@@ -288,7 +288,9 @@ impl Seek {
 
     /// Each combination of the values at the first `paths` paths.
     fn prefixes(&self, paths: usize) -> Vec<Vec<u8>> {
-        self.points[..paths].iter().fold(vec![Vec::new()], |prefixes, points| {
+        let Some((first, later)) = self.points[..paths].split_first() else { return vec![Vec::new()] };
+        let starts: Vec<_> = first.iter().map(|point| concat(&[], point)).collect();
+        later.iter().fold(starts, |prefixes, points| {
             prefixes.iter().flat_map(|prefix| points.iter().map(|point| concat(prefix, point))).collect()
         })
     }

@@ -1,5 +1,6 @@
 //! Ranges of values, in the encoding of `order_key`.
 
+use std::borrow::Cow;
 use std::cmp::Ordering;
 
 use crate::document::date::{DAY, Moment};
@@ -29,9 +30,9 @@ impl Range {
 
     /// The values that equal one under a collation.
     pub fn equal_to(value: Value<'_>, collation: &Collation) -> Range {
-        let text = String::from_utf8_lossy(value.bytes()).chars().take(64).collect::<String>();
+        let text = shown_value(value.bytes());
         let from = collation.key(value);
-        Range { to: after_prefix(&from), from, shown: [format!("[{text}"), format!("{text}]")] }
+        Range { to: after_prefix(&from), from, shown: [["[", &text].concat(), [&text, "]"].concat()] }
     }
 
     /// All values of a type.
@@ -106,6 +107,15 @@ impl Range {
     }
 }
 
+/// The start of a value, as `explain` shows it.
+pub fn shown_value(json: &[u8]) -> Cow<'_, str> {
+    const MAX_CHARACTERS: usize = 64;
+    match std::str::from_utf8(json) {
+        Ok(text) if text.len() <= MAX_CHARACTERS => text.into(),
+        _ => String::from_utf8_lossy(json).chars().take(MAX_CHARACTERS).collect(),
+    }
+}
+
 pub fn missing() -> Range {
     Range {
         from: vec![order_key::MISSING],
@@ -116,6 +126,10 @@ pub fn missing() -> Range {
 
 /// Ranges in order, without those that lie in another one.
 pub fn in_order(mut ranges: Vec<Range>) -> Vec<Range> {
+    if ranges.len() < 2 {
+        return ranges;
+    }
+
     ranges.sort_by(|a, b| {
         a.from.cmp(&b.from).then_with(|| match (&a.to, &b.to) {
             (None, None) => Ordering::Equal,
