@@ -115,6 +115,13 @@ pub struct Counters {
     pub timestamps: Counter,
     /// By the hash of the namespace, so that recording allocates no name.
     usage: Mutex<HashMap<u64, Usage>>,
+    /// By command and result. Looking up a metric in the recorder allocates its labels.
+    exported: Mutex<BTreeMap<[&'static str; 2], CommandMetrics>>,
+}
+
+struct CommandMetrics {
+    total: metrics::Counter,
+    seconds: metrics::Histogram,
 }
 
 /// The position of a command in [`OPERATIONS`].
@@ -133,6 +140,18 @@ impl Counters {
     pub fn count(&self, command: &str, statements: impl FnOnce() -> usize) {
         let count = if matches!(command, "insert" | "update" | "delete") { statements() } else { 1 };
         self.operations[position(command)].add(count);
+    }
+
+    /// Adds a finished command to the node's metrics.
+    pub fn export(&self, command: &'static str, result: &'static str, elapsed: Duration) {
+        let mut all = self.exported.lock();
+        let handles = all.entry([command, result]).or_insert_with(|| {
+            let total = metrics::counter!("jettra_mongo_commands_total", "command" => command, "result" => result);
+            let seconds = metrics::histogram!("jettra_mongo_command_seconds", "command" => command);
+            CommandMetrics { total, seconds }
+        });
+        handles.total.increment(1);
+        handles.seconds.record(elapsed.as_secs_f64());
     }
 
     pub fn record_latency(&self, command: &str, namespace: Option<(&str, &str)>, class: Class, elapsed: Duration) {

@@ -50,11 +50,13 @@ pub fn invalid(error: impl std::fmt::Display) -> Error {
 /// # Errors
 /// `bad_request` for invalid BSON, a type that the model lacks, a reserved field name, or too much nesting.
 pub fn to_json(value: RawBsonRef<'_>, target: Target) -> Result<Vec<u8>> {
-    let mut out = Vec::with_capacity(value.as_document().map_or(16, |document| {
-        // Typed values are longer as text.
-        let bytes = document.as_bytes().len();
-        bytes + (bytes / 2).min(1 << 10) + 32
-    }));
+    let bytes = match value {
+        RawBsonRef::Document(document) => document.as_bytes().len(),
+        RawBsonRef::Array(array) => array.as_bytes().len(),
+        _ => 0,
+    };
+    // Typed values are longer as text.
+    let mut out = Vec::with_capacity(bytes + (bytes / 2).min(1 << 10) + 32);
     write(value, target, 0, &mut out)?;
     check_length(&out)?;
     Ok(out)

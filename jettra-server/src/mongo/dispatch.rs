@@ -102,9 +102,7 @@ pub async fn execute(server: &Server, client: &Client, message: &Message<'_>) ->
         body.string("transaction", &id);
         body.end();
     }
-    metrics::counter!("jettra_mongo_commands_total", "command" => progress.command, "result" => result).increment(1);
-    metrics::histogram!("jettra_mongo_command_seconds", "command" => progress.command)
-        .record(started.elapsed().as_secs_f64());
+    server.counters.export(progress.command, result, started.elapsed());
     body.finish()
 }
 

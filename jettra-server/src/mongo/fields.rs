@@ -13,6 +13,8 @@ use crate::document::{ValueModel, json};
 use crate::error::{Error, Result};
 
 const MAX_FIELDS: usize = 64;
+/// A driver adds about six fields to those of a command.
+const USUAL_FIELDS: usize = 14;
 
 /// The arguments that every command accepts. Every write is on a majority's disks, whatever its `writeConcern`.
 pub const GENERIC: [&str; 16] = [
@@ -39,7 +41,7 @@ pub struct Fields<'a>(Vec<(&'a str, RawBsonRef<'a>)>);
 
 impl<'a> Fields<'a> {
     pub fn of(document: &'a RawDocument) -> Result<Fields<'a>> {
-        let mut fields = Vec::with_capacity(8);
+        let mut fields = Vec::with_capacity(USUAL_FIELDS);
         for field in document {
             let (name, value) = field.map_err(decode::invalid)?;
             if fields.len() == MAX_FIELDS || fields.iter().any(|(known, _)| *known == name.as_str()) {
@@ -112,7 +114,10 @@ impl<'a> Fields<'a> {
     }
 
     pub fn get(&self, name: &str) -> Option<RawBsonRef<'a>> {
-        self.0.iter().find(|(known, value)| *known == name && *value != RawBsonRef::Null).map(|(_, value)| *value)
+        self.0
+            .iter()
+            .find(|(known, value)| *known == name && !matches!(value, RawBsonRef::Null))
+            .map(|(_, value)| *value)
     }
 
     fn typed<T>(&self, name: &str, wanted: &str, read: impl FnOnce(RawBsonRef<'a>) -> Option<T>) -> Result<Option<T>> {

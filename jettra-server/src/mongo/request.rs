@@ -154,7 +154,8 @@ impl<'a> Request<'a> {
 }
 
 fn has_cluster_time(bytes: &[u8]) -> bool {
-    bytes.split(|byte| *byte == b'$').any(|rest| rest.starts_with(b"CLUSTER_TIME"))
+    // The search for one rare byte is fast, and usually decides.
+    bytes.contains(&b'U') && bytes.split(|byte| *byte == b'$').any(|rest| rest.starts_with(b"CLUSTER_TIME"))
 }
 
 /// The collection that is the value of a command's first field.

@@ -2,7 +2,7 @@
 //! applies to administrators.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Weak};
+use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -55,7 +55,7 @@ pub struct Quota {
     per_user: usize,
     what: &'static str,
     is_for_admins: bool,
-    users: Mutex<HashMap<String, Weak<Semaphore>>>,
+    users: Mutex<HashMap<String, Arc<Semaphore>>>,
 }
 
 impl Quota {
@@ -112,14 +112,14 @@ impl Quota {
 
     fn own(&self, user: &str) -> Arc<Semaphore> {
         let mut users = self.users.lock();
-        if let Some(own) = users.get(user).and_then(Weak::upgrade) {
-            return own;
+        if let Some(own) = users.get(user) {
+            return own.clone();
         }
         if users.len() >= KNOWN {
-            users.retain(|_, own| own.strong_count() > 0);
+            users.retain(|_, own| Arc::strong_count(own) > 1);
         }
         let own = Arc::new(Semaphore::new(self.per_user));
-        users.insert(user.to_owned(), Arc::downgrade(&own));
+        users.insert(user.to_owned(), own.clone());
         own
     }
 }

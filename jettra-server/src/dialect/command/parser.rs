@@ -3,10 +3,14 @@
 use std::time::Duration;
 
 use super::arguments::{Argument, Arguments, Usage};
+use crate::document::value::Kind;
 use crate::document::{Collation, Filter, Notations, ParseMode, Sort, ValueModel};
 use crate::error::Result;
 use crate::query::logical::{CommandTime, FindProjection, Variables};
 use crate::sys::blocking::off_runtime;
+
+/// A `let` of this size that has only scalars is evaluated on the calling thread.
+const MAX_SCALAR_LET_BYTES: usize = 4 << 10;
 
 /// Parses arguments in the value model of a database, with the variables of a command's `let`.
 pub struct Parser {
@@ -23,11 +27,12 @@ impl Parser {
     /// A parser with given values of `$$NOW` and `$$CLUSTER_TIME`.
     pub fn at_time(mode: ParseMode, command: &dyn Arguments, time: CommandTime) -> Result<Parser> {
         let ParseMode { model, notations } = mode;
-        let evaluate =
-            || Variables::parse(model.value(&command.to_object("let", Usage::Query(model))?), time, notations);
-        // Even a short expression can take long.
-        let variables = if command.has("let") { off_runtime(evaluate) } else { evaluate() };
-        Ok(Parser { model, notations, variables: variables.map_err(|error| command.locate("let", error))? })
+        let variables = if command.has("let") {
+            evaluate_let(command, mode, time).map_err(|error| command.locate("let", error))?
+        } else {
+            Variables::built_in(time, model)
+        };
+        Ok(Parser { model, notations, variables })
     }
 
     pub fn mode(&self) -> ParseMode {
@@ -40,6 +45,9 @@ impl Parser {
     }
 
     pub fn projection(&self, fields: &dyn Arguments, name: &str) -> Result<FindProjection> {
+        if !fields.has(name) {
+            return Ok(FindProjection::whole(self.model));
+        }
         let json = self.variables.bind_projection(fields.to_object(name, Usage::Query(self.model))?)?;
         FindProjection::of_json(self.model.value(&json), self.notations).map_err(|error| fields.locate(name, error))
     }
@@ -58,6 +66,17 @@ impl Parser {
         let sort = Sort::of_query(model.value(&json)).map_err(|error| fields.locate("sort", error))?;
         Ok(sort.in_model(self.model))
     }
+}
+
+fn evaluate_let(command: &dyn Arguments, mode: ParseMode, time: CommandTime) -> Result<Variables> {
+    let json = command.to_object("let", Usage::Query(mode.model))?;
+    let definitions = mode.model.value(&json);
+    let evaluate = || Variables::parse(definitions, time, mode.notations);
+
+    // Even a short expression can take long.
+    let is_scalar = json.len() <= MAX_SCALAR_LET_BYTES
+        && definitions.members().all(|(_, value)| !matches!(value.kind(), Kind::Object | Kind::Array));
+    if is_scalar { evaluate() } else { off_runtime(evaluate) }
 }
 
 /// The argument `collation`; `None` for the default of the collection.

@@ -1,5 +1,6 @@
 //! The admission of commands whose arguments are expensive to parse.
 
+use bson::spec::ElementType;
 use bson::{RawBsonRef, RawDocument};
 
 use crate::document::json::MAX_DEPTH;
@@ -11,7 +12,19 @@ use crate::service::response_budget::BudgetPermit;
 /// The cost of parsing a command, or one statement of a bulk write.
 pub fn parse_cost(document: &RawDocument) -> ParseCost {
     let size = ParseCost { bytes: document.as_bytes().len(), patterns: 0 };
-    ParseCost { patterns: size.run(|| count_patterns(RawBsonRef::Document(document), MAX_DEPTH)), ..size }
+    let count = || {
+        if may_have_pattern(document.as_bytes()) {
+            count_patterns(RawBsonRef::Document(document), MAX_DEPTH)
+        } else {
+            0
+        }
+    };
+    ParseCost { patterns: size.run(count), ..size }
+}
+
+/// Searching the bytes is several times faster than visiting the elements.
+fn may_have_pattern(bson: &[u8]) -> bool {
+    bson.contains(&(ElementType::RegularExpression as u8)) || bson.windows(6).any(|bytes| bytes == b"$regex")
 }
 
 /// Malformed and too deeply nested values are left to the parser, which rejects them.

@@ -66,7 +66,7 @@ async fn open(
     is_single_batch: bool,
 ) -> Result<Reply> {
     let has_no_collection = request.fields.get("aggregate").is_some_and(|target| target.as_str().is_none());
-    let name = format!("{db}.{}", if has_no_collection { "$cmd.aggregate" } else { collection.as_str() });
+    let name = [db.as_str(), if has_no_collection { "$cmd.aggregate" } else { collection.as_str() }].join(".");
     let mut batch = Batch::first(request.server);
     let sink = &mut |row: &[u8], model| batch.add(row, model);
     let delivery = Delivery::Cursor(FirstBatch { size, is_single_batch, sink });
