@@ -17,7 +17,7 @@ const MIN_READS: u32 = 64;
 const MAX_PREFIXES: usize = 512;
 
 /// A key space and the number of a collection or an index.
-type Prefix = [u8; 9];
+type Prefix = (u8, u64);
 /// The first and the last key, if there are any.
 pub(super) type Extent = Option<(Vec<u8>, Vec<u8>)>;
 
@@ -55,14 +55,15 @@ impl Extents {
         else {
             return None;
         };
-        let prefix @ [CURRENT | ENTRIES, number @ ..]: Prefix = *low.first_chunk()? else { return None };
+        let prefix @ [CURRENT | ENTRIES, number @ ..]: [u8; 9] = *low.first_chunk()? else { return None };
+        let id: Prefix = (prefix[0], u64::from_be_bytes(number));
         let mut end = prefix;
-        end[1..].copy_from_slice(&u64::from_be_bytes(number).checked_add(1)?.to_be_bytes());
+        end[1..].copy_from_slice(&id.1.checked_add(1)?.to_be_bytes());
         if !high.starts_with(&prefix) && to != Bound::Excluded(end.as_slice()) {
             return None;
         }
         let known = self.0.read();
-        let reads = match known.get(&prefix) {
+        let reads = match known.get(&id) {
             Some(Entry { extents, .. }) if !extents.is_empty() => {
                 let is_outside = |extent: &Extent| {
                     extent.as_ref().is_none_or(|(first, last)| high < first.as_slice() || low > last.as_slice())
@@ -77,10 +78,10 @@ impl Extents {
         };
         drop(known);
         if reads == 0 {
-            self.0.write().entry(prefix).or_default();
+            self.0.write().entry(id).or_default();
         } else if reads == MIN_READS {
             let extents = measure(&prefix, &end);
-            self.0.write().entry(prefix).or_default().extents = extents;
+            self.0.write().entry(id).or_default().extents = extents;
         }
         None
     }

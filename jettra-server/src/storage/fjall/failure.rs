@@ -13,16 +13,14 @@ use crate::sys::supervise::panic_text;
 
 /// Like [`guarded`], and repeats `call` for a while if it lacks file descriptors.
 pub(super) fn retrying<T>(path: &Path, doing: &str, call: impl Fn() -> lsm_tree::Result<T>) -> Result<T> {
-    let began = Instant::now();
+    let mut first_failure = None;
     loop {
-        match guarded(path, doing, &call) {
-            Err(e)
-                if matches!(e.kind, Kind::ProcessFiles | Kind::SystemFiles) && began.elapsed() < fd_limit::PATIENCE =>
-            {
-                std::thread::sleep(fd_limit::PAUSE);
-            }
-            done => return done,
+        let result = guarded(path, doing, &call);
+        let lacks_files = result.as_ref().is_err_and(|e| matches!(e.kind, Kind::ProcessFiles | Kind::SystemFiles));
+        if !lacks_files || first_failure.get_or_insert_with(Instant::now).elapsed() >= fd_limit::PATIENCE {
+            return result;
         }
+        std::thread::sleep(fd_limit::PAUSE);
     }
 }
 

@@ -18,11 +18,14 @@ const SHARD_DIVISOR: u64 = 8;
 const MIN_BLOCK_BYTES: u64 = 16 << 10;
 /// The limit of all pinned blocks, unless the cache is larger.
 const MAX_PINNED_BYTES: u64 = 256 << 20;
+/// Key indexes may retain this fraction of the cache size. An index takes about 1 % of its data.
+const KEY_INDEX_DIVISOR: u64 = 32;
 
 /// The memory for the pinned blocks of one store.
 pub(super) struct PinBudget {
     shards: u64,
     used_bytes: Arc<AtomicU64>,
+    key_index_bytes: Arc<AtomicU64>,
 }
 
 /// The blocks that one table pins. Dropping it returns their size to the budget.
@@ -37,7 +40,13 @@ impl PinBudget {
     pub fn new() -> PinBudget {
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
         let shards = (SHARDS_PER_CORE * cores).next_power_of_two().min(MAX_SHARDS);
-        PinBudget { shards: shards as u64, used_bytes: Arc::default() }
+        PinBudget { shards: shards as u64, used_bytes: Arc::default(), key_index_bytes: Arc::default() }
+    }
+
+    /// Accounts for the [`KeyIndex`](super::key_index::KeyIndex) of a table, which keeps a cached block alive.
+    pub fn reserve_key_index(&self, table: &lsm_tree::Table, bytes: u64) -> Option<PinnedBlocks> {
+        let used_bytes = charge(&self.key_index_bytes, bytes, table.cache.capacity() / KEY_INDEX_DIVISOR)?;
+        Some(PinnedBlocks { has_filter: false, has_index: true, bytes, used_bytes })
     }
 
     /// Returns `None` if `table` has no large block, or if the budget is used up.
@@ -54,13 +63,16 @@ impl PinBudget {
             return None;
         }
 
-        let limit = MAX_PINNED_BYTES.max(table.cache.capacity());
-        let add = |used: u64| Some(used + bytes).filter(|total| *total <= limit);
-        self.used_bytes.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).ok()?;
-
-        let used_bytes = self.used_bytes.clone();
+        let used_bytes = charge(&self.used_bytes, bytes, MAX_PINNED_BYTES.max(table.cache.capacity()))?;
         Some(PinnedBlocks { has_filter: filter.is_some(), has_index: index.is_some(), bytes, used_bytes })
     }
+}
+
+/// Adds to a counter and returns it, unless it would exceed `limit`.
+fn charge(counter: &Arc<AtomicU64>, bytes: u64, limit: u64) -> Option<Arc<AtomicU64>> {
+    let add = |used: u64| Some(used + bytes).filter(|total| *total <= limit);
+    counter.fetch_update(Ordering::Relaxed, Ordering::Relaxed, add).ok()?;
+    Some(counter.clone())
 }
 
 impl Drop for PinnedBlocks {

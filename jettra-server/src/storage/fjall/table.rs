@@ -13,6 +13,7 @@ use lsm_tree::{Cache, Checksum, CompressionType, DescriptorTable};
 use parking_lot::Mutex;
 
 use super::block::Block;
+use super::key_index::KeyIndex;
 use super::manifest::{self, TableEntry};
 use super::pinning::{PinBudget, PinnedBlocks};
 use crate::storage::probe::{Point, Probe};
@@ -141,6 +142,8 @@ struct Shared {
     handle: lsm_tree::Table,
     /// The top level of a partitioned index, which is small, or a pinned index.
     root: OnceLock<Block>,
+    /// Built by the first point lookup that finds an unpartitioned index in memory.
+    key_index: OnceLock<(KeyIndex, PinnedBlocks)>,
     pinned: Option<PinnedBlocks>,
     file: Arc<TableFile>,
 }
@@ -155,7 +158,7 @@ impl Table {
         if pinned.is_some() {
             handle = file.open(entry, cache, pinned.as_ref())?;
         }
-        Ok(Table(Arc::new(Shared { handle, root: OnceLock::new(), pinned, file })))
+        Ok(Table(Arc::new(Shared { handle, root: OnceLock::new(), key_index: OnceLock::new(), pinned, file })))
     }
 
     /// The number of index blocks above a data block.
@@ -217,15 +220,24 @@ impl Table {
         Ok(block.into())
     }
 
-    /// The data block in which `key` would be, if the cache has it.
+    /// The data block in which `key` would be, if the cache has it. The key must be within the range of the table.
     pub fn cached_block_of(&self, key: &[u8]) -> lsm_tree::Result<Option<Block>> {
+        if let Some((index, _)) = self.0.key_index.get() {
+            return Ok(self.cached_block(index.child_for(key)));
+        }
+
         let child = |index: &Block| self.cached_block(index.child(index.search(|last| last < key)));
         let index = match self.index_levels() {
-            1 if self.keeps_root() => return Ok(child(&*self.root(Caching::Cached)?)),
+            1 if self.keeps_root() => Some(self.root(Caching::Cached)?.into_owned()),
             1 => self.cached_block(self.regions.tli),
-            _ => child(&*self.root(Caching::Cached)?),
+            _ => return Ok(child(&*self.root(Caching::Cached)?).as_ref().and_then(child)),
         };
-        Ok(index.as_ref().and_then(child))
+        let Some(index) = index else { return Ok(None) };
+
+        if let Some(memory) = self.file().folder.pins.reserve_key_index(self, index.data.len() as u64) {
+            self.0.key_index.get_or_init(|| (KeyIndex::new(index.clone(), self.first_key()), memory));
+        }
+        Ok(child(&index))
     }
 
     pub fn file(&self) -> &Arc<TableFile> {

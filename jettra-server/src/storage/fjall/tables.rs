@@ -108,7 +108,7 @@ pub(super) fn find<'a>(runs: impl IntoIterator<Item = &'a Run>, key: &[u8]) -> l
 
 /// The value of `key` in `runs`. The oldest table probably has it, so its filter is read only before the disk would be.
 pub(super) fn value<'a>(runs: impl IntoIterator<Item = &'a Run>, key: &[u8]) -> lsm_tree::Result<Option<Bytes>> {
-    let hash = Bloom::get_hash(key);
+    let mut hash = None;
     let mut tables = runs.into_iter().filter_map(|run| covering(run, key)).peekable();
     while let Some(table) = tables.next() {
         if tables.peek().is_none()
@@ -116,7 +116,7 @@ pub(super) fn value<'a>(runs: impl IntoIterator<Item = &'a Run>, key: &[u8]) -> 
         {
             return Ok(block.into_value(key));
         }
-        if let Some(item) = table.get(key, SeqNo::MAX, hash)? {
+        if let Some(item) = table.get(key, SeqNo::MAX, *hash.get_or_insert_with(|| Bloom::get_hash(key)))? {
             return Ok((!item.is_tombstone()).then(|| item.value.into()));
         }
     }
