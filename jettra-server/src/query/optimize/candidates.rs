@@ -37,6 +37,7 @@ pub struct Planner<'a> {
     source: &'a dyn Source,
     scan: &'a Scan,
     implied: Vec<Test>,
+    is_implied_equivalent: bool,
     is_for_later: bool,
 }
 
@@ -53,11 +54,13 @@ impl<'a> Planner<'a> {
     fn assuming(source: &'a dyn Source, scan: &'a Scan, is_scalar: &dyn Fn(&Path) -> bool) -> Self {
         debug_assert_eq!((scan.filter.model(), scan.sort.model()), (source.model(), source.model()));
         let implied = Implied { model: source.model(), is_scalar };
-        let expressions = scan.filter.conjuncts().into_iter().filter(|test| test.has_expression());
+        let mut expressions = scan.filter.conjuncts();
+        expressions.retain(|test| test.has_expression());
         Planner {
             source,
             scan,
-            implied: expressions.filter_map(|test| implied.by(test)).collect(),
+            implied: expressions.iter().filter_map(|test| implied.by(test)).collect(),
+            is_implied_equivalent: expressions.iter().all(|test| implied.is_equivalent(test)),
             is_for_later: false,
         }
     }
@@ -69,6 +72,7 @@ impl<'a> Planner<'a> {
         plan(Request {
             conjuncts: &conjuncts,
             required,
+            is_implied_equivalent: self.is_implied_equivalent && !self.is_for_later,
             sort: &self.scan.sort,
             is_limited,
             max_values: MAX_VALUES,

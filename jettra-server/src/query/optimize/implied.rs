@@ -1,4 +1,5 @@
-//! Conditions on paths that follow from `$expr`, so that indexes can serve it. The expression is still evaluated.
+//! Conditions on paths that follow from `$expr`, so that indexes can serve it. The expression is still evaluated,
+//! unless it is equivalent to conditions that the keys of an index decide.
 
 use crate::document::expression::Predicate;
 use crate::document::extended::UNDEFINED;
@@ -28,6 +29,36 @@ impl Implied<'_> {
             Test::Search(_) => None,
             Test::At(..) | Test::Not(_) => (!test.has_expression()).then(|| test.clone()),
         }
+    }
+
+    /// Whether `test` also holds whenever the [implied](Self::by) test does, for a document without arrays on its paths.
+    pub fn is_equivalent(&self, test: &Test) -> bool {
+        let Test::Expression(expression) = test else { return false };
+        self.model.is_bson() && expression.collation().is_simple() && self.is_exact(&expression.predicate())
+    }
+
+    fn is_exact(&self, predicate: &Predicate) -> bool {
+        let Predicate::All(parts) = predicate else { return self.equated_path(predicate).is_some() };
+
+        // Prisma follows each comparison with a check that the field exists, which an equality implies.
+        let mut equated = None;
+        parts.iter().all(|part| match part {
+            Predicate::Compare { path, constant: None, accepts: [true, false, true] } => equated == Some(path),
+            _ => {
+                equated = self.equated_path(part);
+                equated.is_some() || self.is_exact(part)
+            }
+        })
+    }
+
+    /// The path of an equality with a value that filters and expressions compare alike.
+    fn equated_path<'p>(&self, predicate: &'p Predicate) -> Option<&'p Path> {
+        let Predicate::Compare { path, constant: Some(json), accepts: [false, true, false] } = predicate else {
+            return None;
+        };
+        let kind = self.model.value(json).kind();
+        let is_plain = matches!(kind, Kind::Number | Kind::String | Kind::ObjectId | Kind::False | Kind::True);
+        (is_plain && !path.has_position()).then_some(path)
     }
 
     fn by_predicate(&self, predicate: Predicate) -> Option<Test> {

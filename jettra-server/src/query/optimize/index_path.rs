@@ -24,6 +24,8 @@ pub(super) struct Request<'a> {
     /// Tests that all hold. Those from position `required` on follow from the others.
     pub conjuncts: &'a [&'a Test],
     pub required: usize,
+    /// Whether, without arrays, all tests with expressions follow in turn from those from position `required` on.
+    pub is_implied_equivalent: bool,
     pub sort: &'a Sort,
     /// Whether only the first documents are wanted.
     pub is_limited: bool,
@@ -168,6 +170,7 @@ impl Request<'_> {
             }
             covered.into_iter().for_each(|n| is_covered[n] = true);
         }
+        self.cover_expressions(index, &mut is_covered);
         key_filters.extend(self.patterns(index));
         let equalities = seek.points.len();
         has_order &= !merges_nulls || index.definition.keys.len() <= equalities + 1;
@@ -185,6 +188,15 @@ impl Request<'_> {
             key_filters,
             alternatives: None,
             key_offset: 0,
+        }
+    }
+
+    /// Marks the expressions as covered if the index decides conditions that are equivalent to them.
+    fn cover_expressions(&self, index: &Index, is_covered: &mut [bool]) {
+        let (required, implied) = is_covered.split_at_mut(self.required);
+        let is_ordinary = index.definition.layout().is_none() && !index.contents.has(Contents::ARRAYS);
+        if self.is_implied_equivalent && is_ordinary && !implied.is_empty() && !implied.contains(&false) {
+            required.iter_mut().zip(self.conjuncts).for_each(|(covered, test)| *covered |= test.has_expression());
         }
     }
 
