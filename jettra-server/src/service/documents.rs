@@ -128,18 +128,20 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
         rules::check_new(service, writes)?;
         let may_read = writes.iter().all(|write| context.principal.can(access::READ, write.db.as_str()));
         let (writes, index, key) = (writes.to_vec(), entered.pin.index().unwrap_or(0), context.key()?);
-        let (results, is_replayed) = service
-            .blocking(move || {
-                let session = entered.session();
-                let mut is_replayed = true;
-                let (_, results) = session.once(key.as_ref(), || {
-                    is_replayed = false;
-                    Ok((0, session.write(&writes)?))
-                })?;
-                Ok((results, is_replayed))
-            })
-            .await
-            .map_err(|error| if may_read { error } else { without_key_holder(error) })?;
+        let session = entered.session();
+        // Other writes may process a stored document of any size.
+        let is_short = writes.iter().all(Write::is_insert) && session.is_short(&writes);
+
+        let add = move || -> Result<_> {
+            let mut is_replayed = true;
+            let (_, results) = session.once(key.as_ref(), || {
+                is_replayed = false;
+                Ok((0, session.write(&writes)?))
+            })?;
+            Ok((results, is_replayed))
+        };
+        let added = if is_short { add() } else { service.blocking(add).await };
+        let (results, is_replayed) = added.map_err(|error| if may_read { error } else { without_key_holder(error) })?;
         return Ok(Written { results, rev: 0, index, created_indexes: Vec::new(), is_replayed });
     }
     let created_indexes = rules::prepare_new(service, &context.call, writes).await?;

@@ -31,6 +31,7 @@ use crate::feature;
 use crate::query::logical::FindProjection;
 use crate::state::Image;
 use crate::state::{Command, Op};
+use crate::transaction::Session;
 
 /// Changes or deletes one document, and returns one version of it with a projection.
 ///
@@ -106,28 +107,7 @@ async fn read_and_propose(
     operation: &Arc<Tracked>,
 ) -> Result<UpdateResult> {
     if let Some(entered) = operation.switch.unless_killed(pin!(transactions::enter(service, context))).await? {
-        let tracked = operation.clone();
-        let (now_ms, budget, limit) = (
-            service.cluster.time_ms(),
-            search_budget(service, context, operation),
-            service.document_limit(context, spec.model)?,
-        );
-        let (index, task, key) = (entered.pin.index().unwrap_or(0), spec.clone(), context.key()?);
-        let done = service.blocking(move || {
-            let session = entered.session();
-            let time = session.update_time(now_ms);
-            let statement = Statement { session: &session, namespace: &(db, col), time, budget: &budget, limit };
-
-            let (mut rows, mut document) = (None, None);
-            let (matched, written) = session.once(key.as_ref(), || {
-                let applied = tracked.run(&budget, || statement.run(&task))?;
-                rows = Some(applied.rows);
-                document = applied.document;
-                Ok((applied.matched, applied.written))
-            })?;
-            Ok(UpdateResult { rows, document, ..UpdateResult::new(matched, &written, index) })
-        });
-        return done.await;
+        return run_in_transaction(service, context, entered.session(), (db, col), spec, operation).await;
     }
     if spec.modification.condition.has_subqueries() {
         // The command below validates only the collection that it writes.
@@ -149,6 +129,41 @@ async fn read_and_propose(
         operation.add_delay(Delay { conflicts: 1, waited: queued.elapsed() });
         turn?;
     }
+}
+
+async fn run_in_transaction(
+    service: &Service,
+    context: &Context,
+    session: Session,
+    namespace: Namespace,
+    spec: Arc<UpdateSpec>,
+    operation: &Arc<Tracked>,
+) -> Result<UpdateResult> {
+    let time = session.update_time(service.cluster.time_ms());
+    let limit = service.document_limit(context, spec.model)?;
+    let key = context.key()?;
+    let may_run_inline = spec.has_short_steps() && session.is_small();
+
+    let tracked = operation.clone();
+    let run = move |budget: Budget| -> Result<UpdateResult> {
+        let statement = Statement { session: &session, namespace: &namespace, time, budget: &budget, limit };
+        let mut rows = None;
+        let mut document = None;
+        let (matched, written) = session.once(key.as_ref(), || {
+            let applied = tracked.run(&budget, || statement.run(&spec))?;
+            rows = Some(applied.rows);
+            document = applied.document;
+            Ok((applied.matched, applied.written))
+        })?;
+        Ok(UpdateResult { rows, document, ..UpdateResult::new(matched, &written, session.pin.index().unwrap_or(0)) })
+    };
+
+    let deadline = context.search_deadline(service);
+    if may_run_inline && let Some(result) = service.try_inline(operation, &service.cluster.state()?, deadline, &run) {
+        return result;
+    }
+    let budget = search_budget(service, context, operation);
+    service.blocking(move || run(budget)).await
 }
 
 /// Reads the documents and writes the new ones; a conflict with the detail `rev` where others were quicker.

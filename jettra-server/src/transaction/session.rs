@@ -70,6 +70,25 @@ impl Session {
         work.writes.count() <= MAX_WRITES && work.writes.bytes() <= MAX_BYTES
     }
 
+    /// Whether adding these writes takes so little time that an async worker may do it.
+    pub fn is_short(&self, writes: &[Write]) -> bool {
+        const MAX_WRITES: usize = 16;
+        const MAX_BYTES: usize = 16 << 10;
+
+        // A validator or an index of geometry can take long for a small document.
+        let is_plain = |Write { db, col, .. }: &Write| {
+            let snapshot = self.state.collection_at(db, col.as_str(), &self.pin);
+            snapshot.indexes().iter().all(|index| index.definition.special.is_none())
+                && self.state.collection_options(db, col.as_str()).is_none_or(|options| options.validator.is_none())
+        };
+        writes.len() <= MAX_WRITES
+            && writes.iter().filter_map(|write| write.action.document()).map(Bytes::len).sum::<usize>() <= MAX_BYTES
+            && self.is_small()
+            && !self.state.is_cold()
+            && !self.state.is_busy()
+            && writes.iter().all(is_plain)
+    }
+
     /// A document.
     ///
     /// # Errors

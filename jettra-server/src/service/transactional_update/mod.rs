@@ -11,9 +11,10 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 
 use super::context::Namespace;
+use super::parsing::ParseCost;
 use super::update_spec::UpdateSpec;
 use super::update_writes::{Execution, Gathered};
-use crate::dialect::Condition;
+use crate::dialect::{Change, Condition};
 use crate::document::path_set::PathSet;
 use crate::document::size::DocumentLimit;
 use crate::document::update::{Update, UpdateTime};
@@ -58,13 +59,15 @@ impl Statement<'_> {
         let database = session.database(namespace.0.clone(), spec.model);
         let collation = spec.modification.collation(|| database.source(namespace.1.as_str()).collation());
         let spec = spec.collated(collation.clone());
-        let gather = |rev_of: &dyn Fn(&str) -> Result<u64>| {
-            spec.gather(
-                database,
-                rev_of,
-                namespace,
-                Execution { time, budget, limit, environment: &session.environment },
-            )
+        let gather = |rev_of: &dyn Fn(&str) -> Result<u64>| -> Result<Gathered> {
+            let execution = Execution { time, budget, limit, environment: &session.environment };
+            let gathered = spec.gather(database, rev_of, namespace, execution)?;
+
+            // An inline run cannot start again after its first write, so nothing below uses the budget.
+            if budget.is_abandoned() || !session.is_short(&gathered.writes) {
+                budget.require_thread()?;
+            }
+            Ok(gathered)
         };
 
         let update = spec.editor().ok().flatten().filter(|update| !update.is_replacement() && !update.is_pipeline());
@@ -85,7 +88,7 @@ impl Statement<'_> {
 
         let context = self.context(&spec, &update, &collation);
         let result = gathered.and_then(|gathered| self.write_deferred(gathered, &matches, &update, &edit, &context));
-        if result.is_err() {
+        if result.is_err() && !budget.is_abandoned() {
             // The client learns from the error, which any field may have caused.
             matches.keys().try_for_each(|id| session.document(namespace, id).map(drop))?;
         }
@@ -128,6 +131,21 @@ impl Statement<'_> {
 }
 
 impl UpdateSpec {
+    /// Whether it may run [inline](super::inline): it evaluates no expression or pattern, and changes one document.
+    pub(super) fn has_short_steps(&self) -> bool {
+        let condition = &self.modification.condition;
+        let is_short =
+            |change: &Change| matches!(change, Change::Operators(_)) && ParseCost::of_change(change).is_small();
+
+        !self.modification.is_many
+            && self.returning.is_none()
+            && self.fields.is_plain()
+            && condition.is_plain()
+            && condition.filter().has_short_steps()
+            && self.modification.change.as_ref().is_none_or(is_short)
+            && !self.editor.iter().flatten().any(|update| update.compares_values())
+    }
+
     /// The paths that the statement tests or returns. `condition` is its own, with the subqueries resolved.
     pub(super) fn reads(&self, condition: &Condition) -> PathSet {
         let mut paths = condition.reads();

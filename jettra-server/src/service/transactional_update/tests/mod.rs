@@ -200,6 +200,13 @@ impl Replica {
             limit: DocumentLimit { model: self.model, feature_level, max_bytes: MAX_BYTES, max_bson_bytes: None },
         };
 
+        // An abandoned run must add neither a write nor a dependency, so every test begins its updates with one.
+        let inline = Budget::inline(&query::memory::Pool::new(1 << 30, None), tokio::time::Instant::now());
+        inline.require_thread().unwrap_err();
+        if spec.has_short_steps() {
+            assert!(Statement { budget: &inline, ..statement }.run(spec).is_err());
+        }
+
         let applied = statement.run(spec)?;
         let filter = spec.modification.condition.filter();
         let document = applied.document.map(|document| spec.fields.apply(document, filter)).transpose()?;
