@@ -102,3 +102,50 @@ async fn an_index_does_not_change_the_order_of_nulls() {
     run(&node, "CREATE INDEX ON c (a)").await.ok();
     check(&node, rows).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_index_decides_an_expression_only_if_it_consists_of_its_equalities() {
+    let node = shop("bson").await;
+    let cases = [
+        ("{$eq: ['$tenant', 1]}", true),
+        ("{$and: [{$eq: ['$tenant', 1]}, {$ne: ['$tenant', '$$REMOVE']}, {$eq: ['$status', 'new']}]}", true),
+        ("{$and: [{$eq: ['$tenant', 1]}, {$ne: ['$status', '$$REMOVE']}]}", false),
+        ("{$and: [{$eq: ['$tenant', 1]}, {$eq: ['$user', 5]}]}", false),
+        ("{$and: [{$eq: ['$tenant', 1]}, {$eq: ['$user', '$at']}]}", false),
+        ("{$eq: ['$status', null]}", false),
+    ];
+    for (document, has_arrays) in [("{tenant: 1.0}", false), ("{tenant: [1], status: 'new'}", true)] {
+        for name in ["orders", "plain"] {
+            run(&node, &format!("db.{name}.insertOne({document})")).await.ok();
+        }
+        for (expression, is_covered) in cases {
+            let count = format!("db.orders.aggregate([{{$match: {{$expr: {expression}}}}}, {{$count: 'n'}}])");
+            assert_eq!(run(&node, &count).await.ok(), run(&node, &count.replace("orders", "plain")).await.ok());
+
+            let report = run(&node, &format!("{count}.explain()")).await.ok();
+            assert_eq!(report["documentsExamined"] == 0, is_covered && !has_arrays, "{count}: {report}");
+        }
+    }
+}
+
+/// The short queries let the next one of their shape start inline, where it runs out of time or meets a large row.
+#[tokio::test(flavor = "multi_thread")]
+async fn a_result_does_not_depend_on_earlier_queries_of_its_shape() {
+    let node = shop("bson").await;
+    node.post("/api/docs?db=t&col=orders", json!([{ "at": -5, "text": "x".repeat(300_000) }])).await.ok();
+
+    for shape in [
+        "db.orders.find({at: RANGE})",
+        "db.orders.distinct('user', {at: RANGE})",
+        "db.orders.aggregate([{$match: {at: RANGE}}, {$sortByCount: '$tenant'}])",
+    ] {
+        for range in ["{$gte: 5, $lt: 8}", "{$gte: 0, $lt: 3000}", "{$gte: -5, $lt: 0}"] {
+            let query = shape.replace("RANGE", range);
+            let first = run(&node, &query).await.ok();
+            for _ in 0..20 {
+                run(&node, &shape.replace("RANGE", "{$gte: 1, $lt: 2}")).await.ok();
+            }
+            assert!(run(&node, &query).await.ok() == first, "{query}");
+        }
+    }
+}

@@ -1,5 +1,7 @@
 //! Runs statements in transactions on a state machine without a cluster.
 
+mod allocations;
+mod inline;
 mod insertion_order;
 mod precision;
 mod serial;
