@@ -1,6 +1,6 @@
 //! The top-level fields that a computation reads, and their extraction in one pass.
 
-use super::json::Fields;
+use super::json::{Fields, is_same_key, plain_field};
 use super::path::Path;
 
 /// A larger set counts as all fields, since searching it would cost more than it saves.
@@ -40,9 +40,15 @@ impl FieldSet {
     /// A document with only these fields, in their stored order. `None` if the set has all fields.
     pub fn extract(&self, document: &[u8]) -> Option<Vec<u8>> {
         let (names, mut fields) = (self.0.as_ref()?, Fields::of_object(document).ok()?);
+        if let [name] = &names[..]
+            && let Some(field) = plain_field(document, name)
+        {
+            return Some([b"{", field, b"}"].concat());
+        }
+
         let mut out = Vec::with_capacity(document.len().min(1 << 10));
         out.push(b'{');
-        let is_wanted = |key: &[u8]| names.iter().any(|name| name.as_bytes() == key);
+        let is_wanted = |key: &[u8]| names.iter().any(|name| is_same_key(key, name.as_bytes()));
         for (start, value) in std::iter::from_fn(|| fields.find_by(is_wanted)).take(names.len()) {
             // Each field but the first is copied with the comma before it.
             out.extend_from_slice(&document[start - usize::from(out.len() > 1)..value.end]);

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::ops::Deref;
 
 use super::extended::{BsonType, Typed, wrapper_kind};
-use super::json::{Fields, unquote};
+use super::json::{Fields, member, unquote};
 use super::model::ValueModel;
 use super::number;
 
@@ -138,7 +138,7 @@ impl<'a> Value<'a> {
 
     /// The member of an object with this key.
     pub fn member(self, key: &str) -> Option<Value<'a>> {
-        Some(self.model.value(self.fields()?.find(key)?))
+        if self.is_object() { Some(self.model.value(member(self.bytes, key)?)) } else { None }
     }
 
     /// A wrapped value has no fields.

@@ -6,6 +6,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use super::JsonError;
+use super::blocks::{BLOCK_BYTES, KeySearch, find_key};
 use super::skip::{skip_string, skip_value, string_end};
 use super::text::{unescape, unquote};
 
@@ -150,6 +151,23 @@ impl<'a> Fields<'a> {
         };
         Ok((raw_key, has_escape, offset..end))
     }
+}
+
+/// The value of the member of an object that is called `name`.
+#[inline]
+pub(crate) fn member<'a>(object: &'a [u8], name: &str) -> Option<&'a [u8]> {
+    let search = if object.len() < BLOCK_BYTES { KeySearch::Undecided } else { find_key(object, name.as_bytes()) };
+    match search {
+        KeySearch::Found(start) => object.get(start..skip_value(object, start)?),
+        KeySearch::Absent => None,
+        KeySearch::Undecided => Fields::of_object(object).ok()?.find(name),
+    }
+}
+
+/// The text of a member with its key, if the object has it and it is found without decoding an escape.
+pub(crate) fn plain_field<'a>(object: &'a [u8], name: &str) -> Option<&'a [u8]> {
+    let KeySearch::Found(start) = find_key(object, name.as_bytes()) else { return None };
+    object.get(start - name.len() - "\"\":".len()..skip_value(object, start)?)
 }
 
 /// Most keys differ in their first byte, which saves a call of `memcmp`.

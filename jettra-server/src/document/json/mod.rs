@@ -3,15 +3,17 @@
 //! - `scan`: checks a document and removes the white space around its tokens
 //! - `fields`: walks over the fields of an object that was checked before
 //! - `skip`: finds the end of a value; `structure`: counts its values and levels
+//! - `blocks`: the searches that use vector instructions
 //! - `text`: escapes and unescapes strings
 
+mod blocks;
 mod fields;
 mod scan;
 mod skip;
 mod structure;
 mod text;
 
-pub(crate) use fields::{Fields, RawField, check_for_tree, is_same_key, names, parse_u64};
+pub(crate) use fields::{Fields, RawField, check_for_tree, is_same_key, member, names, parse_u64, plain_field};
 pub(crate) use scan::{MAX_DEPTH, compact, compact_data, compact_plain};
 pub(crate) use skip::{skip_string, skip_value, string_end};
 pub(crate) use structure::Structure;

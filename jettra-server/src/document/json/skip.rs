@@ -3,11 +3,12 @@
 //! For other text the result is `None` or some position inside the text. The word operations are those of Warren,
 //! "Hacker's Delight", section 6-1.
 
+use super::blocks::{container_end, quote_or_backslash};
+
 const ONES: u64 = u64::from_le_bytes([1; 8]);
 const HIGH_BITS: u64 = ONES << 7;
-/// Containers are passed in blocks, for which the compiler uses vector instructions. Words are faster for short tokens.
-const BLOCK_BYTES: usize = 16;
-const LOW_BITS: u128 = u128::from_le_bytes([1; BLOCK_BYTES]);
+/// Words are faster for short tokens, and blocks for strings with more than this many bytes between escapes.
+const LONG_TEXT_BYTES: usize = 32;
 
 /// The eight bytes from `at` on, padded with zeros. `None` at the end of the text.
 #[inline(always)]
@@ -62,16 +63,23 @@ pub(crate) fn string_end(json: &[u8], at: usize) -> Option<(usize, bool)> {
     if json.get(at) != Some(&b'"') {
         return None;
     }
-    let (mut at, mut has_escape) = (at + 1, false);
+    let mut at = at + 1;
+    let mut long_from = at + LONG_TEXT_BYTES;
+    let mut has_escape = false;
     loop {
         let word = word_at(json, at)?;
-        let (quote, backslash) = (equal(word, b'"'), equal(word, b'\\'));
+        let quote = equal(word, b'"');
+        let backslash = equal(word, b'\\');
         if backslash & (quote ^ quote.wrapping_sub(1)) != 0 {
-            (at, has_escape) = (at + backslash.trailing_zeros() as usize / 8 + 2, true);
+            at += backslash.trailing_zeros() as usize / 8 + 2;
+            long_from = at + LONG_TEXT_BYTES;
+            has_escape = true;
         } else if quote != 0 {
             return Some((at + quote.trailing_zeros() as usize / 8 + 1, has_escape));
-        } else {
+        } else if at < long_from {
             at += 8;
+        } else {
+            at = quote_or_backslash(json, at)?;
         }
     }
 }
@@ -87,68 +95,11 @@ pub(crate) fn skip_string(json: &[u8], at: usize) -> Option<usize> {
 pub(crate) fn skip_value(json: &[u8], at: usize) -> Option<usize> {
     match json.get(at)? {
         b'"' => skip_string(json, at),
-        b'{' => skip_container::<b'{', b'}'>(json, at),
-        b'[' => skip_container::<b'[', b']'>(json, at),
+        b'{' | b'[' => container_end(json, at),
         _ => {
             // `]` and `}` differ in one bit. White space and quotes precede `+`.
             let ends = |word| equal(word, b',') | equal(word | (ONES * 0x20), b'}') | below(word, b'+');
             Some(find(json, at, ends).unwrap_or(json.len())).filter(|end| *end > at)
         }
     }
-}
-
-/// Only brackets of the container's own type need counting. One is inside a string after an odd number of quotes.
-fn skip_container<const OPEN: u8, const CLOSE: u8>(json: &[u8], start: usize) -> Option<usize> {
-    // `quotes` has a bit for each quote so far, except for pairs that have canceled out.
-    let (mut at, mut depth, mut quotes) = (start + 1, 1_usize, 0_u128);
-    let class = |byte| u8::from(byte == b'"') | u8::from((byte == OPEN) | (byte == CLOSE) | (byte == b'\\')) << 1;
-    loop {
-        let classes = classify(json, at, class)?;
-        let stops = classes & !LOW_BITS;
-        if stops == 0 {
-            quotes ^= classes;
-            at += BLOCK_BYTES;
-            continue;
-        }
-        quotes ^= classes & LOW_BITS & (stops ^ (stops - 1));
-        at += stops.trailing_zeros() as usize / 8;
-        match *json.get(at)? {
-            b'\\' => at += 1,
-            _ if quotes.count_ones() % 2 == 1 => {}
-            byte if byte == OPEN => depth += 1,
-            _ if depth == 1 => return Some(at + 1),
-            _ => depth -= 1,
-        }
-        at += 1;
-    }
-}
-
-/// The classes of the bytes from `at` on, with zeros after the end of the text. `None` if no byte is left.
-#[inline(always)]
-fn classify(json: &[u8], at: usize, class: impl Fn(u8) -> u8) -> Option<u128> {
-    let rest = json.get(at..)?;
-    match rest.first_chunk() {
-        Some(block) => Some(classify_block(block, class)),
-        None if rest.is_empty() => None,
-        None => Some(match json.last_chunk() {
-            Some(block) => classify_block(block, class) >> (8 * (BLOCK_BYTES - rest.len())),
-            None => classify_short(rest, class),
-        }),
-    }
-}
-
-/// `array::map` would not be inlined across code generation units, nor would a range in the builds that tests use.
-#[inline(always)]
-fn classify_block(block: &[u8; BLOCK_BYTES], class: impl Fn(u8) -> u8) -> u128 {
-    let (mut classes, mut n) = ([0; BLOCK_BYTES], 0);
-    while n < BLOCK_BYTES {
-        classes[n] = class(block[n]);
-        n += 1;
-    }
-    u128::from_le_bytes(classes)
-}
-
-#[inline(never)]
-fn classify_short(bytes: &[u8], class: impl Fn(u8) -> u8) -> u128 {
-    bytes.iter().rev().fold(0, |classes, byte| classes << 8 | u128::from(class(*byte)))
 }

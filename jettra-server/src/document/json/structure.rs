@@ -1,15 +1,11 @@
-//! Counts the containers and commas of checked JSON, eight bytes at a time.
+//! Counts the containers and commas of checked JSON, a block at a time.
 
-const ONES: u64 = u64::from_le_bytes([1; 8]);
-/// Bytes are classified in blocks, for which the compiler uses vector instructions.
-const BLOCK_BYTES: usize = 64;
+use fearless_simd::{Level, Simd, dispatch};
 
-/// The position of each class of bytes among the bits of a byte.
-const QUOTE: u32 = 0;
-const COMMA: u32 = 1;
-const OPENING: u32 = 2;
-const CLOSING: u32 = 3;
-const BACKSLASH: u32 = 4;
+use super::blocks::{BLOCK_BYTES, Block, inside_strings};
+
+/// Shorter text is counted faster without blocks.
+const MIN_BLOCK_BYTES: usize = 16;
 
 /// The punctuation outside strings. `apply` counts steps by it, so its figures must never change.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -25,54 +21,40 @@ pub(crate) struct Structure {
 impl Structure {
     pub fn of(json: &[u8]) -> Structure {
         let mut structure = Structure::default();
-        let (blocks, rest) = json.as_chunks();
-        for block in blocks {
-            structure.add_block(block);
+        if json.len() < MIN_BLOCK_BYTES {
+            structure.add_bytes(json);
+            return structure;
         }
-        structure.add_bytes(rest);
-        structure
+        dispatch!(Level::new(), simd => structure.with_blocks(simd, json))
     }
 
     #[inline(always)]
-    fn add_block(&mut self, block: &[u8; BLOCK_BYTES]) {
-        let mut classes = [0; BLOCK_BYTES];
-        let mut present = 0;
-        let mut n = 0;
-        while n < BLOCK_BYTES {
-            let byte = block[n];
-            classes[n] = ((byte == b'"') as u8) << QUOTE
-                | ((byte == b',') as u8) << COMMA
-                | ((byte | 0x20 == b'{') as u8) << OPENING
-                | ((byte | 0x20 == b'}') as u8) << CLOSING
-                | ((byte == b'\\') as u8) << BACKSLASH;
-            present |= classes[n];
-            n += 1;
-        }
-        if self.is_escaped || present & 1 << BACKSLASH != 0 {
-            return self.add_bytes(block);
-        }
-        if self.is_in_string && present & 1 << QUOTE == 0 {
-            return;
-        }
-
-        // A multiplication by `ONES` gives each byte the sum of the bytes up to it.
-        let mut quotes = u64::from(self.is_in_string);
-        let mut separators = 0;
-        for word in classes.as_chunks().0 {
-            let word = u64::from_le_bytes(*word);
-            let sums = ((word >> QUOTE & ONES) + quotes).wrapping_mul(ONES);
-            quotes = sums >> 56;
-            let outside = !sums & ONES;
-            separators += (word >> COMMA | word >> OPENING) & outside;
-
-            let mut brackets = (word >> OPENING | word >> CLOSING) & outside;
-            while brackets != 0 {
-                self.add_bracket(word >> OPENING & brackets & brackets.wrapping_neg() != 0);
-                brackets &= brackets - 1;
+    fn with_blocks<S: Simd>(mut self, simd: S, json: &[u8]) -> Structure {
+        let mut at = 0;
+        while let Some(block) = Block::at(simd, json, at) {
+            if self.is_escaped || block.equal(b'\\') != 0 {
+                self.add_bytes(&json[at..json.len().min(at + BLOCK_BYTES)]);
+            } else {
+                self.add_block(block);
             }
+            at += BLOCK_BYTES;
         }
-        self.is_in_string = quotes % 2 == 1;
-        self.separators += separators.wrapping_mul(ONES) >> 56;
+        self
+    }
+
+    /// Counts a block without escapes.
+    #[inline(always)]
+    fn add_block<S: Simd>(&mut self, block: Block<S>) {
+        let strings = inside_strings(block.equal(b'"'), u64::from(self.is_in_string) << 63);
+        let openings = block.brackets(b'{') & !strings;
+        self.is_in_string = strings >> 63 == 1;
+        self.separators += u64::from((openings | block.equal(b',') & !strings).count_ones());
+
+        let mut brackets = openings | block.brackets(b'}') & !strings;
+        while brackets != 0 {
+            self.add_bracket(openings & brackets & brackets.wrapping_neg() != 0);
+            brackets &= brackets - 1;
+        }
     }
 
     #[inline(always)]

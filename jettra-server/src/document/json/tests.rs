@@ -106,6 +106,16 @@ proptest! {
     }
 
     #[test]
+    fn a_search_finds_the_member_that_a_walk_finds(
+        text in r#"\{("[ab:]{0,2}":(1|"[ab{}:]{0,70}"|\["a",\{"ab":\{"b":1\}\}\]),){0,12}"(c|\\u0061|a\\n)":2\}"#,
+    ) {
+        for name in ["", "a", "b", "ab", "c", ":", "a\n", r"a\n", r#"a":1,"b"#] {
+            let walked = Fields::of_object(text.as_bytes()).unwrap().find(name);
+            prop_assert_eq!(member(text.as_bytes(), name), walked, "{}", name);
+        }
+    }
+
+    #[test]
     fn strings_compare_as_their_text(a in "[ aé\n\"\\\\]{0,3}", b in "[ aé\n\"\\\\]{0,3}") {
         let [x, y] = [&a, &b].map(|text| serde_json::to_vec(text).unwrap());
         prop_assert_eq!(ValueModel::Json.value(&x).compare(ValueModel::Json.value(&y)), a.cmp(&b));

@@ -21,7 +21,7 @@ use crate::query::memory::{Record, Reservation, Sorter, pack, unpack};
 const GROUP_BYTES: usize = 128;
 
 /// From this many fields on, extracting them in one pass costs less than searching for each.
-const MIN_EXTRACTED_FIELDS: usize = 3;
+const MIN_EXTRACTED_FIELDS: usize = 5;
 
 /// A group that is being computed.
 pub(super) struct Partial {
