@@ -70,10 +70,17 @@ impl Moment {
 
     /// Parses only the text that [`Moment::canonical`] returns.
     pub fn parse_canonical(text: &[u8; 24]) -> Option<Moment> {
-        let fits = |byte: u8, pattern: u8| byte ^ pattern <= if pattern == b'0' { 9 } else { 0 };
-        if !text.iter().zip(CANONICAL).fold(true, |all, (byte, pattern)| all & fits(*byte, pattern)) {
+        // A digit may differ from the pattern's zero by up to 9. Beyond that, adding `v` (127 - 9) sets the high bit.
+        const SLACK: [u8; 24] = *b"vvvv\x7Fvv\x7Fvv\x7Fvv\x7Fvv\x7Fvv\x7Fvvv\x7F";
+        let word = |bytes: &[u8; 24], n: usize| u64::from_le_bytes(bytes.as_chunks().0[n]);
+        let excess = |n| {
+            let difference = word(text, n) ^ word(&CANONICAL, n);
+            difference | difference.wrapping_add(word(&SLACK, n))
+        };
+        if (excess(0) | excess(1) | excess(2)) & u64::from_le_bytes([0x80; 8]) != 0 {
             return None;
         }
+
         let digit = |at: usize| i64::from(text[at] & 15);
         let pair = |at| 10 * digit(at) + digit(at + 1);
         let (year, month, day) = (100 * pair(0) + pair(2), pair(5), pair(8));

@@ -144,6 +144,7 @@ impl Numeric {
             Numeric::Long(value) => Typed::Long(value).to_json(),
             Numeric::Double(value) => Typed::Double(value).to_json(),
             Numeric::Decimal(value) if value.is_nan() => br#"{"$numberDecimal":"NaN"}"#.to_vec(),
+            Numeric::Decimal(value) if let Some(short) = short_to_bson(value) => Typed::Decimal(short).to_json(),
             Numeric::Decimal(value) => format!(r#"{{"$numberDecimal":"{value}"}}"#).into_bytes(),
         }
     }
@@ -190,6 +191,10 @@ impl Numeric {
     }
 
     pub fn multiply(self, other: Numeric) -> Result<Numeric> {
+        // Every product of a list starts with 1.
+        if matches!((self, other), (Numeric::Int(1), Numeric::Decimal(factor)) if factor.is_finite()) {
+            return Ok(other);
+        }
         Ok(match self.with(other) {
             Pair::Exact(a, b) => Numeric::Exact(a.multiply(b)?),
             // MongoDB rounds the factors of a product that overflows, not the product.
@@ -276,7 +281,21 @@ impl Value<'_> {
 fn of_bson(value: bson::Decimal128) -> Decimal128 {
     // An integer has no negative zero.
     let short = Digits::of_decimal(value).filter(|digits| digits.coefficient > 0 || !digits.is_negative);
-    let Some(Digits { is_negative, coefficient, places }) = short else { return decimal(&value.to_string()) };
+    short.map_or_else(|| decimal(&value.to_string()), of_digits)
+}
+
+/// The inverse of [`of_bson`] for prices and the like.
+fn short_to_bson(value: Decimal128) -> Option<bson::Decimal128> {
+    if !value.is_finite() || value.is_zero() {
+        return None;
+    }
+    let digits = Digits::of_integer(value.coefficient().try_into().ok()?);
+    Digits { places: (-value.exponent()).try_into().ok()?, ..digits }.decimal()
+}
+
+/// The digits must not be a negative zero.
+pub(super) fn of_digits(digits: Digits) -> Decimal128 {
+    let Digits { is_negative, coefficient, places } = digits;
     let mut number = u32::try_from(coefficient).map_or_else(|_| coefficient.into(), Decimal128::from);
     Context::<Decimal128>::default().set_exponent(&mut number, -(places as i32));
     if is_negative { -number } else { number }

@@ -1,9 +1,9 @@
 //! Running sums and standard deviations, shared by expressions and accumulators.
 
-use super::extended::nan;
+use super::extended::{Common, Digits, nan};
 use super::model::ValueModel;
 use super::number;
-use super::numeric::Numeric;
+use super::numeric::{Numeric, of_digits};
 use crate::error::{Error, Result};
 
 /// An exact sum. Whole numbers of the common size are added by themselves, which is much faster.
@@ -12,7 +12,7 @@ pub(crate) struct Sum {
     whole: i64,
     others: Numeric,
     /// Decimals are added apart from the other BSON numbers, as in MongoDB.
-    decimals: Option<Numeric>,
+    decimals: Option<DecimalSum>,
     /// The rounding error of a sum of doubles (Neumaier's compensated summation).
     error: f64,
     /// The types among the terms, which decide the type of the total.
@@ -21,6 +21,22 @@ pub(crate) struct Sum {
     /// Whether the first decimal NaN had a sign, which the result keeps.
     has_negative_nan: bool,
     model: ValueModel,
+}
+
+/// A sum of decimal128 values. Prices and the like are added as integers, which is much faster.
+#[derive(Clone, Copy)]
+enum DecimalSum {
+    Short(Digits),
+    Any(Numeric),
+}
+
+impl DecimalSum {
+    fn value(self) -> Numeric {
+        match self {
+            DecimalSum::Short(digits) => Numeric::Decimal(of_digits(digits)),
+            DecimalSum::Any(sum) => sum,
+        }
+    }
 }
 
 /// What an int64 loses when it is converted to a double.
@@ -53,6 +69,10 @@ impl Sum {
             *sum += i32::from(digit - b'0');
             return Ok(());
         }
+        if let Some(sum) = self.short_decimals_with(value) {
+            self.decimals = Some(DecimalSum::Short(sum));
+            return Ok(());
+        }
         match number::short(value).filter(|_| self.model.is_json()).and_then(|value| self.whole.checked_add(value)) {
             Some(whole) => self.whole = whole,
             None => {
@@ -60,10 +80,11 @@ impl Sum {
                 let json = value;
                 let value = Numeric::of(self.model.value(json))?;
                 if let Numeric::Decimal(term) = value {
-                    if term.is_nan() && !self.decimals.is_some_and(|sum| sum.to_decimal().is_nan()) {
+                    if term.is_nan() && !self.decimals.is_some_and(|sum| sum.value().to_decimal().is_nan()) {
                         self.has_negative_nan = json.contains(&b'-');
                     }
-                    self.decimals = Some(self.decimals.unwrap_or(Numeric::Int(0)).add(value)?);
+                    let sum = self.decimals.map_or(Numeric::Int(0), DecimalSum::value);
+                    self.decimals = Some(DecimalSum::Any(sum.add(value)?));
                     return Ok(());
                 }
                 self.has_long |= matches!(value, Numeric::Long(_));
@@ -79,6 +100,17 @@ impl Sum {
             }
         }
         Ok(())
+    }
+
+    /// The sum of the decimals and `term`, if that is a decimal too and all of them are short.
+    fn short_decimals_with(&self, term: &[u8]) -> Option<Digits> {
+        let sum = match self.decimals {
+            None if self.model.is_bson() => Digits::of_integer(0),
+            Some(DecimalSum::Short(sum)) => sum,
+            _ => return None,
+        };
+        let (Common::Decimal(term), _) = Common::of_wrapper(term)? else { return None };
+        sum.plus(Digits::of_decimal(term)?)
     }
 
     pub fn model(&self) -> ValueModel {
@@ -102,7 +134,7 @@ impl Sum {
 
     /// The sum in the widest type of any partial sum.
     pub fn widened_total(&self) -> Result<Numeric> {
-        match (self.others, self.decimals) {
+        match (self.others, self.decimals.map(DecimalSum::value)) {
             (Numeric::Double(sum), Some(decimals)) => {
                 decimals.add(Numeric::decimal_of(sum).add(Numeric::decimal_of(self.error))?)
             }
@@ -165,6 +197,22 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
+
+    proptest! {
+        #[test]
+        fn decimals_are_added_and_written_as_by_the_library(
+            terms in prop::collection::vec(r"-?(0|1|[1-9][0-9]{0,18})(\.0{0,5}[0-9]{1,2})?", 1..6),
+        ) {
+            let mut sum = Sum::new(ValueModel::Bson);
+            let mut expected = dec::Decimal128::ZERO;
+            for term in terms {
+                sum.add(format!(r#"{{"$numberDecimal":"{term}"}}"#).as_bytes()).unwrap();
+                expected += term.parse::<dec::Decimal128>().unwrap();
+                let total = String::from_utf8(sum.total().unwrap().to_json()).unwrap();
+                prop_assert_eq!(total, format!(r#"{{"$numberDecimal":"{}"}}"#, expected));
+            }
+        }
+    }
 
     proptest! {
         #[test]

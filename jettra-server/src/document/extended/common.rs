@@ -25,15 +25,7 @@ const DECIMAL_COEFFICIENT_BITS: u32 = 113;
 const POWERS_OF_TEN: [f64; DOUBLE_DIGITS + 1] =
     [1e0, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15];
 const HEX_DIGITS: &[u8; 16] = b"0123456789abcdef";
-/// The value of each lowercase hexadecimal digit; 255 for other bytes.
-static HEX_VALUES: [u8; 256] = {
-    let (mut values, mut n) = ([u8::MAX; 256], 0);
-    while n < HEX_DIGITS.len() {
-        values[HEX_DIGITS[n] as usize] = n as u8;
-        n += 1;
-    }
-    values
-};
+const ONES: u64 = u64::from_le_bytes([1; 8]);
 
 /// A frequent value of a fixed size.
 #[derive(Debug, Clone, Copy)]
@@ -82,10 +74,14 @@ impl Common {
             return None;
         }
         let (number, []) = Digits::read(json)? else { return None };
-        match number.integer() {
-            Some(integer) => Some(i32::try_from(integer).map_or(Common::Long(integer), Common::Int)),
-            None => number.double().map(Common::Double),
-        }
+        number.common()
+    }
+
+    /// Like [`Self::of_number`] for a member of a container, with the text after it. Returns its length too.
+    #[inline(always)]
+    pub fn of_leading_number(json: &[u8]) -> Option<(Common, usize)> {
+        let (number, rest @ [b',' | b']' | b'}', ..]) = Digits::read(json)? else { return None };
+        Some((number.common()?, json.len() - rest.len()))
     }
 
     /// Appends the stored form, or returns `None` without writing.
@@ -118,15 +114,32 @@ fn wrap(out: &mut Vec<u8>, start: &[u8], write: impl FnOnce(&mut Vec<u8>)) {
     out.extend_from_slice(END);
 }
 
-#[inline]
+#[inline(always)]
 fn object_id(hex: &[u8; 24]) -> Option<ObjectId> {
-    let (mut bytes, mut all_bits) = ([0; 12], 0);
-    for (byte, [high, low]) in bytes.iter_mut().zip(hex.as_chunks().0) {
-        let (high, low) = (HEX_VALUES[usize::from(*high)], HEX_VALUES[usize::from(*low)]);
-        all_bits |= high | low;
-        *byte = high << 4 | low;
+    let mut bytes = [0; 12];
+    let mut differences = 0;
+    for (out, text) in bytes.as_chunks_mut().0.iter_mut().zip(hex.as_chunks().0) {
+        // Only letters have bit 6. The text is valid if writing the values gives it back.
+        let word = u64::from_be_bytes(*text);
+        let values = ((word & (15 * ONES)) + 9 * (word >> 6 & ONES)) & (15 * ONES);
+        let letters = (values + 6 * ONES) >> 4 & ONES;
+        differences |= word ^ (values + u64::from(b'0') * ONES + u64::from(b'a' - b'0' - 10) * letters);
+
+        let pairs = (values | values >> 4) & 0x00FF_00FF_00FF_00FF;
+        let fours = (pairs | pairs >> 8) & 0x0000_FFFF_0000_FFFF;
+        *out = ((fours | fours >> 16) as u32).to_be_bytes();
     }
-    (all_bits < 16).then(|| ObjectId::from_bytes(bytes))
+    (differences == 0).then_some(ObjectId::from_bytes(bytes))
+}
+
+/// Extends `number` by the digits from `at` on, and returns their end.
+#[inline(always)]
+fn append_digits(number: &mut u64, text: &[u8], mut at: usize) -> usize {
+    while let Some(digit @ b'0'..=b'9') = text.get(at) {
+        *number = number.wrapping_mul(10).wrapping_add(u64::from(digit - b'0'));
+        at += 1;
+    }
+    at
 }
 
 /// A short number without an exponent: `coefficient / 10^places`.
@@ -142,22 +155,29 @@ impl Digits {
     #[inline(always)]
     fn read(text: &[u8]) -> Option<(Digits, &[u8])> {
         let (is_negative, text) = text.strip_prefix(b"-").map_or((false, text), |rest| (true, rest));
-        let mut coefficient = 0_u64;
-        let mut digits_from = |mut at: usize| {
-            while let Some(digit @ b'0'..=b'9') = text.get(at) {
-                coefficient = coefficient.wrapping_mul(10).wrapping_add(u64::from(digit - b'0'));
-                at += 1;
-            }
-            at
-        };
-        let point = digits_from(0);
-        let end = if text.get(point) == Some(&b'.') { digits_from(point + 1) } else { point };
+        let mut coefficient = 0;
+        let point = append_digits(&mut coefficient, text, 0);
+        let end = if text.get(point) == Some(&b'.') { append_digits(&mut coefficient, text, point + 1) } else { point };
         let is_valid = (point == 1 || (point > 1 && text[0] != b'0')) && end != point + 1 && end <= MAX_NUMBER_BYTES;
-        is_valid.then(|| (Digits { is_negative, coefficient, places: end.saturating_sub(point + 1) }, &text[end..]))
+        is_valid.then_some((Digits { is_negative, coefficient, places: end.saturating_sub(point + 1) }, &text[end..]))
     }
 
-    fn of_integer(value: i64) -> Digits {
+    pub fn of_integer(value: i64) -> Digits {
         Digits { is_negative: value < 0, coefficient: value.unsigned_abs(), places: 0 }
+    }
+
+    /// The exact sum, with the places that decimal128 gives it. `None` if it needs more than 64 bits.
+    pub fn plus(self, other: Digits) -> Option<Digits> {
+        debug_assert!(self.places.max(other.places) <= DECIMAL_PLACES);
+        let places = self.places.max(other.places);
+        let scaled = |number: Digits| {
+            let factor = 10_i64.pow((places - number.places) as u32);
+            i128::from(number.coefficient) * i128::from(if number.is_negative { -factor } else { factor })
+        };
+
+        let sum = scaled(self) + scaled(other);
+        let is_negative = sum < 0 || (self.is_negative && other.is_negative);
+        Some(Digits { is_negative, coefficient: sum.unsigned_abs().try_into().ok()?, places })
     }
 
     /// The bits of NaN and infinity read as an exponent above the bias.
@@ -166,6 +186,14 @@ impl Digits {
         let places = DECIMAL_BIAS.checked_sub(bits << 1 >> (DECIMAL_COEFFICIENT_BITS + 1))? as usize;
         let coefficient = (bits % (1 << DECIMAL_COEFFICIENT_BITS)).try_into().ok()?;
         (places <= DECIMAL_PLACES).then_some(Digits { is_negative: bits >> 127 == 1, coefficient, places })
+    }
+
+    #[inline(always)]
+    fn common(self) -> Option<Common> {
+        match self.integer() {
+            Some(integer) => Some(i32::try_from(integer).map_or(Common::Long(integer), Common::Int)),
+            None => self.double().map(Common::Double),
+        }
     }
 
     #[inline]
@@ -186,7 +214,7 @@ impl Digits {
     }
 
     #[inline]
-    fn decimal(self) -> Option<Decimal128> {
+    pub fn decimal(self) -> Option<Decimal128> {
         let exponent = (DECIMAL_BIAS - self.places as u128) << DECIMAL_COEFFICIENT_BITS;
         let bits = u128::from(self.is_negative) << 127 | exponent | u128::from(self.coefficient);
         (self.places <= DECIMAL_PLACES).then(|| Decimal128::from_bytes(bits.to_le_bytes()))
