@@ -5,7 +5,7 @@ use std::ops::Bound;
 use bytes::Bytes;
 
 use super::inline_key::Key;
-use super::sorted::Sorted;
+use super::sorted::{LEAF, Sorted};
 
 /// What is done to a key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -24,6 +24,17 @@ impl Write {
         match self {
             Write::Put(value) | Write::Create(value) => Some(value),
             Write::Delete => None,
+        }
+    }
+
+    /// The effect of an earlier write and this one together, if they have one.
+    fn after(self, earlier: Option<&Write>) -> Option<Write> {
+        match (earlier, self) {
+            (Some(Write::Create(_)), Write::Delete) => None,
+            (Some(Write::Create(_)), Write::Put(value)) => Some(Write::Create(value)),
+            // An older layer may have the key, so a later delete must reach that layer.
+            (Some(Write::Put(_) | Write::Delete), Write::Create(value)) => Some(Write::Put(value)),
+            (_, write) => Some(write),
         }
     }
 
@@ -50,6 +61,19 @@ impl Batch {
         self.add(key.as_ref().into(), Write::Create(value));
     }
 
+    /// [`Self::create`] for strictly ascending keys.
+    pub fn create_sorted<'a>(&mut self, pairs: impl Iterator<Item = (&'a [u8], Bytes)>) {
+        let mut leaf = Vec::new();
+        for (key, value) in pairs {
+            leaf.reserve_exact(LEAF - leaf.len());
+            leaf.push((key.into(), Write::Create(value)));
+            if leaf.len() == LEAF {
+                self.add_leaf(&mut leaf);
+            }
+        }
+        self.add_leaf(&mut leaf);
+    }
+
     /// Removes `key`; nothing happens where it is absent.
     pub fn delete(&mut self, key: Vec<u8>) {
         self.add(key[..].into(), Write::Delete);
@@ -59,16 +83,22 @@ impl Batch {
         let key_bytes = key.len();
         let size = |write: Option<&Write>| write.map_or(0, |write| key_bytes + write.size());
         self.writes.change(key, |before| {
-            let after = match (before, write) {
-                (Some(Write::Create(_)), Write::Delete) => None,
-                (Some(Write::Create(_)), Write::Put(value)) => Some(Write::Create(value)),
-                // Something below may hold the key: what replaces it is no news.
-                (Some(Write::Put(_) | Write::Delete), Write::Create(value)) => Some(Write::Put(value)),
-                (_, write) => Some(write),
-            };
+            let after = write.after(before);
             self.bytes = self.bytes + size(after.as_ref()) - size(before);
             after
         });
+    }
+
+    /// Takes the ascending writes of one leaf. Those of loads and index builds often lie between two present keys.
+    fn add_leaf(&mut self, writes: &mut Vec<(Key, Write)>) {
+        let bytes: usize = writes.iter().map(|(key, write)| key.len() + write.size()).sum();
+        self.writes.adopt(writes);
+        if writes.is_empty() {
+            self.bytes += bytes;
+        }
+        for (key, write) in writes.drain(..) {
+            self.add(key, write);
+        }
     }
 
     /// Bytes of all keys and values in it.
@@ -119,15 +149,30 @@ impl Batch {
         }
 
         later.bytes = 0;
-        for (key, write) in later.writes.drain() {
-            self.add(key, write);
-        }
+        later.writes.drain(|writes| self.add_leaf(writes));
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_long_batch_is_appended_like_its_single_writes() {
+        let kinds = [Write::Put("1".into()), Write::Create("22".into()), Write::Delete];
+        let mut merged = Batch::default();
+        let mut later = Batch::default();
+        for n in 0..4 * LEAF {
+            merged.add(n.to_be_bytes()[..].into(), kinds[n % 3].clone());
+            later.add((n + 2 * LEAF).to_be_bytes()[..].into(), kinds[n / 3 % 3].clone());
+        }
+
+        let mut expected = merged.clone();
+        later.iter().for_each(|(key, write)| expected.add(key.into(), write.clone()));
+        merged.append(later);
+        assert!(merged.iter().eq(expected.iter()));
+        assert_eq!(merged.size(), expected.size());
+    }
 
     #[test]
     fn what_is_new_and_goes_again_leaves_nothing() {

@@ -7,7 +7,7 @@ use std::ops::Bound;
 use super::inline_key::Key;
 
 /// Pairs in a leaf, at most.
-const LEAF: usize = 32;
+pub(super) const LEAF: usize = 32;
 
 /// Values by their keys.
 #[derive(Debug, Clone)]
@@ -33,6 +33,11 @@ impl<V> Default for Sorted<V> {
 }
 
 impl<V> Leaf<V> {
+    fn of(pairs: Vec<(Key, V)>) -> Leaf<V> {
+        debug_assert!((1..=LEAF).contains(&pairs.len()));
+        Leaf { next: pairs.len(), pairs }
+    }
+
     fn find(&self, key: &Key) -> Result<usize, usize> {
         self.pairs.binary_search_by(|(own, _)| own.cmp(key))
     }
@@ -56,9 +61,18 @@ impl<V> Leaf<V> {
         Some(behind)
     }
 
+    /// The number of leading keys that satisfy a test. In a long range, that is all or none for most leaves.
+    fn count(&self, precedes: impl Fn(&Key) -> bool) -> usize {
+        match &self.pairs[..] {
+            [(first, _), ..] if !precedes(first) => 0,
+            [.., (last, _)] if precedes(last) => self.pairs.len(),
+            pairs => pairs.partition_point(|(key, _)| precedes(key)),
+        }
+    }
+
     fn between(&self, from: &Bound<Key>, to: &Bound<Key>) -> &[(Key, V)] {
-        let before = |key| self.pairs.partition_point(|(own, _)| own < key);
-        let up_to = |key| self.pairs.partition_point(|(own, _)| own <= key);
+        let before = |key: &Key| self.count(|own| own < key);
+        let up_to = |key: &Key| self.count(|own| own <= key);
         let from = match from {
             Bound::Included(key) => before(key),
             Bound::Excluded(key) => up_to(key),
@@ -115,6 +129,37 @@ impl<V> Sorted<V> {
         }
     }
 
+    /// Takes up to [`LEAF`] ascending pairs as a leaf, without moving them. Leaves them in `pairs` if they are few, or if
+    /// the map has a key in their range.
+    pub fn adopt(&mut self, pairs: &mut Vec<(Key, V)>) {
+        debug_assert!(pairs.is_sorted_by(|a, b| a.0 < b.0));
+        let [(lowest, _), .., (highest, _)] = &pairs[..] else { return };
+        if pairs.len() < LEAF / 2 {
+            return;
+        }
+        let (least, leaf) = match self.others.range_mut(..=highest).next_back() {
+            Some((least, _)) if least >= lowest => return,
+            Some((least, leaf)) => (Some(least), leaf),
+            None => (None, &mut self.first),
+        };
+        let at = leaf.count(|key| key < lowest);
+        if leaf.pairs.get(at).is_some_and(|(key, _)| key <= highest) {
+            return;
+        }
+
+        if at < leaf.pairs.len() {
+            let mut behind = Vec::with_capacity((leaf.pairs.len() - at).next_power_of_two());
+            behind.extend(leaf.pairs.drain(at..));
+            leaf.pairs.shrink_to(at.next_power_of_two());
+            if let Some(least) = least.filter(|_| at == 0).cloned() {
+                self.others.remove(&least);
+            }
+            self.others.insert(behind[0].0.clone(), Leaf::of(behind));
+        }
+        self.len += pairs.len();
+        self.others.insert(pairs[0].0.clone(), Leaf::of(std::mem::take(pairs)));
+    }
+
     /// The pairs between the bounds, in order. `from` is not behind `to`.
     pub fn range(&self, from: Bound<Key>, to: Bound<Key>) -> impl DoubleEndedIterator<Item = &(Key, V)> {
         let key = |bound| match bound {
@@ -128,12 +173,15 @@ impl<V> Sorted<V> {
         leaves.flat_map(move |leaf| leaf.between(&from, &to))
     }
 
-    /// Removes all pairs, in order. The first leaf keeps its memory.
-    pub fn drain(&mut self) -> impl Iterator<Item = (Key, V)> {
+    /// Removes all pairs in order, a leaf at a time. The first leaf keeps its memory unless `take` takes that too.
+    pub fn drain(&mut self, mut take: impl FnMut(&mut Vec<(Key, V)>)) {
         self.len = 0;
         self.first.next = 0;
-        let others = std::mem::take(&mut self.others).into_values().flat_map(|leaf| leaf.pairs);
-        self.first.pairs.drain(..).chain(others)
+        take(&mut self.first.pairs);
+        self.first.pairs.clear();
+        for mut leaf in std::mem::take(&mut self.others).into_values() {
+            take(&mut leaf.pairs);
+        }
     }
 }
 
@@ -145,6 +193,12 @@ mod tests {
 
     fn key(n: u16) -> Key {
         n.to_be_bytes()[..].into()
+    }
+
+    fn drained<V>(map: &mut Sorted<V>) -> impl Iterator<Item = (Key, V)> {
+        let mut all = Vec::new();
+        map.drain(|pairs| all.append(pairs));
+        all.into_iter()
     }
 
     fn room<V>(map: &Sorted<V>) -> usize {
@@ -161,6 +215,30 @@ mod tests {
     }
 
     proptest! {
+        #[test]
+        fn adopting_a_leaf_equals_single_changes(runs in prop::collection::vec((0..900u16, 1..=LEAF, 1..4usize, any::<bool>()), 1..40)) {
+            let mut map = Sorted::default();
+            let mut model = BTreeMap::new();
+            for (from, length, step, puts) in runs {
+                let mut pairs = Vec::from_iter((from..).step_by(step.pow(3)).take(length).map(|n| (key(n), from)));
+                if puts {
+                    model.extend(pairs.clone());
+                    map.adopt(&mut pairs);
+                }
+                for (key, value) in pairs {
+                    if !puts {
+                        model.remove(&key);
+                    }
+                    map.change(key, |_| puts.then_some(value));
+                }
+                prop_assert_eq!(map.len(), model.len());
+            }
+
+            prop_assert!(map.others.values().all(|leaf| (1..=LEAF).contains(&leaf.pairs.len())));
+            prop_assert!(model.iter().all(|(key, value)| map.get(key) == Some(value)));
+            prop_assert!(drained(&mut map).eq(model));
+        }
+
         #[test]
         fn it_is_a_map_as_any_other(runs in prop::collection::vec((0..600u16, 1..90u16, 1..9usize, any::<[bool; 2]>()), 1..30)) {
             let (mut map, mut model) = (Sorted::default(), BTreeMap::new());
@@ -182,7 +260,7 @@ mod tests {
                     prop_assert!(found().eq(wanted()) && found().rev().eq(wanted().rev()));
                 }
             }
-            prop_assert!(map.drain().eq(model));
+            prop_assert!(drained(&mut map).eq(model));
         }
     }
 }

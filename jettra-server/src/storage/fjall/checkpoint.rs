@@ -4,9 +4,10 @@
 //! none, such as the documents of a load with ascending ids, or a snapshot. It hides nothing, so it can go directly to
 //! the last level, and is never written again.
 
-use std::ops::Bound::{Excluded, Included, Unbounded};
+use std::ops::Bound::{self, Excluded, Included, Unbounded};
 use std::sync::atomic::Ordering;
 
+use bytes::{Bytes, BytesMut};
 use lsm_tree::{InternalValue, ValueType};
 
 use super::failure::retrying;
@@ -72,21 +73,38 @@ pub(super) fn write(tree: &Tree, batch: &Batch, must_compress: bool) -> Result<(
 }
 
 fn copy<'a>(writes: impl Iterator<Item = (&'a [u8], &'a Write)>, writer: &mut RunWriter<'_>) -> lsm_tree::Result<()> {
+    // The writer retains a key of each block, which must not keep values in memory.
+    let mut keys = BytesMut::new();
+    let mut values = BytesMut::new();
     for (key, write) in writes {
+        let key = copied(key, &mut keys);
         writer.add(match write.value() {
-            // A copy is freed at once. Sharing the value would allocate a counter that lives as long as the batch.
-            Some(value) => InternalValue::from_components(key, &value[..], 0, ValueType::Value),
+            // A copy is freed soon. Sharing the value would allocate a counter that lives as long as the batch.
+            Some(value) => InternalValue::from_components(key, copied(value, &mut values), 0, ValueType::Value),
             None => InternalValue::from_components(key, &[][..], 0, ValueType::Tombstone),
         })?;
     }
     Ok(())
 }
 
+/// A copy of `bytes` that shares its allocation with other copies.
+fn copied(bytes: &[u8], slab: &mut BytesMut) -> Bytes {
+    const SLAB_BYTES: usize = 1 << 10;
+    if bytes.len() > SLAB_BYTES / 4 {
+        return Bytes::copy_from_slice(bytes);
+    }
+    if slab.capacity() < bytes.len() {
+        *slab = BytesMut::with_capacity(SLAB_BYTES);
+    }
+    slab.extend_from_slice(bytes);
+    slab.split().freeze()
+}
+
 /// The large stretches of `batch` among whose keys the store has none. Compactions add no key, so this stays true.
 fn appended_stretches<'a>(tables: &Tables, batch: &'a Batch) -> lsm_tree::Result<Vec<Stretch<'a>>> {
     let min_bytes = tables.shape.small_bytes();
     let mut stretches = Vec::new();
-    for group in groups(batch.iter()).filter(|group| group.bytes >= min_bytes) {
+    for group in groups(batch, Unbounded).filter(|group| group.bytes >= min_bytes) {
         let stored = tables::seek(tables.runs(), Included(group.first), Included(group.last), Order::Descending)?;
         let from = match stored.as_deref() {
             Some(key) if key == group.last => continue,
@@ -95,22 +113,24 @@ fn appended_stretches<'a>(tables: &Tables, batch: &'a Batch) -> lsm_tree::Result
         };
 
         // If many keys arrive late, merging them would rewrite the appended tables anyway.
-        let tail = groups(batch.range(from, Included(group.last))).next();
+        let tail = groups(batch, from).next();
         stretches.extend(tail.filter(|tail| tail.bytes >= min_bytes.max(group.bytes / 4 * 3)));
     }
     Ok(stretches)
 }
 
-/// Divides ascending writes by [`keys::group`].
-fn groups<'a>(writes: impl Iterator<Item = (&'a [u8], &'a Write)>) -> impl Iterator<Item = Stretch<'a>> {
-    let mut writes = writes.peekable();
+/// Divides the writes from a key on by [`keys::group`]. Long keys lie all over the heap, so few of them are read.
+fn groups<'a>(batch: &'a Batch, from: Bound<&[u8]>) -> impl Iterator<Item = Stretch<'a>> + use<'a> {
+    let mut next = batch.range(from, Unbounded).next();
     std::iter::from_fn(move || {
-        let first = writes.peek()?.0;
+        let first = next?.0;
+        let end = keys::after_prefix(keys::group(first));
         let mut stretch = Stretch { first, last: first, bytes: 0 };
-        while let Some((key, write)) = writes.next_if(|(key, _)| keys::group(key) == keys::group(first)) {
+        for (key, write) in batch.range(Included(first), end.as_deref().map_or(Unbounded, Excluded)) {
             stretch.last = key;
             stretch.bytes += write.value().map_or(0, |value| (key.len() + value.len()) as u64);
         }
+        next = batch.range(Excluded(stretch.last), Unbounded).next();
         Some(stretch)
     })
 }
