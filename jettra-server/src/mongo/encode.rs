@@ -1,15 +1,34 @@
 //! From JSON in either value model to BSON.
 
-use std::io::Write;
-
 use bson::spec::ElementType;
 
-use crate::document::extended::{Common, Typed};
+use super::transcode::{Stop, Transcoder};
+use crate::document::extended::{Common, StoredBinary, Typed};
+use crate::document::json::{skip_string, skip_value, string_end, unquote};
 use crate::document::place::quoted;
-use crate::document::tokens::{Token, Tokens};
 use crate::document::value::Value;
 use crate::document::{ValueModel, zero_names};
 use crate::error::{Error, Result};
+
+/// The name of a field, or the position of an element.
+pub trait Name {
+    fn write(self, out: &mut Vec<u8>);
+}
+
+impl<T: AsRef<str> + ?Sized> Name for &T {
+    fn write(self, out: &mut Vec<u8>) {
+        out.extend_from_slice(self.as_ref().as_bytes());
+    }
+}
+
+impl Name for usize {
+    fn write(self, out: &mut Vec<u8>) {
+        if self >= 10 {
+            (self / 10).write(out);
+        }
+        out.push(b'0' + (self % 10) as u8);
+    }
+}
 
 /// Writes a BSON document field by field. Names that the server chooses contain no zero byte.
 pub struct Writer {
@@ -40,10 +59,10 @@ impl Writer {
         self.out.reserve(bytes.saturating_sub(self.out.len()));
     }
 
-    fn name(&mut self, element_type: ElementType, name: impl std::fmt::Display) {
+    fn name(&mut self, element_type: ElementType, name: impl Name) {
         self.out.push(element_type as u8);
-        // Writing to a vector cannot fail.
-        write!(self.out, "{name}\0").ok();
+        name.write(&mut self.out);
+        self.out.push(0);
     }
 
     fn begin(&mut self) {
@@ -58,13 +77,13 @@ impl Writer {
     }
 
     /// Starts an embedded document.
-    pub fn document(&mut self, name: impl std::fmt::Display) {
+    pub fn document(&mut self, name: impl Name) {
         self.name(ElementType::EmbeddedDocument, name);
         self.begin();
     }
 
     /// Starts an array, whose elements are named by their positions.
-    pub fn array(&mut self, name: impl std::fmt::Display) {
+    pub fn array(&mut self, name: impl Name) {
         self.name(ElementType::Array, name);
         self.begin();
     }
@@ -82,7 +101,7 @@ impl Writer {
         self.out.push(0);
     }
 
-    pub fn string(&mut self, name: impl std::fmt::Display, text: &str) {
+    pub fn string(&mut self, name: impl Name, text: &str) {
         self.name(ElementType::String, name);
         self.text(text.as_bytes());
     }
@@ -94,112 +113,91 @@ impl Writer {
 
     /// Writes the fields of a JSON object into the open document.
     pub fn members(&mut self, object: &[u8], model: ValueModel) -> Result<()> {
-        let mut tokens = Tokens::of(model.value(object));
-        if matches!(tokens.value(), Token::Object) { self.fields(&mut tokens) } else { Ok(()) }
+        if model.value(object).is_object() { self.contents(model.value(object)) } else { Ok(()) }
     }
 
     /// Writes a JSON value.
     ///
     /// # Errors
     /// `bad_request` for a name or a number that BSON cannot represent. Nothing is written then.
-    pub fn json(&mut self, name: impl std::fmt::Display, json: &[u8], model: ValueModel) -> Result<()> {
+    pub fn json(&mut self, name: impl Name, json: &[u8], model: ValueModel) -> Result<()> {
         let (bytes, depth) = (self.out.len(), self.open.len());
         self.name(ElementType::Null, name);
-        self.value(bytes, &mut Tokens::of(model.value(json))).inspect_err(|_| {
+        self.value(bytes, model.value(json)).inspect_err(|_| {
             self.out.truncate(bytes);
             self.open.truncate(depth);
         })
     }
 
-    fn fields(&mut self, tokens: &mut Tokens<'_>) -> Result<()> {
-        while tokens.has_next() {
-            let start = self.out.len();
-            self.out.push(0);
-            if tokens.name(&mut self.out) && self.out[start + 1..].contains(&0) {
-                return Err(zero_names::error(&String::from_utf8_lossy(&self.out[start + 1..])));
-            }
-            self.out.push(0);
-            self.value(start, tokens)?;
+    /// Writes the members of an object or an array.
+    fn contents(&mut self, container: Value<'_>) -> Result<()> {
+        if container.len() <= "{}".len() {
+            return Ok(());
         }
-        Ok(())
+
+        let model = container.model();
+        let mut transcoder = Transcoder::new(container.starts_with(b"["), model);
+        let mut rest = container.bytes();
+        loop {
+            let stop = transcoder.run(&mut rest, &mut self.out);
+            let start = self.out.len();
+            match stop {
+                Stop::End => return Ok(()),
+                Stop::Field => rest = self.field_name(rest)?,
+                Stop::Element(position) => self.name(ElementType::Null, position as usize),
+            }
+
+            let (value, after) = rest.split_at(skip_value(rest, 0).unwrap_or(rest.len()));
+            self.value(start, model.value(value))?;
+            rest = after;
+        }
     }
 
-    fn elements(&mut self, tokens: &mut Tokens<'_>) -> Result<()> {
-        // The type, the digits of the position, and zeros.
-        let (mut head, mut digits) = ([0; 16], 1);
-        head[1] = b'0';
-        while tokens.has_next() {
-            let start = self.out.len();
-            self.out.extend_from_slice(&head);
-            self.out.truncate(start + digits + 2);
-            let mut last = digits;
-            while head[last] == b'9' {
-                head[last] = b'0';
-                last -= 1;
-            }
-            if last == 0 {
-                (last, digits) = (1, digits + 1);
-                head[digits] = b'0';
-            }
-            head[last] += 1;
-            self.value(start, tokens)?;
+    /// Begins the field at the start of `json`, and returns the text from its value on.
+    fn field_name<'a>(&mut self, json: &'a [u8]) -> Result<&'a [u8]> {
+        let end = skip_string(json, 0).unwrap_or(json.len());
+        let name = unquote(&json[..end]).unwrap_or_default();
+        if name.contains('\0') {
+            return Err(zero_names::error(&name));
         }
-        Ok(())
+
+        self.out.push(ElementType::Null as u8);
+        self.out.extend_from_slice(name.as_bytes());
+        self.out.push(0);
+        Ok(json.get(end + ":".len()..).unwrap_or_default())
     }
 
     /// Completes the element that begins at `start`. Recursion is limited by the depth of checked JSON.
-    #[inline(always)]
-    fn value(&mut self, start: usize, tokens: &mut Tokens<'_>) -> Result<()> {
-        let element_type = match tokens.value() {
-            Token::Null => ElementType::Null,
-            Token::Bool(value) => self.fixed(ElementType::Boolean, [value.into()]),
-            Token::String => {
-                self.out.extend_from_slice(&[0; 4]);
-                let text = self.out.len();
-                tokens.text(&mut self.out);
-                self.out.push(0);
-                let length = (self.out.len() - text) as i32;
-                self.out[text - 4..text].copy_from_slice(&length.to_le_bytes());
+    fn value(&mut self, start: usize, json: Value<'_>) -> Result<()> {
+        let element_type = match json.bytes() {
+            [] | [b'n', ..] => ElementType::Null,
+            [first @ (b't' | b'f'), ..] => {
+                self.out.push(u8::from(*first == b't'));
+                ElementType::Boolean
+            }
+            [b'"', text @ .., b'"'] => {
+                match string_end(&json, 0) {
+                    Some((_, false)) => self.text(text),
+                    _ => self.text(unquote(&json).unwrap_or_default().as_bytes()),
+                }
                 ElementType::String
             }
-            Token::Object => {
+            [first, ..] if *first == b'[' || json.is_object() => {
                 self.begin();
-                self.fields(tokens)?;
+                self.contents(json)?;
                 self.end();
-                ElementType::EmbeddedDocument
+                if *first == b'[' { ElementType::Array } else { ElementType::EmbeddedDocument }
             }
-            Token::Array => {
-                self.begin();
-                self.elements(tokens)?;
-                self.end();
-                ElementType::Array
+            bytes if let Some(value) = Common::of(bytes) => self.typed(value.into()),
+            bytes if let Some((value, _)) = StoredBinary::read(bytes) => {
+                self.binary(value.subtype, value.bytes(), |out| value.decode(out))
             }
-            Token::Common(value) => self.common(value),
-            Token::Binary(value) => self.binary(value.subtype, value.bytes(), |out| value.decode(out)),
-            Token::Other(json) => self.other(json)?,
+            _ => self.other(json)?,
         };
         self.out[start] = element_type as u8;
         Ok(())
     }
 
-    fn fixed<const N: usize>(&mut self, element_type: ElementType, bytes: [u8; N]) -> ElementType {
-        self.out.extend_from_slice(&bytes);
-        element_type
-    }
-
-    #[inline(always)]
-    fn common(&mut self, value: Common) -> ElementType {
-        match value {
-            Common::Int(value) => self.fixed(ElementType::Int32, value.to_le_bytes()),
-            Common::Long(value) => self.fixed(ElementType::Int64, value.to_le_bytes()),
-            Common::Double(value) => self.fixed(ElementType::Double, value.to_le_bytes()),
-            Common::Decimal(value) => self.fixed(ElementType::Decimal128, value.bytes()),
-            Common::ObjectId(id) => self.fixed(ElementType::ObjectId, id.bytes()),
-            Common::Date(ms) => self.fixed(ElementType::DateTime, ms.to_le_bytes()),
-        }
-    }
-
-    #[inline(never)]
     fn binary(&mut self, subtype: u8, bytes: usize, write_data: impl FnOnce(&mut Vec<u8>)) -> ElementType {
         let length = (bytes as i32).to_le_bytes();
         let repeated: &[u8] = if subtype == Typed::OLD_BINARY { &length } else { &[] };
@@ -228,7 +226,7 @@ impl Writer {
     }
 
     /// Writes a value that contains no document.
-    pub fn scalar(&mut self, name: impl std::fmt::Display, value: Typed<'_>) {
+    pub fn scalar(&mut self, name: impl Name, value: Typed<'_>) {
         let at = self.out.len();
         self.name(ElementType::Null, name);
         self.out[at] = self.typed(value) as u8;
@@ -241,12 +239,12 @@ impl Writer {
         };
         let length = |bytes: usize| (bytes as i32).to_le_bytes();
         match value {
-            Typed::Int(value) => self.common(Common::Int(value)),
-            Typed::Long(value) => self.common(Common::Long(value)),
-            Typed::Double(value) => self.common(Common::Double(value)),
-            Typed::Decimal(value) => self.common(Common::Decimal(value)),
-            Typed::ObjectId(value) => self.common(Common::ObjectId(value)),
-            Typed::Date(value) => self.common(Common::Date(value)),
+            Typed::Int(value) => put(ElementType::Int32, &[&value.to_le_bytes()]),
+            Typed::Long(value) => put(ElementType::Int64, &[&value.to_le_bytes()]),
+            Typed::Double(value) => put(ElementType::Double, &[&value.to_le_bytes()]),
+            Typed::Decimal(value) => put(ElementType::Decimal128, &[&value.bytes()]),
+            Typed::ObjectId(id) => put(ElementType::ObjectId, &[&id.bytes()]),
+            Typed::Date(ms) => put(ElementType::DateTime, &[&ms.to_le_bytes()]),
             Typed::Binary { subtype, bytes } => self.binary(subtype, bytes.len(), |out| out.extend_from_slice(&bytes)),
             Typed::Timestamp { seconds, increment } => {
                 put(ElementType::Timestamp, &[&increment.to_le_bytes(), &seconds.to_le_bytes()])

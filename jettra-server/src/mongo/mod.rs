@@ -6,7 +6,7 @@
 //! - `listener`, `connection`: accepting connections, and the messages of one; `memory`: their budgets
 //! - `server`, `client`, `stream_state`: the state of the node, of a connection and of a change stream; `counters`: statistics
 //! - `frame`: OP_MSG and OP_QUERY; `monitoring`: streamed replies to `hello`; `cluster_time`: log indexes as times
-//! - `decode`, `encode`: from BSON to the JSON of a value model, and back; `batch`: the rows of a reply
+//! - `decode`, `encode`, `transcode`: from BSON to the JSON of a value model, and back; `batch`: the rows of a reply
 //! - `dispatch`: from a command to the service's context; `fields`, `request`: its arguments; `commands`: the table of commands
 //! - `first_write`: identifies the write that begins a transaction; `transaction_tag`: its session in change events
 //! - `sessions`: retryable writes and transactions; `failure`, `expression_codes`, `duplicate_key`: error codes and labels
@@ -47,6 +47,7 @@ mod tail_state;
 mod tests;
 mod topology;
 mod transaction_tag;
+mod transcode;
 
 #[cfg(test)]
 pub(crate) use commands::reference;

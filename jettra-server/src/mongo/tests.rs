@@ -83,12 +83,15 @@ fn value() -> impl Strategy<Value = Bson> {
         any::<i32>().prop_map(|cents| Bson::Double(f64::from(cents) / 100.0)),
         any::<i32>().prop_map(|cents| Bson::Decimal128(format!("{cents}E-2").parse().unwrap())),
         any::<String>().prop_map(Bson::from),
+        "a{28,36}|a{0,1200}".prop_map(Bson::from),
+        prop::collection::vec(-20.0..20.0_f64, 0..120).prop_map(Bson::from),
+        (0..20).prop_map(|depth| (0..depth).fold(Bson::Null, |inner, n: i32| Bson::Array(vec![inner, n.into()]))),
         (0..120).prop_map(|length| (0..length).collect::<Bson>()),
     ];
     leaf.prop_recursive(3, 16, 4, |inner| {
         prop_oneof![
             prop::collection::vec(inner.clone(), 0..4).prop_map(Bson::Array),
-            prop::collection::vec(("[$aé:}\"\n]{0,10}", inner), 0..4)
+            prop::collection::vec(("[$aé:}\"\n]{0,10}|a{0,40}", inner), 0..4)
                 .prop_map(|fields| Bson::Document(fields.into_iter().collect())),
         ]
     })

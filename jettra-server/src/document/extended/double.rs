@@ -1,5 +1,11 @@
 //! Reads doubles of up to 19 digits without an exponent, such as those of embeddings, with one wide multiplication.
 
+use fearless_simd::prelude::*;
+use fearless_simd::{i16x16, u8x32, u16x16};
+
+const VECTOR_BYTES: usize = 32;
+/// The text that [`read_listed_double`] needs: a vector before the number, and one that begins with it.
+pub(crate) const SURROUNDING_BYTES: usize = 2 * VECTOR_BYTES;
 const MAX_DIGITS: usize = 19;
 const ONES: u64 = u64::from_le_bytes([1; 8]);
 
@@ -39,6 +45,44 @@ pub(crate) fn read_double(json: &[u8]) -> Option<(f64, usize)> {
         return None;
     }
     Some((f64::from_bits(quotient(coefficient, places)?.to_bits() | (sign as u64) << 63), point + 1 + places))
+}
+
+/// Like [`read_double`], for a number that begins in the middle of `text` and precedes a comma. It takes about half of
+/// the instructions if it is inlined into `dispatch!`.
+#[inline(always)]
+pub(crate) fn read_listed_double<S: Simd>(simd: S, text: &[u8; SURROUNDING_BYTES]) -> Option<(f64, usize)> {
+    /// The vector at an offset has that many trailing bytes set.
+    static TRAILING: [[u8; VECTOR_BYTES]; 2] = [[0; VECTOR_BYTES], [u8::MAX; VECTOR_BYTES]];
+
+    let number = vector_at(simd, text, VECTOR_BYTES);
+    let length = number.simd_eq(b',').to_bitmask().trailing_zeros() as usize;
+    let point = number.simd_eq(b'.').to_bitmask().trailing_zeros() as usize;
+    let sign = usize::from(text[VECTOR_BYTES] == b'-');
+    if length > MAX_DIGITS + "-0.".len() || point >= length {
+        return None;
+    }
+
+    // Aligns the digits at the end of a vector. Those before the point move one byte further, over the point.
+    let places = length - 1 - point;
+    let fraction = vector_at(simd, TRAILING.as_flattened(), places);
+    let joined = (vector_at(simd, text, length) & fraction) | (vector_at(simd, text, length - 1) & !fraction);
+    let digits = (joined ^ b'0') & vector_at(simd, TRAILING.as_flattened(), length - 1 - sign);
+    if digits.simd_gt(9).to_bitmask() != 0 {
+        return None;
+    }
+
+    let pairs: i16x16<S> = ((digits.bitcast::<u16x16<S>>() * (10 << 8 | 1)) >> 8).bitcast();
+    let fours = pairs.pairwise_dot_product(i16x16::from_slice(simd, [[100, 1]; 8].as_flattened()));
+    let fours = simd.saturating_narrow_i32x8(fours, fours);
+    let eights = fours.pairwise_dot_product(i16x16::from_slice(simd, [[10_000, 1]; 8].as_flattened()));
+    let low = eights[2] as u64 * POWERS_OF_TEN[8] + eights[3] as u64;
+    let coefficient = (eights[1] as u64).checked_mul(POWERS_OF_TEN[16])?.checked_add(low)?;
+    Some((f64::from_bits(quotient(coefficient, places)?.to_bits() | (sign as u64) << 63), length))
+}
+
+#[inline(always)]
+fn vector_at<S: Simd>(simd: S, bytes: &[u8], at: usize) -> u8x32<S> {
+    u8x32::from_slice(simd, &bytes[at..at + VECTOR_BYTES])
 }
 
 /// The value and the number of the leading digits. The length of a long number is unpredictable, so no branch uses it.
@@ -81,12 +125,20 @@ fn quotient(coefficient: u64, places: usize) -> Option<f64> {
 
 #[cfg(test)]
 mod tests {
-    use proptest::prelude::*;
+    use proptest::proptest;
 
     use super::*;
 
     /// Returns whether the number was read.
     fn check(text: &str) -> bool {
+        let listed = format!("{:7>VECTOR_BYTES$}{text},{:7>VECTOR_BYTES$}", ".1,", ".");
+        let listed = listed.as_bytes().first_chunk().unwrap();
+        if let Some((value, length)) =
+            fearless_simd::dispatch!(fearless_simd::Level::new(), simd => read_listed_double(simd, listed))
+        {
+            assert_eq!((value.to_bits(), length), (text.parse::<f64>().unwrap().to_bits(), text.len()), "{text}");
+        }
+
         let Some((value, length)) = read_double(format!("{text},\"é\",1.5,123456789012345678]").as_bytes()) else {
             return false;
         };

@@ -22,7 +22,7 @@ mod types;
 
 pub(crate) use binary::StoredBinary;
 pub(crate) use common::{Common, Digits};
-pub(crate) use double::read_double;
+pub(crate) use double::{SURROUNDING_BYTES, read_double, read_listed_double};
 pub(crate) use normalize::{check_name, normalize};
 pub(super) use typed::wrapper_kind;
 pub(crate) use typed::{Typed, UNDEFINED, is_dbref_field, is_wrapped, number_text};

@@ -21,7 +21,7 @@ pub async fn top(request: &Request<'_>) -> Result<Reply> {
         for db in databases.filter(|db| access::check_inspect(&request.context.principal, db).is_ok()) {
             for col in state.list_collections(&db) {
                 if let Some(usage) = request.server.counters.usage((db.as_str(), col.as_str())) {
-                    reply.body.json(format!("{db}.{col}"), totals(&usage).to_string().as_bytes(), ValueModel::Bson)?;
+                    reply.body.json(&format!("{db}.{col}"), totals(&usage).to_string().as_bytes(), ValueModel::Bson)?;
                 }
             }
         }
