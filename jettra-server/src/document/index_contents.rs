@@ -34,7 +34,9 @@ impl Contents {
         self.0 & class.0 != 0
     }
 
-    fn and(self, other: Contents) -> Contents {
+    /// The union.
+    #[must_use]
+    pub fn and(self, other: Contents) -> Contents {
         Contents(self.0 | other.0)
     }
 

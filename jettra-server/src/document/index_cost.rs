@@ -11,8 +11,8 @@ const MAX_ESTIMATE: u64 = 1 << 18;
 
 impl IndexDefinition {
     /// The cost of indexing a small document, as if each path led to all of it. `None` if the document must be measured
-    /// with [`Self::charge`], which takes longer than computing its keys.
-    pub(crate) fn estimate_steps(&self, document: &[u8]) -> Option<u64> {
+    /// with [`Self::charge`], which takes longer than computing its keys. `shape` is its [`Shape::bound`].
+    pub(crate) fn estimate_steps(&self, shape: Shape) -> Option<u64> {
         if self.filter.is_some()
             || !self.collation().is_simple()
             || self.expire_after.is_some()
@@ -20,7 +20,6 @@ impl IndexDefinition {
         {
             return None;
         }
-        let shape = Shape::bound(document);
         let encoding = shape.traversal();
         let steps = self.keys.iter().map(|part| shape.walk(&part.path) + encoding).sum();
         (steps <= MAX_ESTIMATE).then_some(steps)

@@ -10,7 +10,7 @@
 //! - [`value`], [`number`]: values; `value_order`: their total order; [`decimal`]: arithmetic; [`date`]: moments
 //! - [`date_literal`], [`numeric_id`]: query operands that stand for stored strings; `expiry`: the dates of a TTL index
 //! - `date_string`: the notations of dates that conversions accept; `parse_mode`: the setting that restricts them
-//! - [`path`]: where something stands in it; [`field_set`]: the fields that a stage reads; `tokens`: reading in one pass
+//! - [`path`]: where something stands in it; [`field_set`]: the fields that a stage reads
 //! - [`path_set`]: the parts of a document that a transaction has used; `member_cache`: several paths in one pass
 //! - [`filter`]: which documents are meant; [`expression`]: what is worked out from one
 //! - [`sort`], [`projection`], [`array_projection`]: in which order an answer has them, and which of their fields it shows
@@ -86,6 +86,7 @@ pub mod path_set;
 mod pattern;
 pub(crate) mod percentile;
 pub mod place;
+pub(crate) mod plain_keys;
 pub mod projection;
 mod regex_cost;
 pub(crate) mod reshape;
@@ -99,7 +100,6 @@ pub mod statistics;
 pub mod steps;
 pub mod table;
 pub mod text;
-pub(crate) mod tokens;
 pub mod type_loss;
 mod unicode;
 pub mod update;

@@ -116,7 +116,7 @@ impl Shape {
     }
 
     /// An upper bound of [`Shape::of`] that is far cheaper, because it does not tell strings from structure.
-    pub(super) fn bound(json: &[u8]) -> Shape {
+    pub fn bound(json: &[u8]) -> Shape {
         let (mut openings, mut commas) = (0, 0);
         // Sums of one byte let the compiler use vector instructions.
         for chunk in json.chunks(128) {

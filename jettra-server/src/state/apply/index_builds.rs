@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::index_bulk::{self, Document, Part, Task};
 use super::indexes::{
     BACKGROUND_STEPS, CHANGED, ENTRY_OVERHEAD, UNCHANGED, fail, forget_entries, set, update_expiry_entry,
 };
@@ -78,89 +79,141 @@ fn step(stage: &mut Stage<'_>, collection: CollectionId, builds: &[Arc<Index>], 
     let Some((from, _)) = builds.iter().filter_map(|index| progress(index)).min() else { return Ok(UNCHANGED) };
     let limit = ChunkLimit { pairs: (limit.pairs / builds.len()).max(1), bytes: limit.bytes / builds.len() };
     let (documents, last) = next_documents(stage, collection, from, limit)?;
-    for index in builds {
-        add_documents(stage, index, &documents, last.clone(), builds.len())?;
+    let bounds = shape_bounds(&documents);
+    let batch = StepInput { documents: &documents, bounds: &bounds, last: last.as_deref(), builds: builds.len() };
+    let shares: Vec<_> = builds.iter().filter_map(|index| batch.share_of(stage, index)).collect();
+
+    let max_bytes = BUILD_ENTRY_BYTES / builds.len();
+    let tasks: Vec<_> = shares.iter().map(|share| Task::new(stage, share.index, share.documents, max_bytes)).collect();
+    let computed = index_bulk::compute(stage, &tasks);
+    for (share, parts) in shares.iter().zip(computed) {
+        add_documents(stage, share, &parts, max_bytes)?;
     }
     Ok(CHANGED)
 }
 
-/// Advances one of the `builds` of a step over `documents`. The step ends at `last`, or with the collection.
-fn add_documents(
-    stage: &mut Stage<'_>,
-    index: &Index,
-    documents: &[Document],
-    mut last: Option<String>,
+/// The documents that a step has read for its builds.
+struct StepInput<'a> {
+    documents: &'a [Document],
+    /// The [`Shape::bound`] of each document.
+    bounds: &'a [Shape],
+    /// The id at which the step ends; `None` at the end of the collection.
+    last: Option<&'a str>,
     builds: usize,
-) -> Result<()> {
-    let is_behind = |(after, _): &(&str, u64)| last.as_deref().is_none_or(|last| *after < last);
-    let Some((after, looked_at)) = progress(index).filter(is_behind) else { return Ok(()) };
-    let mut documents = &documents[documents.partition_point(|(id, _)| id.as_str() <= after)..];
-    let model = index.definition.model;
-    if stage.core.feature_level >= feature::APPLY_BUDGET {
-        match affordable(stage, index, documents, BACKGROUND_STEPS / builds as u64) {
-            Ok(count) if count == documents.len() => {}
-            Ok(count) => {
-                documents = &documents[..count];
-                last = documents.last().map(|(id, _)| id.clone());
-            }
-            Err(id) => {
-                let why = format!("indexing document {} exceeds the work limit of one write", shown_in(&id, model));
-                return fail_at(stage, index, why, &id);
-            }
+}
+
+/// The part of a step that one build takes.
+struct Share<'a> {
+    index: &'a Index,
+    documents: &'a [Document],
+    last: Option<&'a str>,
+    /// The number of documents before these.
+    looked_at: u64,
+    /// The id of a document that is too expensive to index.
+    unaffordable: Option<String>,
+}
+
+impl<'a> StepInput<'a> {
+    /// `None` if the build has passed the whole step.
+    fn share_of(&self, stage: &Stage<'_>, index: &'a Index) -> Option<Share<'a>> {
+        let (after, looked_at) = progress(index).filter(|(after, _)| self.last.is_none_or(|last| *after < last))?;
+        let passed = self.documents.partition_point(|(id, _)| id.as_str() <= after);
+        let documents = &self.documents[passed..];
+        let share = Share { index, documents, last: self.last, looked_at, unaffordable: None };
+        if stage.core.feature_level < feature::APPLY_BUDGET {
+            return Some(share);
         }
+
+        Some(match affordable(stage, index, documents, &self.bounds[passed..], BACKGROUND_STEPS / self.builds as u64) {
+            Ok(count) if count == documents.len() => share,
+            Ok(count) => Share { documents: &documents[..count], last: Some(&documents[count - 1].0), ..share },
+            Err(id) => Share { documents: &[], unaffordable: Some(id), ..share },
+        })
     }
-    let mut clashes: Vec<String> = Vec::new();
-    let mut indexed = 0;
-    let mut entry_bytes = 0;
-    let mut contents = index.contents;
-    let mut multikey = index.multikey.clone();
-    for (id, envelope) in documents {
-        indexed += 1;
+}
+
+/// Advances one build over its share, or until its entries reach `max_bytes`. `parts` cover the first documents.
+fn add_documents(stage: &mut Stage<'_>, share: &Share<'_>, parts: &[Part<'_>], max_bytes: usize) -> Result<()> {
+    let definition = &share.index.definition;
+    let model = definition.model;
+    let level = stage.core.feature_level;
+    if let Some(id) = &share.unaffordable {
+        let why = format!("indexing document {} exceeds the work limit of one write", shown_in(id, model));
+        return fail_at(stage, share.index, why, id);
+    }
+
+    let mut index = share.index.clone();
+    let mut done = index_bulk::add(stage, &mut index, parts)?;
+    let mut last = share.last;
+    let mut clashes = Vec::new();
+    for (id, envelope) in &share.documents[done.documents..] {
+        done.documents += 1;
         let Some(body) = envelope.body() else { continue };
-        let keys = match index.definition.keys_at(body, stage.core.feature_level) {
+        let keys = match definition.keys_at(body, level) {
             Ok(keys) => keys,
             Err(error) => {
                 let why = format!("document {} cannot be in it: {}", shown_in(id, model), error.message());
-                return fail_at(stage, index, why, id);
+                return fail_at(stage, share.index, why, id);
             }
         };
-        multikey.record(&index.definition, body, keys.len(), stage.core.feature_level, stage.rev);
-        contents = contents.map(|contents| contents.with(&index.definition.keys, model.value(body)));
-        // A document that was written since the index was created may have its entries already.
-        let is_new = envelope.rev < index.made_at();
-        let position = stage.insert_position(index.collection, Some(envelope));
-        for key in &keys {
-            if is_new {
-                stage.enter_first(index.id, &stored_key(key, position), id);
-            } else {
-                stage.enter(index.id, &stored_key(key, position), id)?;
-            }
-            if index.definition.unique
-                && clashes.len() < MAX_REPORTED_IDS
-                && let Some(other) = stage.other_holder_in_build(index.id, key, position, id)?
-            {
-                clashes
-                    .extend([other, id.to_owned()].into_iter().filter(|id| !clashes.contains(id)).collect::<Vec<_>>());
-            }
-        }
-        if let Some((due, moment)) = index.due.zip(index.definition.due_ms(body, stage.core.feature_level)) {
+
+        index.multikey.record(definition, body, keys.len(), level, stage.rev);
+        index.contents = index.contents.map(|contents| contents.with(&definition.keys, model.value(body)));
+        add_entries(stage, &index, id, envelope, &keys, &mut clashes)?;
+        if let Some((due, moment)) = index.due.zip(definition.due_ms(body, level)) {
             stage.enter(due, &moment.to_be_bytes(), id)?;
         }
-        entry_bytes += keys.iter().map(|key| ENTRY_OVERHEAD + key.len() + id.len()).sum::<usize>();
-        if entry_bytes >= BUILD_ENTRY_BYTES / builds && stage.core.feature_level >= feature::SIZE_LIMITS {
-            last = Some(id.clone());
+
+        done.entry_bytes += keys.iter().map(|key| ENTRY_OVERHEAD + key.len() + id.len()).sum::<usize>();
+        if done.entry_bytes >= max_bytes && level >= feature::SIZE_LIMITS {
+            last = Some(id);
             break;
         }
     }
+
     clashes.truncate(MAX_REPORTED_IDS);
     if !clashes.is_empty() {
-        return fail(stage, index, clashes, model);
+        return fail(stage, share.index, clashes, model);
     }
-    let state = match last {
-        Some(after) => IndexState::Building { after, looked_at: looked_at + indexed },
-        None => IndexState::Ready,
-    };
-    set(stage, Index { state, multikey, contents, ..index.clone() })
+    let looked_at = share.looked_at + done.documents as u64;
+    index.state = last.map_or(IndexState::Ready, |after| IndexState::Building { after: after.to_owned(), looked_at });
+    set(stage, index)
+}
+
+/// Adds the entries of one document, and collects the ids of documents that share a unique key.
+fn add_entries(
+    stage: &mut Stage<'_>,
+    index: &Index,
+    id: &str,
+    envelope: &Envelope,
+    keys: &[Vec<u8>],
+    clashes: &mut Vec<String>,
+) -> Result<()> {
+    let position = stage.insert_position(index.collection, Some(envelope));
+    for key in keys {
+        // A document that was written since the index was created may have its entries already.
+        if envelope.rev < index.made_at() {
+            stage.enter_first(index.id, &stored_key(key, position), id);
+        } else {
+            stage.enter(index.id, &stored_key(key, position), id)?;
+        }
+
+        if index.definition.unique
+            && clashes.len() < MAX_REPORTED_IDS
+            && let Some(other) = stage.other_holder(index.id, key, id)?
+        {
+            for id in [other, id.to_owned()] {
+                if !clashes.contains(&id) {
+                    clashes.push(id);
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+fn shape_bounds(documents: &[Document]) -> Vec<Shape> {
+    documents.iter().map(|(_, envelope)| Shape::bound(envelope.body().map_or(&[][..], |body| body))).collect()
 }
 
 /// Ends a build at a document that the index cannot hold.
@@ -174,7 +227,7 @@ fn fail_at(stage: &mut Stage<'_>, index: &Index, why: String, id: &str) -> Resul
 /// Gives the documents after an id their expiry entries.
 fn backfill(stage: &mut Stage<'_>, index: &Index, after: &str, due: CollectionId, limit: ChunkLimit) -> Result<Answer> {
     let (mut documents, mut last) = next_documents(stage, index.collection, after, limit)?;
-    let count = affordable(stage, index, &documents, BACKGROUND_STEPS).unwrap_or(1);
+    let count = affordable(stage, index, &documents, &shape_bounds(&documents), BACKGROUND_STEPS).unwrap_or(1);
     if count < documents.len() {
         documents.truncate(count);
         last = documents.last().map(|(id, _)| id.clone());
@@ -193,13 +246,14 @@ fn affordable(
     stage: &Stage<'_>,
     index: &Index,
     documents: &[Document],
+    bounds: &[Shape],
     max_steps: u64,
 ) -> std::result::Result<usize, String> {
     let share = MAX_STEPS / stage.core.catalog.indexes(index.collection).len().max(1) as u64;
     let (mut steps, may_estimate) = (0, stage.core.feature_level >= feature::ESTIMATED_BUILDS);
     for (n, (id, envelope)) in documents.iter().enumerate() {
         let body = envelope.body().map_or(&[][..], |body| body);
-        if may_estimate && let Some(estimate) = index.definition.estimate_steps(body) {
+        if may_estimate && let Some(estimate) = index.definition.estimate_steps(bounds[n]) {
             steps += estimate;
         } else {
             let budget = StepBudget::new(share);
@@ -212,8 +266,6 @@ fn affordable(
     }
     Ok(documents.len())
 }
-
-type Document = (String, Envelope);
 
 /// The documents after an id for one build step, and the id after which to continue; `None` at the end.
 ///

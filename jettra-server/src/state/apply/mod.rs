@@ -14,6 +14,7 @@ mod documents;
 mod expiry;
 mod history;
 mod index_builds;
+mod index_bulk;
 mod index_changes;
 mod indexes;
 mod journal;

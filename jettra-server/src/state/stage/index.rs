@@ -2,10 +2,30 @@
 
 use std::ops::Bound;
 
+use bytes::Bytes;
+
 use super::Stage;
-use crate::state::model::{EffectKind, Halt, InsertPosition, Lives, Note, Stats};
+use crate::state::model::{EffectKind, Halt, Lives, Note, Stats};
 use crate::storage::keys::{self, CollectionId};
-use crate::storage::{Batch, Order};
+use crate::storage::{Cores, Order};
+
+/// An entry that a build has computed.
+#[derive(Clone, Copy)]
+pub struct NewEntry<'a> {
+    /// The storage key.
+    pub place: &'a [u8],
+    /// The length of the index key, without a position.
+    pub key_length: usize,
+    pub id: &'a str,
+    pub may_exist: bool,
+}
+
+impl NewEntry<'_> {
+    /// The start that the storage key shares with all entries of an equal index key.
+    fn prefix(&self) -> &[u8] {
+        &self.place[..keys::ENTRY_KEY + self.key_length]
+    }
+}
 
 impl Stage<'_> {
     /// Adds an index entry, unless it is already live.
@@ -49,13 +69,42 @@ impl Stage<'_> {
         self.expiry_cursors.record_entry(index, &place);
         self.gaps.fill(&place);
         self.redo.record(EffectKind::Enter, index, id, key);
-        // The length of an id fits into 16 bits.
-        let content = (id.len() as u16, self.rev);
-        if self.first_entry.as_ref().is_none_or(|(known, _)| *known != content) {
-            self.first_entry = Some((content, Lives { id_length: content.0, spans: vec![(self.rev, 0)] }.encode()));
-        }
-        let value = self.first_entry.as_ref().map(|(_, value)| value.clone()).unwrap_or_default();
+        let value = first_value(&mut self.first_entry, id, self.rev);
         self.create(place, value);
+    }
+
+    /// The cores that a build may use while they are idle.
+    pub fn cores(&self) -> &Cores {
+        &self.store.cores
+    }
+
+    /// Writes those of the `sorted` entries that cannot exist, and adds their `stats`. All of the entries must then be
+    /// [completed](Stage::complete_entry).
+    pub fn create_entries(&mut self, index: CollectionId, sorted: &[NewEntry<'_>], stats: Stats) {
+        let new = sorted.iter().filter(|entry| !entry.may_exist);
+        self.entry
+            .create_sorted(new.map(|entry| (entry.place, first_value(&mut self.first_entry, entry.id, self.rev))));
+        if stats.count > 0 {
+            self.set_stats(index, self.stats(index).plus(stats));
+        }
+    }
+
+    /// The part of [`Stage::enter`] that [`Stage::create_entries`] has left out.
+    pub fn complete_entry(&mut self, index: CollectionId, entry: NewEntry<'_>) -> Result<(), Halt> {
+        let NewEntry { place, id, .. } = entry;
+        let suffix = &place[keys::ENTRY_KEY..];
+        let key = &suffix[..suffix.len() - id.len()];
+        debug_assert_eq!(place, keys::entry(index, key, id));
+        if entry.may_exist {
+            return self.enter(index, key, id);
+        }
+
+        for change in self.scrub.changes_for(index, suffix, id) {
+            change.add("", 0, suffix);
+        }
+        self.gaps.fill(place);
+        self.redo.record(EffectKind::Enter, index, id, key);
+        Ok(())
     }
 
     /// Removes an index entry if it is live. Pinned views still see it.
@@ -93,35 +142,51 @@ impl Stage<'_> {
         Ok(None)
     }
 
-    /// [`Stage::other_holder`] for an index that is being built. One seek serves all keys up to the next stored entry,
-    /// which are many if the keys ascend with the ids.
-    pub fn other_holder_in_build(
-        &mut self,
-        index: CollectionId,
-        key: &[u8],
-        position: Option<InsertPosition>,
-        id: &str,
-    ) -> Result<Option<String>, Halt> {
-        let from = keys::entry(index, key, "");
-        let Some(end) = keys::after_prefix(&from) else { return Ok(None) };
-        if !self.unstored.contains(&from) {
-            let index_end = keys::entry(CollectionId(index.0 + 1), &[], "");
-            let next = self.store.first(Bound::Included(&from), Bound::Excluded(&index_end), Order::Ascending)?;
-            self.unstored = from.clone()..next.map_or(index_end, |(place, _)| place.to_vec());
+    /// Whether two documents would share an index key if the `sorted` entries were added.
+    pub fn has_duplicate(&self, index: CollectionId, sorted: &[NewEntry<'_>]) -> Result<bool, Halt> {
+        if sorted.windows(2).any(|pair| pair[1].place.starts_with(pair[0].prefix())) {
+            return Ok(true);
         }
-        let id_start = from.len() + position.map_or(0, |_| InsertPosition::BYTES);
-        let is_own = |place: &[u8]| place[id_start..] == *id.as_bytes();
-        let is_alone =
-            |batch: &Batch| batch.range(Bound::Included(&from), Bound::Excluded(&end)).all(|(place, _)| is_own(place));
-        if end <= self.unstored.end && is_alone(&self.entry) && is_alone(&self.run) {
-            return Ok(None);
+
+        // One seek serves all entries up to the next record, which are many if the keys ascend with the ids.
+        let end = keys::entry(CollectionId(index.0 + 1), &[], "");
+        let mut next = Vec::new();
+        for entry in sorted {
+            let prefix = entry.prefix();
+            if next.as_slice() < prefix {
+                next = self.next_place(prefix, &end)?;
+            }
+            if next.starts_with(prefix) && self.other_holder(index, &prefix[keys::ENTRY_KEY..], entry.id)?.is_some() {
+                return Ok(true);
+            }
         }
-        self.other_holder(index, key, id)
+        Ok(false)
+    }
+
+    /// The first key in a range that is stored or staged, even as a delete; otherwise `end`.
+    fn next_place(&self, from: &[u8], end: &[u8]) -> Result<Vec<u8>, Halt> {
+        let from = Bound::Included(from);
+        let stored = self.store.first(from, Bound::Excluded(end), Order::Ascending)?;
+        let mut next = stored.as_ref().map_or(end, |(place, _)| &place[..]);
+        for batch in [&self.run, &self.entry] {
+            next = batch.range(from, Bound::Unbounded).next().map_or(next, |(place, _)| place.min(next));
+        }
+        Ok(next.to_vec())
     }
 
     /// Whether a pinned revision is in this half-open span. An end of 0 means that the span is open.
     pub(super) fn is_pinned_in(&self, (since, gone): (u64, u64)) -> bool {
         let first = self.pins.partition_point(|rev| *rev < since);
         self.pins.get(first).is_some_and(|rev| gone == 0 || *rev < gone)
+    }
+}
+
+/// The value of an entry that `rev` creates. `latest` is [`Stage::first_entry`].
+fn first_value(latest: &mut Option<((u16, u64), Bytes)>, id: &str, rev: u64) -> Bytes {
+    // The length of an id fits into 16 bits.
+    let id_length = id.len() as u16;
+    match latest {
+        Some((content, value)) if *content == (id_length, rev) => value.clone(),
+        _ => latest.insert(((id_length, rev), Lives { id_length, spans: vec![(rev, 0)] }.encode())).1.clone(),
     }
 }

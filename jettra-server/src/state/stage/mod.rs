@@ -36,6 +36,7 @@ use crate::storage::{Batch, ChunkLimit, Order, Store, as_slice, is_empty_range};
 pub use digest_cache::DigestCache;
 pub use expiry::{ExpirySchedule, expiry_key};
 pub use gaps::Gaps;
+pub use index::NewEntry;
 pub use queue::Queue;
 pub use scan_cache::ScanCache;
 
@@ -124,8 +125,6 @@ pub struct Stage<'a> {
     pub digests: DigestCache,
     /// The value of the latest new index entry, with its id length and revision. The next entries usually share it.
     first_entry: Option<((u16, u64), Bytes)>,
-    /// Keys from the first on and before the second that the store does not have. Only deletions reach it during a run.
-    unstored: std::ops::Range<Vec<u8>>,
     /// The greatest id ever written to each collection created since startup. A greater id needs no lookup in the
     /// store.
     pub highest_ids: BTreeMap<CollectionId, String>,
@@ -202,7 +201,6 @@ impl<'a> Stage<'a> {
             scan_cache: ScanCache::default(),
             digests: DigestCache::default(),
             first_entry: None,
-            unstored: Vec::new()..Vec::new(),
             highest_ids: BTreeMap::new(),
             created_collections: Vec::new(),
             queue_fronts_before: None,

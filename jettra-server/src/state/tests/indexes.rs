@@ -389,3 +389,43 @@ fn builds_share_a_pass_and_one_can_fail_alone() {
     assert_eq!(["a", "b", "c"].map(|name| index(&replica, name).0.is_ready()), [true, true, false]);
     check(&replica.state, &replica.state.pin());
 }
+
+#[test]
+fn a_build_gives_the_index_that_single_writes_give() {
+    const DEFINITIONS: [&str; 3] = [
+        r#"{"name":"0","field":"n,l.s"}"#,
+        r#"{"name":"1","field":"n","unique":true}"#,
+        r#"{"name":"2","keys":[["$**",1]]}"#,
+    ];
+    // Arrays and nulls first occur in later parts of a step.
+    let put = |n: usize| {
+        let list = match n {
+            ..600 => r#"{"s":1}"#,
+            1_100 => r#"[{"s":[3,null]},{}]"#,
+            _ => r#"[{"s":2},{"s":1},{"s":2}]"#,
+        };
+        write("db", "c", save(&format!("{n:04}"), &format!(r#"{{"n":{},"l":{list}}}"#, n * 7 % 1_200)))
+    };
+
+    let [built, written] = [0..1_200, 0..0].map(|earlier| {
+        let mut replica = Replica::at_level(feature::LEVEL);
+        if !earlier.is_empty() {
+            replica.run(Op::Batch(earlier.clone().map(put).collect())).unwrap();
+        }
+        for definition in DEFINITIONS {
+            create(&mut replica, definition).unwrap();
+        }
+        let later = (0..1_200).filter(|n| !earlier.contains(n) || n % 500 == 7);
+        replica.run(Op::Batch(later.map(put).collect())).unwrap();
+        build(&mut replica);
+        check(&replica.state, &replica.state.pin());
+
+        ["0", "1", "2"].map(|name| {
+            let (index, _) = index(&replica, name);
+            let path = crate::document::path::Path::parse("l.s", ValueModel::Json).unwrap();
+            assert!(index.is_ready());
+            (replica.state.view().stats.get(index.id), index.contents, index.multikey.shared_depth(&path, &path))
+        })
+    });
+    assert_eq!(built, written);
+}
