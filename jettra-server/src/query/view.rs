@@ -157,7 +157,7 @@ impl Source for Pinned {
     ) -> Items<Screened<Positioned>> {
         let has_positions = self.natural_order() == NaturalOrder::ByInsertion;
         let positioned =
-            move |doc: Doc| (Found { id: doc.id.into(), body: doc.body }, has_positions.then_some(doc.position));
+            move |doc: Doc<String>| (Found { id: doc.id, body: doc.body }, has_positions.then_some(doc.position));
 
         let items = self.view.documents(from, to, order).screened(screen);
         Box::new(items.map(move |item| Ok(item.map_err(failed)?.map(positioned))))

@@ -13,6 +13,8 @@ const FIRST_CHUNK: usize = 24;
 const GROWTH: usize = 4;
 const LAST_CHUNK: usize = 1_024;
 const CHUNK_BYTES: usize = 1 << 20;
+/// In cached data a seek is cheap, and a smaller chunk is still in the core's own cache when its pairs are used.
+const CACHED_CHUNK_BYTES: usize = 256 << 10;
 /// In data of more than this many times the cache, one scan may fill only the following fraction of the cache.
 const OVERSIZE_FACTOR: u64 = 2;
 const CACHE_SHARE_DIVISOR: u64 = 8;
@@ -30,6 +32,8 @@ pub struct Scan<S> {
     chunk_pairs: usize,
     /// The bytes that the scan and its clones may still read through the cache; `None` is unlimited.
     cache_allowance: Option<Arc<AtomicU64>>,
+    /// Whether the data is known to fit into the engine's cache.
+    pub(super) fits_cache: bool,
     pub(super) ended: bool,
 }
 
@@ -44,6 +48,7 @@ impl<S: Deref<Target = Store>> Scan<S> {
             fetched: VecDeque::new(),
             chunk_pairs: FIRST_CHUNK,
             cache_allowance: None,
+            fits_cache: false,
             ended: false,
         }
     }
@@ -62,7 +67,9 @@ impl<S: Deref<Target = Store>> Scan<S> {
     #[must_use]
     pub fn within(self, data_bytes: u64) -> Self {
         let outgrown = self.store.max_cache_bytes().filter(|cache| data_bytes / OVERSIZE_FACTOR > *cache);
-        Scan { cache_allowance: outgrown.map(|cache| Arc::new(AtomicU64::new(cache / CACHE_SHARE_DIVISOR))), ..self }
+        let cache_allowance = outgrown.map(|cache| Arc::new(AtomicU64::new(cache / CACHE_SHARE_DIVISOR)));
+        let fits_cache = self.store.max_cache_bytes().is_some_and(|cache| data_bytes <= cache);
+        Scan { cache_allowance, fits_cache, ..self }
     }
 
     /// The pairs behind those that were fetched; only the last chunk may be empty.
@@ -78,7 +85,8 @@ impl<S: Deref<Target = Store>> Scan<S> {
     }
 
     fn fetch(&mut self) -> Result<Vec<Pair>> {
-        let limit = ChunkLimit { pairs: self.chunk_pairs, bytes: CHUNK_BYTES };
+        let bytes = if self.fits_cache { CACHED_CHUNK_BYTES } else { CHUNK_BYTES };
+        let limit = ChunkLimit { pairs: self.chunk_pairs, bytes };
         self.chunk_pairs = (self.chunk_pairs * GROWTH).min(LAST_CHUNK);
         let chunk = self.read(limit)?;
         match chunk.last().filter(|_| limit.is_reached_by(&chunk)) {

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::row::{self, Row, Rows};
+use crate::document::json::skip_value;
 use crate::document::numeric::Numeric;
 use crate::document::path::Path;
 use crate::document::value::Kind;
@@ -13,6 +14,9 @@ use crate::document::{Value, ValueModel};
 use crate::error::Result;
 use crate::query::logical::Unwind;
 use crate::query::memory::Reservation;
+
+/// A stage holds one document at a time, and reserves no memory for one of up to this size.
+const MAX_UNCOUNTED_BYTES: usize = 2 << 10;
 
 /// `$unwind`.
 pub(super) fn run(unwind: Arc<Unwind>, input: Rows, memory: Reservation) -> Rows {
@@ -35,12 +39,20 @@ pub(super) fn unwound(unwind: Arc<Unwind>, row: Row, first_index: i64, mut memor
         let document = if is_empty { unwind.without.apply(&document, None, at)? } else { document };
         return Ok(Box::new(std::iter::once(with_index(&unwind, document, None, at))));
     };
-    let (elements, array) = (ranges(&document, array.elements(), &mut memory)?, range(&document, array));
-    Ok(Box::new(elements.into_iter().zip(first_index..).map(move |(element, index)| {
+    if document.len() > MAX_UNCOUNTED_BYTES {
+        memory.grow(document.len().min(memory.budget().max_required_bytes() / 8))?;
+    }
+
+    let array = range(&document, array);
+    let mut start = array.start + "[".len();
+    let mut indexes = first_index..;
+    Ok(row::from_fn(move || {
+        let Some(end) = skip_value(&document[..array.end], start) else { return Ok(None) };
         memory.budget().step()?;
-        let unwound = [&document[..array.start], &document[element], &document[array.end..]].concat();
-        with_index(&unwind, unwound.into(), Some(index), memory.consumer().name())
-    })))
+        let unwound = [&document[..array.start], &document[start..end], &document[array.end..]].concat();
+        start = end + ",".len();
+        with_index(&unwind, unwound.into(), indexes.next(), memory.consumer().name()).map(Some)
+    }))
 }
 
 fn with_index(unwind: &Unwind, document: Bytes, index: Option<i64>, at: &str) -> Result<Row> {

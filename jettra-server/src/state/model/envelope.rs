@@ -125,6 +125,7 @@ impl Envelope {
     }
 
     /// Reads the stored form and reuses it for the body, which saves updating its reference count twice.
+    #[inline]
     pub fn decode_owned(mut bytes: Bytes) -> Result<Envelope, Halt> {
         let broken = || Halt::damage("a document's envelope is invalid");
         if bytes.first() != Some(&FORMAT) {

@@ -151,6 +151,7 @@ impl Lives {
     }
 
     /// The id length of a stored entry, if the entry existed at `rev`. Unlike [`Lives::decode`], it does not allocate.
+    #[inline]
     pub fn id_length_at(bytes: &[u8], rev: u64) -> Result<Option<u16>, Halt> {
         let (id_length, mut spans) = split_lives(bytes)?;
         Ok(spans.any(|(since, gone)| since <= rev && (gone == 0 || rev < gone)).then_some(id_length))
@@ -158,6 +159,7 @@ impl Lives {
 }
 
 /// The id length and the spans of a stored [`Lives`].
+#[inline]
 fn split_lives(bytes: &[u8]) -> Result<(u16, impl Iterator<Item = (u64, u64)>), Halt> {
     let broken = || Halt::damage("an index entry is invalid");
     let (length, spans) = bytes.split_first_chunk().ok_or_else(broken)?;

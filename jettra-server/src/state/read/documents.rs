@@ -22,8 +22,8 @@ const RECORD_OVERHEAD: u64 = 48;
 
 /// One version of a document.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Doc {
-    pub id: DocumentId,
+pub struct Doc<Id = DocumentId> {
+    pub id: Id,
     /// The revision that wrote it.
     pub rev: u64,
     /// Cluster time of that write, in milliseconds since 1970.
@@ -163,7 +163,7 @@ impl Pin {
     }
 }
 
-pub(super) fn doc(id: DocumentId, envelope: Envelope) -> Option<Doc> {
+pub(super) fn doc<Id>(id: Id, envelope: Envelope) -> Option<Doc<Id>> {
     Some(Doc {
         id,
         rev: envelope.rev,
@@ -230,35 +230,42 @@ impl DocScan {
 
     /// Applies `screen` to the bodies, on several threads if the scan is long. Documents that were written after the
     /// pinned revision remain undecided.
-    pub fn screened(mut self, screen: Option<Screen>) -> impl Iterator<Item = Result<Screened<Doc>, Halt>> {
+    pub fn screened(mut self, screen: Option<Screen>) -> impl Iterator<Item = Result<Screened<Doc<String>>, Halt>> {
         let rev = self.pin.rev();
         if let Some((_, scan)) = &mut self.scan
             && let Some(screen) = screen
         {
             scan.screen = Some(Arc::new(move |record| screen(Envelope::body_at(record, rev)?)));
         }
-        std::iter::from_fn(move || self.step().transpose())
+        std::iter::from_fn(move || self.step(|id| DocumentId::is_usable(id).then(|| id.to_owned())).transpose())
     }
 
-    fn step(&mut self) -> Result<Option<Screened<Doc>>, Halt> {
+    #[inline]
+    fn step<Id>(&mut self, parse_id: fn(&str) -> Option<Id>) -> Result<Option<Screened<Doc<Id>>>, Halt> {
         while let Some((collection, scan)) = &mut self.scan
             && let Some(item) = scan.next()
         {
             let collection = *collection;
-            let found = match item? {
-                Screened::Undecided(pair) => self.decode(collection, pair)?.map(Screened::Undecided),
-                Screened::Accepted(pair) => self.decode(collection, pair)?.map(Screened::Accepted),
-                Screened::Rejected { count, bytes } => Some(Screened::Rejected { count, bytes }),
+            let (record, is_accepted) = match item? {
+                Screened::Undecided(record) => (record, false),
+                Screened::Accepted(record) => (record, true),
+                Screened::Rejected { count, bytes } => return Ok(Some(Screened::Rejected { count, bytes })),
             };
-            if found.is_some() {
-                return Ok(found);
+            if let Some(doc) = self.decode(collection, record, parse_id)? {
+                return Ok(Some(if is_accepted { Screened::Accepted(doc) } else { Screened::Undecided(doc) }));
             }
         }
         Ok(None)
     }
 
     /// The document of a record at the pinned revision, if it existed then.
-    fn decode(&self, collection: CollectionId, record: Pair) -> Result<Option<Doc>, Halt> {
+    #[inline]
+    fn decode<Id>(
+        &self,
+        collection: CollectionId,
+        record: Pair,
+        parse_id: fn(&str) -> Option<Id>,
+    ) -> Result<Option<Doc<Id>>, Halt> {
         let (key, value) = record;
         let id = keys::current_id(&key).ok_or_else(|| Halt::damage("a document key is invalid"))?;
         let newest = Envelope::decode_owned(value)?;
@@ -268,7 +275,7 @@ impl DocScan {
             Versions::of(&self.store, collection, id).previous_at(self.pin.rev())?
         };
 
-        let id = DocumentId::parse(id).map_err(|_| Halt::damage("a document id is invalid"))?;
+        let id = parse_id(id).ok_or_else(|| Halt::damage("a document id is invalid"))?;
         Ok(state.and_then(|state| doc(id, state)))
     }
 }
@@ -278,7 +285,7 @@ impl Iterator for DocScan {
 
     fn next(&mut self) -> Option<Self::Item> {
         loop {
-            match self.step().transpose()? {
+            match self.step(|id| DocumentId::parse(id).ok()).transpose()? {
                 Ok(Screened::Undecided(doc) | Screened::Accepted(doc)) => return Some(Ok(doc)),
                 Ok(Screened::Rejected { .. }) => {}
                 Err(halt) => return Some(Err(halt)),

@@ -39,6 +39,7 @@ pub enum Screened<T> {
 }
 
 impl<T> Screened<T> {
+    #[inline]
     pub fn map<U>(self, convert: impl FnOnce(T) -> U) -> Screened<U> {
         match self {
             Screened::Undecided(item) => Screened::Undecided(convert(item)),
@@ -94,7 +95,9 @@ impl ParallelScan {
             self.delay = (2 * self.delay).min(MAX_DELAY);
         }
         self.chunks += 1;
-        if self.chunks > self.delay && self.workers.len() < Cores::MAX_WORKERS {
+        // Passing cached pairs from one core to another costs about as much as reading them.
+        let has_work = self.screen.is_some() || !self.scan.fits_cache;
+        if has_work && self.chunks > self.delay && self.workers.len() < Cores::MAX_WORKERS {
             self.add_worker();
         }
 
