@@ -11,6 +11,7 @@ use super::index_pattern::KeyPattern;
 use super::json::push_string;
 use super::model::ValueModel;
 use super::names::shown;
+use super::path::Path;
 use super::place::quoted;
 use super::sort::{Sort, SortPart};
 use super::special_index::text::TextIndex;
@@ -325,6 +326,12 @@ impl IndexDefinition {
     /// The fields of a vector index.
     pub fn vector(&self) -> Option<&VectorIndex> {
         if let Layout::Vector(index) = self.layout()? { Some(index) } else { None }
+    }
+
+    /// Whether it rejects every document that has an invalid shape at `path`.
+    pub(crate) fn validates_shapes_at(&self, path: &Path) -> bool {
+        let Some(Layout::Geo(geo)) = self.layout() else { return false };
+        geo.is_spherical && self.filter.is_none() && geo.fields.iter().any(|field| field.path == *path)
     }
 
     /// Those of [`EXTENDED_OPTIONS`] that it has, with their values as JSON. They are stored and listed.

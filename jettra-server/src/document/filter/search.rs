@@ -7,6 +7,7 @@ use crate::document::compose::ObjectWriter;
 use crate::document::geo::near::Near;
 use crate::document::index_fault::IndexFault;
 use crate::document::metadata::Meta;
+use crate::document::path::Path;
 use crate::document::text::{TextMatcher, TextQuery};
 use crate::document::vector::VectorQuery;
 use crate::document::{Sort, Value};
@@ -91,6 +92,17 @@ impl Test {
     /// Whether it has `$geoWithin` or `$geoIntersects`.
     pub fn has_region(&self) -> bool {
         self.has(&|condition| matches!(condition, Condition::Within(_)))
+    }
+
+    /// Stops its regions from validating the shapes at the paths that `is_indexed` accepts.
+    pub fn trust_shapes(&mut self, is_indexed: &dyn Fn(&Path) -> bool) {
+        match self {
+            Test::At(path, Condition::Within(region)) if is_indexed(path) => {
+                *region = region.for_indexed_shapes().into()
+            }
+            Test::All(tests) | Test::Any(tests) => tests.iter_mut().for_each(|test| test.trust_shapes(is_indexed)),
+            _ => {}
+        }
     }
 
     /// Replaces its search.

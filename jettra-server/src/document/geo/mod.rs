@@ -30,6 +30,7 @@ mod validate;
 use super::model::ValueModel;
 use super::numeric::Numeric;
 use super::place::quoted;
+use super::steps::Shape;
 use super::value::{Kind, Value};
 use crate::error::{Error, Result};
 
@@ -82,8 +83,8 @@ fn stored_shape(json: Value<'_>) -> Option<geometry::Geometry> {
 
 /// An estimate of the memory that the shapes in a document take when they are parsed.
 pub fn parsed_bytes(document: &[u8]) -> usize {
-    // Every position, ring and polygon is an array or an object.
-    geometry::EDGE_BYTES * document.iter().filter(|byte| matches!(byte, b'[' | b'{')).count()
+    // Every position, ring and polygon is an array or an object. The bound on the depth counts those.
+    geometry::EDGE_BYTES * Shape::bound(document).depth as usize
 }
 
 /// A longitude and a latitude.

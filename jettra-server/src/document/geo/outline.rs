@@ -2,6 +2,8 @@
 //!
 //! Unlike boxes, strips stay narrow around the long, nearly parallel edges of a jagged border.
 
+use std::sync::OnceLock;
+
 use super::edge::Edge;
 use super::effort::Effort;
 use super::grid::Grid;
@@ -22,8 +24,9 @@ pub struct Link {
 pub struct Outline {
     /// Each chain is contiguous, and follows one that is close to it.
     pub links: Vec<Link>,
-    /// The leaves first. A strip encloses the edges of two of the previous level.
-    levels: Vec<Vec<Strip>>,
+    /// The leaves first. A strip encloses the edges of two of the previous level. It is computed when a search first
+    /// reaches it, since the search for one point needs few.
+    levels: Vec<Vec<OnceLock<Strip>>>,
 }
 
 /// A ball in space.
@@ -54,9 +57,9 @@ impl Outline {
         }
         debug_assert!(links.iter().all(|link| !link.edge.is_long()));
 
-        // Strips around strips would be cheaper to build, but several times as wide.
         let height = links.len().div_ceil(LEAF_EDGES).next_power_of_two().ilog2();
-        let levels = (0..=height).map(|level| links.chunks(LEAF_EDGES << level).map(Strip::around).collect()).collect();
+        let levels =
+            (0..=height).map(|level| links.chunks(LEAF_EDGES << level).map(|_| OnceLock::new()).collect()).collect();
         Outline { links, levels }
     }
 
@@ -70,7 +73,15 @@ impl Outline {
 
     /// A ball around all edges, if there are any.
     pub fn ball(&self) -> Option<Ball> {
-        Some(self.levels.last()?.first()?.ball)
+        Some(self.strip(self.levels.len().checked_sub(1)?, 0)?.ball)
+    }
+
+    fn strip(&self, level: usize, position: usize) -> Option<&Strip> {
+        // Strips around strips would be cheaper to build, but several times as wide.
+        Some(self.levels[level].get(position)?.get_or_init(|| {
+            let links = &self.links[position * (LEAF_EDGES << level)..];
+            Strip::around(&links[..links.len().min(LEAF_EDGES << level)])
+        }))
     }
 
     pub fn touches(&self, point: Vector, effort: &Effort) -> bool {
@@ -104,7 +115,7 @@ impl Outline {
         enters: &impl Fn(&Strip) -> bool,
         test: &mut impl FnMut(Link) -> bool,
     ) -> bool {
-        if !self.levels[level].get(position).is_some_and(enters) {
+        if !self.strip(level, position).is_some_and(enters) {
             return false;
         }
         if level == 0 {

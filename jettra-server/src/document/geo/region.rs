@@ -1,5 +1,7 @@
 //! The regions of `$geoWithin` and `$geoIntersects`.
 
+use std::sync::Arc;
+
 use geo_types::{Polygon, Rect};
 
 use super::effort::Effort;
@@ -24,14 +26,16 @@ const TEST_STEPS: u64 = 4;
 const INTERSECTS: &str = "$geoIntersects";
 
 /// A set of points, which includes its boundary.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Region {
     /// The operator and its operand, as they were written.
     pub operator: &'static str,
     pub json: Box<[u8]>,
     /// Rectangles that together contain the region.
     pub bounds: Vec<Rect>,
-    form: Form,
+    form: Arc<Form>,
+    /// Whether it is compared only with shapes that an index has validated.
+    trusts_shapes: bool,
     /// The limit on tests for each stored value, if `apply` evaluates the region.
     tests_per_value: Option<u64>,
 }
@@ -73,13 +77,25 @@ impl Region {
             (Some((name, operand)), None) if is_within => legacy(&name, &list(operand)?).ok_or_else(invalid)?,
             _ => return Err(invalid()),
         };
-        Ok(Region { operator, json: json.into(), bounds, form, tests_per_value: None })
+        Ok(Region {
+            operator,
+            json: json.into(),
+            bounds,
+            form: Arc::new(form),
+            trusts_shapes: false,
+            tests_per_value: None,
+        })
     }
 
     /// Parses a region for `apply`. Its comparisons stop at the work that [`Region::steps_per_value`] pays for.
     pub fn parse_metered(operator: &'static str, json: Value<'_>) -> Result<Region> {
         let tests = METERED_TESTS + METERED_TESTS_PER_VALUE * Shape::of(&json).values;
         Ok(Region { tests_per_value: Some(tests), ..Region::parse(operator, json)? })
+    }
+
+    /// The same region, for values that a `2dsphere` index has accepted.
+    pub fn for_indexed_shapes(&self) -> Region {
+        Region { trusts_shapes: true, ..self.clone() }
     }
 
     /// The steps of [`Region::holds`] for each value, at any depth, in its argument.
@@ -89,7 +105,7 @@ impl Region {
 
     pub fn contains(&self, point: Point) -> bool {
         self.bounds.iter().any(|rect| plane::rect_contains(rect, point))
-            && match &self.form {
+            && match &*self.form {
                 Form::Box => true,
                 Form::Circle(center, radius) => flat_distance(*center, point) <= *radius,
                 Form::Polygon(polygon) => plane::polygon_contains(polygon, point),
@@ -101,12 +117,12 @@ impl Region {
 
     /// Whether a stored shape can match. Regions in the plane contain only points.
     pub fn is_spherical(&self) -> bool {
-        matches!(self.form, Form::Cap(..) | Form::Geometry(_))
+        matches!(*self.form, Form::Cap(..) | Form::Geometry(_))
     }
 
     /// An estimate, in bytes.
     pub fn memory(&self) -> usize {
-        let parsed = match &self.form {
+        let parsed = match &*self.form {
             Form::Geometry(geometry) => geometry.memory(),
             Form::Polygon(polygon) => size_of_val(&polygon.exterior().0[..]),
             Form::Box | Form::Circle(..) | Form::Cap(..) => 0,
@@ -140,13 +156,13 @@ impl Region {
             && let Some(shape) = stored_shape(value)
         {
             // Validation costs more than the comparison.
-            return self.matches_shape(&shape, effort) && shape.validate().is_ok();
+            return self.matches_shape(&shape, effort) && (self.trusts_shapes || shape.validate().is_ok());
         }
         elements && value.elements().any(|element| self.matches(element, false, effort))
     }
 
     fn matches_shape(&self, shape: &Geometry, effort: &Effort) -> bool {
-        match &self.form {
+        match &*self.form {
             Form::Geometry(geometry) if self.operator == INTERSECTS => geometry.intersects(shape, effort),
             Form::Geometry(geometry) => geometry.contains(shape, effort),
             Form::Cap(center, angle) => shape.is_in_cap(*center, *angle),
