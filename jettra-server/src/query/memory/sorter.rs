@@ -31,6 +31,11 @@ impl Sorter {
         Sorter { buffer: Vec::new(), runs: Vec::new(), limit, cutoff: None, largest_record: 0, memory }
     }
 
+    /// The key from which on no record is wanted any more.
+    pub fn cutoff(&self) -> Option<&[u8]> {
+        self.cutoff.as_deref()
+    }
+
     /// Whether a record with this key can be among the first.
     pub fn wants(&self, key: &[u8]) -> bool {
         self.limit > 0 && self.cutoff.as_deref().is_none_or(|cutoff| key < cutoff)

@@ -1,7 +1,7 @@
 //! The scan: chooses an access path, and returns the matching documents of a collection in order.
 //!
 //! - `reader`: documents, and the count of the work; `ranges`, `entries`: cursors over ids and over an index
-//! - `ordered`, `unordered`: paths that give the order, and paths that need a sort
+//! - `ordered`, `unordered`: paths that give the order, and paths that need a sort; `cutoff`: a sort with a limit
 //! - `natural`: a whole collection in insertion order
 //! - `race`: the choice between paths; `alternatives`: filters with a large `$or`
 //! - `covered`: scans that read no documents
@@ -12,6 +12,7 @@
 mod alternatives;
 mod bounded;
 mod covered;
+mod cutoff;
 mod entries;
 mod index_keys;
 mod natural;
@@ -162,6 +163,13 @@ pub(in crate::query) fn resolved<'a>(source: &dyn Source, scan: &'a Scan) -> Res
         scan.to_mut().sort.has_collated_ids = source.model().is_json() || first().transpose()?.is_some();
     }
 
+    // An index has not seen the writes of a transaction.
+    if scan.filter.test.has_region() && source.uncommitted_ids().next().is_none() {
+        let ready = || source.indexes().iter().filter(|index| index.is_ready);
+        let filter = Arc::make_mut(&mut scan.to_mut().filter);
+        filter.test.trust_shapes(&|path| ready().any(|index| index.definition.validates_shapes_at(path)));
+    }
+
     match source.natural_order() {
         NaturalOrder::ById => {}
         NaturalOrder::Capped if scan.filter.has_search() => {}
@@ -193,7 +201,7 @@ fn hits(reader: Arc<Reader>, path: &Access) -> Result<Items<Hit>> {
         }
         _ if let Some(direction) = path.natural_direction(&reader.scan.sort) => Ok(natural::hits(reader, direction)),
         Access::Documents { ids, .. } if path.is_ordered() => {
-            Ok(reader.verified(reader.screened_documents(ids.clone()), path))
+            Ok(reader.verified(reader.screened_documents(ids.clone(), None), path))
         }
         _ if path.is_ordered() => Ok(ordered::hits(&reader, path)),
         _ => Collector::new(reader, path).finish(),

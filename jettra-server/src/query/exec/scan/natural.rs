@@ -69,5 +69,6 @@ fn sorted_from(reader: &Arc<Reader>, first: Hit, direction: Order) -> Result<Ite
         let remains = if direction == Order::Ascending { order.is_ge() } else { order.is_le() };
         Ok(remains.then_some(hit))
     };
-    reader.sorted(reader.screened_documents([ALL_IDS].into()).filter_map(|hit| hit.and_then(remaining).transpose()))
+    reader
+        .sorted(reader.screened_documents([ALL_IDS].into(), None).filter_map(|hit| hit.and_then(remaining).transpose()))
 }

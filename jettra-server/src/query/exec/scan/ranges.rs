@@ -3,6 +3,7 @@
 use std::ops::Bound;
 use std::sync::Arc;
 
+use super::cutoff::Cutoff;
 use super::reader::{Hit, Pending, Reader, SCAN_COST, items};
 use crate::document::filter::Needles;
 use crate::document::geo;
@@ -19,9 +20,9 @@ impl Reader {
     }
 
     /// Like [`Reader::documents`], but documents that do not match may be counted and dropped, also by other threads.
-    /// One step can then be long, so a race cannot use it.
-    pub fn screened_documents(self: &Arc<Self>, ids: Arc<[IdRange]>) -> Items<Hit> {
-        if self.scan.filter.is_all() || ids.iter().all(|range| single_id(range).is_some()) {
+    /// So may those beyond `cutoff`. One step can then be long, so a race cannot use it.
+    pub fn screened_documents(self: &Arc<Self>, ids: Arc<[IdRange]>, cutoff: Option<Arc<Cutoff>>) -> Items<Hit> {
+        if (self.scan.filter.is_all() && cutoff.is_none()) || ids.iter().all(|range| single_id(range).is_some()) {
             return self.documents(ids);
         }
 
@@ -29,7 +30,7 @@ impl Reader {
         let needles = Needles::of(&filter);
         let alternatives = self.alternatives().cloned();
         let has_region = filter.test.has_region();
-        let screen = move |body: &[u8]| match &needles {
+        let matches = move |body: &[u8]| match &needles {
             // The query must reserve memory for a large document.
             _ if body.len() >= LARGE_ROW_BYTES => None,
             _ if has_region && geo::parsed_bytes(body) >= LARGE_ROW_BYTES => None,
@@ -37,6 +38,9 @@ impl Reader {
             _ if let Some(alternatives) = &alternatives => alternatives.matches(&filter, body).ok(),
             _ => filter.matches(body).ok(),
         };
+        // The filter comes first, because its errors must not depend on the cutoff.
+        let screen =
+            move |body: &[u8]| Some(matches(body)? && !cutoff.as_ref().is_some_and(|cutoff| cutoff.excludes(body)));
         self.ranges(ids, Some(Arc::new(screen)))
     }
 
@@ -44,7 +48,8 @@ impl Reader {
         let reader = self.clone();
         let order = self.id_order().unwrap_or(Order::Ascending);
 
-        Box::new((0..ids.len()).flat_map(move |n| -> Items<Hit> {
+        let count = ids.len();
+        let open = move |n: usize| -> Items<Hit> {
             let range = &ids[if order == Order::Ascending { n } else { ids.len() - 1 - n }];
             if let Some(id) = single_id(range) {
                 return Box::new(std::iter::once(Ok(Hit {
@@ -62,7 +67,8 @@ impl Reader {
                 *cursor.start() = Bound::Excluded(last.id.clone());
             }
             items(move || cursor.next_hit())
-        }))
+        };
+        if count == 1 { open(0) } else { Box::new((0..count).flat_map(open)) }
     }
 }
 

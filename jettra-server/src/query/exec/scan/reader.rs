@@ -6,6 +6,7 @@ use std::sync::{Arc, OnceLock};
 use bytes::Bytes;
 
 use super::alternatives::{self, Alternatives};
+use super::cutoff::Cutoff;
 use crate::document::Filter;
 use crate::document::sort::SortPart;
 use crate::error::{Error, Result};
@@ -310,40 +311,52 @@ impl Reader {
 
     /// The hit, if its document matches and follows the previous page. The document is read only if that is needed.
     pub fn verify(&self, mut hit: Hit, residual: Option<&Filter>) -> Result<Option<Hit>> {
+        Ok(self.accepts(&mut hit, residual)?.then_some(hit))
+    }
+
+    fn accepts(&self, hit: &mut Hit, residual: Option<&Filter>) -> Result<bool> {
         let filter = match std::mem::take(&mut hit.pending) {
-            _ if self.is_passed(hit.position, &hit.id) => return Ok(None),
+            _ if self.is_passed(hit.position, &hit.id) => return Ok(false),
             Pending::Nothing => None,
             Pending::Residual | Pending::Branch(_) if residual.is_some() => residual,
             Pending::Residual | Pending::Branch(_) | Pending::Filter => Some(&*self.scan.filter),
         };
         if let Some(filter) = filter
-            && !self.fetch(&mut hit)?.map_or(Ok(false), |body| self.matches(filter, body))?
+            && !self.fetch(hit)?.map_or(Ok(false), |body| self.matches(filter, body))?
         {
-            return Ok(None);
+            return Ok(false);
         }
 
-        let Some(after) = &self.after else { return Ok(Some(hit)) };
-        if !self.locate(&mut hit)? {
-            return Ok(None);
+        let Some(after) = &self.after else { return Ok(true) };
+        if !self.locate(hit)? {
+            return Ok(false);
         }
         if self.tiebreaker_order().is_some() {
-            return Ok((!self.is_passed(hit.position, &hit.id)).then_some(hit));
+            return Ok(!self.is_passed(hit.position, &hit.id));
         }
 
-        let Some(values) = self.fetch(&mut hit)?.map(|body| self.scan.sort.values(body)) else { return Ok(None) };
+        let Some(values) = self.fetch(hit)?.map(|body| self.scan.sort.values(body)) else { return Ok(false) };
         let order = values.cmp(&after.values).then_with(|| after.compare_tiebreaker(hit.position, &hit.id));
-        Ok(order.is_gt().then_some(hit))
+        Ok(order.is_gt())
     }
 
     /// The hits of `path` that [`Reader::verify`] accepts.
-    pub fn verified(self: &Arc<Self>, hits: Items<Hit>, path: &Access) -> Items<Hit> {
+    pub fn verified(self: &Arc<Self>, mut hits: Items<Hit>, path: &Access) -> Items<Hit> {
         let reader = self.clone();
         let path = path.clone();
-        let verify = move |hit: Hit| {
-            let branch = if let Pending::Branch(n) = hit.pending { &path.branches()[n as usize] } else { &path };
-            reader.verify(hit, branch.as_index().map(|access| &access.residual))
-        };
-        Box::new(hits.filter_map(move |hit| hit.and_then(&verify).transpose()))
+        Box::new(std::iter::from_fn(move || {
+            loop {
+                // A hit is large, so it is checked in place.
+                let mut next = hits.next();
+                let Some(Ok(hit)) = &mut next else { return next };
+                let branch = if let Pending::Branch(n) = hit.pending { &path.branches()[n as usize] } else { &path };
+                match reader.accepts(hit, branch.as_index().map(|access| &access.residual)) {
+                    Ok(true) => return next,
+                    Ok(false) => {}
+                    Err(error) => return Some(Err(error)),
+                }
+            }
+        }))
     }
 
     /// Appends bytes that sort as the documents do. Returns false if the document does not exist.
@@ -361,8 +374,24 @@ impl Reader {
         Ok(true)
     }
 
+    /// A cutoff for [`Reader::sorted_with`], if the scan has a limit and sorts by values that are cheap to encode.
+    pub fn cutoff(&self) -> Option<Arc<Cutoff>> {
+        let sort = &self.scan.sort;
+        let is_useful = self.scan.end().is_some() && self.tiebreaker_order().is_none() && sort.collation.is_simple();
+        is_useful.then(|| Arc::new(Cutoff::new(self.sorted_paths().0, sort.model())))
+    }
+
     /// Sorts verified hits, and keeps only as many as are needed.
     pub fn sorted(self: &Arc<Self>, hits: impl Iterator<Item = Result<Hit>>) -> Result<Items<Hit>> {
+        self.sorted_with(hits, None)
+    }
+
+    /// Like [`Reader::sorted`], and lowers `cutoff` while it reads.
+    pub fn sorted_with(
+        self: &Arc<Self>,
+        hits: impl Iterator<Item = Result<Hit>>,
+        cutoff: Option<&Cutoff>,
+    ) -> Result<Items<Hit>> {
         let mut sorter = Sorter::new(self.memory(), self.scan.end());
         let (mut key, mut payload, mut has_disk) = (Vec::new(), Vec::new(), true);
         for (n, hit) in (1_usize..).zip(hits) {
@@ -379,6 +408,9 @@ impl Reader {
                     .filter(|body| has_disk && body.len() <= MAX_CARRIED_BYTES)
                     .for_each(|body| pack(&mut payload, body));
                 sorter.push(&key, &payload)?;
+                if let Some((cutoff, key)) = cutoff.zip(sorter.cutoff()) {
+                    cutoff.lower_to(key);
+                }
             }
         }
         let reader = self.clone();

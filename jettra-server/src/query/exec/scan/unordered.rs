@@ -151,8 +151,9 @@ impl Collector {
         let reader = self.reader.clone();
         let path = self.cursor.path.clone();
         let mut order = reader.id_order();
+        let cutoff = reader.cutoff();
         let hits = match &path {
-            Access::Documents { ids, .. } => reader.screened_documents(ids.clone()),
+            Access::Documents { ids, .. } => reader.screened_documents(ids.clone(), cutoff.clone()),
             _ if self.advance(u64::MAX)? => {
                 let mut hits = self.hits.unwrap_or_default();
                 let mut memory = self.memory;
@@ -164,10 +165,10 @@ impl Collector {
             _ if let Some(direction) = position_order(&reader.scan.sort) => {
                 return Ok(natural::hits(reader, direction));
             }
-            _ => reader.screened_documents([ALL_IDS].into()),
+            _ => reader.screened_documents([ALL_IDS].into(), cutoff.clone()),
         };
         let hits = reader.verified(hits, &path);
-        if order.is_some() { Ok(hits) } else { reader.sorted(hits) }
+        if order.is_some() { Ok(hits) } else { reader.sorted_with(hits, cutoff.as_deref()) }
     }
 }
 
