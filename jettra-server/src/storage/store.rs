@@ -23,7 +23,7 @@ use super::batch::{Batch, Write};
 use super::cold::{ColdReads, MAX_OBSERVED_PAIRS};
 use super::parallel::Cores;
 use super::probe::{Probe, TreeBug};
-use super::scan::{Scan, as_slice};
+use super::scan::Scan;
 use super::{
     Backlog, ChunkLimit, Engine, FileCheck, Garbage, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Throttle,
     Urgency, is_empty_range, keys,
@@ -424,12 +424,16 @@ impl Store {
         limit: ChunkLimit,
     ) -> Result<Vec<Pair>> {
         self.works()?;
-        let (mut from, mut to) = (from.map(<[u8]>::to_vec), to.map(<[u8]>::to_vec));
+        let mut passed = None::<Vec<u8>>;
         let (mut chunk, mut left) = (Vec::new(), limit);
         // Where much was deleted, the way to the next pair is long.
         let mut step = limit.pairs;
         loop {
-            let bounds = (as_slice(&from), as_slice(&to));
+            let bounds = match (passed.as_deref(), order) {
+                (None, _) => (from, to),
+                (Some(key), Order::Ascending) => (Bound::Excluded(key), to),
+                (Some(key), Order::Descending) => (from, Bound::Excluded(key)),
+            };
             if is_empty_range(bounds.0, bounds.1) {
                 return Ok(chunk);
             }
@@ -437,11 +441,10 @@ impl Store {
             // Longer steps only where nothing else ends them.
             step = if is_buffered { step.saturating_mul(8).min(LONGEST_STEP).max(limit.pairs) } else { limit.pairs };
             let is_full = left.pairs == 0 || (left.bytes == 0 && !chunk.is_empty());
-            let Some(reached) = reached.filter(|_| !is_full) else { return Ok(chunk) };
-            match order {
-                Order::Ascending => from = Bound::Excluded(reached),
-                Order::Descending => to = Bound::Excluded(reached),
+            if is_full || reached.is_none() {
+                return Ok(chunk);
             }
+            passed = reached;
         }
     }
 
@@ -497,6 +500,10 @@ impl Store {
             // Else something has left the buffer that the engine may not have had yet.
             if buffer.points == points {
                 let fresh = copy_writes(ordered(buffer.fresh.range(from, to), order).take(step));
+                if fresh.is_empty() && buffer.frozen.is_none() && chunk.is_empty() {
+                    *chunk = stored;
+                    return Ok((None, false));
+                }
                 break (stored, end, fresh, buffer.frozen.clone());
             }
         };
@@ -601,12 +608,6 @@ fn copy_writes<'a>(writes: impl Iterator<Item = (&'a [u8], &'a Write)>) -> Vec<(
     writes.iter().map(|(key, write)| (keys.split_to(key.len()), write.value().cloned())).collect()
 }
 
-fn ordered<'a, T: 'a>(
-    range: impl DoubleEndedIterator<Item = T> + 'a,
-    order: Order,
-) -> Box<dyn Iterator<Item = T> + 'a> {
-    match order {
-        Order::Ascending => Box::new(range),
-        Order::Descending => Box::new(range.rev()),
-    }
+fn ordered<T>(mut range: impl DoubleEndedIterator<Item = T>, order: Order) -> impl Iterator<Item = T> {
+    std::iter::from_fn(move || if order == Order::Ascending { range.next() } else { range.next_back() })
 }

@@ -29,6 +29,12 @@ fn precedes(key: &[u8], other: &[u8], is_ascending: bool) -> bool {
     if is_ascending { key < other } else { key > other }
 }
 
+#[inline(always)]
+fn push_key(keys: &mut Vec<u8>, data: &[u8], entry: &Entry) {
+    keys.extend_from_slice(&data[entry.prefix.clone()]);
+    keys.extend_from_slice(&data[entry.suffix.clone()]);
+}
+
 /// A position in a run.
 struct Cursor<'a> {
     /// The current table and those that remain.
@@ -61,6 +67,14 @@ impl<'a> Cursor<'a> {
 
         let is_wanted = |key: &[u8]| is_within(key, start, !is_ascending);
         cursor.descend(|block| block.search(|key| is_wanted(key) != is_ascending))?;
+        let data = &cursor.path[cursor.path.len() - 1].0.data;
+        let wanted = cursor.entries.partition_point(|entry| {
+            cursor.key.clear();
+            push_key(&mut cursor.key, data, entry);
+            is_wanted(&cursor.key)
+        });
+        cursor.entries.truncate(wanted.max(1));
+
         cursor.load_key();
         while !is_wanted(&cursor.key) {
             if !cursor.advance()? {
@@ -135,8 +149,7 @@ impl<'a> Cursor<'a> {
         let data = &self.path[self.path.len() - 1].0.data;
         let entry = &self.entries[self.entries.len() - 1];
         self.key.clear();
-        self.key.extend_from_slice(&data[entry.prefix.clone()]);
-        self.key.extend_from_slice(&data[entry.suffix.clone()]);
+        push_key(&mut self.key, data, entry);
     }
 
     #[inline]

@@ -73,6 +73,7 @@ impl Entries {
         Entries::new(reader, access, &access.ranges, Order::Ascending)
     }
 
+    #[inline]
     pub fn step(&mut self) -> Result<Step> {
         self.rejected_key = None;
         let Some((from, to)) = self.ranges.front() else { return Ok(Step::End) };
@@ -104,6 +105,7 @@ impl Entries {
         Ok(Step::Hit(Hit { id, key, position, body: None, pending }))
     }
 
+    #[inline]
     pub fn next_hit(&mut self) -> Result<Option<Hit>> {
         if self.peeked.is_some() {
             return Ok(self.peeked.take());

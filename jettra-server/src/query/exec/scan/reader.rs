@@ -204,6 +204,7 @@ impl Reader {
         path.branches().iter().filter_map(index_of).for_each(|index| self.budget.used_index(index));
     }
 
+    #[inline]
     pub fn charge(&self, cost: u64) -> Result<()> {
         add(&self.work.cost, cost);
         if self.work.is_over_limit() {
@@ -213,6 +214,7 @@ impl Reader {
         }
     }
 
+    #[inline]
     pub fn count_key(&self) -> Result<()> {
         add(&self.work.keys, 1);
         self.budget.examined_key();
@@ -276,6 +278,7 @@ impl Reader {
     }
 
     /// Whether a position and an id alone show that their document belongs to an earlier page.
+    #[inline]
     pub fn is_passed(&self, position: Option<InsertPosition>, id: &str) -> bool {
         let Some(after) = &self.after else { return false };
         match self.tiebreaker_order() {
@@ -314,6 +317,7 @@ impl Reader {
         Ok(self.accepts(&mut hit, residual)?.then_some(hit))
     }
 
+    #[inline]
     fn accepts(&self, hit: &mut Hit, residual: Option<&Filter>) -> Result<bool> {
         let filter = match std::mem::take(&mut hit.pending) {
             _ if self.is_passed(hit.position, &hit.id) => return Ok(false),
