@@ -191,7 +191,7 @@ impl<'a> Planner<'a> {
         path.filter(IndexAccess::is_exact)
     }
 
-    /// The paths that use one index, the most promising first. Unless `is_exhaustive`, a lookup by id is the only one.
+    /// The paths that use one index, the most promising first. Unless `is_exhaustive`, some that cannot win are omitted.
     fn paths(&self, mut request: Request<'_>, is_exhaustive: bool) -> Vec<Access> {
         let primary = by_id(request);
         if primary.is_unique() && !is_exhaustive {
@@ -202,13 +202,16 @@ impl<'a> Planner<'a> {
         let needs_whole = position_order(request.sort).is_some() && !primary.is_ordered();
         let mut paths = Vec::from_iter(Some(primary).filter(|path| path.is_narrowed() || path.is_ordered()));
         paths.extend(needs_whole.then(|| Access::all(request.sort)));
-        for index in self.source.indexes() {
-            for path in index_paths(request, index) {
-                let values = path.as_index().map_or(0, |access| access.ranges.len());
-                request.max_values = request.max_values.saturating_sub(values).max(MIN_VALUES);
-                paths.push(path);
-            }
+        let may_narrow = |index: &&Index| index.definition.keys.is_empty() || request.constrains(index, 0);
+        let (narrowing, others): (Vec<_>, Vec<_>) = self.source.indexes().iter().partition(may_narrow);
+        add_index_paths(&mut paths, &mut request, &narrowing);
+
+        // The other indexes can only give the order, so they rank below every narrowed path.
+        let is_decided = paths.iter().any(|path| path.is_narrowed() && is_optimal(path, request.is_limited));
+        if is_exhaustive || !is_decided {
+            add_index_paths(&mut paths, &mut request, &others);
         }
+
         let promise = |path: &Access| {
             let (bounded, length) = path.as_index().map_or((0, 0), |access| (access.bounds.len(), access.keys().len()));
             let limited = request.is_limited.then(|| path.sortedness());
@@ -299,6 +302,16 @@ fn by_id(request: Request<'_>) -> Access {
     let is_one_document = matches!(&ids[..], [only] if single_id(only).is_some());
     let order = if is_one_document { tiebreaker_order(request.sort) } else { id_order(request.sort) };
     Access::Documents { ids: ids.into(), order }
+}
+
+fn add_index_paths(paths: &mut Vec<Access>, request: &mut Request<'_>, indexes: &[&Index]) {
+    for index in indexes {
+        for path in index_paths(*request, index) {
+            let values = path.as_index().map_or(0, |access| access.ranges.len());
+            request.max_values = request.max_values.saturating_sub(values).max(MIN_VALUES);
+            paths.push(path);
+        }
+    }
 }
 
 fn index_paths(request: Request<'_>, index: &Index) -> Vec<Access> {
