@@ -212,6 +212,11 @@ pub trait Source: Send + Sync {
     /// The entries of an index from the key `from` on and before `to`.
     fn entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry>;
 
+    /// The number of [`Self::entries`]. `None` if the caller must read them, for example because a key is truncated.
+    fn count_entries(&self, _index: u64, _from: &[u8], _to: Option<&[u8]>, _budget: &Budget) -> Result<Option<u64>> {
+        Ok(None)
+    }
+
     /// [`Self::entries`] for a caller that expects to read only one or two.
     fn first_entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
         self.entries(index, from, to, order)

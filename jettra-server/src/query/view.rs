@@ -167,6 +167,16 @@ impl Source for Pinned {
         self.view.mean_bytes()
     }
 
+    fn count_entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, budget: &Budget) -> Result<Option<u64>> {
+        let mut total = 0;
+        for count in self.view.entry_counts(CollectionId(index), from, to) {
+            budget.check()?;
+            let Some(count) = count.map_err(failed)? else { return Ok(None) };
+            total += count;
+        }
+        Ok(Some(total))
+    }
+
     fn first_entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, order: Order) -> Items<Entry> {
         self.decoded(self.view.entries_in_chunks(CollectionId(index), from, to, order, Some(2)))
     }

@@ -73,7 +73,7 @@ impl<S: Deref<Target = Store>> Scan<S> {
     }
 
     /// The pairs behind those that were fetched; only the last chunk may be empty.
-    pub(super) fn next_chunk(&mut self) -> Option<Result<Vec<Pair>>> {
+    pub(crate) fn next_chunk(&mut self) -> Option<Result<Vec<Pair>>> {
         (!self.ended).then(|| self.fetch().inspect_err(|_| self.ended = true))
     }
 

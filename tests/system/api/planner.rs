@@ -149,3 +149,25 @@ async fn a_result_does_not_depend_on_earlier_queries_of_its_shape() {
         }
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn counting_index_entries_agrees_with_reading_the_documents() {
+    let node = shop("bson").await;
+    let long = "x".repeat(2_000);
+    let filters = [
+        json!({ "status": "done" }),
+        json!({ "status": { "$in": ["done", "new"] } }),
+        json!({ "status": { "$gt": "e" } }),
+        json!({ "status": format!("{long}a") }),
+        json!({ "tenant": 1 }),
+    ];
+    for status in [json!("new"), json!(format!("{long}b")), json!(["done", "new", "done"])] {
+        node.post("/api/docs?db=t&col=orders", json!([{ "tenant": 1, "status": status }])).await.ok();
+        for filter in &filters {
+            let found = run(&node, &format!("db.orders.aggregate([{{$match: {filter}}}])")).await.ok();
+            let group = json!([{ "$match": filter }, { "$group": { "_id": 1, "n": { "$sum": 1 } } }]);
+            let counted = run(&node, &format!("db.orders.aggregate({group})")).await.ok();
+            assert_eq!(counted[0]["n"].as_u64().unwrap_or(0), found.as_array().unwrap().len() as u64, "{filter}");
+        }
+    }
+}

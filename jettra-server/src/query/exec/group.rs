@@ -14,7 +14,7 @@ use crate::document::compose::{self, ObjectWriter};
 
 use crate::error::Result;
 use crate::query::logical::accumulator::State;
-use crate::query::logical::{Group, placed};
+use crate::query::logical::{Accumulator, Group, placed};
 use crate::query::memory::{Record, Reservation, Sorter, pack, unpack};
 
 /// The memory of a group in the table, beyond its key and its states.
@@ -22,6 +22,9 @@ const GROUP_BYTES: usize = 128;
 
 /// From this many fields on, extracting them in one pass costs less than searching for each.
 const MIN_EXTRACTED_FIELDS: usize = 5;
+
+/// A scan that reads only an index repeats one short document for all entries of a group.
+const MAX_STAND_IN_BYTES: usize = 256;
 
 /// A group that is being computed.
 pub(super) struct Partial {
@@ -41,6 +44,19 @@ impl Partial {
         }
 
         Ok(Partial { bytes: 0, values: values.into(), states: states.into() })
+    }
+
+    /// Counts the next rows while they are the same `document`, and returns the first other item.
+    fn count_repeats(&mut self, spec: &Group, document: &[u8], input: &mut Rows) -> Result<Option<Result<Row>>> {
+        loop {
+            let next = input.next();
+            if !matches!(&next, Some(Ok(Row::Document(other))) if std::ptr::eq(&other[..], document)) {
+                return Ok(next);
+            }
+            for (counter, state) in spec.accumulators.iter().zip(&mut self.states) {
+                counter.add(state, &[], Some(b"1"))?;
+            }
+        }
     }
 
     pub fn finish(self, spec: &Group, at: &str) -> Result<Row> {
@@ -96,12 +112,15 @@ impl Key {
 pub(super) fn run(spec: Arc<Group>, mut input: Rows, mut memory: Reservation) -> Result<Rows> {
     spec.check()?;
     let fields = spec.inputs();
+    // A random key counts as reading all fields.
+    let only_counts = fields.count().is_some() && spec.accumulators.iter().all(Accumulator::is_counter);
     if fields.count().is_some_and(|count| count >= MIN_EXTRACTED_FIELDS) {
         input = Box::new(input.map(move |row| Ok(row?.narrowed(&fields))));
     }
     let (mut positions, mut groups, mut key) = (HashMap::<Box<[u8]>, usize>::new(), Vec::new(), Key::default());
     let mut previous = None;
-    while let Some(row) = input.next().transpose()? {
+    let mut next = input.next();
+    while let Some(row) = next.transpose()? {
         let known = if key.evaluate(&spec, &row)? { positions.get(&*key.bytes).copied() } else { previous };
         let mut growth = 0;
         let position = known.unwrap_or(groups.len());
@@ -130,6 +149,12 @@ pub(super) fn run(spec: Arc<Group>, mut input: Rows, mut memory: Reservation) ->
         if overflow.take().is_some() {
             return spill(&spec, positions, groups, input, memory);
         }
+
+        let stand_in = Some(row).filter(|row| only_counts && row.document().len() <= MAX_STAND_IN_BYTES);
+        next = match stand_in {
+            Some(Row::Document(document)) => group.count_repeats(&spec, &document, &mut input)?,
+            _ => input.next(),
+        };
     }
     if groups.is_empty() && spec.keys.is_empty() {
         groups.push(Partial::new(&spec, &[])?);

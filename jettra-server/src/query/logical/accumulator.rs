@@ -400,6 +400,11 @@ impl Accumulator {
         matches!(self.start(), State::One(Choice::First, _))
     }
 
+    /// Whether it is `{"$sum":1}` or `{"$count":{}}`.
+    pub fn is_counter(&self) -> bool {
+        matches!((self.start(), self.expression.json()), (State::Sum(_), b"1") | (State::Count(_), b"{}"))
+    }
+
     /// The state of a new group with this `_id`.
     pub fn start_group(&self, id: &[u8]) -> Result<State> {
         let mut state = self.start();

@@ -75,6 +75,7 @@ impl Consumer {
 }
 
 /// Adds to a counter that has one writer at a time, which needs no atomic addition.
+#[inline]
 fn add(counter: &AtomicUsize, amount: usize) -> usize {
     let sum = counter.load(Relaxed).wrapping_add(amount);
     counter.store(sum, Relaxed);
@@ -161,6 +162,7 @@ impl Budget {
     ///
     /// # Errors
     /// The error of the cancellation check.
+    #[inline]
     pub fn step(&self) -> Result<()> {
         if add(&self.0.steps, 1).is_multiple_of(CHECK_INTERVAL) { self.check() } else { Ok(()) }
     }
@@ -174,9 +176,10 @@ impl Budget {
         checked
     }
 
-    /// Records that an index entry was read.
-    pub fn examined_key(&self) {
-        add(&self.0.keys, 1);
+    /// Records that index entries were read.
+    #[inline]
+    pub fn examined_keys(&self, count: usize) {
+        add(&self.0.keys, count);
     }
 
     /// The number of index entries that the query has read. Any thread may call this.

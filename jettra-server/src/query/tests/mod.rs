@@ -116,6 +116,11 @@ fn in_order<T: Send + 'static>(items: Vec<T>, order: Order) -> Items<T> {
 }
 
 impl Source for Memory {
+    fn count_entries(&self, index: u64, from: &[u8], to: Option<&[u8]>, _: &Budget) -> Result<Option<u64>> {
+        let entries = self.entries(index, from, to, Order::Ascending);
+        Ok(entries.map(|entry| (entry.unwrap().key.len() < crate::document::index_key::KEPT).then_some(1_u64)).sum())
+    }
+
     fn model(&self) -> ValueModel {
         self.model
     }

@@ -12,6 +12,7 @@ use super::near::Near;
 use super::positions::PositionReader;
 use super::vectors::{IndexedField, VectorReader};
 use crate::document::Collation;
+use crate::document::index_key::KEPT;
 use crate::document::options::CollectionOptions;
 use crate::document::sort::NaturalOrder;
 use crate::document::vector::VectorField;
@@ -22,7 +23,7 @@ use crate::state::model::{Envelope, Halt, Index, IndexState, InsertPosition, Liv
 use crate::state::pins::Pin;
 use crate::state::versions::Versions;
 use crate::storage::keys::{self, CollectionId};
-use crate::storage::{Order, Scan};
+use crate::storage::{Order, Pair, Scan, Store};
 
 /// A collection at a pinned revision. A missing collection is empty.
 pub struct CollectionView {
@@ -305,6 +306,29 @@ impl CollectionView {
         self.entries_in_chunks(index, from, to, order, None)
     }
 
+    /// The number of [`Self::entries`] in each chunk of a range; `None` for a chunk whose keys may be truncated.
+    pub(crate) fn entry_counts(
+        &self,
+        index: CollectionId,
+        from: &[u8],
+        to: Option<&[u8]>,
+    ) -> impl Iterator<Item = Result<Option<u64>, Halt>> + use<> {
+        const FIRST_CHUNK: usize = 128;
+
+        let rev = self.pin.rev();
+        let mut scan = self.scan_index(index, from, to, Order::Ascending).with_first_chunk(Some(FIRST_CHUNK));
+        std::iter::from_fn(move || scan.next_chunk()).map(move |chunk| count_visible(&chunk?, rev))
+    }
+
+    fn scan_index(&self, index: CollectionId, from: &[u8], to: Option<&[u8]>, order: Order) -> Scan<Arc<Store>> {
+        let start = keys::entry(index, from, "");
+        let end = match to {
+            Some(to) => keys::entry(index, to, ""),
+            None => keys::entry(CollectionId(index.0 + 1), &[], ""),
+        };
+        Scan::new(Arc::clone(self.state.store()), Bound::Included(start), Bound::Excluded(end), order)
+    }
+
     /// [`Self::entries`], optionally with the number of entries that the first read of the store fetches.
     pub fn entries_in_chunks(
         &self,
@@ -314,13 +338,8 @@ impl CollectionView {
         order: Order,
         first_chunk: Option<usize>,
     ) -> impl Iterator<Item = Result<(Bytes, String), Halt>> + use<> {
-        let end = match to {
-            Some(to) => keys::entry(index, to, ""),
-            None => keys::entry(CollectionId(index.0 + 1), &[], ""),
-        };
-        let bounds = (Bound::Included(keys::entry(index, from, "")), Bound::Excluded(end));
         let rev = self.pin.rev();
-        let scan = Scan::new(Arc::clone(self.state.store()), bounds.0, bounds.1, order);
+        let scan = self.scan_index(index, from, to, order);
         scan.with_first_chunk(first_chunk).filter_map(move |pair| {
             let read = || -> Result<Option<(Bytes, String)>, Halt> {
                 let (mut key, value) = pair?;
@@ -335,4 +354,17 @@ impl CollectionView {
             read().transpose()
         })
     }
+}
+
+/// The number of stored entries that existed at `rev`, unless one of their keys may be truncated.
+fn count_visible(entries: &[Pair], rev: u64) -> Result<Option<u64>, Halt> {
+    let mut count = 0;
+    for (key, value) in entries {
+        let Some(id_length) = Lives::id_length_at(value, rev)? else { continue };
+        if key.len() >= keys::ENTRY_KEY + KEPT + usize::from(id_length) {
+            return Ok(None);
+        }
+        count += 1;
+    }
+    Ok(Some(count))
 }

@@ -4,13 +4,14 @@
 //! - `ordered`, `unordered`: paths that give the order, and paths that need a sort; `cutoff`: a sort with a limit
 //! - `natural`: a whole collection in insertion order
 //! - `race`: the choice between paths; `alternatives`: filters with a large `$or`
-//! - `covered`: scans that read no documents
+//! - `covered`, `counted`: scans that read no documents
 //! - `bounded`: scans between two keys of an index; `index_keys`: the key of each result
 //! - `observed`: scans whose results a transaction records
 //! - `search`: scans with `$text`, `$near` or `$vectorSearch`
 
 mod alternatives;
 mod bounded;
+mod counted;
 mod covered;
 mod cutoff;
 mod entries;
@@ -117,7 +118,11 @@ pub(in crate::query) fn start(
 /// Starts a scan on the cheapest of its access paths.
 fn start_planned(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Result<(Items<Found>, Choice)> {
     let (planner, reader) = (Planner::new(&**source, scan), Reader::new(source, scan, budget)?);
-    if let Some(hits) = without_scan(&reader, &planner)? {
+    let is_whole = scan.filter.is_all() && !scan.is_paged() && matches!(planner.hint(), Ok(None | Some(PRIMARY)));
+    if is_whole && scan.demand == Demand::Count {
+        return Ok(known_count(reader, source.count(), Access::all(&scan.sort)));
+    }
+    if is_whole && let Some(hits) = sample(&reader)? {
         return Ok(page(reader, hits, Access::all(&scan.sort), Vec::new()));
     }
     if let Some(runs) = Runs::plan(&reader, &planner) {
@@ -129,6 +134,12 @@ fn start_planned(source: &Arc<dyn Source>, scan: &Scan, budget: &Budget) -> Resu
     if scan.sort.uses_insertion && scan.after.is_some() && source.natural_order() == NaturalOrder::Capped {
         paths = vec![Access::all(&scan.sort)];
     }
+    if let [path] = &paths[..]
+        && let Some(count) = counted::count_entries(&reader, path)?
+    {
+        return Ok(known_count(reader, count, path.clone()));
+    }
+
     let Outcome { winner, progress, trials } = match paths.len() {
         1 => Outcome { winner: 0, progress: None, trials: Vec::new() },
         _ => race::run(&reader, &paths)?,
@@ -208,28 +219,27 @@ fn hits(reader: Arc<Reader>, path: &Access) -> Result<Items<Hit>> {
     }
 }
 
-/// The hits for a count or a sample of the whole collection.
-fn without_scan(reader: &Reader, planner: &Planner<'_>) -> Result<Option<Items<Hit>>> {
+fn known_count(reader: Arc<Reader>, count: u64, path: Access) -> (Items<Found>, Choice) {
+    reader.record_use(&path);
+    let choice = Choice { path, work: reader.work.clone(), losers: Vec::new() };
+    (counted::stand_ins(reader, count), choice)
+}
+
+/// The hits for a small sample of the whole collection, if the scan asks for one.
+fn sample(reader: &Reader) -> Result<Option<Items<Hit>>> {
     let Reader { source, scan, budget, .. } = reader;
-    if !scan.filter.is_all() || scan.is_paged() || !matches!(planner.hint(), Ok(None | Some(PRIMARY))) {
+    let Demand::Sample { size } = scan.demand else { return Ok(None) };
+    if size as u64 > (source.about() / (2 * FETCH_COST)).min(MAX_SAMPLE) {
         return Ok(None);
     }
-    Ok(match scan.demand {
-        Demand::Count => {
-            let budget = budget.clone();
-            Some(Box::new((0..source.count()).map(move |_| budget.step().map(|()| Hit::default()))))
-        }
-        Demand::Sample { size } if size as u64 <= (source.about() / (2 * FETCH_COST)).min(MAX_SAMPLE) => {
-            let mut positions = BTreeSet::new();
-            let mut state = fresh_seed();
-            while positions.len() < size {
-                positions.insert(next_random(&mut state) % source.about());
-            }
-            let ids = source.at_positions(&Vec::from_iter(positions), budget)?;
-            ids.map(|ids| Box::new(ids.into_iter().map(|id| Ok(Hit { id, ..Hit::default() }))) as Items<Hit>)
-        }
-        _ => None,
-    })
+
+    let mut positions = BTreeSet::new();
+    let mut state = fresh_seed();
+    while positions.len() < size {
+        positions.insert(next_random(&mut state) % source.about());
+    }
+    let ids = source.at_positions(&Vec::from_iter(positions), budget)?;
+    Ok(ids.map(|ids| Box::new(ids.into_iter().map(|id| Ok(Hit { id, ..Hit::default() }))) as Items<Hit>))
 }
 
 /// Applies the offset and the limit, and reads the documents that remain.

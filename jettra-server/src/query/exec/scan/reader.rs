@@ -216,9 +216,15 @@ impl Reader {
 
     #[inline]
     pub fn count_key(&self) -> Result<()> {
-        add(&self.work.keys, 1);
-        self.budget.examined_key();
+        self.count_keys(1);
         self.charge(1)
+    }
+
+    /// Records examined entries without charging for them.
+    #[inline]
+    pub fn count_keys(&self, count: u64) {
+        add(&self.work.keys, count);
+        self.budget.examined_keys(count as usize);
     }
 
     pub fn count_documents(&self, count: usize, bytes: usize) {
