@@ -3,13 +3,18 @@ FROM rust:1.95-slim-bookworm AS build
 RUN apt-get update && apt-get install -y --no-install-recommends build-essential cmake
 WORKDIR /src
 COPY . .
-RUN cargo build --profile dist --locked --features jettra-shell/migrate
+# An empty RUSTFLAGS replaces the checkout's flags, which enable test features.
+RUN RUSTFLAGS= cargo build --profile dist --locked -p jettra-server \
+    && RUSTFLAGS= cargo build --profile dist --locked -p jettra-shell --features migrate \
+    && install -D -t /out/bin target/dist/jettra-server target/dist/jettra-shell
 
+# packaging/pack-image runs this stage on its own base, which has both packages, with the release archive as /out.
 FROM debian:bookworm-slim
-RUN apt-get update && apt-get install -y --no-install-recommends ca-certificates curl && rm -rf /var/lib/apt/lists/* \
-    && useradd --system --uid 10001 --home-dir /data --no-create-home jettra \
+RUN dpkg --status ca-certificates curl >/dev/null 2>&1 \
+    || { apt-get update && apt-get install -y --no-install-recommends ca-certificates curl && rm -rf /var/lib/apt/lists/*; }
+RUN useradd --system --uid 10001 --home-dir /data --no-create-home jettra \
     && install -d -m 0700 -o jettra -g jettra /data
-COPY --from=build /src/target/dist/jettra-server /src/target/dist/jettra-shell /usr/bin/
+COPY --from=build /out/ /usr/
 USER jettra
 WORKDIR /data
 VOLUME /data

@@ -1,7 +1,7 @@
 # Number of voters. Deregister a node before you lower this.
 replicas: 3
 
-# Build the image from packaging/Dockerfile and push it to your registry.
+# Push the image of packaging/release or packaging/Dockerfile to your registry.
 image:
   repository: jettradb
   tag: "" # the chart's appVersion
