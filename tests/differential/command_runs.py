@@ -4,8 +4,6 @@ JettraDB alternates between its value models, and every second group of commands
 """
 from __future__ import annotations
 
-import argparse
-import random
 from collections import Counter
 from collections.abc import Callable
 from typing import Any, Protocol
@@ -13,7 +11,7 @@ from typing import Any, Protocol
 import pymongo
 import pymongo.errors
 import servers
-from comparison import Failure, same
+from comparison import Failure, exit_status, parse_options, same
 
 Document = dict[str, Any]
 
@@ -82,24 +80,18 @@ def compare(databases: list[Any], commands: list[Document], in_transaction: bool
 
 
 def main(description: str | None, new_generator: Callable[[int], Commands]) -> int:
-    parser = argparse.ArgumentParser(description=description)
-    parser.add_argument("--server", default="target/debug/jettra-server")
-    parser.add_argument("--mongod", default="mongod")
-    parser.add_argument("--data-sets", type=int, default=50)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    options = parser.parse_args()
-    print(f"seed {options.seed}", flush=True)
-    generator, port = new_generator(options.seed), servers.free_port()
+    options = parse_options(description, "--data-sets", 50, uses_mongod=True)
+    generator = new_generator(options.seed)
     counts: Counter[str] = Counter()
     reference = servers.mongod(options.mongod, "--replSet", "reference")
-    with servers.jettra(options.server, {"MongoPort": port}) as node, reference as other:
+    with servers.jettra(options.server) as node, reference as other:
         # A database that HTTP creates has the `json` model.
         node.command("db.other.insertOne({})")
         direct: Any = pymongo.MongoClient("127.0.0.1", other, directConnection=True)
         member = {"_id": 0, "host": f"127.0.0.1:{other}"}
         direct.admin.command("replSetInitiate", {"_id": "reference", "members": [member]})
         clients: list[Any] = [
-            pymongo.MongoClient("127.0.0.1", port, directConnection=True),
+            pymongo.MongoClient("127.0.0.1", node.mongo_port, directConnection=True),
             pymongo.MongoClient("127.0.0.1", other, replicaSet="reference"),
         ]
         for number in range(options.data_sets):
@@ -112,5 +104,4 @@ def main(description: str | None, new_generator: Callable[[int], Commands]) -> i
                 if not compare(databases, group, position % 2 == 1, counts):
                     print(f"  set {number}, group {position}: {[step for step in setup if 'insert' not in step]}\n")
                     break
-    print(dict(counts))
-    return int(counts["different"] > 0 or 2 * counts["same result"] < counts.total())
+    return exit_status(counts)

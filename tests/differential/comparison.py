@@ -1,6 +1,7 @@
-"""Comparison of results, and the tally of a run against docs/differences.md."""
+"""The options of a run, the comparison of results, and their tally against docs/differences.md."""
 from __future__ import annotations
 
+import argparse
 import collections
 import math
 import re
@@ -12,6 +13,26 @@ from typing import Any
 from servers import Rejected
 
 PAGE = Path(__file__).resolve().parents[2] / "docs" / "differences.md"
+
+
+def parse_options(description: str | None, unit: str, count: int, uses_mongod: bool = False) -> argparse.Namespace:
+    """The option `unit` sets the length of the run, which is `count` by default."""
+    parser = argparse.ArgumentParser(description=description)
+    parser.add_argument("--server", default="target/debug/jettra-server")
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument(unit, type=int, default=count)
+    if uses_mongod:
+        parser.add_argument("--mongod", default="mongod")
+
+    options = parser.parse_args()
+    print(f"{parser.prog} --seed {options.seed}", flush=True)
+    return options
+
+
+def exit_status(counts: collections.Counter[str]) -> int:
+    """Prints the counts of a run that allows no difference. Half of its statements must give a result to compare."""
+    print(dict(counts))
+    return int(counts["different"] > 0 or 2 * counts["same result"] < counts.total())
 
 
 @dataclass(frozen=True)

@@ -7,7 +7,6 @@ nothing explains it, it is reduced to the fewest documents and fields that show 
 """
 from __future__ import annotations
 
-import argparse
 import copy
 import datetime
 import random
@@ -23,7 +22,7 @@ sys.path.append(str(Path(__file__).resolve().parents[1] / "mongodb"))
 import pymongo
 import pymongo.errors
 import servers
-from comparison import Failure, Tally, Unordered, outcome, same
+from comparison import Failure, Tally, Unordered, outcome, parse_options, same
 from mongo_differences import DIFFERENCES, explains, recognized
 from mongo_equivalents import AUXILIARY, Data, Input
 from mongo_statements import Statement, index_statement, script, translated
@@ -179,17 +178,12 @@ def report(case: Case) -> str:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", default="target/debug/jettra-server")
-    parser.add_argument("--mongod", default="mongod")
-    parser.add_argument("--statements", type=int, default=5000)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    options = parser.parse_args()
+    options = parse_options(__doc__, "--statements", 5000, uses_mongod=True)
     tally = Tally("Corner cases in `json` databases", DIFFERENCES)
     generator = CommandsWithWindows(options.seed, "json")
     with servers.jettra(options.server) as node, servers.mongod(options.mongod) as port:
         pair = Pair(node, port)
-        print(f"MongoDB {pair.mongo.client.server_info()['version']}, seed {options.seed}", flush=True)
+        print(f"MongoDB {pair.mongo.client.server_info()['version']}", flush=True)
         for name, difference in DIFFERENCES.items():
             example = pair.run(difference.statement, {"c": difference.documents, "d": difference.documents})
             given = Input(example.statement, example.data, pair.reference)

@@ -6,8 +6,6 @@ order and with the same types, and errors must have the same code.
 """
 from __future__ import annotations
 
-import argparse
-import random
 import sys
 from collections import Counter
 from collections.abc import Iterator
@@ -21,6 +19,7 @@ import pymongo.errors
 import servers
 from bson import Decimal128, Int64, json_util
 from bson_values import REGEXES
+from comparison import parse_options
 from random_operations.values import Values
 
 Command = dict[str, Any]
@@ -176,18 +175,13 @@ def compare(databases: list[Any], commands: Iterator[Command], counts: Counter[s
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", default="target/debug/jettra-server")
-    parser.add_argument("--mongod", default="mongod")
-    parser.add_argument("--rounds", type=int, default=250)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    options = parser.parse_args()
-    print(f"seed {options.seed}", flush=True)
-    rounds, port = Rounds(options.seed, "json"), servers.free_port()
+    options = parse_options(__doc__, "--rounds", 250, uses_mongod=True)
+    rounds = Rounds(options.seed, "json")
     kinds = [rounds.schemas, rounds.validators, rounds.capped, rounds.views, rounds.outputs]
     counts: Counter[str] = Counter()
-    with servers.jettra(options.server, {"MongoPort": port}), servers.mongod(options.mongod) as other:
-        databases: list[Any] = [pymongo.MongoClient("127.0.0.1", one, directConnection=True).t for one in (port, other)]
+    with servers.jettra(options.server) as node, servers.mongod(options.mongod) as other:
+        ports = (node.mongo_port, other)
+        databases: list[Any] = [pymongo.MongoClient("127.0.0.1", one, directConnection=True).t for one in ports]
         for number in range(options.rounds):
             compare(databases, kinds[number % len(kinds)](), counts)
     print(dict(counts))

@@ -107,10 +107,9 @@ def nodes(release: Release, server: str, settings: dict[str, Any]) -> Iterator[d
     with contextlib.ExitStack() as running:
 
         def start(program: str, config: dict[str, Any], uses_batches: bool) -> None:
-            port = servers.free_port()
-            node = running.enter_context(servers.jettra(program, {**config, "MongoPort": port}))
+            node = running.enter_context(servers.jettra(program, config))
             for model in MODELS:
-                clients[model].append(Client(node, port, model, uses_batches))
+                clients[model].append(Client(node, node.mongo_port, model, uses_batches))
                 running.callback(clients[model][-1].db.client.close)
 
         # A node would close its idle connections during a build.
@@ -202,7 +201,7 @@ def main() -> int:
     parser.add_argument("--release", choices=list(RELEASES), action="append", help="by default, each of them")
     parser.add_argument("--settings", type=json.loads, default={}, help="more settings for this build, as JSON")
     parser.add_argument("--statements", type=int, default=8000)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--only", choices=list(ROUNDS), action="append", help="use this entry point; may be repeated")
     options = parser.parse_args()
     passed = [compare(version, options) for version in options.release or RELEASES]

@@ -4,7 +4,6 @@ from __future__ import annotations
 import contextlib
 import http.client
 import json
-import socket
 from collections.abc import Iterator, Sequence
 from typing import Any
 
@@ -17,19 +16,14 @@ class Rejected(Exception):
     """A server rejected a statement as invalid."""
 
 
-def free_port() -> int:
-    with socket.socket() as listener:
-        listener.bind(("127.0.0.1", 0))
-        return int(listener.getsockname()[1])
-
-
 class Node:
     """A client of one JettraDB node. Commands use the database `t`."""
 
-    def __init__(self, port: int, pid: int) -> None:
-        self.pid = pid
-        self.port = port
-        self.connection = http.client.HTTPConnection("127.0.0.1", port, timeout=660)
+    def __init__(self, server: launcher.Node) -> None:
+        self.pid = server.pid
+        self.port = server.port
+        self.mongo_port = server.mongo_port
+        self.connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=660)
 
     def request(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
         """Returns the status and the decoded response. A body of bytes is sent as it is."""
@@ -58,8 +52,8 @@ class Node:
 
 @contextlib.contextmanager
 def jettra(program: str, settings: dict[str, Any] | None = None) -> Iterator[Node]:
-    with launcher.Node(program, None, {"MongoPort": None, **(settings or {})}, launcher.INHERITING) as server:
-        node = Node(server.port, server.pid)
+    with launcher.Node(program, None, settings, launcher.INHERITING) as server:
+        node = Node(server)
         with contextlib.closing(node.connection):
             yield node
 

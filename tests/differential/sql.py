@@ -7,14 +7,15 @@ labels. Such a statement must agree with its translation for SQLite.
 """
 from __future__ import annotations
 
-import argparse
 import random
 import sqlite3
 import sys
+from collections import Counter
+from collections.abc import Callable
 from typing import Any, NamedTuple
 
 import servers
-from comparison import Failure, Tally, Unordered, outcome, same
+from comparison import Failure, Tally, Unordered, exit_status, outcome, parse_options, same
 
 STATEMENTS_PER_DATA_SET = 50
 COLUMNS = {"_id": "TEXT", "a": "INTEGER", "b": "INTEGER", "x": "REAL", "s": "TEXT", "g": "TEXT", "d": "TEXT"}
@@ -310,14 +311,30 @@ class Pair:
         return outcome(on_jettra), outcome(on_sqlite, sqlite3.Error)
 
 
+def compare_in_both_models(
+    description: str | None,
+    data_sets: int,
+    new_generator: type[Generator],
+    compare: Callable[[Pair, Any, Counter[str]], None],
+) -> int:
+    """The main function of the scripts that allow no difference. `compare` runs one data set."""
+    options = parse_options(description, "--data-sets", data_sets)
+    print(f"SQLite {sqlite3.sqlite_version}", flush=True)
+
+    generator = new_generator(options.seed)
+    counts: Counter[str] = Counter()
+    for model in ("json", "bson"):
+        with servers.jettra(options.server) as node:
+            node.post("/api/dbs", {"name": "t", "model": model})
+            for _ in range(options.data_sets):
+                compare(Pair(node), generator, counts)
+    return exit_status(counts)
+
+
 def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", default="target/debug/jettra-server")
-    parser.add_argument("--statements", type=int, default=5000)
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    options = parser.parse_args()
+    options = parse_options(__doc__, "--statements", 5000)
     tally, generator = Tally("SQL", DIFFERENCES), Generator(options.seed)
-    print(f"SQLite {sqlite3.sqlite_version}, seed {options.seed}", flush=True)
+    print(f"SQLite {sqlite3.sqlite_version}", flush=True)
     with servers.jettra(options.server) as node:
         pair = Pair(node)
         pair.load("t", [EXAMPLE_ROW])

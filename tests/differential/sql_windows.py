@@ -2,13 +2,9 @@
 """Compares SQL's window functions with those of SQLite, in both value models. No difference is allowed."""
 from __future__ import annotations
 
-import argparse
-import random
-import sqlite3
 import sys
 from collections import Counter
 
-import servers
 import sql
 from comparison import Failure, same
 
@@ -143,25 +139,5 @@ def compare(pair: sql.Pair, generator: Generator, counts: Counter[str]) -> None:
             print(f"{statement}\n  {data}\n  JettraDB: {ours}\n  SQLite:   {theirs}\n", flush=True)
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--server", default="target/debug/jettra-server")
-    parser.add_argument("--data-sets", type=int, default=30, help="for each value model")
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
-    options = parser.parse_args()
-    print(f"SQLite {sqlite3.sqlite_version}, seed {options.seed}", flush=True)
-
-    generator = Generator(options.seed)
-    counts: Counter[str] = Counter()
-    for model in ("json", "bson"):
-        with servers.jettra(options.server) as node:
-            node.post("/api/dbs", {"name": "t", "model": model})
-            for _ in range(options.data_sets):
-                compare(sql.Pair(node), generator, counts)
-
-    print(dict(counts))
-    return int(counts["different"] > 0 or 2 * counts["same result"] < counts.total())
-
-
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(sql.compare_in_both_models(__doc__, 30, Generator, compare))
