@@ -90,7 +90,7 @@ async fn holds(options: Options) {
     assert!(verdict.holds(), "seed {} failed, see above", verdict.seed);
 }
 
-/// The same faults every time; `.ci/long` tries new seeds.
+/// The same faults every time; `.ci/long explore` tries new seeds.
 #[test]
 #[ignore = "needs root, /dev/net/tun and libfaketime"]
 fn short_run() {

@@ -18,7 +18,6 @@ import contextlib
 import filecmp
 import json
 import os
-import random
 import shutil
 import signal
 import subprocess
@@ -127,7 +126,7 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--server", default=os.environ["JETTRA_SERVER"], help="the server binary (or JETTRA_SERVER)")
     parser.add_argument("--reference", action="store_true", help="run on MongoDB instead, to validate the checks")
     parser.add_argument("--operations", type=int, default=20_000, help="the length of the differential check")
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32), help="repeats a differential check")
+    parser.add_argument("--seed", type=int, default=1, help="the seed of the differential check")
     parser.add_argument("--tools", type=Path, required=True, help=argparse.SUPPRESS)
     options = parser.parse_args()
     options.checks = options.checks or (QUICK if options.quick else list(PROGRAMS))

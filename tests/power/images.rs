@@ -108,7 +108,7 @@ fn config(place: usize, data: &Path) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs root, loop devices and mkfs.xfs (xfsprogs)"]
 async fn a_cluster_starts_from_images_that_were_copied_while_it_acknowledged() {
-    let seed = cuts::seed(None);
+    let seed = cuts::seed(Some(1));
     let (mut mounts, homes) = prepare().expect("this test needs root, loop devices and xfsprogs");
     let mut cluster =
         Cluster::unregistered(|number| (number <= SIZE).then(|| config(number - 1, &homes[number - 1]))).await;

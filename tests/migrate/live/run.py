@@ -149,7 +149,7 @@ def main() -> None:
     parser.add_argument("--server", type=os.path.abspath, required=True)
     parser.add_argument("--shell", type=os.path.abspath, required=True, help="built with the feature migrate")
     parser.add_argument("--megabytes", type=int, default=1000, help="the size of the source in `failures`")
-    parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
+    parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--only", nargs="+", choices=scenarios, default=list(scenarios))
     arguments = parser.parse_args()
 
