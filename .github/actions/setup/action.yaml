@@ -1,0 +1,10 @@
+name: Set up
+description: Installs Rust and micromamba, which the project's scripts expect.
+runs:
+  using: composite
+  steps:
+    - run: rustup toolchain install 1.95 --profile minimal --component clippy,rustfmt && rustup default 1.95
+      shell: bash
+    - uses: mamba-org/setup-micromamba@v2
+      with:
+        init-shell: none

@@ -1,0 +1,41 @@
+# Fresh seeds. A failure blocks no merge: it becomes a fixed case (docs/internals/testing.md).
+name: Nightly exploration
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  explore:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    strategy:
+      fail-fast: false
+      matrix:
+        steps:
+          - properties tree
+          - simulation determinism
+          - power-soak bit-flips
+          - faults
+          - differential released openapi
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Earlier releases are built from the history.
+          fetch-depth: 0
+      - uses: ./.github/actions/setup
+      - run: .ci/prerequisites
+      - if: contains(matrix.steps, 'differential')
+        run: .ci/conda-tools references mongodb=7 python=3.11 pymongo >>"$GITHUB_PATH"
+      - run: .ci/long explore ${{ matrix.steps }}
+      - if: failure()
+        uses: actions/upload-artifact@v5
+        with:
+          name: failures-${{ strategy.job-index }}
+          path: |
+            target/faults/
+            jettra-*/proptest-regressions/
