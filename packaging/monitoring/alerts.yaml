@@ -1,4 +1,5 @@
 # Prometheus alert rules. Give each cluster its own job, with "jettra" in its name.
+# docs/operate/runbook.md has the remedy for each alert.
 groups:
   - name: jettradb
     rules:

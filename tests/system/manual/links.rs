@@ -142,3 +142,15 @@ fn the_source_files_that_the_developer_pages_name_exist() {
     assert!(missing.is_empty(), "missing files: {missing:#?}");
     assert!(checked > 40, "only {checked} paths were found");
 }
+
+#[test]
+fn the_runbook_covers_every_alert() {
+    let runbook = read("docs/operate/runbook.md");
+    let rules = read("packaging/monitoring/alerts.yaml");
+    let alerts: Vec<_> = rules.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")).collect();
+
+    assert!(alerts.len() > 10, "only {} alerts were found", alerts.len());
+    for alert in alerts {
+        assert!(runbook.contains(&format!("`{alert}`")), "the runbook lacks {alert}");
+    }
+}
