@@ -13,7 +13,8 @@ from shop.client import DURABLE
 
 from .database import COLLECTION, DOCUMENTS, HEAVY, Batch, Database
 
-Call = Callable[[Database], int]
+# Returns None if no work is left.
+Call = Callable[[Database], int | None]
 RESTORED = "restored"
 # Excludes the documents of a tenant in the same collection.
 OWN = {"k": {"$gte": 0}}
@@ -69,7 +70,7 @@ def update(db: Database, _http: Endpoint | None) -> Call:
 
 def delete(db: Database, _http: Endpoint | None) -> Call:
     db.fill(REMOVED)
-    return lambda db: db.run("delete", deletes=[{"q": OWN, "limit": 0}], **DURABLE)["n"]
+    return lambda db: db.run("delete", deletes=[{"q": OWN, "limit": 0}], **DURABLE)["n"] or None
 
 
 def push(db: Database, _http: Endpoint | None) -> Call:
@@ -82,12 +83,16 @@ def expire(db: Database, _http: Endpoint | None) -> Call:
     # Shortening the TTL makes all documents due at once, however long they took to insert.
     db.index("at", expireAfterSeconds=86_400)
     db.fill(REMOVED, at=datetime.datetime.now(datetime.timezone.utc) - datetime.timedelta(hours=1))
-    remaining = db.run("count")["n"]
+    total = db.run("count")["n"]
     db.run("collMod", index={"name": "at", "expireAfterSeconds": 1}, **DURABLE)
-    wait_until("documents expire", lambda: db.run("count")["n"] < remaining)
+    wait_until("documents expire", lambda: db.run("count")["n"] < total)
+    remaining = db.run("count")["n"]
 
-    def call(db: Database) -> int:
+    def call(db: Database) -> int | None:
         nonlocal remaining
+        if remaining == total - REMOVED:
+            return None
+
         time.sleep(0.1)
         before = remaining
         remaining = db.run("count")["n"]
@@ -108,7 +113,6 @@ class Heavy:
     prepare: Callable[[Database, Endpoint | None], Call]
     connections: int = 1
     placements: tuple[str, ...] = ("alone", "other", "same")
-    max_units: float = float("inf")
 
 
 CLIENTS = {
@@ -118,8 +122,8 @@ CLIENTS = {
     # No other client may write to a collection that is being restored.
     "restore": Heavy(restore, placements=("alone", "other")),
     "update": Heavy(update),
-    "delete": Heavy(delete, max_units=REMOVED),
+    "delete": Heavy(delete),
     "push": Heavy(push, connections=4),
-    "expire": Heavy(expire, max_units=REMOVED),
+    "expire": Heavy(expire),
     "group": Heavy(group, connections=8),
 }

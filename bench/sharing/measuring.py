@@ -74,8 +74,8 @@ class Run:
         def client(_number: int) -> int:
             units = 0
             with contextlib.closing(Database(self.port)) as db:
-                while time.monotonic() < start + self.seconds and units < heavy.max_units:
-                    units += call(db)
+                while time.monotonic() < start + self.seconds and (done := call(db)) is not None:
+                    units += done
             return units
 
         with ThreadPoolExecutor(heavy.connections) as pool:

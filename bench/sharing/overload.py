@@ -30,6 +30,8 @@ class Rates:
     peak: float
     sent: float
     completed: float
+    # Successful, but after the deadline by the client's clock.
+    late: float
     failed: float
 
 
@@ -50,6 +52,7 @@ class Pool:
         return self.events[event] / (self.end - self.start)
 
     async def request(self) -> None:
+        deadline = time.monotonic() + DEADLINE_SECONDS
         try:
             reader, writer = self.idle.pop() if self.idle else await asyncio.open_connection(HOST, self.port)
             writer.write(REQUEST)
@@ -61,7 +64,10 @@ class Pool:
             return
 
         self.idle.append((reader, writer))
-        self.count("failed" if reply.keys() & {b"errmsg", b"writeErrors", b"writeConcernError"} else "completed")
+        if reply.keys() & {b"errmsg", b"writeErrors", b"writeConcernError"}:
+            self.count("failed")
+        else:
+            self.count("completed" if time.monotonic() <= deadline else "late")
 
     async def finish(self, tasks: set[asyncio.Task[None]]) -> None:
         try:
@@ -105,4 +111,4 @@ async def measure(port: int, seconds: float) -> Rates:
             pending.add(task)
 
     await pool.finish(pending)
-    return Rates(peak, pool.rate("sent"), pool.rate("completed"), pool.rate("failed"))
+    return Rates(peak, pool.rate("sent"), pool.rate("completed"), pool.rate("late"), pool.rate("failed"))

@@ -86,12 +86,12 @@ def compare_tenants(systems: list[System], round_trip_ms: int, options: argparse
 
 
 def compare_overload(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> None:
-    figures = ["Peak, /s", "Sent, /s", "Completed, /s", "Failed, /s", "Completed over peak", "Elections"]
+    figures = ["Peak, /s", "Sent, /s", "Completed, /s", "Late, /s", "Failed, /s", "Completed over peak", "Elections"]
     print_header(["Overloaded system"], figures)
 
     for system in clusters.in_turn(systems):
         rates, elections = Run(system, round_trip_ms, options.seconds, options.follower_reads).measure_overload()
-        numbers = [rates.peak, rates.sent, rates.completed, rates.failed, rates.completed / rates.peak]
+        numbers = [rates.peak, rates.sent, rates.completed, rates.late, rates.failed, rates.completed / rates.peak]
         print_row([system.name, *map(figure, numbers), str(elections)])
 
 
