@@ -8,7 +8,6 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 
 use super::apply;
-use super::change_deltas::ChangeChains;
 use super::command::Op;
 use super::feed::{self, ChangeFeed};
 use super::model::{
@@ -70,8 +69,6 @@ struct Inner {
     scan_cache: Mutex<ScanCache>,
     /// See [`Stage::digests`]; taken after `writer`.
     digests: Mutex<DigestCache>,
-    /// Taken after `writer`.
-    change_chains: Mutex<ChangeChains>,
     /// See [`Stage::has_system_garbage`].
     has_system_garbage: AtomicBool,
     /// The writes since the last [`State::reclaim_owed`].
@@ -111,7 +108,6 @@ impl State {
             gaps: Mutex::default(),
             scan_cache: Mutex::default(),
             digests: Mutex::default(),
-            change_chains: Mutex::default(),
             has_system_garbage,
             unreclaimed: Mutex::default(),
             highest_ids: Mutex::default(),
@@ -307,12 +303,11 @@ impl State {
         let checks = std::mem::take(&mut stage.checks);
         let mut scrub = std::mem::take(&mut stage.scrub);
         let have_users_changed = !Arc::ptr_eq(&view.core.users, &stage.core.users);
-        let (mut batch, view) = stage.finish();
+        let (batch, view) = stage.finish();
         debug_assert!(batch.get(&keys::meta(META_APPLIED)).is_some(), "the position is stored with its writes");
 
         let rev = view.rev();
         let changes = feed::distinct_records(&batch);
-        self.0.change_chains.lock().shorten(&mut batch, &self.0.store, &view)?;
         scrub.note_writes(&batch);
         self.0.unreclaimed.lock().add(&batch);
         self.0.store.apply(batch)?;

@@ -37,7 +37,7 @@
 //! - `model`: the stored types and their encodings; `command`: the commands and their encoding
 //! - `view`, `pins`: the in-memory state at one revision, and the revisions that readers hold
 //! - `footprint`: whether an unapplied command can change the result of a read
-//! - `versions`: finds the versions of a document and expands deltas; `change_deltas`: deltas in the change log
+//! - `versions`: finds the versions of a document and expands deltas
 //! - `positions`, `timeline`: caches of the ranks of documents and the times of revisions
 //! - `vectors`: the cache of quantized vectors
 //! - `stage`: buffers the writes of consecutive entries; `apply`: executes commands on a stage
@@ -48,7 +48,6 @@
 //! - `salvage`: builds a state from the readable records of corrupt ones
 
 mod apply;
-mod change_deltas;
 mod command;
 mod feed;
 mod footprint;

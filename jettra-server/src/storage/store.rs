@@ -140,11 +140,6 @@ impl Store {
         self.keep(self.cold_reads.run(self.engine.is_busy(), || self.engine.get(key)))
     }
 
-    /// The value of `key`, if no checkpoint has begun to write it.
-    pub(crate) fn unwritten(&self, key: &[u8]) -> Option<Bytes> {
-        self.buffer.read().fresh.get(key)?.value().cloned()
-    }
-
     /// See [`Engine::is_in_memory`].
     pub fn is_in_memory(&self) -> bool {
         self.engine.is_in_memory()

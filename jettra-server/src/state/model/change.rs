@@ -12,8 +12,6 @@
 //!
 //! From [`crate::feature::SCHEMA_EVENTS`] on, a `bson` database also has operation 17, with an empty id and a detail.
 //!
-//! A large detail may be stored as a delta (`state/change_deltas.rs`).
-//!
 //! A purge redacts a record: it becomes the deletion of an empty id, with only the time as its detail.
 
 use bytes::Bytes;

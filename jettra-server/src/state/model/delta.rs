@@ -77,11 +77,7 @@ fn next_match(target: &[u8], base: &[u8], allowance: &mut usize) -> Option<(usiz
 
 /// The delta that turns `base` into `target`, if it saves at least a quarter.
 pub(super) fn encode(target: &[u8], base: &[u8]) -> Option<Vec<u8>> {
-    encode_within(target, base, target.len() / 4 * 3)
-}
-
-/// The delta that turns `base` into `target`, if it takes about `max_bytes` at most.
-pub fn encode_within(target: &[u8], base: &[u8], max_bytes: usize) -> Option<Vec<u8>> {
+    let max_bytes = target.len() / 4 * 3;
     let mut allowance = MAX_PASSES * base.len();
     let (mut out, mut rest, mut offset) = (Vec::with_capacity(64), target, 0);
     let (mut literal, mut skipped) = (0, 0);
@@ -102,7 +98,7 @@ pub fn encode_within(target: &[u8], base: &[u8], max_bytes: usize) -> Option<Vec
 }
 
 /// The `length` bytes that `delta` makes of `base`; `None` if the three do not belong together.
-pub fn decode(mut delta: &[u8], base: &[u8], length: usize) -> Option<Vec<u8>> {
+pub(super) fn decode(mut delta: &[u8], base: &[u8], length: usize) -> Option<Vec<u8>> {
     let mut out = Vec::with_capacity(length.min(base.len() + delta.len()));
     while !delta.is_empty() && out.len() <= length {
         let literal = take_number(&mut delta)? as usize;

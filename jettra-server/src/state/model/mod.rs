@@ -28,7 +28,7 @@ mod chain;
 mod change;
 mod clock_errors;
 mod cluster;
-pub(super) mod delta;
+mod delta;
 mod digest;
 mod drops;
 mod entry;

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use jettra_client::wire::Position;
 
 use crate::document::ValueModel;
-use crate::state::change_deltas;
 use crate::state::machine::State;
 use crate::state::model::{Change, Changed, Envelope, Halt, id_text, made_at, named_at, position_of, system};
 use crate::state::versions::Versions;
@@ -176,7 +175,7 @@ impl State {
 
             let (collection, of_record) = Changed::decode(&key, &value)?;
             let share = value.len() / of_record.len();
-            for mut changed in of_record.into_iter().filter(|changed| changed.position > after) {
+            for changed in of_record.into_iter().filter(|changed| changed.position > after) {
                 let position = changed.position;
                 if changed.names().any(|(db, col)| wanted(db, col)) && may(collection, &changed) {
                     if is_purged(collection, &changed) {
@@ -184,14 +183,6 @@ impl State {
                             oldest: view.meta.redacted_below().max(view.meta.changes_floor) - 1,
                         });
                     }
-                    if let Some(detail) = &mut changed.detail
-                        && !change_deltas::expand_detail(self.store(), &key, &value, detail)?
-                    {
-                        let oldest = self.oldest_change_position().unwrap_or(0).max(position.rev);
-                        return Ok(Changes::Compacted { oldest });
-                    }
-                    let share = share.max(changed.detail.as_ref().map_or(0, Bytes::len));
-
                     let version = match &changed.change {
                         Change::Saved { id } => Versions::of(self.store(), collection, id).written_at(position.rev)?,
                         _ => None,

@@ -15,7 +15,6 @@ use bytes::Bytes;
 use crate::document::DatabaseName;
 use crate::feature;
 use crate::planted::{self, Bug};
-use crate::state::change_deltas;
 use crate::state::machine::State;
 use crate::state::model::{
     CLUSTER_DOC, Envelope, Halt, Lives, META_APPLIED, META_FORMAT, Meta, STATE_FORMAT, Stats, StoredVersion, Verdict,
@@ -185,11 +184,7 @@ impl Export {
         let within = match key.first().copied() {
             Some(keys::GARBAGE) => number(1)? <= rev,
             Some(keys::EXPIRY) => number(9)? <= rev,
-            Some(keys::CHANGES) if (self.pin.view().meta.changes_floor..=rev).contains(&number(1)?) => {
-                let record = change_deltas::for_snapshot(&self.store, &key, value, rev)?;
-                return Ok(Some((key, record)));
-            }
-            Some(keys::CHANGES) => false,
+            Some(keys::CHANGES) => (self.pin.view().meta.changes_floor..=rev).contains(&number(1)?),
             Some(keys::CURRENT) => {
                 let collection = keys::collection(&key).ok_or_else(broken)?;
                 if !self.collections.contains(&collection) {

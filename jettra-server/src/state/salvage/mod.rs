@@ -159,7 +159,7 @@ impl Builder<'_> {
                     (keys::HISTORY, Some((collection, id, _))) => {
                         collections.contains(&collection) && self.has_history(collection, id)?
                     }
-                    // Any version of a change record will do, and transactions in the log are validated against it.
+                    // A change is never rewritten, and transactions in the log are validated against it.
                     (keys::CHANGES, _) => true,
                     _ => space != keys::HISTORY && remnant.is_certain,
                 };
