@@ -7,8 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::{Condition, Filter, MeteredFilter, Test};
 use crate::document::expression::Expression;
 use crate::document::parse_limits::ParseLimits;
+use crate::document::path::Path;
 use crate::document::steps::StepBudget;
-use crate::document::{Collation, Environment, ValueModel, date_literal, json};
+use crate::document::{Collation, Environment, Value, ValueModel, date_literal, json};
 use crate::error::Result;
 use crate::feature;
 
@@ -32,6 +33,29 @@ impl LoggedFilter {
     /// As [`MeteredFilter::parse`].
     pub fn parse(&self, level: u64, model: ValueModel, budget: &StepBudget) -> Result<MeteredFilter> {
         MeteredFilter::parse(self.json.as_bytes(), &self.environment, level, model, budget)
+    }
+
+    /// The operands, if the text is exactly one equality for each of `paths` with a plain string or a small integer.
+    ///
+    /// If one such filter parses, all do: for the same steps per byte, and with these [`Filter::scalar_equalities`].
+    pub(crate) fn lookup_operands(&self, paths: &[Path], model: ValueModel) -> Option<Vec<Value<'_>>> {
+        if self.json.len() > MAX_LOOKUP_BYTES || !self.environment.is_default() {
+            return None;
+        }
+        if self.json.bytes().any(|byte| byte < b' ' || byte == b'\\') {
+            return None;
+        }
+
+        let mut fields = json::Fields::of_object(self.json.as_bytes()).ok().filter(|_| !self.json.ends_with(",}"))?;
+        let mut operands = Vec::with_capacity(paths.len());
+        for path in paths {
+            let (name, operand) = fields.next_raw().ok()??;
+            if name != path.text().as_bytes() || !is_plain_equality(path, operand, model) {
+                return None;
+            }
+            operands.push(model.value(operand));
+        }
+        fields.next_raw().ok()?.is_none().then_some(operands)
     }
 }
 
@@ -83,16 +107,26 @@ fn is_restored(json: &[u8], environment: &Environment, level: u64, model: ValueM
 
 /// Whether a filter only compares fields with strings and small integers, which every level restores.
 fn is_lookup(test: &Test, json: &[u8], model: ValueModel) -> bool {
-    let is_plain = |test: &Test| {
-        let Test::At(path, Condition::Equal(operand)) = test else { return false };
-        let is_integer = operand.bytes().len() <= 9 && operand.bytes().iter().all(u8::is_ascii_digit);
-        // In a `json` database, the parser converts a number that is compared with `_id`.
-        !path.text().contains('$')
-            && (operand.bytes().starts_with(b"\"") || (is_integer && (model.is_bson() || !path.is_id())))
+    let is_plain = |test: &Test| match test {
+        Test::At(path, Condition::Equal(operand)) => is_plain_equality(path, operand.bytes(), model),
+        _ => false,
     };
 
     let conditions = if let Test::All(tests) = test { &tests[..] } else { std::slice::from_ref(test) };
     json.len() <= MAX_LOOKUP_BYTES && conditions.iter().all(is_plain)
+}
+
+/// Whether the parser takes `{path: operand}` as it is written.
+fn is_plain_equality(path: &Path, operand: &[u8], model: ValueModel) -> bool {
+    match operand {
+        _ if path.text().contains('$') => false,
+        [b'"', ..] => true,
+        // In a `json` database, the parser converts a number that is compared with `_id`.
+        _ if model.is_json() && path.is_id() => false,
+        [b'0'] => true,
+        [b'1'..=b'9', rest @ ..] => rest.len() < 9 && rest.iter().all(u8::is_ascii_digit),
+        _ => false,
+    }
 }
 
 /// Whether an operand is data, such as the key of a join, that would be parsed as a date literal.
@@ -131,7 +165,6 @@ mod tests {
     use super::*;
     use crate::document::Collate;
     use crate::document::filter::Operand;
-    use crate::document::path::Path;
 
     const MODEL: ValueModel = ValueModel::Json;
 
