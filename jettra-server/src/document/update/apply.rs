@@ -85,6 +85,14 @@ impl Changes {
                 None => Outcome::Kept,
                 Some(((_, change), is_there)) => {
                     *is_there = true;
+                    // An array that grows is often most of its document, so it is copied only once.
+                    if let Change::Here { action: Action::Push(push), .. } = change
+                        && push.extends(field.value)
+                    {
+                        push.append(object.raw_key(field.raw_key()), field.value);
+                        is_changed = true;
+                        continue;
+                    }
                     change.outcome(Some(context.update.model.value(field.value)), context)?
                 }
             };

@@ -57,8 +57,21 @@ impl Push {
         self.order.is_some()
     }
 
+    fn only_appends(&self) -> bool {
+        self.position.is_none() && self.order.is_none() && self.slice.is_none()
+    }
+
+    /// Whether `old` is an array that [`Self::append`] turns into the result.
+    pub fn extends(&self, old: &[u8]) -> bool {
+        self.only_appends() && !self.values.is_empty() && old.starts_with(b"[")
+    }
+
+    pub fn append(&self, out: &mut Vec<u8>, old: &[u8]) {
+        write_appended(out, old, self.values.iter().map(|value| &**value));
+    }
+
     pub fn outcome<'a>(&'a self, old: Value<'a>, collation: &Collation) -> Result<Outcome<'a>> {
-        if self.position.is_none() && self.order.is_none() && self.slice.is_none() {
+        if self.only_appends() {
             return Ok(appended(&old, self.values.iter().map(|value| &**value)));
         }
         let mut all: Vec<Value<'_>> = old.elements().collect();
@@ -108,7 +121,12 @@ fn appended<'a>(old: &[u8], values: impl Iterator<Item = &'a [u8]>) -> Outcome<'
         return Outcome::Kept;
     }
     let mut out = buffer_for(old);
-    let mut array = ArrayWriter::new(&mut out);
+    write_appended(&mut out, old, values);
+    Outcome::Set(Cow::Owned(out))
+}
+
+fn write_appended<'a>(out: &mut Vec<u8>, old: &[u8], values: impl Iterator<Item = &'a [u8]>) {
+    let mut array = ArrayWriter::new(out);
     if let Some(elements) =
         old.strip_prefix(b"[").and_then(|rest| rest.strip_suffix(b"]")).filter(|all| !all.is_empty())
     {
@@ -116,7 +134,6 @@ fn appended<'a>(old: &[u8], values: impl Iterator<Item = &'a [u8]>) -> Outcome<'
     }
     values.for_each(|value| array.push(value));
     array.end();
-    Outcome::Set(Cow::Owned(out))
 }
 
 /// What `$addToSet` adds where no equal element is there: each value once, with the bytes of its order.

@@ -74,6 +74,16 @@ mod tests {
 
     proptest! {
         #[test]
+        fn an_append_is_an_insertion_at_the_end(old in r#"1|\[\]|\[1(,"x")?\]"#, added in r"(2(,\[3\])?)?") {
+            let document = format!(r#"{{"a":{old},"b":0}}"#);
+            let [appended, inserted] = ["", r#","$position":9"#].map(|position| {
+                let text = format!(r#"{{"$push":{{"a":{{"$each":[{added}]{position}}}}}}}"#);
+                Update::parse(text.as_bytes(), ValueModel::Bson).unwrap().apply(document.as_bytes(), 0).ok()
+            });
+            prop_assert_eq!(appended, inserted);
+        }
+
+        #[test]
         fn the_depth_limit_is_that_of_an_unmetered_update(stored in 1..99_usize, operand in 1..98_usize, names in 1..33_usize) {
             let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
             let document = format!(r#"{{"a":{}}}"#, nested(stored));
