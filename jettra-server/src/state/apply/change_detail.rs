@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use bytes::Bytes;
+
 use super::size_limits::describe_update;
 use crate::document::Value;
 use crate::document::compose::ObjectWriter;
@@ -47,16 +49,19 @@ impl<'a> Detail<'a> {
         Some(out)
     }
 
+    /// The whole record, given its encoding with an empty detail as `header`.
     /// `updated` is the previous version, if the change is an update.
     pub fn of_bson(
         &self,
         stage: &mut Stage<'_>,
+        header: &[u8],
         operation: &str,
         document: Value<'_>,
         updated: Option<Value<'_>>,
         keeps_document: bool,
-    ) -> Vec<u8> {
+    ) -> Bytes {
         let mut out = Vec::with_capacity(512);
+        out.extend_from_slice(header);
         let mut object = ObjectWriter::new(&mut out);
         push_string(object.key("op"), operation);
         object.key("_id").extend_from_slice(document.member("_id").map_or(b"null", Value::bytes));
@@ -68,7 +73,9 @@ impl<'a> Detail<'a> {
             object.key("doc").extend_from_slice(&document);
         }
         self.finish(object);
-        out
+
+        // The write buffer does not count spare capacity. A record with one large value has almost none.
+        if out.capacity() - out.len() <= out.len() / 64 { out.into() } else { Bytes::copy_from_slice(&out) }
     }
 
     fn finish(&self, mut object: ObjectWriter<'_>) {

@@ -195,11 +195,14 @@ pub(super) fn delete(
     // The detail is stored, so expiry must keep reading `_id` as plain JSON.
     let model = if is_expired { ValueModel::Json } else { ValueModel::Bson };
     let detail = Detail::new(stage, collection, Some(&old));
-    let detail = match old.body().filter(|_| is_bson) {
-        Some(old) => Some(detail.of_bson(stage, "delete", model.value(old), None, false)),
-        None => detail.of_json(),
-    };
-    stage.note_with_detail(collection, (db, col), &change, detail.as_deref());
+    match old.body().filter(|_| is_bson) {
+        Some(old) => {
+            let header = change.encode(collection, db, col, Some(&[]));
+            let record = detail.of_bson(stage, &header, "delete", model.value(old), None, false);
+            stage.note_encoded(record);
+        }
+        None => stage.note_with_detail(collection, (db, col), &change, detail.of_json().as_deref()),
+    }
     Ok(Some(old.body().map_or(0, Bytes::len)))
 }
 
@@ -339,8 +342,9 @@ fn one(
     };
     // The same entry may evict the document.
     let keeps_document = is_superseded || (detail.is_capped && !existed);
-    let detail = detail.of_bson(stage, operation, model.value(&body), updated, keeps_document);
-    stage.note_with_detail(collection, place, &Change::Saved { id: id.to_string() }, Some(&detail));
+    let header = Change::Saved { id: id.to_string() }.encode(collection, place.0, place.1, Some(&[]));
+    let record = detail.of_bson(stage, &header, operation, model.value(&body), updated, keeps_document);
+    stage.note_encoded(record);
     Ok(written)
 }
 

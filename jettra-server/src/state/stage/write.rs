@@ -101,10 +101,14 @@ impl Stage<'_> {
         change: &Change,
         detail: Option<&[u8]>,
     ) {
+        self.note_encoded(change.encode(collection, db, col, detail));
+    }
+
+    /// Appends the record of one change to the change log.
+    pub fn note_encoded(&mut self, record: Bytes) {
         self.end_saves();
         let n = self.next_change();
-        let value = change.encode(collection, db, col, detail);
-        self.create(keys::short_change(self.rev, n), value);
+        self.create(keys::short_change(self.rev, n), record);
     }
 
     /// Appends a save to the change log, in the same record as the preceding saves if possible.

@@ -24,6 +24,9 @@ use crate::storage::{Batch, Order, Result, keys};
 /// Level 0 is compressed only in a store of at least this many tables. In a smaller one, CPU time is the scarcer resource.
 const COMPRESSED_FROM_TABLES: u64 = 64;
 
+/// A value of this size is passed to the table writer without a copy.
+const MIN_SHARED_BYTES: usize = 4 << 10;
+
 /// Consecutive keys of a batch.
 struct Stretch<'a> {
     first: &'a [u8],
@@ -79,6 +82,9 @@ fn copy<'a>(writes: impl Iterator<Item = (&'a [u8], &'a Write)>, writer: &mut Ru
     for (key, write) in writes {
         let key = copied(key, &mut keys);
         writer.add(match write.value() {
+            Some(value) if value.len() >= MIN_SHARED_BYTES => {
+                InternalValue::from_components(key, value.clone(), 0, ValueType::Value)
+            }
             // A copy is freed soon. Sharing the value would allocate a counter that lives as long as the batch.
             Some(value) => InternalValue::from_components(key, copied(value, &mut values), 0, ValueType::Value),
             None => InternalValue::from_components(key, &[][..], 0, ValueType::Tombstone),
