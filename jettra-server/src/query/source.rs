@@ -144,6 +144,11 @@ pub trait Source: Send + Sync {
     /// So many documents are about to be asked for, in the order of their ids: they may be read together.
     fn announce(&self, _documents: usize) {}
 
+    /// These documents are about to be asked for, in this order: they may be looked up together.
+    fn gather(&self, _ids: &[&str]) -> Result<()> {
+        Ok(())
+    }
+
     /// If reads are recorded for later validation: the stored data, which the planner can probe without that.
     fn unrecorded(&self) -> Option<Arc<dyn Source>> {
         None

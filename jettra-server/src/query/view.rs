@@ -131,6 +131,10 @@ impl Source for Pinned {
         self.view.announce(documents);
     }
 
+    fn gather(&self, ids: &[&str]) -> Result<()> {
+        self.view.gather(ids).map_err(failed)
+    }
+
     fn at_positions(&self, positions: &[u64], budget: &Budget) -> Result<Option<Vec<String>>> {
         self.view.ids_at(positions, &|| budget.step())
     }

@@ -78,6 +78,21 @@ pub type Result<T, E = StorageError> = std::result::Result<T, E>;
 /// A key and its value.
 pub type Pair = (Bytes, Bytes);
 
+/// The result of looking up several keys together.
+#[derive(Debug)]
+pub struct Gathered {
+    /// One for each key. `None` leaves the key to a single lookup, whether it exists or not.
+    pub values: Vec<Option<Bytes>>,
+    /// The number of blocks that were searched. It is small if the keys are adjacent.
+    pub blocks: usize,
+}
+
+impl Gathered {
+    fn none(keys: usize) -> Gathered {
+        Gathered { values: vec![None; keys], blocks: 0 }
+    }
+}
+
 /// The store failed or is damaged: a halt, never an answer.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("storage at {}: {what}", .path.display())]
@@ -206,6 +221,11 @@ pub enum Order {
 pub trait Engine: Send + Sync + 'static {
     /// The value of `key`.
     fn get(&self, key: &[u8]) -> Result<Option<Bytes>>;
+
+    /// The values of those keys that are cheaper to look up together.
+    fn gather(&self, keys: &[&[u8]]) -> Result<Gathered> {
+        Ok(Gathered::none(keys.len()))
+    }
 
     /// The first pairs between the bounds, in `order`, as many as `limit` allows: fewer mean that there are no more.
     fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>>;

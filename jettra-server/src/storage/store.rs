@@ -25,8 +25,8 @@ use super::parallel::Cores;
 use super::probe::{Probe, TreeBug};
 use super::scan::Scan;
 use super::{
-    Backlog, ChunkLimit, Engine, FileCheck, Garbage, MANY_TOMBSTONES, Order, Pair, Result, StorageError, Throttle,
-    Urgency, is_empty_range, keys,
+    Backlog, ChunkLimit, Engine, FileCheck, Garbage, Gathered, MANY_TOMBSTONES, Order, Pair, Result, StorageError,
+    Throttle, Urgency, is_empty_range, keys,
 };
 use crate::sys::supervise::DropGuard;
 
@@ -138,6 +138,28 @@ impl Store {
             }
         }
         self.keep(self.cold_reads.run(self.engine.is_busy(), || self.engine.get(key)))
+    }
+
+    /// See [`Engine::gather`].
+    pub fn gather(&self, keys: &[&[u8]]) -> Result<Gathered> {
+        self.works()?;
+        let mut all = Gathered::none(keys.len());
+        let mut stored = Vec::with_capacity(keys.len());
+
+        // As in `get`, the buffer comes first, because a checkpoint moves its writes to the engine.
+        let buffer = self.buffer.read();
+        for (n, key) in keys.iter().enumerate() {
+            match buffer.fresh.get(key).or_else(|| buffer.frozen.as_ref()?.get(key)) {
+                Some(write) => all.values[n] = write.value().cloned(),
+                None => stored.push(n),
+            }
+        }
+        drop(buffer);
+
+        let stored_keys: Vec<_> = stored.iter().map(|n| keys[*n]).collect();
+        let Gathered { values, blocks } = self.keep(self.cold_reads.run(false, || self.engine.gather(&stored_keys)))?;
+        stored.into_iter().zip(values).for_each(|(n, value)| all.values[n] = value);
+        Ok(Gathered { blocks, ..all })
     }
 
     /// See [`Engine::is_in_memory`].

@@ -240,6 +240,12 @@ impl CollectionView {
         self.near.lock().announce(documents);
     }
 
+    /// Looks up documents together that will be read next, in this order.
+    pub(crate) fn gather(&self, ids: &[&str]) -> Result<(), Halt> {
+        let Some(collection) = self.collection else { return Ok(()) };
+        Ok(self.near.lock().gather(self.state.store(), collection, ids)?)
+    }
+
     pub fn document(&self, id: &str) -> Result<Option<Bytes>, Halt> {
         Ok(self.document_with_rev(id)?.map(|(_, body)| body))
     }

@@ -1,11 +1,13 @@
 //! Adaptive read-ahead for lookups by id. It helps if the ids are adjacent, as they often are in an index on a time.
+//! Scattered ids are gathered instead, if the reader knows them in advance.
 
+use std::collections::VecDeque;
 use std::ops::Bound;
 
 use bytes::Bytes;
 
 use crate::storage::keys::{self, CollectionId};
-use crate::storage::{ChunkLimit, Order, Pair, Result, Store};
+use crate::storage::{ChunkLimit, Gathered, Order, Pair, Result, Store};
 
 /// The initial number of documents to read ahead. It doubles while they are used, up to [`MOST`].
 const FIRST: usize = 8;
@@ -16,6 +18,10 @@ const PATIENCE: u32 = 4;
 /// The lookups against the direction of a read-ahead that leave it in place. The newest documents come in descending
 /// order, but their ties in ascending order.
 const MAX_BACKWARD: u32 = 16;
+/// From this many gathered documents per block on, a read-ahead is tried.
+const DENSE_PER_BLOCK: usize = 4;
+/// A larger record is not retained before its lookup.
+const MAX_GATHERED_BYTES: usize = 16 << 10;
 
 /// The read-ahead buffer and its hit statistics.
 #[derive(Debug)]
@@ -35,6 +41,10 @@ pub(super) struct Near {
     backward: u32,
     /// The announced lookups that remain.
     announced: usize,
+    /// Records in the order of their expected lookups.
+    gathered: VecDeque<(keys::ShortKey, Bytes)>,
+    /// Whether the last gathered documents lay in few blocks, or in none.
+    is_dense: bool,
 }
 
 impl Default for Near {
@@ -49,6 +59,8 @@ impl Default for Near {
             order: Order::Ascending,
             backward: 0,
             announced: 0,
+            gathered: VecDeque::new(),
+            is_dense: false,
         }
     }
 }
@@ -62,9 +74,36 @@ impl Near {
         }
     }
 
+    /// Looks up documents together that will be asked for next, in this order, unless the read-ahead serves them.
+    pub fn gather(&mut self, store: &Store, collection: CollectionId, ids: &[&str]) -> Result<()> {
+        let reads_ahead = self.is_dense && self.patience == PATIENCE;
+        if reads_ahead || store.cold_reads().are_likely() {
+            return Ok(());
+        }
+
+        let wanted: Vec<_> = ids.iter().map(|id| keys::short_current(collection, id)).collect();
+        let Gathered { values, blocks } = store.gather(&Vec::from_iter(wanted.iter().map(|key| &key[..])))?;
+        self.gathered.clear();
+        self.gathered.reserve(ids.len());
+        for (key, value) in wanted.into_iter().zip(values) {
+            self.gathered.extend(value.filter(|value| value.len() <= MAX_GATHERED_BYTES).map(|value| (key, value)));
+        }
+
+        self.is_dense = self.gathered.len() >= DENSE_PER_BLOCK * blocks;
+        if let Some((first, _)) = self.gathered.front().filter(|_| self.is_dense && self.patience == PATIENCE) {
+            self.anchor.clone_from(first);
+            self.wait = 0;
+        }
+        Ok(())
+    }
+
     /// The record of a document, now or at the last read-ahead.
     pub fn get(&mut self, store: &Store, collection: CollectionId, id: &str) -> Result<Option<Bytes>> {
         self.announced = self.announced.saturating_sub(1);
+        if self.gathered.front().is_some_and(|(key, _)| keys::is_current(key, collection, id)) {
+            return Ok(self.gathered.pop_front().map(|(_, value)| value));
+        }
+
         // The next document in either direction.
         let places = [self.used + 1, self.read.len().wrapping_sub(self.used + 2)];
         let next = places

@@ -17,7 +17,7 @@ const END_MARKER: u8 = 255;
 /// The types of entries that have no value.
 const TOMBSTONE: u8 = 1;
 const WEAK_TOMBSTONE: u8 = 2;
-const CACHE_LINE_BYTES: usize = 64;
+pub(super) const CACHE_LINE_BYTES: usize = 64;
 const MAX_PREFETCHED_LINES: usize = 256;
 
 /// A data block or an index block.
@@ -179,17 +179,20 @@ impl Block {
         Some(self.data)
     }
 
-    /// The first entry of `key` in a data block, which is its newest version.
-    fn find(&self, key: &[u8]) -> Option<Entry> {
+    /// Whether `key` is that of an entry of this block.
+    #[inline(always)]
+    pub fn has_key(&self, entry: &Entry, key: &[u8]) -> bool {
         let data = &self.data[..];
-        let is_wanted = |entry: &Entry| {
-            // Most keys differ in their last byte, which saves a call of `memcmp`.
-            entry.prefix.len() + entry.suffix.len() == key.len()
-                && (entry.suffix.is_empty() || key.last() == Some(&data[entry.suffix.end - 1]))
-                && key.ends_with(&data[entry.suffix.clone()])
-                && key.starts_with(&data[entry.prefix.clone()])
-        };
+        // Most keys differ in their last byte, which saves a call of `memcmp`.
+        entry.prefix.len() + entry.suffix.len() == key.len()
+            && (entry.suffix.is_empty() || key.last() == Some(&data[entry.suffix.end - 1]))
+            && key.ends_with(&data[entry.suffix.clone()])
+            && key.starts_with(&data[entry.prefix.clone()])
+    }
 
+    /// The first entry of `key` in a data block, which is its newest version.
+    pub fn find(&self, key: &[u8]) -> Option<Entry> {
+        let is_wanted = |entry: &Entry| self.has_key(entry, key);
         let n = self.search(|other| other < key);
         match self.group(n).find(is_wanted) {
             None if n + 1 < self.restarts => self.group(n + 1).next().filter(is_wanted),

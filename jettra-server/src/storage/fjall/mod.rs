@@ -7,6 +7,7 @@
 //! - `block`, `cursor`: decode blocks and merge runs; `split`: cuts a range into parts for a parallel scan
 //! - `table`, `run`, `tables`: one table, a run, and reads over all runs; `extents`: the runs that a read can skip
 //! - `pinning`: filters and indexes that are too large for the cache; `key_index`: the index for point lookups
+//! - `gather`: several point lookups together
 //! - `verify`: checks the files
 //! - `tree`, [`manifest`]: the current list of tables, in memory and on disk
 //! - `writer`: writes tables; `checkpoint`: writes a batch
@@ -34,6 +35,7 @@ mod cursor_tests;
 mod extents;
 mod failure;
 mod garbage;
+mod gather;
 mod key_index;
 mod manifest;
 mod merge;
@@ -81,8 +83,8 @@ use self::tombstones::DeletedRanges;
 use self::tree::Tree;
 use super::probe::Point;
 use super::{
-    Backlog, Batch, ChunkLimit, Engine, FileCheck, Garbage, MANY_TOMBSTONES, Order, Pair, Result, StorageError,
-    Urgency, is_empty_range, keys,
+    Backlog, Batch, ChunkLimit, Engine, FileCheck, Garbage, Gathered, MANY_TOMBSTONES, Order, Pair, Result,
+    StorageError, Urgency, is_empty_range, keys,
 };
 use crate::sys::fd_limit;
 
@@ -194,6 +196,13 @@ impl Engine for FjallEngine {
             return Ok(None);
         }
         self.tree.read("get", |tables| tables::value(tables.runs_for(Bound::Included(key), Bound::Included(key)), key))
+    }
+
+    fn gather(&self, keys: &[&[u8]]) -> Result<Gathered> {
+        if keys.iter().any(|key| key.len() > LONGEST_KEY) {
+            return Ok(Gathered::none(keys.len()));
+        }
+        self.tree.read("get", |tables| gather::gather(tables, keys))
     }
 
     fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>> {

@@ -183,7 +183,12 @@ impl Table {
     }
 
     pub fn cached_block(&self, handle: BlockHandle) -> Option<Block> {
-        self.cache.get_block((TREE_ID, self.id()).into(), handle.offset()).map(Block::from)
+        self.cached_raw_block(handle).map(Block::from)
+    }
+
+    /// Like [`Table::cached_block`], without reading any of its bytes.
+    pub fn cached_raw_block(&self, handle: BlockHandle) -> Option<lsm_tree::table::Block> {
+        self.cache.get_block((TREE_ID, self.id()).into(), handle.offset())
     }
 
     /// Reads and verifies a block at this depth. An uncached read still takes an index block from the cache.
@@ -222,22 +227,27 @@ impl Table {
 
     /// The data block in which `key` would be, if the cache has it. The key must be within the range of the table.
     pub fn cached_block_of(&self, key: &[u8]) -> lsm_tree::Result<Option<Block>> {
+        Ok(self.locate(key)?.and_then(|handle| self.cached_block(handle)))
+    }
+
+    /// The location of the data block for a key within the range of the table, if its index is in memory.
+    pub fn locate(&self, key: &[u8]) -> lsm_tree::Result<Option<BlockHandle>> {
         if let Some((index, _)) = self.0.key_index.get() {
-            return Ok(self.cached_block(index.child_for(key)));
+            return Ok(Some(index.child_for(key)));
         }
 
-        let child = |index: &Block| self.cached_block(index.child(index.search(|last| last < key)));
+        let child = |index: &Block| index.child(index.search(|last| last < key));
         let index = match self.index_levels() {
             1 if self.keeps_root() => Some(self.root(Caching::Cached)?.into_owned()),
             1 => self.cached_block(self.regions.tli),
-            _ => return Ok(child(&*self.root(Caching::Cached)?).as_ref().and_then(child)),
+            _ => return Ok(self.cached_block(child(&*self.root(Caching::Cached)?)).as_ref().map(child)),
         };
         let Some(index) = index else { return Ok(None) };
 
         if let Some(memory) = self.file().folder.pins.reserve_key_index(self, index.data.len() as u64) {
             self.0.key_index.get_or_init(|| (KeyIndex::new(index.clone(), self.first_key()), memory));
         }
-        Ok(child(&index))
+        Ok(Some(child(&index)))
     }
 
     pub fn file(&self) -> &Arc<TableFile> {

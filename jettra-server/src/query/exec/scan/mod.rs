@@ -2,6 +2,7 @@
 //!
 //! - `reader`: documents, and the count of the work; `ranges`, `entries`: cursors over ids and over an index
 //! - `ordered`, `unordered`: paths that give the order, and paths that need a sort; `cutoff`: a sort with a limit
+//! - `lookahead`: documents that are looked up together
 //! - `natural`: a whole collection in insertion order
 //! - `race`: the choice between paths; `alternatives`: filters with a large `$or`
 //! - `covered`, `counted`: scans that read no documents
@@ -16,6 +17,7 @@ mod covered;
 mod cutoff;
 mod entries;
 mod index_keys;
+mod lookahead;
 mod natural;
 mod observed;
 mod ordered;
@@ -212,7 +214,7 @@ fn hits(reader: Arc<Reader>, path: &Access) -> Result<Items<Hit>> {
         }
         _ if let Some(direction) = path.natural_direction(&reader.scan.sort) => Ok(natural::hits(reader, direction)),
         Access::Documents { ids, .. } if path.is_ordered() => {
-            Ok(reader.verified(reader.screened_documents(ids.clone(), None), path))
+            Ok(lookahead::verified(&reader, reader.screened_documents(ids.clone(), None), path))
         }
         _ if path.is_ordered() => Ok(ordered::hits(&reader, path)),
         _ => Collector::new(reader, path).finish(),

@@ -8,8 +8,8 @@ use std::collections::{BinaryHeap, HashMap};
 use std::sync::Arc;
 
 use super::entries::Entries;
-use super::natural;
 use super::reader::{Hit, Pending, Reader, items};
+use super::{lookahead, natural};
 use crate::document::index_key::KEPT;
 use crate::document::{key_parts, order_key};
 use crate::error::Result;
@@ -29,7 +29,14 @@ const REMEMBERED_BYTES: usize = 128;
 
 /// The matching documents of an [ordered](Access::is_ordered) path.
 pub fn hits(reader: &Arc<Reader>, path: &Access) -> Items<Hit> {
-    reader.verified(candidates(reader, path), path)
+    let hits = candidates(reader, path);
+
+    // With conditions on the keys, the next hit may be far away.
+    let rejects_keys = |access: &Arc<IndexAccess>| !access.key_filters.is_empty() || access.alternatives.is_some();
+    if path.branches().iter().filter_map(Access::as_index).any(rejects_keys) {
+        return reader.verified(hits, path);
+    }
+    lookahead::verified(reader, hits, path)
 }
 
 /// The hits of an ordered path before [`Reader::verify`].

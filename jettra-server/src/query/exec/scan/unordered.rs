@@ -6,8 +6,8 @@ use bytes::Bytes;
 
 use super::alternatives::MIN_BRANCHES;
 use super::entries::{Entries, Step};
-use super::natural;
 use super::reader::{FETCH_COST, Hit, Pending, Reader, SCAN_COST};
+use super::{lookahead, natural};
 use crate::error::Result;
 use crate::query::logical::Demand;
 use crate::query::memory::Reservation;
@@ -167,7 +167,7 @@ impl Collector {
             }
             _ => reader.screened_documents([ALL_IDS].into(), cutoff.clone()),
         };
-        let hits = reader.verified(hits, &path);
+        let hits = lookahead::verified(&reader, hits, &path);
         if order.is_some() { Ok(hits) } else { reader.sorted_with(hits, cutoff.as_deref()) }
     }
 }
