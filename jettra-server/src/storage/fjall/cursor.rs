@@ -48,6 +48,8 @@ struct Cursor<'a> {
     path: Vec<(Block, usize)>,
     /// The remaining entries of the group. The current one is last.
     entries: Vec<Entry>,
+    /// Whether all of `entries` are known to precede the end of the range.
+    is_group_within: bool,
     key: Vec<u8>,
 }
 
@@ -63,7 +65,8 @@ impl<'a> Cursor<'a> {
     ) -> Result<Option<Self>> {
         let entries = Vec::with_capacity(GROUP_ENTRIES);
         let key = Vec::with_capacity(KEY_BYTES);
-        let mut cursor = Cursor { tables, rank, end, is_ascending, caching, path: Vec::new(), entries, key };
+        let mut cursor =
+            Cursor { tables, rank, end, is_ascending, caching, path: Vec::new(), entries, is_group_within: false, key };
 
         let is_wanted = |key: &[u8]| is_within(key, start, !is_ascending);
         cursor.descend(|block| block.search(|key| is_wanted(key) != is_ascending))?;
@@ -118,7 +121,7 @@ impl<'a> Cursor<'a> {
             return Ok(false);
         }
         self.load_key();
-        Ok(is_within(&self.key, self.end, self.is_ascending))
+        Ok(self.is_group_within || is_within(&self.key, self.end, self.is_ascending))
     }
 
     fn next_group(&mut self) -> Result<bool> {
@@ -141,6 +144,10 @@ impl<'a> Cursor<'a> {
             block.prefetch();
             if is_ascending { 0 } else { block.restarts - 1 }
         })?;
+
+        self.key.clear();
+        push_key(&mut self.key, &self.path[self.path.len() - 1].0.data, &self.entries[0]);
+        self.is_group_within = is_within(&self.key, self.end, is_ascending);
         Ok(true)
     }
 
@@ -226,7 +233,12 @@ impl<'a> MergedCursor<'a> {
         let mut newest = first.version();
         let mut newest_rank = first.rank;
         self.advance()?;
-        while let Some(other) = self.cursors.last().filter(|cursor| cursor.key[..] == keys[start..]) {
+
+        // Most keys differ in their last byte, which saves a call of `memcmp`.
+        let key = &keys[start..];
+        while let Some(other) =
+            self.cursors.last().filter(|cursor| cursor.key.last() == key.last() && cursor.key == key)
+        {
             let version = other.version();
             let by_seqno = version.seqno.cmp(&newest.seqno);
             self.is_misordered |= by_seqno.is_ne() && by_seqno == other.rank.cmp(&newest_rank);
