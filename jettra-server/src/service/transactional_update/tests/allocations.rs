@@ -43,9 +43,9 @@ fn parsing_planning_and_running_a_find() {
     };
 
     let cases = [
-        (200, 1, "db.c.find({number: 7})"),
-        (400, 3, "db.c.find({user: 7, status: 'done'}).sort({at: -1}).limit(3)"),
-        (400, 5, "db.c.aggregate([{$match: {$expr: {$eq: ['$user', 7]}}}, {$project: {number: 1}}])"),
+        (115, 1, "db.c.find({number: 7})"),
+        (265, 3, "db.c.find({user: 7, status: 'done'}).sort({at: -1}).limit(3)"),
+        (220, 5, "db.c.aggregate([{$match: {$expr: {$eq: ['$user', 7]}}}, {$project: {number: 1}}])"),
     ];
     let results = cases.map(|(limit, rows, text)| is_within(limit, text, || assert_eq!(find(text), rows)));
     assert!(!results.contains(&false));
@@ -67,14 +67,14 @@ fn encoding_and_applying_an_update() {
         extension: None,
     };
 
-    assert!(is_within(300, "update", || replica.apply(Op::Modify(Box::new(update.clone())), false).unwrap()));
+    assert!(is_within(85, "update", || replica.apply(Op::Modify(Box::new(update.clone())), false).unwrap()));
     assert_eq!(replica.execute("db.c.distinct('n', {number: 7})"), (RUNS + 1).to_string());
 }
 
 #[test]
 fn running_and_committing_a_transaction() {
     let mut replica = orders();
-    assert!(is_within(1_500, "transaction", || {
+    assert!(is_within(800, "transaction", || {
         let transaction = replica.begin();
         replica.run(&transaction, "db.c.find({number: 3})").unwrap();
         replica.run(&transaction, "db.c.updateOne({number: 7}, {$inc: {n: 1}})").unwrap();
