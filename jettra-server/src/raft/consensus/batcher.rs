@@ -4,20 +4,25 @@
 //! request, and append its single entry. A batch waits only for tasks that are ready to run, never for a timer.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 use openraft::alias::WriteResponderOf;
 use openraft::errors::Fatal;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
 use super::{Consensus, Raft};
 use crate::raft::log::Proposal;
 use crate::raft::types::TypeConfig;
 use crate::sys::task;
 
-/// With fewer unapplied entries, a proposal is unlikely to get company and goes to Raft immediately.
+/// Batching starts at this many unapplied entries. Until then, a proposal goes to Raft immediately.
 const MIN_UNAPPLIED: u64 = 2;
 /// How often a growing batch lets the other tasks run.
-const MAX_YIELDS: u64 = 4;
+const MAX_YIELDS: u64 = 12;
+/// A batch of this age yields no more, because the other tasks may be slow.
+const MAX_AGE: Duration = Duration::from_millis(8);
 
 type Responder = WriteResponderOf<TypeConfig>;
 type Batch = Vec<(Proposal, Option<Responder>)>;
@@ -27,6 +32,8 @@ type Batch = Vec<(Proposal, Option<Responder>)>;
 pub(super) struct Batcher {
     /// `None` unless [`Batcher::flush`] is running.
     waiting: Mutex<Option<Batch>>,
+    /// Whether the last batch had several proposals. Their clients tend to return together, when all entries are applied.
+    was_shared: AtomicBool,
 }
 
 impl Consensus {
@@ -50,7 +57,8 @@ impl Consensus {
 
     fn is_busy_leader(&self) -> bool {
         let (_, next_index) = self.log.bounds();
-        next_index > self.applied_index() + MIN_UNAPPLIED && self.raft.is_leader()
+        let has_backlog = next_index > self.applied_index() + MIN_UNAPPLIED;
+        (has_backlog || self.batcher.was_shared.load(Ordering::Relaxed)) && self.raft.is_leader()
     }
 }
 
@@ -59,6 +67,7 @@ impl Batcher {
     async fn flush(self: Arc<Self>, raft: Raft) {
         loop {
             let batch = self.gather().await;
+            self.was_shared.store(batch.len() > 1, Ordering::Relaxed);
             // If Raft has stopped, the proposers learn it from their dropped responders.
             raft.write_many(batch).await.ok();
 
@@ -72,10 +81,11 @@ impl Batcher {
     /// Takes the batch once it has stopped growing.
     async fn gather(&self) -> Batch {
         let count = || self.waiting.lock().as_ref().map_or(0, Vec::len);
+        let started = Instant::now();
         for _ in 0..MAX_YIELDS {
             let before = count();
             tokio::task::yield_now().await;
-            if count() == before {
+            if count() == before || started.elapsed() >= MAX_AGE {
                 break;
             }
         }

@@ -18,16 +18,31 @@ type Request = AppendEntriesRequest<TypeConfig>;
 const MAX_DELAY: Duration = Duration::from_millis(1);
 /// Notices wait only after this many consecutive requests with entries have each arrived within [`MAX_DELAY`].
 const MIN_STREAK: u32 = 8;
+/// A request with this many entries shows that clients write concurrently.
+const MIN_BUSY_ENTRIES: usize = 4;
 
 /// The recent pace of one replication stream.
 #[derive(Default)]
 pub struct CommitNotices {
     streak: u32,
+    /// The number of entries in the previous request.
+    last_entries: usize,
 }
 
 impl CommitNotices {
     /// The next request to send, when none is in flight.
     pub async fn next(&mut self, input: &mut (impl FusedStream<Item = Request> + Unpin)) -> Option<Request> {
+        // On a busy leader, the proposals that are ready to run then share this request and the follower's fsync.
+        if self.last_entries >= MIN_BUSY_ENTRIES {
+            tokio::task::yield_now().await;
+        }
+
+        let request = self.skip_notice(input).await?;
+        self.last_entries = request.entries.len();
+        Some(request)
+    }
+
+    async fn skip_notice(&mut self, input: &mut (impl FusedStream<Item = Request> + Unpin)) -> Option<Request> {
         let idle_since = Instant::now();
         let request = input.next().await?;
         if !request.entries.is_empty() {
@@ -72,7 +87,8 @@ mod tests {
 
     #[tokio::test]
     async fn a_burst_of_writes_sends_only_its_last_notice() {
-        let (mut notices, mut input) = (CommitNotices { streak: MIN_STREAK }, requests(&[0, 1, 0, 2, 0]));
+        let (mut notices, mut input) =
+            (CommitNotices { streak: MIN_STREAK, ..CommitNotices::default() }, requests(&[0, 1, 0, 2, 0]));
         for count in [1, 2, 0] {
             assert_eq!(notices.next(&mut input).await.unwrap().entries.len(), count);
         }
