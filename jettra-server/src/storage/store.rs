@@ -545,6 +545,11 @@ impl Store {
             return Ok((None, false));
         }
         chunk.reserve(left.pairs.min(stored.len() + fresh.len()));
+        if stored.is_empty() && frozen.peek().is_none() {
+            take_live(fresh, left, chunk);
+            return Ok((reached, is_buffered));
+        }
+
         let (mut stored, mut fresh) = (stored.into_iter().peekable(), fresh.into_iter());
         let precedes = |key: &[u8], other: &[u8]| if order == Order::Ascending { key < other } else { key > other };
         while left.pairs > 0 && (left.bytes > 0 || chunk.is_empty()) {
@@ -616,9 +621,26 @@ impl Store {
     }
 }
 
+/// Adds the writes that are not deletes to `chunk`, as far as the limit allows.
+fn take_live(writes: Vec<(Bytes, Option<Bytes>)>, left: &mut ChunkLimit, chunk: &mut Vec<Pair>) {
+    for (key, value) in writes {
+        if left.pairs == 0 || (left.bytes == 0 && !chunk.is_empty()) {
+            break;
+        }
+        let Some(value) = value else { continue };
+        left.pairs -= 1;
+        left.bytes = left.bytes.saturating_sub(key.len() + value.len());
+        chunk.push((key, value));
+    }
+}
+
 /// Copies buffered writes as keys and values; a delete has no value. The keys share one allocation.
 fn copy_writes<'a>(writes: impl Iterator<Item = (&'a [u8], &'a Write)>) -> Vec<(Bytes, Option<Bytes>)> {
     let writes: Vec<_> = writes.collect();
+    // The values lie all over the heap. These loads overlap, whereas each later use would wait for its own.
+    let starts = writes.iter().filter_map(|(_, write)| write.value()?.first());
+    std::hint::black_box(starts.fold(0, |all, byte| all | byte));
+
     let mut keys = Vec::with_capacity(writes.iter().map(|(key, _)| key.len()).sum());
     writes.iter().for_each(|(key, _)| keys.extend_from_slice(key));
     let mut keys = Bytes::from(keys);

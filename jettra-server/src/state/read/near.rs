@@ -91,6 +91,9 @@ impl Near {
 
         self.is_dense = self.gathered.len() >= DENSE_PER_BLOCK * blocks;
         if let Some((first, _)) = self.gathered.front().filter(|_| self.is_dense && self.patience == PATIENCE) {
+            if blocks > 0 {
+                self.pairs = self.pairs.max(2 * self.gathered.len()).min(MOST);
+            }
             self.anchor.clone_from(first);
             self.wait = 0;
         }
