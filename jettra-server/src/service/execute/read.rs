@@ -8,6 +8,7 @@ use super::outcome::Outcome;
 use crate::dialect::Operation;
 use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
+use crate::document::metadata;
 use crate::document::{Collate, CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::query::exec;
@@ -244,6 +245,10 @@ fn read_page(view: &View, mut scan: Scan, fields: FindProjection) -> Result<Page
         .map(|last| view.database.cursor_after(&scan.collated(&collation), limit, &last));
     let next = next.transpose()?.map(|cursor| cursor.token(&scan.filter, &scan.sort));
     drop(results);
+    if bytes <= BUFFERED_BYTES && fields.is_whole() {
+        return Ok(Page { rows: Box::new(buffered.into_iter().map(|body| Ok(metadata::detach(body)))), next });
+    }
+
     // A page that did not fit into the buffer is read again.
     let mut plan = Plan::find(scan, fields);
     if bytes <= BUFFERED_BYTES {

@@ -118,7 +118,7 @@ impl View {
 
     /// Collects the rows of an inline run as a JSON array. A result that must be streamed abandons the run.
     pub fn collect_rows(&self, rows: Items<Bytes>) -> Result<Bytes> {
-        let mut collected = Vec::new();
+        let mut collected = Vec::with_capacity(rows.size_hint().0);
         let mut bytes = b"[]".len();
         for row in rows {
             let row = row?;
@@ -148,11 +148,16 @@ impl View {
     ) -> Result<(), QueryError> {
         let mut buffer = BytesMut::new();
         buffer.put_u8(b'[');
+        let (known_rows, _) = rows.size_hint();
         for (n, row) in rows.enumerate() {
+            let row = row?;
             if n > 0 {
                 buffer.put_u8(b',');
+            } else {
+                // Rows of one result are usually alike, and growing the buffer would copy it.
+                buffer.reserve(known_rows.saturating_mul(row.len() + row.len() / 8 + 1).min(MAX_BUFFERED_BYTES));
             }
-            buffer.put_slice(&row?);
+            buffer.put_slice(&row);
             self.operation.add_returned(1);
             if sink.has_started() || buffer.len() > BUFFERED_BYTES {
                 sink.start(Ok((self.pin.index(), next.take())));
