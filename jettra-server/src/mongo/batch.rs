@@ -14,6 +14,9 @@ const FULL_BATCH_BYTES: usize = 1 << 20;
 /// The usual size of a reply without its rows, and of one with several rows. Growing a reply copies it.
 const ENVELOPE_BYTES: usize = 256;
 const PAGE_BYTES: usize = 16 << 10;
+const CACHE_LINE_BYTES: usize = 64;
+/// Beyond this many lines, the processor prefetches a row by itself.
+const LOADED_LINES: usize = 16;
 
 /// The reply to a command that opens or continues a cursor, while its rows are added.
 pub struct Batch {
@@ -64,6 +67,9 @@ impl Batch {
         } else if self.rows < 2 {
             self.out.reserve(if self.rows == 0 { row.len() + ENVELOPE_BYTES } else { PAGE_BYTES });
         }
+
+        // Another core has usually read the row. These loads overlap, whereas the conversion would wait for each line.
+        std::hint::black_box(row.iter().step_by(CACHE_LINE_BYTES).take(LOADED_LINES).fold(0, |all, byte| all | byte));
         let added = match bson_bytes_over(row, model, self.max_bytes.saturating_sub(used)) {
             None => self.out.json(self.rows, row, model),
             Some(bytes) if bytes <= self.max_bytes => return Ok(false),

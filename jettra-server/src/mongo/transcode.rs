@@ -16,8 +16,9 @@ const VECTOR_BYTES: usize = 32;
 const VALUE_BYTES: usize = 64;
 /// Holds a name, its punctuation and a value.
 const WINDOW_BYTES: usize = 104;
-/// The output grows by this much at a time.
-const ROOM_BYTES: usize = 1 << 10;
+/// The output is zeroed before it is written, in steps that double between these sizes.
+const MIN_ROOM_BYTES: usize = 1 << 10;
+const MAX_ROOM_BYTES: usize = 8 << 10;
 /// Deeper containers get a transcoder of their own.
 const MAX_DEPTH: usize = 8;
 
@@ -124,6 +125,7 @@ impl Transcoder {
     /// closing bracket. Afterwards it starts with the member that the caller must convert.
     pub fn run(&mut self, json: &mut &[u8], out: &mut Vec<u8>) -> Stop {
         let mut written = out.len();
+        let mut room = MIN_ROOM_BYTES;
         loop {
             // The brackets end even a truncated text.
             let mut padded;
@@ -135,7 +137,8 @@ impl Transcoder {
                 *json
             };
             if out.len() < written + WINDOW_BYTES {
-                out.resize(written + WINDOW_BYTES + json.len().min(ROOM_BYTES), 0);
+                out.resize(written + WINDOW_BYTES + json.len().min(room), 0);
+                room = MAX_ROOM_BYTES.min(2 * room);
             }
 
             let (done, stop) = dispatch!(Level::new(), simd => self.convert(simd, input, out, written));
