@@ -9,6 +9,7 @@ use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 use super::StreamKey;
 use super::seal::SEAL;
+use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 
 /// Bytes of the length before a message.
 const LENGTH_BYTES: usize = 4;
@@ -46,19 +47,25 @@ impl<W: AsyncWrite + Unpin> Sender<W> {
     /// # Errors
     /// Errors of `write` and of the connection, which is unusable afterwards.
     pub async fn send(&mut self, write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>) -> io::Result<()> {
-        self.send_with_progress(write, || {}).await
+        self.send_with_progress(0, write, || {}).await
     }
 
-    /// Like [`Sender::send`], and calls `progress` whenever the connection has accepted more bytes.
+    /// Like [`Sender::send`], and calls `progress` whenever the connection has accepted more bytes. The message
+    /// has at most about `expected_bytes`.
     pub(crate) async fn send_with_progress(
         &mut self,
+        expected_bytes: usize,
         write: impl FnOnce(&mut Vec<u8>) -> io::Result<()>,
         progress: impl Fn(),
     ) -> io::Result<()> {
+        let is_large = expected_bytes > MAX_WORKER_BYTES;
         self.message.clear();
-        self.message.extend_from_slice(&[0; LENGTH_BYTES]);
-        write(&mut self.message)?;
-        self.key.seal_behind(LENGTH_BYTES, self.position, &mut self.message);
+        off_runtime_if(is_large, || {
+            self.message.reserve(LENGTH_BYTES + expected_bytes + SEAL);
+            self.message.extend_from_slice(&[0; LENGTH_BYTES]);
+            write(&mut self.message).map(|()| self.key.seal_behind(LENGTH_BYTES, self.position, &mut self.message))
+        })?;
+
         self.position += 1;
         let length =
             u32::try_from(self.message.len() - LENGTH_BYTES).map_err(|_| io::Error::other("a message is too long"))?;
@@ -66,6 +73,10 @@ impl<W: AsyncWrite + Unpin> Sender<W> {
         for chunk in self.message.chunks(PROGRESS_BYTES) {
             self.io.write_all(chunk).await?;
             progress();
+            // A fast connection is always ready, and heartbeats may be waiting for this thread.
+            if is_large {
+                tokio::task::yield_now().await;
+            }
         }
         // TLS may have buffered a part.
         self.io.flush().await?;
@@ -104,7 +115,7 @@ impl<R: AsyncRead + Unpin> Receiver<R> {
                 if self.buffer.len() >= LENGTH_BYTES + length {
                     self.buffer.advance(LENGTH_BYTES);
                     let sealed = self.buffer.split_to(length);
-                    let opened = self.key.open_in(self.position, sealed);
+                    let opened = off_runtime_if(length > MAX_WORKER_BYTES, || self.key.open_in(self.position, sealed));
                     self.position += 1;
                     return opened.map(Some).ok_or_else(|| io::Error::other("a message failed authentication"));
                 }

@@ -25,6 +25,8 @@ pub(super) const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Written bytes wait in buffers where their progress cannot be seen. While the follower answers heartbeats, they are
 /// given the time that this many bytes per second would need.
 const MIN_BYTES_PER_SECOND: u64 = 32 << 10;
+/// The size of the header of a request, and of that of each entry, at most.
+const MAX_HEADER_BYTES: usize = 64;
 
 /// A connection to one follower, opened on first use.
 pub(super) struct AppendStream {
@@ -71,7 +73,9 @@ impl AppendStream {
 
         let progress = Mutex::new(Instant::now());
         let note_progress = || *progress.lock() = Instant::now();
-        let write = open.line.sender.send_with_progress(|out| write_append(out, request), note_progress);
+        let expected_bytes = bytes + (1 + request.entries.len()) * MAX_HEADER_BYTES;
+        let write =
+            open.line.sender.send_with_progress(expected_bytes, |out| write_append(out, request), note_progress);
         self.watchdog.run(write, peer, &progress, bytes).await?;
 
         open.in_flight += 1;

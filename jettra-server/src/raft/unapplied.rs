@@ -1,18 +1,21 @@
 //! The footprints of the entries that are committed but not applied, for reads that may skip them.
 //!
-//! They are computed from the log when a read asks, once for all reads, so a write pays nothing for them. Only committed
+//! They are computed from the log when a read asks, once for all reads, so a small write pays nothing for them. Only committed
 //! entries are examined, and those never change, so neither a truncation nor a snapshot invalidates the cache.
+//!
+//! Decoding a large entry would delay the reads, so the leader prepares its footprint at the proposal.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
+use bytes::Bytes;
 use openraft::EntryPayload;
 use parking_lot::RwLock;
 use tokio::sync::{Mutex, watch};
 
 use super::log::{Entry, LogStore, content_bytes};
 use crate::planted::{self, Bug};
-use crate::state::{Footprint, ReadSet};
+use crate::state::{Footprint, Op, ReadSet};
 use crate::sys::environment::Blocking;
 use crate::sys::task;
 
@@ -34,6 +37,13 @@ pub enum Verdict {
     WaitFor(u64),
 }
 
+/// The footprint of a proposed command. Reads use it until it is dropped.
+pub struct Prepared {
+    /// Identified by its address, which no other command can have while this reference exists.
+    command: Bytes,
+    footprint: Footprint,
+}
+
 /// The entries between this node's applied index and its commit index.
 pub struct Unapplied {
     log: LogStore,
@@ -41,6 +51,8 @@ pub struct Unapplied {
     committed: watch::Receiver<u64>,
     applied: watch::Receiver<u64>,
     cache: RwLock<Cache>,
+    /// Limited by the bytes of proposals in flight.
+    prepared: RwLock<Vec<Weak<Prepared>>>,
     /// Held by the one task that fills the cache.
     loader: Arc<Mutex<()>>,
 }
@@ -52,7 +64,15 @@ impl Unapplied {
         committed: watch::Receiver<u64>,
         applied: watch::Receiver<u64>,
     ) -> Arc<Self> {
-        Arc::new(Unapplied { log, blocking, committed, applied, cache: RwLock::default(), loader: Arc::default() })
+        Arc::new(Unapplied {
+            log,
+            blocking,
+            committed,
+            applied,
+            cache: RwLock::default(),
+            prepared: RwLock::default(),
+            loader: Arc::default(),
+        })
     }
 
     /// An index up to which this node's own log is committed.
@@ -64,6 +84,19 @@ impl Unapplied {
     pub fn is_lagging(&self) -> bool {
         let applied = *self.applied.borrow();
         self.cache.read().footprints.last_key_value().is_some_and(|(last, _)| *last > applied)
+    }
+
+    /// Prepares the footprint of `command`, which encodes `op` at `time_ms`, if it is large.
+    pub fn prepare(&self, command: &Bytes, op: &Op, time_ms: u64) -> Option<Arc<Prepared>> {
+        if command.len() <= MAX_INLINE_BYTES {
+            return None;
+        }
+        let new = Arc::new(Prepared { command: command.clone(), footprint: Footprint::of_op(op, time_ms) });
+
+        let mut prepared = self.prepared.write();
+        prepared.retain(|other| other.strong_count() > 0);
+        prepared.push(Arc::downgrade(&new));
+        Some(new)
     }
 
     /// Compares a read of the state at index `after` with the entries up to `upto`. The caller must limit the wait.
@@ -128,13 +161,30 @@ impl Unapplied {
     async fn read_footprints(&self, first: u64, last: u64) -> std::io::Result<Vec<(u64, Footprint)>> {
         debug_assert!(last <= self.committed());
         let entries = self.log.read(first, last + 1, LOAD_BYTES).await?;
-        let bytes: usize = entries.iter().map(|entry| content_bytes(&entry.payload)).sum();
+        let known: Vec<_> = entries.iter().map(|entry| self.prepared_for(entry)).collect();
+        let unknown = entries.iter().zip(&known).filter(|(_, known)| known.is_none());
+        let bytes: usize = unknown.map(|(entry, _)| content_bytes(&entry.payload)).sum();
 
-        let decode = move || entries.iter().map(|entry| (entry.log_id.index, footprint(entry))).collect::<Vec<_>>();
+        let decode = move || {
+            let pairs = entries.iter().zip(known);
+            pairs
+                .map(|(entry, known)| (entry.log_id.index, known.unwrap_or_else(|| footprint(entry))))
+                .collect::<Vec<_>>()
+        };
         if bytes <= MAX_INLINE_BYTES {
             return Ok(decode());
         }
         self.blocking.spawn(decode).await.map_err(std::io::Error::other)
+    }
+
+    fn prepared_for(&self, entry: &Entry) -> Option<Footprint> {
+        let EntryPayload::Normal(command) = &entry.payload else { return None };
+        let prepared = self.prepared.read();
+        let is_same = |other: &Arc<Prepared>| other.command.as_ptr_range() == command.0.as_ptr_range();
+        let found = prepared.iter().filter_map(Weak::upgrade).find(is_same)?;
+
+        debug_assert_eq!(found.footprint, footprint(entry));
+        Some(found.footprint.clone())
     }
 }
 

@@ -9,3 +9,11 @@ pub fn off_runtime<T>(work: impl FnOnce() -> T) -> T {
         _ => work(),
     }
 }
+
+/// Copying, encrypting or parsing more bytes takes over a millisecond, for which other tasks should not wait.
+pub const MAX_WORKER_BYTES: usize = 512 << 10;
+
+/// Runs `work` through [`off_runtime`] if it `is_slow`.
+pub fn off_runtime_if<T>(is_slow: bool, work: impl FnOnce() -> T) -> T {
+    if is_slow { off_runtime(work) } else { work() }
+}

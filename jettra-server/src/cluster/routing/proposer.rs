@@ -16,6 +16,7 @@ use crate::error::{Error, Result};
 use crate::feature;
 use crate::raft::{Committed, Consensus};
 use crate::state::{Command, Op, stamp};
+use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 use crate::sys::task;
 
 /// A command that has passed its checks.
@@ -100,7 +101,11 @@ impl Proposer {
             };
         }
 
-        let stamped = stamp(proposal.unstamped, self.clock.time_ms())?;
+        let time_ms = self.clock.time_ms();
+        let unstamped = proposal.unstamped;
+        let stamped = off_runtime_if(unstamped.len() > MAX_WORKER_BYTES, || stamp(unstamped, time_ms))?;
+        let _footprint = consensus.unapplied().prepare(&stamped, proposal.op, time_ms);
+
         let on_applied = move |apply_time| {
             if let Some(ticket) = ticket {
                 ticket.complete(apply_time);

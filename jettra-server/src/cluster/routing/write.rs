@@ -30,13 +30,12 @@ use crate::feature;
 use crate::planted::{self, Bug};
 use crate::raft::{Committed, Consensus};
 use crate::state::{Answer, Command, Head, Models, Op, RequestKey};
-use crate::sys::blocking::off_runtime;
+use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 
 /// Commands whose size limits are checked concurrently. Each check may hold several large documents.
 const MAX_PREFLIGHTS: usize = 4;
-/// Larger commands take over a millisecond to encode or decode, for which other requests must not wait.
+/// Larger commands take over a millisecond to encode, for which other requests must not wait.
 const MAX_INLINE_WRITES: usize = 1_000;
-const MAX_INLINE_BYTES: usize = 512 << 10;
 
 /// Proposes commands.
 pub struct Writer {
@@ -322,7 +321,7 @@ impl Writer {
 
         // An entry that cannot be decoded would halt every node.
         let unstamped = Bytes::copy_from_slice(raw.get().as_bytes());
-        let decoded = off_runtime_if(unstamped.len() > MAX_INLINE_BYTES, || Command::decode(&unstamped));
+        let decoded = off_runtime_if(unstamped.len() > MAX_WORKER_BYTES, || Command::decode(&unstamped));
         let (command, _) = decoded.map_err(|e| Error::bad_request(format!("invalid forwarded command: {e}")))?;
         if who.principal != NODE_PRINCIPAL {
             check_forwarded_permission(&self.local, consensus, who.by.as_ref(), limit).await?;
@@ -340,7 +339,10 @@ impl Writer {
 }
 
 fn encode(command: &Command, head: &Head) -> Result<Bytes> {
-    off_runtime_if(command.op.writes().len() > MAX_INLINE_WRITES, || {
+    let writes = command.op.writes();
+    let bytes: usize = writes.iter().filter_map(|write| write.action.document()).map(Bytes::len).sum();
+
+    off_runtime_if(writes.len() > MAX_INLINE_WRITES || bytes > MAX_WORKER_BYTES, || {
         let unstamped = command.encode_with(head);
         command.check_readable(&unstamped)?;
         Ok(unstamped)
@@ -348,12 +350,8 @@ fn encode(command: &Command, head: &Head) -> Result<Bytes> {
 }
 
 fn forwarded_command(unstamped: &[u8]) -> Result<Work> {
-    let parsed = off_runtime_if(unstamped.len() > MAX_INLINE_BYTES, || serde_json::from_slice(unstamped));
+    let parsed = off_runtime_if(unstamped.len() > MAX_WORKER_BYTES, || serde_json::from_slice(unstamped));
     parsed.map(Work::Command).map_err(not_json)
-}
-
-fn off_runtime_if<T>(is_slow: bool, work: impl FnOnce() -> T) -> T {
-    if is_slow { off_runtime(work) } else { work() }
 }
 
 /// Whether an operation depends on its user only through the permissions that its own request has checked.

@@ -17,6 +17,7 @@ use tokio::time::Instant;
 
 use super::wal::{RECORD_BYTES, entry_bytes};
 use super::{Done, Entry, LogId, LogStore, summary};
+use crate::sys::blocking::MAX_WORKER_BYTES;
 
 /// An append waits while this many writes are queued. Raft limits the bytes in flight.
 const MAX_QUEUED: usize = 16_384;
@@ -74,7 +75,9 @@ impl LogStore {
         };
         let asked = Instant::now();
 
-        let fits = self.reserve(entries.iter().map(entry_bytes).sum());
+        // Copying a large entry would delay the heartbeats that reads wait for.
+        let bytes: usize = entries.iter().map(entry_bytes).sum();
+        let fits = bytes <= MAX_WORKER_BYTES && self.reserve(bytes);
         let unwritten = if fits { self.write_entries(&entries)? } else { &entries[..] };
         if unwritten.is_empty() {
             self.shared.recent.lock().push(entries);

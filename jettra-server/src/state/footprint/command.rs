@@ -14,7 +14,7 @@ const MAX_COLLECTIONS: usize = 64;
 const MAX_IDS: usize = 16_384;
 
 /// An upper bound of the changes that a log entry makes outside `_system`.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Footprint {
     /// The leader's clock at the proposal, in milliseconds since 1970.
     pub time_ms: u64,
@@ -31,7 +31,7 @@ pub struct Footprint {
 }
 
 /// The writes of a command to one collection.
-#[derive(Debug)]
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct Target {
     pub db: DatabaseName,
     pub col: CollectionName,
@@ -54,10 +54,14 @@ impl Footprint {
     pub fn of(command: &Bytes) -> Self {
         let Ok((command, head)) = Command::decode(command) else { return Footprint::everything() };
         let Some(time_ms) = head.time_ms else { return Footprint::everything() };
+        Footprint::of_op(&command.op, time_ms)
+    }
 
+    /// The footprint of an operation that is stamped with `time_ms`.
+    pub fn of_op(op: &Op, time_ms: u64) -> Self {
         let mut footprint = Footprint { time_ms, ..Footprint::default() };
-        if !is_hidden_by_planted_bug(&command.op) {
-            footprint.add(&command.op);
+        if !is_hidden_by_planted_bug(op) {
+            footprint.add(op);
         }
         for ids in footprint.targets.iter_mut().filter_map(|target| target.ids.as_mut()) {
             ids.sort_unstable();
