@@ -27,6 +27,8 @@ use crate::error::{Cause, Error, Result};
 use crate::limits;
 use crate::state::is_operation_error;
 
+/// An overloaded leader rejects a request of this many operations before it parses them.
+const MIN_HEAVY_OPERATIONS: usize = 32;
 /// Inserts share a command up to this size. It is the same on every node, so that a retry takes the same steps.
 const MAX_STEP: StepSize = StepSize::new(limits::BULK_DOCUMENTS, 2 << 20);
 
@@ -209,6 +211,10 @@ impl Bulk {
         operations: BulkOperations<'_>,
     ) -> Result<BulkResult> {
         access::check_change(&context.principal, access::INSERT, &self.namespace.0, &self.namespace.1)?;
+        if operations.costs.len() >= MIN_HEAVY_OPERATIONS && context.transaction.is_none() {
+            service.cluster.routing.admission.check_overload(&context.call, &self.namespace.0)?;
+        }
+
         let mut result = BulkResult::default();
         let done = self.apply(service, context, operations, &mut result).await;
         done.map_err(|error| result.summary.interrupted_by(error))?;

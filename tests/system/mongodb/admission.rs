@@ -23,7 +23,13 @@ async fn unacknowledged_writes_wait_their_turn_after_their_connections_close() {
     let send_burst = async || {
         // The leader admits less at once while another tenant writes.
         node.post("/api/doc?db=other&col=items", "{}").await.ok();
+        let mut clients = Vec::new();
         for mut client in join_all((0..CLIENTS).map(|_| connect(&node))).await {
+            // Without a password, the node can identify only a client that is still connected.
+            client.run("shop", doc! { "count": "items" }).await.ok();
+            clients.push(client);
+        }
+        for mut client in clients {
             client.send(&Message::new("shop", increment.clone()).more_to_come()).await.unwrap();
         }
         sent.set(sent.get() + CLIENTS);

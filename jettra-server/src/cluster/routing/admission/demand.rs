@@ -33,13 +33,17 @@ impl Demand {
     /// never wait.
     pub fn of(user: &str, op: &Op, bytes: usize) -> Option<Demand> {
         let target = Target::of(op)?;
-        let tenant = hash(0, &[user.as_bytes(), target.db.as_str().as_bytes()]);
+        let tenant = tenant(user, target.db);
         let size_class = u64::from(bytes.max(1).ilog2());
         let shape = hash(tenant ^ size_class, &[target.col.as_str().as_bytes(), target.kind.as_bytes(), target.update]);
         let document = target.id.map(|id| hash(shape, &[id.as_bytes()]));
 
         Some(Demand { user: user.into(), db: target.db.clone(), profile: Profile { tenant, shape, document, bytes } })
     }
+}
+
+pub(super) fn tenant(user: &str, db: &DatabaseName) -> u64 {
+    hash(0, &[user.as_bytes(), db.as_str().as_bytes()])
 }
 
 /// The first write of a command, which stands for all of them.

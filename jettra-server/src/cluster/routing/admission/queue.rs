@@ -18,12 +18,16 @@ use super::costs::Costs;
 use super::demand::Profile;
 use crate::limits;
 
-static TUNING: std::sync::LazyLock<[u64; 6]> = std::sync::LazyLock::new(|| {
-    [("JT_SHARED_MS", 5), ("JT_LONE_MS", 40), ("JT_SHARED_N", 1), ("JT_LONE_N", 3), ("JT_PASS_MS", 15), ("JT_PAUSE", 1)]
-        .map(|(name, default)| std::env::var(name).ok().and_then(|text| text.parse().ok()).unwrap_or(default))
-});
+/// The window while several clients write, without the commit latency.
+const SHARED_WINDOW: Duration = Duration::from_millis(5);
+/// A lone client has a wider window, and at least enough commands to replicate some while another is applied.
+const LONE_WINDOW: Duration = Duration::from_millis(40);
+const LONE_COMMANDS: usize = 3;
+/// The longest backlog that a command may pass, without the commit latency.
+const MAX_PASSED_BACKLOG: Duration = Duration::from_millis(15);
 /// The log counts as shared for this long after commands of different clients have followed each other.
 const SHARED_FOR: Duration = Duration::from_secs(2);
+const AVERAGED_INTERVALS: u32 = 32;
 const MAX_SMALL_COST: Duration = Duration::from_micros(250);
 const MAX_MEDIUM_COST: Duration = Duration::from_millis(2);
 /// One flow may use this fraction of the window for passing commands.
@@ -91,6 +95,22 @@ struct Flow<T> {
     finish: Duration,
     /// In the order of arrival; never empty.
     waiters: BTreeMap<u64, Waiter<T>>,
+    /// The time of its last admission, and the moving average of the time between two.
+    admitted_at: Instant,
+    interval: Duration,
+    /// Whether one of its commands has reached the front too late.
+    is_overloaded: bool,
+}
+
+impl<T> Flow<T> {
+    fn new(finish: Duration, now: Instant) -> Self {
+        Flow { finish, waiters: BTreeMap::new(), admitted_at: now, interval: Duration::ZERO, is_overloaded: false }
+    }
+
+    fn note_admission(&mut self, now: Instant) {
+        self.interval = (self.interval * (AVERAGED_INTERVALS - 1) + (now - self.admitted_at)) / AVERAGED_INTERVALS;
+        self.admitted_at = now;
+    }
 }
 
 pub(super) struct Queue<T> {
@@ -141,12 +161,7 @@ impl<T> Queue<T> {
     pub fn try_admit(&mut self, profile: &Profile, now: Instant) -> Option<Charge> {
         let cost = self.costs.estimate(profile);
         let flow = FlowId::new(profile, cost);
-
-        // Clients may share a user and a database, and then only the cost tells them apart.
-        let client = (flow.tenant, flow.class == Class::Small);
-        if self.last_client.replace(client).is_some_and(|last| last != client) {
-            self.shared_until = Some(now + SHARED_FOR);
-        }
+        self.note_client(flow, now);
 
         if self.flows.is_empty() && self.has_capacity(now) && self.is_eligible(flow) {
             return Some(self.charge(cost));
@@ -157,6 +172,14 @@ impl<T> Queue<T> {
     /// Admits a command whatever the backlog is.
     pub fn force(&mut self, profile: &Profile) -> Charge {
         self.charge(self.costs.estimate(profile))
+    }
+
+    /// Whether the tenant's expensive commands miss their deadlines, and one with `time_left` probably would too.
+    pub fn is_overloaded(&self, tenant: u64, time_left: Duration) -> bool {
+        let mut flows =
+            self.flows.range(FlowId { tenant, class: Class::Medium }..=FlowId { tenant, class: Class::Large });
+        // The margin covers the work before and after the wait.
+        flows.any(|(_, flow)| flow.is_overloaded && flow.interval * flow.waiters.len() as u32 > time_left * 2 / 3)
     }
 
     /// Queues a command that was not admitted. Returns `None` if the waiting ones use all of their memory.
@@ -172,7 +195,7 @@ impl<T> Queue<T> {
 
         let position = Position { flow: FlowId::new(&waiter.profile, cost), number: self.next_number };
         let finish = self.virtual_time + cost;
-        let flow = self.flows.entry(position.flow).or_insert_with(|| Flow { finish, waiters: BTreeMap::new() });
+        let flow = self.flows.entry(position.flow).or_insert_with(|| Flow::new(finish, waiter.since));
         flow.waiters.insert(position.number, waiter);
         Some(position)
     }
@@ -210,15 +233,18 @@ impl<T> Queue<T> {
         // The commands that were applied meanwhile have improved the estimate.
         let cost = self.costs.estimate(&waiter.profile);
         if !self.flows.is_empty() && self.is_too_late(&waiter, cost, now) {
+            self.flows.entry(id).and_modify(|flow| flow.is_overloaded = true);
             return Some((waiter.handle, None));
         }
 
+        self.note_client(id, now);
         self.waking += 1;
         self.virtual_time = self.virtual_time.max(finish);
         if let Some(flow) = self.flows.get_mut(&id)
             && let Some(next) = flow.waiters.values().next()
         {
             flow.finish = self.virtual_time + self.costs.estimate(&next.profile);
+            flow.note_admission(now);
         }
         Some((waiter.handle, Some(self.charge(cost))))
     }
@@ -230,7 +256,7 @@ impl<T> Queue<T> {
 
     /// Holds back large commands if the log is shared. Returns whether this call has started a pause.
     pub fn pause(&mut self, now: Instant) -> bool {
-        TUNING[5] == 1 && self.is_shared(now) && !std::mem::replace(&mut self.is_paused, true)
+        self.is_shared(now) && !std::mem::replace(&mut self.is_paused, true)
     }
 
     pub fn unpause(&mut self) {
@@ -252,6 +278,14 @@ impl<T> Queue<T> {
         }
     }
 
+    fn note_client(&mut self, flow: FlowId, now: Instant) {
+        // Clients may share a user and a database, and then only the cost tells them apart.
+        let client = (flow.tenant, flow.class == Class::Small);
+        if self.last_client.replace(client).is_some_and(|last| last != client) {
+            self.shared_until = Some(now + SHARED_FOR);
+        }
+    }
+
     fn charge(&mut self, cost: Duration) -> Charge {
         self.backlog += cost;
         self.backlog_commands += 1;
@@ -259,7 +293,7 @@ impl<T> Queue<T> {
     }
 
     fn try_pass(&mut self, flow: FlowId, cost: Duration, now: Instant) -> Option<Charge> {
-        let is_backlog_long = self.backlog > self.commit_latency + Duration::from_millis(TUNING[4]);
+        let is_backlog_long = self.backlog > self.commit_latency + MAX_PASSED_BACKLOG;
         if flow.class == Class::Large || is_backlog_long || self.flows.contains_key(&flow) {
             return None;
         }
@@ -286,11 +320,11 @@ impl<T> Queue<T> {
     }
 
     fn has_capacity(&self, now: Instant) -> bool {
-        self.backlog < self.window(now) || self.backlog_commands < TUNING[3 - usize::from(self.is_shared(now))] as usize
+        self.backlog < self.window(now) || (self.backlog_commands < LONE_COMMANDS && !self.is_shared(now))
     }
 
     fn window(&self, now: Instant) -> Duration {
-        self.commit_latency + Duration::from_millis(TUNING[1 - usize::from(self.is_shared(now))])
+        self.commit_latency + if self.is_shared(now) { SHARED_WINDOW } else { LONE_WINDOW }
     }
 
     fn is_shared(&self, now: Instant) -> bool {
