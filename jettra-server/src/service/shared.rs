@@ -85,6 +85,8 @@ pub struct Service {
     /// One permit per running scan.
     scans: Arc<Semaphore>,
     query_pool: QueryPool,
+    /// Runs the searches of updates and deletes, so that queries do not queue behind them.
+    search_pool: QueryPool,
 }
 
 impl Context {
@@ -149,6 +151,7 @@ impl Service {
             change_readers: Arc::new(Semaphore::new(limits::CHANGE_READERS)),
             scans: Arc::new(Semaphore::new(limits::SCANS)),
             query_pool: QueryPool::new(environment),
+            search_pool: QueryPool::new(environment),
             cluster,
             config,
             log,
@@ -171,6 +174,16 @@ impl Service {
         work: impl FnOnce() -> Result<T> + Send + 'static,
     ) -> Result<T> {
         self.environment().blocking.spawn(work).await.map_err(internal)?
+    }
+
+    /// Runs the search of an update or a delete. With a thread for each, many short ones would starve the async workers.
+    pub(super) async fn run_search<T: Send + 'static>(
+        &self,
+        search: impl FnOnce() -> Result<T> + Send + 'static,
+    ) -> Result<T> {
+        let (sender, result) = tokio::sync::oneshot::channel();
+        let found = self.search_pool.run(move || drop(sender.send(search())), result).await;
+        found.map_err(|_| Error::internal("the search for the documents was aborted"))?
     }
 
     /// Waits until this node's state is as recent as the context requires. Returns a log index that a read then reflects.

@@ -190,7 +190,7 @@ async fn attempt(
         (service.cluster.state()?, service.cluster.time_ms(), search_budget(service, context, operation));
     let (place, task, limit) = ((db.clone(), col.clone()), spec.clone(), service.document_limit(context, spec.model)?);
     let cluster = service.cluster.clone();
-    let gathered = service.blocking(move || {
+    let gathered = service.run_search(move || {
         let _turn = turn;
         let pin = state.pin();
         if let Some(actual) = state.value_model_at(&place.0, &pin).filter(|actual| *actual != task.model) {
