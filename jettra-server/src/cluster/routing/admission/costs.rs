@@ -48,7 +48,9 @@ impl Costs {
 
         let Some(document) = profile.document else { return };
         if measured >= EXPENSIVE_DOCUMENT {
-            insert(&mut self.documents, document, sample);
+            // The first slow write may have been preempted, so only the second makes a document expensive.
+            let cost = if of_document.is_some() { sample } else { sample.min(expected.max(EXPENSIVE_DOCUMENT)) };
+            insert(&mut self.documents, document, cost);
         } else if of_document.is_some() {
             self.documents.remove(&document);
         }

@@ -79,7 +79,15 @@ impl Charge {
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Position {
     flow: FlowId,
-    number: u64,
+    turn: Turn,
+}
+
+/// The order within a flow. Each round has one command of each shape, so a cheap command with a wrong estimate does not
+/// wait for all expensive ones.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Turn {
+    round: u64,
+    arrival: u64,
 }
 
 pub(super) struct Waiter<T> {
@@ -93,8 +101,10 @@ pub(super) struct Waiter<T> {
 struct Flow<T> {
     /// The virtual time at which its first command finishes.
     finish: Duration,
-    /// In the order of arrival; never empty.
-    waiters: BTreeMap<u64, Waiter<T>>,
+    /// Never empty.
+    waiters: BTreeMap<Turn, Waiter<T>>,
+    /// For the waiting shapes, the round of the latest command.
+    last_rounds: BTreeMap<u64, u64>,
     /// The time of its last admission, and the moving average of the time between two.
     admitted_at: Instant,
     interval: Duration,
@@ -104,7 +114,37 @@ struct Flow<T> {
 
 impl<T> Flow<T> {
     fn new(finish: Duration, now: Instant) -> Self {
-        Flow { finish, waiters: BTreeMap::new(), admitted_at: now, interval: Duration::ZERO, is_overloaded: false }
+        Flow {
+            finish,
+            waiters: BTreeMap::new(),
+            last_rounds: BTreeMap::new(),
+            admitted_at: now,
+            interval: Duration::ZERO,
+            is_overloaded: false,
+        }
+    }
+
+    fn insert(&mut self, waiter: Waiter<T>, arrival: u64) -> Turn {
+        let current = self.waiters.keys().next().map_or(0, |turn| turn.round);
+        let round = self.last_rounds.entry(waiter.profile.shape).or_insert(current);
+        *round += 1;
+
+        let turn = Turn { round: *round, arrival };
+        self.waiters.insert(turn, waiter);
+        turn
+    }
+
+    fn remove(&mut self, turn: Turn) -> Option<Waiter<T>> {
+        let waiter = self.waiters.remove(&turn)?;
+        let shape = waiter.profile.shape;
+        if self.last_rounds.get(&shape) == Some(&turn.round) {
+            // If it was withdrawn early, the next command of its shape must still follow the remaining ones.
+            match self.waiters.range(..turn).rfind(|(_, other)| other.profile.shape == shape) {
+                Some((previous, _)) => self.last_rounds.insert(shape, previous.round),
+                None => self.last_rounds.remove(&shape),
+            };
+        }
+        Some(waiter)
     }
 
     fn note_admission(&mut self, now: Instant) {
@@ -193,17 +233,16 @@ impl<T> Queue<T> {
         self.waiting_bytes += bytes;
         self.next_number += 1;
 
-        let position = Position { flow: FlowId::new(&waiter.profile, cost), number: self.next_number };
+        let id = FlowId::new(&waiter.profile, cost);
         let finish = self.virtual_time + cost;
-        let flow = self.flows.entry(position.flow).or_insert_with(|| Flow::new(finish, waiter.since));
-        flow.waiters.insert(position.number, waiter);
-        Some(position)
+        let flow = self.flows.entry(id).or_insert_with(|| Flow::new(finish, waiter.since));
+        Some(Position { flow: id, turn: flow.insert(waiter, self.next_number) })
     }
 
     /// Removes a command, if it is still waiting.
     pub fn withdraw(&mut self, position: Position) -> Option<Waiter<T>> {
         let flow = self.flows.get_mut(&position.flow)?;
-        let waiter = flow.waiters.remove(&position.number)?;
+        let waiter = flow.remove(position.turn)?;
         if flow.waiters.is_empty() {
             self.flows.remove(&position.flow);
         }
@@ -227,8 +266,8 @@ impl<T> Queue<T> {
         }
 
         let finish = flow.finish;
-        let number = *flow.waiters.keys().next()?;
-        let waiter = self.withdraw(Position { flow: id, number })?;
+        let turn = *flow.waiters.keys().next()?;
+        let waiter = self.withdraw(Position { flow: id, turn })?;
 
         // The commands that were applied meanwhile have improved the estimate.
         let cost = self.costs.estimate(&waiter.profile);

@@ -135,6 +135,16 @@ fn a_lone_client_keeps_the_network_and_apply_busy() {
 }
 
 #[test]
+fn the_shapes_of_a_flow_take_turns() {
+    let rare = Client { cost_us: 3_000, ..HEAVY };
+    let mut leader = Leader::new();
+    leader.send(HEAVY, 30);
+    leader.send(rare, 2);
+    let order: Vec<_> = std::iter::from_fn(|| leader.apply()).collect();
+    assert_eq!(order[4..9], [HEAVY, rare, HEAVY, rare, HEAVY]);
+}
+
+#[test]
 fn more_connections_earn_no_larger_share() {
     let other = Client { tenant: 3, cost_us: 10_000 };
     let mut leader = Leader::new();
