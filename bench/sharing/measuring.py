@@ -35,7 +35,7 @@ class Run:
         self.seconds = seconds
 
         # A cluster may hold an election when it resumes, and still has work from its previous run.
-        processes.wait_until_idle(system.pids(), limit=2, interval=0.3)
+        processes.wait_until_idle(system.pids(), limit=1.5, interval=0.8)
         leader = system.leader()
         self.http = system.cluster.nodes[leader].http if isinstance(system, Jettra) else None
         self.port = system.port(leader, "mongo")
