@@ -112,16 +112,14 @@ impl Consensus {
         }
     }
 
-    /// The round trip to the nearest majority, plus the mean time of an fsync. Unlike the time that writes take, it does
-    /// not grow with the unapplied entries.
+    /// The round trip to the nearest majority, plus the time of an fsync. Unlike the time that writes take, it does
+    /// not grow with the load.
     pub fn commit_latency(&self) -> Duration {
         let voters = self.picture().voters();
         let mut round_trips: Vec<Duration> = voters.iter().filter_map(|id| self.peers.round_trips.get(*id)).collect();
         round_trips.sort_unstable();
         round_trips.truncate(voters.len() / 2);
-
-        let fsyncs = self.log.fsyncs();
-        round_trips.pop().unwrap_or_default() + fsyncs.all.div_f64(fsyncs.count.max(1) as f64)
+        round_trips.pop().unwrap_or_default() + self.log.unloaded_fsync_time()
     }
 
     /// Checks that this node considers itself the leader, without confirming it with a majority.

@@ -53,6 +53,11 @@ impl Fsyncs {
         self.at(self.began.elapsed())
     }
 
+    /// The tenth percentile of the last minute. Unlike the mean, it hardly grows with large entries or a busy CPU.
+    pub fn unloaded_time(&self) -> Duration {
+        percentile(&self.counts_at(self.began.elapsed()), 10)
+    }
+
     fn record_at(&self, now: Duration, took: Duration) {
         let number = slot(now);
         let bucket = ((took.as_secs_f64() / MIN_SECONDS).max(1.0).ln() / STEP.ln()).ceil() as usize;
@@ -64,27 +69,32 @@ impl Fsyncs {
         slot.counts[bucket.min(BUCKETS - 1)] += 1;
     }
 
-    fn at(&self, now: Duration) -> FsyncTimes {
+    fn counts_at(&self, now: Duration) -> [u64; BUCKETS] {
         let newest = slot(now);
         let mut counts = [0_u64; BUCKETS];
         for slot in self.slots.lock().iter().filter(|slot| slot.number + SLOTS > newest) {
             counts.iter_mut().zip(slot.counts).for_each(|(sum, count)| *sum += u64::from(count));
         }
-        let count: u64 = counts.iter().sum();
-        let (mut seen, mut p99) = (0, 0.0);
-        for (bucket, in_it) in counts.iter().enumerate() {
-            seen += in_it;
-            if *in_it > 0 {
-                p99 = MIN_SECONDS * STEP.powi(bucket as i32);
-            }
-            if seen * 100 >= count * 99 {
-                break;
-            }
-        }
+        counts
+    }
+
+    fn at(&self, now: Duration) -> FsyncTimes {
+        let counts = self.counts_at(now);
         let took = |(bucket, count): (usize, &u64)| MIN_SECONDS * STEP.powi(bucket as i32) * *count as f64;
         let all = counts.iter().enumerate().map(took).sum();
-        FsyncTimes { count, p99: Duration::from_secs_f64(p99), all: Duration::from_secs_f64(all) }
+        FsyncTimes { count: counts.iter().sum(), p99: percentile(&counts, 99), all: Duration::from_secs_f64(all) }
     }
+}
+
+/// The upper limit of the bucket that contains a percentile; zero without fsyncs.
+fn percentile(counts: &[u64; BUCKETS], percent: u64) -> Duration {
+    let total: u64 = counts.iter().sum();
+    let mut seen = 0;
+    let bucket = counts.iter().position(|count| {
+        seen += count;
+        seen > 0 && seen * 100 >= total * percent
+    });
+    bucket.map_or(Duration::ZERO, |bucket| Duration::from_secs_f64(MIN_SECONDS * STEP.powi(bucket as i32)))
 }
 
 fn slot(now: Duration) -> u64 {
@@ -94,6 +104,15 @@ fn slot(now: Duration) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_majority_of_slow_fsyncs_does_not_raise_the_unloaded_time() {
+        let fsyncs = Fsyncs::default();
+        for millis in [20, 20, 2, 20, 20] {
+            fsyncs.record(Duration::from_millis(millis));
+        }
+        assert_eq!(fsyncs.unloaded_time().as_millis(), 2);
+    }
 
     #[test]
     fn the_slowest_in_a_hundred_counts_and_is_forgotten_after_a_minute() {

@@ -278,6 +278,11 @@ impl LogStore {
         self.shared.fsyncs.last_minute()
     }
 
+    /// The time of an fsync that nothing else delays.
+    pub fn unloaded_fsync_time(&self) -> Duration {
+        self.shared.fsyncs.unloaded_time()
+    }
+
     /// Bytes the log takes on disk.
     pub fn disk_bytes(&self) -> u64 {
         self.shared.summary.lock().disk_bytes

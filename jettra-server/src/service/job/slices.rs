@@ -12,7 +12,7 @@ use crate::error::Result;
 use crate::service::context::Namespace;
 
 /// The `apply` time of a slice on a fast network and disk.
-const MIN_WORK: Duration = Duration::from_millis(6);
+const MIN_WORK: Duration = Duration::from_millis(4);
 /// The `apply` time of a slice as a multiple of the commit latency.
 const WORK_PER_LATENCY: u32 = 2;
 
@@ -58,7 +58,7 @@ mod tests {
         let documents = |latency_ms, indexes, dense| {
             size_for(Duration::from_millis(latency_ms), indexes, dense).fitting(std::iter::repeat_n(400, 5_000))
         };
-        assert_eq!(documents(1, 1, 0), 500);
+        assert_eq!(documents(1, 1, 0), 333);
         assert!(documents(1, 8, 0) < 200);
         assert!(documents(1, 1, 1) < 100);
         assert_eq!(documents(60, 1, 0), 5_000);
