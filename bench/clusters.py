@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import contextlib
+import os
 import shutil
 from collections.abc import Iterator, Sequence
 
@@ -27,9 +28,8 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     add("--dir", default="/var/tmp", help="a folder on the disk to measure (default: /var/tmp)")
 
 
-@contextlib.contextmanager
-def suspended(options: argparse.Namespace, round_trip_ms: int) -> Iterator[list[System]]:
-    """Starts the selected systems, and prints a heading with their versions."""
+def selected(options: argparse.Namespace, round_trip_ms: int) -> list[System]:
+    """Also prints a heading with the versions of the systems."""
     generator = options.generator or harness.build_generator()
     delay_ms = round_trip_ms // 2
 
@@ -43,13 +43,27 @@ def suspended(options: argparse.Namespace, round_trip_ms: int) -> Iterator[list[
     if not systems:
         raise SystemExit("--systems selects no available system: add --baseline or --mongod")
 
+    print(f"\n## Round trip of {round_trip_ms} ms\n\n{'; '.join(system.version for system in systems)}")
+    return systems
+
+
+@contextlib.contextmanager
+def fresh(system: System, parent: str) -> Iterator[None]:
+    """Runs a new cluster, which has no background work left from an earlier measurement."""
+    with harness.scratch(parent) as folder, system.running(folder):
+        os.sync()
+        yield
+
+
+@contextlib.contextmanager
+def suspended(options: argparse.Namespace, round_trip_ms: int) -> Iterator[list[System]]:
+    """Starts all selected systems, for `in_turn`."""
+    systems = selected(options, round_trip_ms)
     with contextlib.ExitStack() as stack:
         folder = stack.enter_context(harness.scratch(options.dir))
         for system in systems:
             stack.enter_context(system.running(folder / system.name))
             system.suspend()
-
-        print(f"\n## Round trip of {round_trip_ms} ms\n\n{'; '.join(system.version for system in systems)}")
         yield systems
 
 

@@ -41,9 +41,6 @@ class Database(Client):
     def run(self, command: str, **fields: Any) -> dict[str, Any]:
         return self.command({command: COLLECTION, **fields, "$db": self.name})
 
-    def drop(self) -> None:
-        self.command({"dropDatabase": 1, **DURABLE, "$db": self.name})
-
     def index(self, field: str, **options: object) -> None:
         self.run("createIndexes", indexes=[{"key": {field: 1}, "name": field, **options}], **DURABLE)
 

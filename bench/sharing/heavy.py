@@ -15,7 +15,6 @@ from .database import COLLECTION, DOCUMENTS, HEAVY, Batch, Database
 
 # Returns None if no work is left.
 Call = Callable[[Database], int | None]
-RESTORED = "restored"
 # Excludes the documents of a tenant in the same collection.
 OWN = {"k": {"$gte": 0}}
 # The documents that `delete` and `expire` remove. They end early if none is left.
@@ -57,7 +56,7 @@ def restore(db: Database, http: Endpoint | None) -> Call:
     backup = http.call("POST", f"/api/backup?db={HEAVY}")
 
     def call(_db: Database) -> int:
-        http.call("POST", "/api/restore", {"file": backup["file"], "db": RESTORED})
+        http.call("POST", "/api/restore", {"file": backup["file"], "db": "restored"})
         return backup["documents"]
 
     return call

@@ -15,7 +15,7 @@ from system import NODES, System
 
 from . import overload
 from .database import HEAVY, Database
-from .heavy import RESTORED, Call, Heavy
+from .heavy import Call, Heavy
 from .tenant import Latencies, Tenant
 
 LIGHT = "light"
@@ -30,12 +30,10 @@ class Sample:
 
 class Run:
     def __init__(self, system: System, round_trip_ms: int, seconds: float, follower_reads: bool) -> None:
-        self.system = system
         self.round_trip_ms = round_trip_ms
         self.seconds = seconds
 
-        # A cluster may hold an election when it resumes, and still has work from its previous run.
-        processes.wait_until_idle(system.pids(), limit=1.5, interval=0.8)
+        processes.wait_until_idle(system.pids(), limit=2, interval=0.3)
         leader = system.leader()
         self.http = system.cluster.nodes[leader].http if isinstance(system, Jettra) else None
         self.port = system.port(leader, "mongo")
@@ -51,10 +49,6 @@ class Run:
         with contextlib.closing(Database(self.port)) as db:
             db.index("k")
             yield db
-
-        for name in (HEAVY, LIGHT, RESTORED):
-            with contextlib.closing(Database(self.port, name)) as db:
-                db.drop()
 
     def measure(self, heavy: Heavy, placement: str) -> Sample:
         tenant_database = HEAVY if placement == "same" else LIGHT

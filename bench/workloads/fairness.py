@@ -74,9 +74,10 @@ def compare_tenants(systems: list[System], round_trip_ms: int, options: argparse
     for name, placement in itertools.product(options.heavy, options.placements):
         if name not in CLIENTS or placement not in CLIENTS[name].placements:
             continue
-        for system in clusters.in_turn(systems):
-            run = Run(system, round_trip_ms, options.seconds, options.follower_reads)
-            sample = run.measure(CLIENTS[name], placement)
+        for system in systems:
+            with clusters.fresh(system, options.dir):
+                run = Run(system, round_trip_ms, options.seconds, options.follower_reads)
+                sample = run.measure(CLIENTS[name], placement)
             if sample.tenant.errors:
                 print(f"the tenant's first error: {sample.tenant.errors[0]}", file=sys.stderr)
 
@@ -89,8 +90,9 @@ def compare_overload(systems: list[System], round_trip_ms: int, options: argpars
     figures = ["Peak, /s", "Sent, /s", "Completed, /s", "Late, /s", "Failed, /s", "Completed over peak", "Elections"]
     print_header(["Overloaded system"], figures)
 
-    for system in clusters.in_turn(systems):
-        rates, elections = Run(system, round_trip_ms, options.seconds, options.follower_reads).measure_overload()
+    for system in systems:
+        with clusters.fresh(system, options.dir):
+            rates, elections = Run(system, round_trip_ms, options.seconds, options.follower_reads).measure_overload()
         numbers = [rates.peak, rates.sent, rates.completed, rates.late, rates.failed, rates.completed / rates.peak]
         print_row([system.name, *map(figure, numbers), str(elections)])
 
@@ -101,11 +103,11 @@ def main() -> None:
 
     samples = []
     for round_trip_ms in options.round_trips:
-        with clusters.suspended(options, round_trip_ms) as systems:
-            if CLIENTS.keys() & options.heavy:
-                for sample in compare_tenants(systems * options.rounds, round_trip_ms, options):
-                    samples.append(sample)
-                    if options.json:
-                        options.json.write_text(json.dumps({"samples": samples}, indent=1))
-            if "overload" in options.heavy:
-                compare_overload(systems * options.rounds, round_trip_ms, options)
+        systems = clusters.selected(options, round_trip_ms) * options.rounds
+        if CLIENTS.keys() & options.heavy:
+            for sample in compare_tenants(systems, round_trip_ms, options):
+                samples.append(sample)
+                if options.json:
+                    options.json.write_text(json.dumps({"samples": samples}, indent=1))
+        if "overload" in options.heavy:
+            compare_overload(systems, round_trip_ms, options)
