@@ -2,7 +2,6 @@
 //!
 //! - [`server`]: serves connections and shuts them down
 //! - [`info`]: what a request knows about its connection
-//! - [`self_wakes`]: saves a pass through the scheduler for each request with a body
 //! - [`tls`]: the TLS handshake
 //! - [`request_line`]: accepts query strings that are not percent-encoded
 //! - [`response_body`]: counts response bodies against the memory budget, and detects stalled HTTP/2 streams
@@ -10,6 +9,5 @@
 pub mod info;
 pub mod request_line;
 pub mod response_body;
-mod self_wakes;
 pub mod server;
 pub mod tls;

@@ -18,7 +18,7 @@ use crate::auth::FarEnd;
 use crate::http::app::App;
 use crate::http::conn::info::{ConnectionInfo, Ends};
 use crate::http::conn::request_line::RequestLineFilter;
-use crate::http::conn::{self_wakes, tls};
+use crate::http::conn::tls;
 use crate::http::router::Router;
 use crate::limits;
 use crate::net::acceptor::{Accepted, Acceptor};
@@ -121,7 +121,7 @@ pub async fn serve(app: Arc<App>, acceptor: Acceptor, stop: impl Future<Output =
             };
             tokio::select! {
                 biased;
-                () = self_wakes::absorb(serving) => {}
+                () = serving => {}
                 () = place.connection().is_cut() => {}
             }
         });
