@@ -39,8 +39,8 @@ fn retainable_bytes(configured: u64, limit: usize) -> u64 {
 struct LastCheckpoint {
     requested: Instant,
     index: u64,
-    /// The smallest size of the log since then, so that a purge does not hide its growth.
-    log_bytes: u64,
+    /// See [`LogStore::written_bytes`].
+    written_bytes: u64,
     /// Whether the entries that the start has replayed still need a checkpoint.
     has_replayed: bool,
 }
@@ -67,7 +67,7 @@ impl Maintenance {
         let mut last = LastCheckpoint {
             requested: Instant::now(),
             index: at_start.snapshot,
-            log_bytes: consensus.log().disk_bytes(),
+            written_bytes: consensus.log().written_bytes(),
             has_replayed: at_start.applied > at_start.snapshot,
         };
 
@@ -98,7 +98,7 @@ impl Maintenance {
             let log_limit = disk_guard::log_limit(retain_bytes, log_bytes, self.disk.wanted_bytes());
             consensus.bound_log(log_limit, self.disk.spare_bytes()).await;
 
-            self.checkpoint_if_due(&consensus, &status, log_bytes, &mut last).await;
+            self.checkpoint_if_due(&consensus, &status, &mut last).await;
         }
     }
 
@@ -123,17 +123,12 @@ impl Maintenance {
     }
 
     /// Requests a checkpoint after enough writes or time. It shortens the replay after a crash, and allows a purge.
-    async fn checkpoint_if_due(
-        &self,
-        consensus: &Consensus,
-        status: &Picture,
-        log_bytes: u64,
-        last: &mut LastCheckpoint,
-    ) {
+    async fn checkpoint_if_due(&self, consensus: &Consensus, status: &Picture, last: &mut LastCheckpoint) {
         let options = self.local.options();
         let max_growth = POINT_BYTES.max(options.storage.buffer_bytes as u64 / 2).min(options.retain_bytes / 4);
-        last.log_bytes = last.log_bytes.min(log_bytes);
-        let has_grown = log_bytes - last.log_bytes >= max_growth
+        // The log's size would not do, because a purge can hide the writes of the same second.
+        let written_bytes = consensus.log().written_bytes();
+        let has_grown = written_bytes - last.written_bytes >= max_growth
             || status.applied.saturating_sub(last.index) >= options.raft.retain_entries
             || consensus.state().is_filling()
             || std::mem::take(&mut last.has_replayed);
@@ -145,7 +140,8 @@ impl Maintenance {
 
         if is_due && status.applied > status.snapshot && consensus.state().can_write() {
             consensus.durable_point().await;
-            *last = LastCheckpoint { requested: Instant::now(), index: status.applied, log_bytes, has_replayed: false };
+            *last =
+                LastCheckpoint { requested: Instant::now(), index: status.applied, written_bytes, has_replayed: false };
         }
     }
 

@@ -288,6 +288,11 @@ impl LogStore {
         self.shared.summary.lock().disk_bytes
     }
 
+    /// A counter of the log's growth, which a purge does not lower.
+    pub(crate) fn written_bytes(&self) -> u64 {
+        self.shared.summary.lock().written_bytes
+    }
+
     /// The size at which a chunk is closed.
     pub(super) fn chunk_bytes(&self) -> u64 {
         self.shared.writer.lock().log.max_chunk_bytes()

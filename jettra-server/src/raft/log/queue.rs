@@ -222,6 +222,20 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_purge_does_not_hide_the_growth_of_the_log() {
+        let dir = tempfile::tempdir().unwrap();
+        let log = LogStore::open(&dir.path().join("log")).unwrap();
+        let entries = [entry(0, 9 << 20), entry(1, 1 << 20)];
+
+        submit(&log, &entries[0]).await.await.unwrap().unwrap();
+        log.submit_purge(entries[0].log_id).await.unwrap();
+        submit(&log, &entries[1]).await.await.unwrap().unwrap();
+
+        assert!(log.disk_bytes() < 2 << 20);
+        assert!(log.written_bytes() >= 10 << 20);
+    }
+
+    #[tokio::test]
     async fn raft_continues_while_the_log_waits_for_the_disk() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("log");

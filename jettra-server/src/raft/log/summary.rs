@@ -15,6 +15,8 @@ pub struct Summary {
     pub committed: Option<LogId>,
     pub vote: Option<Vote>,
     pub disk_bytes: u64,
+    /// The sum of all increases of `disk_bytes`.
+    pub written_bytes: u64,
     /// The bytes that can be written without filling the open chunk.
     pub chunk_bytes_left: usize,
 }
@@ -33,7 +35,9 @@ impl Summary {
         self.last = self.last.max(state.last);
         self.committed = state.committed;
         self.vote = state.vote;
-        self.disk_bytes = log.disk_bytes();
+        let disk_bytes = log.disk_bytes();
+        self.written_bytes += disk_bytes.saturating_sub(self.disk_bytes);
+        self.disk_bytes = disk_bytes;
         debug_assert!(self.purged <= self.last);
     }
 }
