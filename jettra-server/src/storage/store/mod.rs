@@ -10,6 +10,8 @@
 //! deleted soon never reaches the disk, the engine does its work in large sorted pieces, and a crash costs what came since
 //! the last durable point, which the Raft log gives again.
 
+mod ranges;
+
 use std::ops::Bound;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
@@ -19,22 +21,20 @@ use bytes::Bytes;
 use parking_lot::{Mutex, RwLock};
 use tokio::time::Instant;
 
-use super::batch::{Batch, Write};
-use super::cold::{ColdReads, MAX_OBSERVED_PAIRS};
+use super::batch::Batch;
+use super::cold::ColdReads;
 use super::parallel::Cores;
 use super::probe::{Probe, TreeBug};
 use super::scan::Scan;
 use super::{
-    Backlog, ChunkLimit, Engine, FileCheck, Garbage, Gathered, MANY_TOMBSTONES, Order, Pair, Result, StorageError,
-    Throttle, Urgency, is_empty_range, keys,
+    Backlog, Engine, FileCheck, Garbage, Gathered, MANY_TOMBSTONES, Order, Result, StorageError, Throttle, Urgency,
+    keys,
 };
 use crate::sys::supervise::DropGuard;
 
 /// What a key in memory takes beside its bytes, about: its place in the map, whose leaves are two thirds full where keys come in no
 /// order.
 const ENTRY_BYTES: usize = 144;
-/// Writes of the buffer that one step over it looks at, at most, where fewer pairs are wanted.
-const LONGEST_STEP: usize = 4096;
 
 /// Deleted bytes that justify a checkpoint and a search for garbage, while the disk has space and while it is low.
 const WORTH_RELEASING: u64 = 32 << 20;
@@ -53,9 +53,6 @@ const LONG_BUFFER_WAIT: Duration = Duration::from_secs(2);
 
 /// Waits until what the state may hold already is safe elsewhere, too.
 type Before = Box<dyn Fn() -> std::io::Result<()> + Send + Sync>;
-
-/// Reads a chunk of the engine.
-type ReadChunk<'a> = &'a dyn Fn(Bound<&[u8]>, Bound<&[u8]>, ChunkLimit) -> Result<Vec<Pair>>;
 
 /// An ordered store of bytes: one writer, any number of readers.
 pub struct Store {
@@ -382,33 +379,6 @@ impl Store {
         Ok(())
     }
 
-    /// The first pairs between the bounds, in `order`; fewer than `limit` allows mean that there are no more. A scan in
-    /// several such steps is *not* a view at one instant: revisions in the values decide what a consistent view shows.
-    pub fn chunk(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order, limit: ChunkLimit) -> Result<Vec<Pair>> {
-        let is_short = limit.pairs <= MAX_OBSERVED_PAIRS;
-        let read: ReadChunk<'_> = &|from, to, limit| {
-            let read = || self.engine.chunk(from, to, order, limit);
-            if is_short { self.cold_reads.run(self.engine.is_busy(), read) } else { read() }
-        };
-        self.chunk_with(read, from, to, order, limit)
-    }
-
-    /// An ascending [`Store::chunk`] that neither uses nor fills the engine's cache.
-    pub fn chunk_uncached(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, limit: ChunkLimit) -> Result<Vec<Pair>> {
-        self.chunk_uncached_in(from, to, Order::Ascending, limit)
-    }
-
-    pub(super) fn chunk_uncached_in(
-        &self,
-        from: Bound<&[u8]>,
-        to: Bound<&[u8]>,
-        order: Order,
-        limit: ChunkLimit,
-    ) -> Result<Vec<Pair>> {
-        let read: ReadChunk<'_> = &|from, to, limit| self.engine.chunk_uncached(from, to, order, limit);
-        self.chunk_with(read, from, to, order, limit)
-    }
-
     /// See [`Engine::max_cache_bytes`].
     pub(super) fn max_cache_bytes(&self) -> Option<u64> {
         self.engine.max_cache_bytes()
@@ -430,163 +400,6 @@ impl Store {
     pub fn check_files(&self, position: &[u8], max_bytes: usize) -> Result<FileCheck> {
         self.works()?;
         self.keep(self.engine.check_files(position, max_bytes))
-    }
-
-    fn chunk_with(
-        &self,
-        read: ReadChunk<'_>,
-        from: Bound<&[u8]>,
-        to: Bound<&[u8]>,
-        order: Order,
-        limit: ChunkLimit,
-    ) -> Result<Vec<Pair>> {
-        self.works()?;
-        let mut passed = None::<Vec<u8>>;
-        let (mut chunk, mut left) = (Vec::new(), limit);
-        // Where much was deleted, the way to the next pair is long.
-        let mut step = limit.pairs;
-        loop {
-            let bounds = match (passed.as_deref(), order) {
-                (None, _) => (from, to),
-                (Some(key), Order::Ascending) => (Bound::Excluded(key), to),
-                (Some(key), Order::Descending) => (from, Bound::Excluded(key)),
-            };
-            if is_empty_range(bounds.0, bounds.1) {
-                return Ok(chunk);
-            }
-            let (reached, is_buffered) = self.merge(read, bounds, order, step, &mut left, &mut chunk)?;
-            // Longer steps only where nothing else ends them.
-            step = if is_buffered { step.saturating_mul(8).min(LONGEST_STEP).max(limit.pairs) } else { limit.pairs };
-            let is_full = left.pairs == 0 || (left.bytes == 0 && !chunk.is_empty());
-            if is_full || reached.is_none() {
-                return Ok(chunk);
-            }
-            passed = reached;
-        }
-    }
-
-    /// The first pair between the bounds, in `order`.
-    ///
-    /// The engine skips deleted keys until it finds a pair, even far beyond one that the buffer holds. The search is therefore
-    /// first limited to the range of the nearest buffered writes.
-    pub fn first(&self, from: Bound<&[u8]>, to: Bound<&[u8]>, order: Order) -> Result<Option<Pair>> {
-        const NEAREST: usize = 8;
-        if is_empty_range(from, to) {
-            return Ok(None);
-        }
-        let near = {
-            let buffer = self.buffer.read();
-            let end =
-                |batch: &Batch| ordered(batch.range(from, to), order).take(NEAREST).last().map(|(key, _)| key.to_vec());
-            let ends = [end(&buffer.fresh), buffer.frozen.as_deref().and_then(end)].into_iter().flatten();
-            if order == Order::Ascending { ends.min() } else { ends.max() }
-        };
-        let found = match (near.as_deref(), order) {
-            (None, _) => None,
-            (Some(end), Order::Ascending) => self.chunk(from, Bound::Included(end), order, ChunkLimit::ONE)?.pop(),
-            (Some(end), Order::Descending) => self.chunk(Bound::Included(end), to, order, ChunkLimit::ONE)?.pop(),
-        };
-        match found {
-            None => Ok(self.chunk(from, to, order, ChunkLimit::ONE)?.pop()),
-            found => Ok(found),
-        }
-    }
-
-    /// Adds what buffer and engine hold between the bounds to `chunk`, as much as is `left`; of the buffer it looks at `step` writes. Returns how far it has looked,
-    /// where there may be more, and whether it was the buffer that had so much.
-    fn merge(
-        &self,
-        read: ReadChunk<'_>,
-        (from, to): (Bound<&[u8]>, Bound<&[u8]>),
-        order: Order,
-        step: usize,
-        left: &mut ChunkLimit,
-        chunk: &mut Vec<Pair>,
-    ) -> Result<(Option<Vec<u8>>, bool)> {
-        let (stored, stored_end, fresh, frozen) = loop {
-            let points = self.buffer.read().points;
-            let stored = self.keep(read(from, to, *left))?;
-            let end = stored.last().filter(|_| left.is_reached_by(&stored)).map(|(key, _)| key.to_vec());
-            // The engine first: so of the buffer only what lies among these few keys is copied.
-            let (from, to) = match (end.as_deref(), order) {
-                (None, _) => (from, to),
-                (Some(end), Order::Ascending) => (from, Bound::Included(end)),
-                (Some(end), Order::Descending) => (Bound::Included(end), to),
-            };
-            let buffer = self.buffer.read();
-            // Else something has left the buffer that the engine may not have had yet.
-            if buffer.points == points {
-                let fresh = copy_writes(ordered(buffer.fresh.range(from, to), order).take(step));
-                if fresh.is_empty() && buffer.frozen.is_none() && chunk.is_empty() {
-                    *chunk = stored;
-                    return Ok((None, false));
-                }
-                break (stored, end, fresh, buffer.frozen.clone());
-            }
-        };
-        // Behind these, a source may have more than it gave.
-        let ends = [fresh.last().filter(|_| fresh.len() >= step).map(|(key, _)| key.to_vec()), stored_end];
-        let of_buffer = ends[0].clone();
-        let ends = ends.into_iter().flatten();
-        let reached = if order == Order::Ascending { ends.min() } else { ends.max() };
-        let is_buffered = reached.is_some() && reached == of_buffer;
-        let is_within = |key: &[u8]| match (&reached, order) {
-            (None, _) => true,
-            (Some(end), Order::Ascending) => key <= &end[..],
-            (Some(end), Order::Descending) => key >= &end[..],
-        };
-
-        let frozen = frozen.as_deref().into_iter().flat_map(|frozen| ordered(frozen.range(from, to), order));
-        let mut frozen = frozen.peekable();
-        // Most of a long scan: the buffer has nothing to say here, and what the engine gave is all.
-        let first_keys = [fresh.first().map(|(key, _)| &key[..]), frozen.peek().map(|(key, _)| *key)];
-        if chunk.is_empty() && !first_keys.into_iter().flatten().any(is_within) {
-            *chunk = stored;
-            return Ok((None, false));
-        }
-        chunk.reserve(left.pairs.min(stored.len() + fresh.len()));
-        if stored.is_empty() && frozen.peek().is_none() {
-            take_live(fresh, left, chunk);
-            return Ok((reached, is_buffered));
-        }
-
-        let (mut stored, mut fresh) = (stored.into_iter().peekable(), fresh.into_iter());
-        let precedes = |key: &[u8], other: &[u8]| if order == Order::Ascending { key < other } else { key > other };
-        while left.pairs > 0 && (left.bytes > 0 || chunk.is_empty()) {
-            let next_fresh = fresh.as_slice().first().map(|(key, _)| &key[..]);
-            let next_frozen =
-                frozen.peek().map(|(key, _)| *key).filter(|key| next_fresh.is_none_or(|other| precedes(key, other)));
-            let buffered = next_frozen.or(next_fresh);
-            let (key, value) = match stored.next_if(|(key, _)| buffered.is_none_or(|other| precedes(key, other))) {
-                Some((key, value)) => (key, Some(value)),
-                None => {
-                    let write = match next_frozen {
-                        Some(key) => {
-                            frozen.next().map(|(_, write)| (Bytes::copy_from_slice(key), write.value().cloned()))
-                        }
-                        None => fresh.next(),
-                    };
-                    let Some((key, value)) = write else { break };
-                    // The newest write hides older versions of its key.
-                    frozen.next_if(|(at, _)| at[..] == key);
-                    stored.next_if(|(at, _)| *at == key);
-                    (key, value)
-                }
-            };
-            if !is_within(&key) {
-                break;
-            }
-            if let Some(value) = value {
-                debug_assert!(
-                    chunk.last().is_none_or(|(last, _)| precedes(last, &key)),
-                    "each key comes once, in order"
-                );
-                left.pairs -= 1;
-                left.bytes = left.bytes.saturating_sub(key.len() + value.len());
-                chunk.push((key, value));
-            }
-        }
-        Ok((reached, is_buffered))
     }
 
     /// The pairs between the bounds, smallest key first.
@@ -619,34 +432,4 @@ impl Store {
     fn keep<T>(&self, done: Result<T>) -> Result<T> {
         done.map_err(|failure| self.failure.get_or_init(|| failure).clone())
     }
-}
-
-/// Adds the writes that are not deletes to `chunk`, as far as the limit allows.
-fn take_live(writes: Vec<(Bytes, Option<Bytes>)>, left: &mut ChunkLimit, chunk: &mut Vec<Pair>) {
-    for (key, value) in writes {
-        if left.pairs == 0 || (left.bytes == 0 && !chunk.is_empty()) {
-            break;
-        }
-        let Some(value) = value else { continue };
-        left.pairs -= 1;
-        left.bytes = left.bytes.saturating_sub(key.len() + value.len());
-        chunk.push((key, value));
-    }
-}
-
-/// Copies buffered writes as keys and values; a delete has no value. The keys share one allocation.
-fn copy_writes<'a>(writes: impl Iterator<Item = (&'a [u8], &'a Write)>) -> Vec<(Bytes, Option<Bytes>)> {
-    let writes: Vec<_> = writes.collect();
-    // The values lie all over the heap. These loads overlap, whereas each later use would wait for its own.
-    let starts = writes.iter().filter_map(|(_, write)| write.value()?.first());
-    std::hint::black_box(starts.fold(0, |all, byte| all | byte));
-
-    let mut keys = Vec::with_capacity(writes.iter().map(|(key, _)| key.len()).sum());
-    writes.iter().for_each(|(key, _)| keys.extend_from_slice(key));
-    let mut keys = Bytes::from(keys);
-    writes.iter().map(|(key, write)| (keys.split_to(key.len()), write.value().cloned())).collect()
-}
-
-fn ordered<T>(mut range: impl DoubleEndedIterator<Item = T>, order: Order) -> impl Iterator<Item = T> {
-    std::iter::from_fn(move || if order == Order::Ascending { range.next() } else { range.next_back() })
 }
