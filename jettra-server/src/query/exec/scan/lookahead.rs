@@ -22,13 +22,18 @@ pub fn verified(reader: &Arc<Reader>, hits: Items<Hit>, path: &Access) -> Items<
     if has_bodies || reader.source.unrecorded().is_some() || reader.source.mean_bytes() > MAX_MEAN_BYTES {
         return reader.verified(hits, path);
     }
-    reader.verified(Box::new(Lookahead { reader: reader.clone(), hits: hits.fuse(), queue: VecDeque::new() }), path)
+
+    let feeds_sort = !path.is_ordered() && reader.tiebreaker_order().is_none();
+    let lookahead = Lookahead { reader: reader.clone(), hits: hits.fuse(), queue: VecDeque::new(), feeds_sort };
+    reader.verified(Box::new(lookahead), path)
 }
 
 struct Lookahead {
     reader: Arc<Reader>,
     hits: std::iter::Fuse<Items<Hit>>,
     queue: VecDeque<Result<Hit>>,
+    /// A sort reads every document, whatever the offset, the limit and the demand.
+    feeds_sort: bool,
 }
 
 impl Lookahead {
@@ -37,13 +42,14 @@ impl Lookahead {
         let hit = item.as_ref().ok().filter(|hit| hit.body.is_none())?;
         let has_stand_in = matches!(self.reader.scan.demand, Demand::Count | Demand::Fields { .. });
         let is_returned = !has_stand_in && self.reader.scan.offset == 0;
-        (is_returned || hit.pending != Pending::Nothing).then_some(hit.id.as_str())
+        (self.feeds_sort || is_returned || hit.pending != Pending::Nothing).then_some(hit.id.as_str())
     }
 
     /// Queues the hits after `first`. A scan with a limit takes only those that it needs in any case.
     fn gather_from(&mut self, first: &str) -> Result<()> {
         let passed = self.reader.scan.offset.saturating_add(self.reader.work.returned() as usize);
-        let count = self.reader.scan.row_goal().map_or(MAX_HITS, |goal| goal.saturating_sub(passed).min(MAX_HITS));
+        let goal = self.reader.scan.row_goal().filter(|_| !self.feeds_sort);
+        let count = goal.map_or(MAX_HITS, |goal| goal.saturating_sub(passed).min(MAX_HITS));
 
         while self.queue.len() + 1 < count
             && self.queue.back().is_none_or(|last| self.wanted_id(last).is_some())
