@@ -112,7 +112,9 @@ pub struct Stream {
     ties: Ties,
     /// The position of the last path that the order depends on.
     last_sorted: usize,
-    /// The rest of the current run.
+    /// The rest of the current run if it is short, last hit first. Most runs have one hit.
+    short_run: Vec<Hit>,
+    /// The rest of a longer run.
     run: Option<Items<Hit>>,
     /// `None` if each document has at most one entry in the stream.
     repeats: Option<Repeats>,
@@ -137,17 +139,25 @@ impl Stream {
             first_keys: HashMap::new(),
             memory: reader.memory(),
         });
-        Stream { entries, ties: order.ties, last_sorted: order.sorted.end.saturating_sub(1), run: None, repeats }
+        Stream {
+            entries,
+            ties: order.ties,
+            last_sorted: order.sorted.end.saturating_sub(1),
+            short_run: Vec::new(),
+            run: None,
+            repeats,
+        }
     }
 
     pub fn next_hit(&mut self) -> Result<Option<Hit>> {
         loop {
             let hit = match &mut self.run {
                 Some(run) => run.next().transpose()?,
+                None if !self.short_run.is_empty() => self.short_run.pop(),
                 None => {
                     let Some(first) = self.entries.next_hit()? else { return Ok(None) };
                     if self.ties != Ties::InOrder || first.key.len() >= KEPT {
-                        self.run = Some(self.sorted_run(first)?);
+                        self.start_run(first)?;
                         continue;
                     }
                     Some(first)
@@ -166,6 +176,7 @@ impl Stream {
     /// Drops the hits whose keys begin with `prefix`, like that of the last one. It must end within the sorted paths.
     pub fn skip_run(&mut self, prefix: &[u8]) -> Result<()> {
         self.run = None;
+        self.short_run.clear();
         self.entries.skip_run(prefix)
     }
 
@@ -177,8 +188,9 @@ impl Stream {
             .map_or(Ok(true), |repeats| repeats.is_first(&self.entries, hit))
     }
 
-    fn sorted_run(&mut self, first: Hit) -> Result<Items<Hit>> {
-        let (reader, access) = (self.entries.reader.clone(), self.entries.access.clone());
+    /// Sorts the run that begins with `first`.
+    fn start_run(&mut self, first: Hit) -> Result<()> {
+        debug_assert!(self.short_run.is_empty() && self.run.is_none());
         let end = self
             .entries
             .part(&first.key, self.last_sorted)
@@ -187,29 +199,47 @@ impl Stream {
         // Keys that share their kept part are in no order.
         let prefix = first.key.slice(..end.unwrap_or(KEPT.min(first.key.len())));
         let order = match self.ties {
-            Ties::Reversed if end.is_some() => direction(access.direction() == Order::Ascending),
+            Ties::Reversed if end.is_some() => direction(self.entries.access.direction() == Order::Ascending),
             Ties::SortIds(order) if end.is_some() => order,
             _ => {
+                let reader = self.entries.reader.clone();
                 let run = self.whole_run(vec![first], &prefix);
-                return reader.sorted(run.filter_map(|hit| hit.and_then(|hit| reader.verify(hit, None)).transpose()));
+                let sorted =
+                    reader.sorted(run.filter_map(|hit| hit.and_then(|hit| reader.verify(hit, None)).transpose()))?;
+                self.run = Some(sorted);
+                return Ok(());
             }
         };
-        let mut run = vec![first];
+
+        let mut run = std::mem::take(&mut self.short_run);
+        run.push(first);
         while run.len() < SHORT_RUN {
             let Some(hit) = self.entries.next_under(&prefix)? else {
+                let reader = &self.entries.reader;
                 run.sort_by(|a, b| {
                     let ascending = reader.tiebreaker(a).cmp(&reader.tiebreaker(b));
                     if order == Order::Ascending { ascending } else { ascending.reverse() }
                 });
-                return Ok(Box::new(run.into_iter().map(Ok)));
+                run.reverse();
+                self.short_run = run;
+                return Ok(());
             };
             run.push(hit);
         }
+        self.run = Some(self.long_run(run, &prefix, order)?);
+        Ok(())
+    }
+
+    /// The run under `prefix` in the order of the tiebreaker, after its first hits have been `read`.
+    fn long_run(&mut self, read: Vec<Hit>, prefix: &[u8], order: Order) -> Result<Items<Hit>> {
+        let reader = self.entries.reader.clone();
         if self.ties != Ties::Reversed {
-            return sort_ids(&reader, self.whole_run(run, &prefix), order);
+            return sort_ids(&reader, self.whole_run(read, prefix), order);
         }
-        self.entries.seek_past(&prefix);
-        let mut reversed = Entries::new(&reader, &access, &[(prefix.to_vec(), after_prefix(&prefix))], order);
+
+        self.entries.seek_past(prefix);
+        let mut reversed =
+            Entries::new(&reader, &self.entries.access, &[(prefix.to_vec(), after_prefix(prefix))], order);
         Ok(items(move || reversed.next_hit()))
     }
 
