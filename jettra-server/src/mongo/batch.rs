@@ -14,9 +14,6 @@ const FULL_BATCH_BYTES: usize = 1 << 20;
 /// The usual size of a reply without its rows, and of one with several rows. Growing a reply copies it.
 const ENVELOPE_BYTES: usize = 256;
 const PAGE_BYTES: usize = 16 << 10;
-const CACHE_LINE_BYTES: usize = 64;
-/// Beyond this many lines, the processor prefetches a row by itself.
-const LOADED_LINES: usize = 16;
 
 /// The reply to a command that opens or continues a cursor, while its rows are added.
 pub struct Batch {
@@ -62,14 +59,13 @@ impl Batch {
     /// If no reply can hold the row. The batch is then unchanged.
     pub fn add(&mut self, row: &[u8], model: ValueModel) -> Result<bool> {
         let used = if self.rows == 0 { 0 } else { self.out.bytes() };
-        if used + row.len() > FULL_BATCH_BYTES / 8 {
+        // After a few large rows, more of them are likely.
+        let expected_rows = if self.rows < 2 { 1 } else { 8 };
+        if used + expected_rows * row.len() > FULL_BATCH_BYTES / 8 {
             self.out.reserve(FULL_BATCH_BYTES);
         } else if self.rows < 2 {
             self.out.reserve(if self.rows == 0 { row.len() + ENVELOPE_BYTES } else { PAGE_BYTES });
         }
-
-        // Another core has usually read the row. These loads overlap, whereas the conversion would wait for each line.
-        std::hint::black_box(row.iter().step_by(CACHE_LINE_BYTES).take(LOADED_LINES).fold(0, |all, byte| all | byte));
         let added = match bson_bytes_over(row, model, self.max_bytes.saturating_sub(used)) {
             None => self.out.json(self.rows, row, model),
             Some(bytes) if bytes <= self.max_bytes => return Ok(false),

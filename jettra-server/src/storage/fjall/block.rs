@@ -18,7 +18,8 @@ const END_MARKER: u8 = 255;
 const TOMBSTONE: u8 = 1;
 const WEAK_TOMBSTONE: u8 = 2;
 pub(super) const CACHE_LINE_BYTES: usize = 64;
-const MAX_PREFETCHED_LINES: usize = 256;
+/// About the usual size of a block. In a larger block, the rest belongs to the last value.
+const MAX_PREFETCHED_LINES: usize = 144;
 
 /// A data block or an index block.
 #[derive(Clone)]
