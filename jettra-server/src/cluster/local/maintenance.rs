@@ -85,6 +85,12 @@ impl Maintenance {
             if let Some(fault) = consensus.failure() {
                 return self.halt(&consensus, &fault).await;
             }
+
+            // The buffer could fill during the fsyncs below, and `apply` would then wait for a whole checkpoint.
+            if consensus.state().is_filling() {
+                self.checkpoint_if_due(&consensus, &consensus.picture(), &mut last).await;
+            }
+
             if let Err(why) = self.store_watermarks(&consensus).await {
                 return self.local.lifecycle.fail(why);
             }
