@@ -152,7 +152,7 @@ fn a_token_expires_by_the_time_of_the_entries_that_a_read_has_skipped() {
         };
 
         behind(&cluster, node, &names, UNRELATED_WRITE, async {
-            assert_eq!(status().await, 200);
+            // An earlier use of the token would renew it, and the node would learn the time from that forwarded write.
             assert!(skips(GET, node, &names).await);
             if status().await != 401 {
                 world.fail(CHECK, "a token outlives the time that its node has reported");
