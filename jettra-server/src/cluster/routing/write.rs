@@ -214,7 +214,7 @@ impl Writer {
         let work = || {
             let attempt = attempts.fetch_add(1, Ordering::Relaxed);
             if attempt > 0 && planted::has(Bug::ForwardAnew) {
-                return forwarded_command(&anew(command, attempt));
+                return forwarded_command(&encode_with_new_key(command, attempt));
             }
             forwarded_command(raw)
         };
@@ -381,8 +381,8 @@ fn head(call: &Call, op: &Op, level: u64) -> Head {
     }
 }
 
-/// What [`Bug::ForwardAnew`] sends instead of the same request.
-fn anew(command: &Command, attempt: u64) -> Bytes {
+/// Encodes a retry under another request key, so that it is not recognized. Only for [`Bug::ForwardAnew`].
+fn encode_with_new_key(command: &Command, attempt: u64) -> Bytes {
     let mut command = command.clone();
     match &mut command.request {
         Some(RequestKey::Key { key, .. } | RequestKey::Step { key, .. }) => key.push_str(&format!("+{attempt}")),
