@@ -24,7 +24,8 @@
 //! - `consensus`: the interface for the rest of the node
 //! - `log`, `log_storage`, `types`: the log on disk, and openraft's traits and types for it
 //! - [`backend`]: opens the files of the log and the storage engine
-//! - `store`, `machine`: the state on disk, and openraft's state machine over it; `prefetch`: its parallel reads
+//! - `state_dir`, `store`: the state's directory, and the current state in it
+//! - `machine`: openraft's state machine over that state; `prefetch`: its parallel reads
 //! - `network`, [`incoming`]: outgoing and incoming calls; `wire`, `messages`: their encoding
 //! - `append_stream`, `appends`: the two ends of a replication stream; `batch_limit`, `followers`: its size and progress
 //! - `apply_backlog`: back-pressure from a follower that applies slowly; `deferred`: the memory limit of unapplied entries
@@ -67,6 +68,7 @@ mod snapshot;
 mod snapshot_producer;
 mod snapshot_receiver;
 mod snapshot_sender;
+mod state_dir;
 mod store;
 mod succession;
 #[cfg(test)]
@@ -83,10 +85,11 @@ pub use contact::Cause;
 pub use log::{LogStore, Member, Position, Survey, mark_is_whole, mark_path};
 pub use openraft::ServerState;
 pub use retention::LogGrowth;
-pub use store::{
-    StateStore, engine_in as state_engine, in_use as state_in_use, mark_damaged, point_to as point_state_to,
-    snapshot_index_in, unmark_damaged,
+pub use state_dir::{
+    engine_in as state_engine, in_use as state_in_use, mark_damaged, point_to as point_state_to, snapshot_index_in,
+    unmark_damaged,
 };
+pub use store::StateStore;
 pub use succession::refuses;
 pub use unapplied::Verdict;
 pub use wire::Envelope;
