@@ -118,6 +118,10 @@ impl Batch {
 
     /// What it does to `key`, if anything.
     pub fn get(&self, key: &[u8]) -> Option<&Write> {
+        // Converting a long key allocates.
+        if self.is_empty() {
+            return None;
+        }
         self.writes.get(&key.into())
     }
 
