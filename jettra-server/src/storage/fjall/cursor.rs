@@ -217,6 +217,11 @@ impl<'a> MergedCursor<'a> {
         Ok(())
     }
 
+    /// Whether no key remains.
+    pub fn is_exhausted(&self) -> bool {
+        self.cursors.is_empty()
+    }
+
     /// Whether a key so far had a higher sequence number in a later run. If the runs were added newest first, a get
     /// and a scan can then return different versions.
     pub fn is_misordered(&self) -> bool {

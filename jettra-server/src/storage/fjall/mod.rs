@@ -135,6 +135,11 @@ impl FjallEngine {
 
         self.tree.read("scan", |tables| {
             let mut cursor = MergedCursor::seek(tables.runs_for(from, to), from, to, order, caching)?;
+            // Recent keys are only in the write buffer, and the allocations below can be large.
+            if cursor.is_exhausted() {
+                return Ok(Vec::new());
+            }
+
             let mut chunk = Vec::with_capacity(limit.pairs.min(ROOM));
             // The keys share one allocation, which is divided at the end.
             let mut all_keys = Vec::with_capacity(chunk.capacity() * KEY_BYTES);
