@@ -1,5 +1,6 @@
 //! The one layer that every request passes: Host and Origin, principal, role, bounds, headers.
 
+use std::pin::pin;
 use std::sync::Arc;
 
 use axum::body::Body;
@@ -47,7 +48,8 @@ pub(super) async fn serve(
     let audit = RequestAudit::new(&app.service.cluster, route, &parts, info.ends.peer);
     let mut exchange =
         Exchange { app: &app, route, info: &info, id: &id, expected: expected.as_ref(), audit, is_known: false };
-    let result = exchange.run(&mut parts, body).instrument(span.clone()).await;
+    // Pinned first, because `instrument` would copy the large future.
+    let result = pin!(exchange.run(&mut parts, body)).instrument(span.clone()).await;
     let response = span.in_scope(|| exchange.respond(result));
 
     meter.record(response.status(), started.elapsed());
