@@ -43,7 +43,7 @@ class HelpDesk(random.Random):
         return [{"_id": f"agent-{n}", "name": self.text(2), "team": n % 9, "load": 0} for n in range(AGENTS)]
 
     def topic(self) -> list[float]:
-        return [round(self.gauss(0, 1), 4) for _ in range(DIMENSIONS)]
+        return [round(self.gauss(0, 1), self.choice([4, 17])) for _ in range(DIMENSIONS)]
 
     def site(self) -> Document:
         return {"type": "Point", "coordinates": [round(self.uniform(5, 15), 5), round(self.uniform(47, 55), 5)]}
@@ -77,6 +77,9 @@ class HelpDesk(random.Random):
             {"agent": self.agent()},
             {"agent": self.agent(), "state": {"$ne": "solved"}, "labels": self.choice(WORDS)},
             {"state": self.choice(STATES), "minutes": {"$gt": 595}},
+            {"state": {"$in": ["new", "waiting"]}, "minutes": self.randrange(600)},
+            {"agent": {"$in": [self.agent(), self.agent()]}, "labels": {"$all": self.sample(WORDS, 2)}},
+            {"$expr": {"$and": [{"$eq": ["$agent", self.agent()]}, {"$gte": ["$caller.floor", 6]}]}},
             {"$or": [{"number": number}, {"agent": self.agent(), "rating": {"$exists": True}}]},
         ]
         return self.choice(filters)
@@ -95,6 +98,10 @@ class HelpDesk(random.Random):
     def reports(self) -> list[list[Document]]:
         region = {"type": "Polygon", "coordinates": [[[6, 48], [11, 48], [12, 51], [8, 53], [6, 48]]]}
         join = {"from": "agents", "localField": "agent", "foreignField": "_id", "as": "owner"}
+        same_agent = [{"$match": {"$expr": {"$eq": ["$agent", "$$owner"]}}}, {"$sort": {"opened": -1}}, {"$limit": 2}]
+        related = {"from": "tickets", "let": {"owner": "$agent"}, "pipeline": same_agent, "as": "related"}
+        day = {"$dateToString": {"date": {"$toDate": "$opened"}, "format": "%m-%d"}}
+        authors = {"$map": {"input": {"$filter": {"input": "$replies", "cond": "$$this.public"}}, "in": "$$this.by"}}
         effort = {"$cond": [{"$lt": ["$minutes", 90]}, {"$multiply": ["$cost", 2]}, {"$size": "$replies"}]}
         window = {"sortBy": {"number": 1}, "output": {"mean": {"$avg": "$cost", "window": {"documents": [-5, 0]}}}}
         nearest = {"index": "topics", "path": "topic", "queryVector": self.topic(), "limit": 8}
@@ -106,9 +113,14 @@ class HelpDesk(random.Random):
             [{"$match": {"caller.mail": {"$regex": "7@"}}}, {"$sort": {"cost": -1}}, {"$skip": 5}, {"$limit": 25}],
             [{"$match": {"replies": {"$elemMatch": {"public": False, "by": {"$gt": "agent-5"}}}}}, {"$count": "n"}],
             [first, {"$lookup": join}, {"$project": {"owner.name": 1, "title": {"$concat": ["$state", "$subject"]}}}],
+            [{"$sample": {"size": 100}}, {"$lookup": related}, {"$unwind": "$related"}, {"$replaceWith": "$related"}],
+            [first, {"$addFields": {"authors": authors}}, {"$group": {"_id": day, "authors": {"$push": "$authors"}}}],
+            [{"$sort": {"minutes": -1, "cost": 1}}, {"$limit": 10}],
+            [{"$match": {"agent": {"$regex": "^agent-1"}}}, {"$group": {"_id": "$agent", "n": {"$sum": 1}}}],
             [first, {"$setWindowFields": window}, {"$sort": {"subject": 1}}, {"$unset": "replies"}],
             [first, {"$facet": {"times": [{"$bucket": {"groupBy": "$minutes", "boundaries": [0, 60, 600]}}]}}],
             [{"$match": {"$text": {"$search": "printer -cable"}}}, {"$limit": 30}],
+            [{"$match": {"$text": {"$search": "slow mail"}}}, {"$sort": {"s": {"$meta": "textScore"}}}, {"$limit": 9}],
             [{"$match": {"site": {"$geoWithin": {"$geometry": region}}}}, {"$project": {"number": 1}}],
             [{"$geoNear": {"near": self.site(), "distanceField": "metres"}}, {"$limit": 15}],
             [{"$vectorSearch": nearest}],

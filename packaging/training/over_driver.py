@@ -9,7 +9,8 @@ import pymongo
 from bson import Decimal128, Int64
 from help_desk import INDEXES, VECTOR_FIELD, HelpDesk
 
-VISITS_PER_ROUND = 50
+VISITS_PER_ROUND = 150
+TAX_RATE = Decimal128("0.19")
 
 
 class DriverClient:
@@ -47,6 +48,9 @@ class DriverClient:
         condition = self.desk.indexed_filter(self.tickets)
         list(tickets.find(condition).limit(30))
         list(tickets.find(condition, {"subject": 1, "caller.mail": 1}).sort("opened", -1).limit(12))
+        list(tickets.aggregate([{"$match": condition}, {"$limit": 5}, {"$project": {"state": 1, "by": "$agent"}}]))
+        list(tickets.find({"_id": {"$gt": ticket["_id"]}}).sort("_id").limit(10))
+        list(tickets.find({"state": ticket["state"]}, {"_id": 0, "minutes": 1}).sort("minutes", -1).skip(20).limit(20))
         tickets.count_documents(condition)
 
         tickets.update_one({"_id": ticket["_id"]}, self.desk.update())
@@ -71,7 +75,10 @@ class DriverClient:
     def report(self) -> None:
         for pipeline in self.desk.reports():
             assert list(self.db.tickets.aggregate(pipeline)), pipeline
-        assert list(self.db.charges.aggregate([{"$group": {"_id": None, "sum": {"$sum": "$amount"}}}]))
+        totals = {"_id": None, "net": {"$sum": "$amount"}, "tax": {"$avg": {"$multiply": ["$amount", TAX_RATE]}}}
+        assert list(self.db.charges.aggregate([{"$match": {"amount": {"$gt": TAX_RATE}}}, {"$group": totals}]))
+        assert list(self.db.charges.find().sort("amount"))
+        assert self.db.tickets.count_documents({"state": {"$nin": ["new"]}})
         assert list(self.db.tickets.find({"caller.floor": {"$lt": 4}}, batch_size=700))
         assert list(self.db.agents.find(collation={"locale": "de"}).sort("name"))
         assert self.db.tickets.distinct("labels", {"state": "waiting"})
@@ -79,6 +86,9 @@ class DriverClient:
     def maintain(self) -> None:
         for _ in range(5):
             self.db.transcripts.update_one({"_id": 1}, {"$push": {"lines": self.desk.reply()}, "$inc": {"edits": 1}})
+
+        attachment = self.db.attachments.insert_one({"content": self.desk.randbytes(300_000)})
+        assert self.db.attachments.find_one(attachment.inserted_id)
 
         numbers = self.desk.sample(range(self.tickets), 100)
         self.db.tickets.bulk_write([pymongo.UpdateOne({"number": number}, self.desk.update()) for number in numbers])

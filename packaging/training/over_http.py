@@ -11,7 +11,8 @@ from typing import Any
 import launcher
 from help_desk import INDEXES, SQL_REPORTS, VECTOR_FIELD, HelpDesk
 
-VISITS_PER_ROUND = 50
+VISITS_PER_ROUND = 150
+READINGS_PER_ROUND = 60
 
 
 def encoded(value: object) -> str:
@@ -85,6 +86,14 @@ class HttpClient:
         self.call("POST", "doc", reply, "sent", tx=transaction)
         self.call("DELETE", "doc", col="drafts", id=draft, tx=transaction)
         self.send("POST", "tx/commit", txID=transaction)
+
+    def send_readings(self) -> None:
+        """Monitored devices report at the same time, so the leader batches their writes and reads."""
+        self.connection.close()
+        for _ in range(READINGS_PER_ROUND):
+            device = f"device-{self.desk.randrange(3000)}"
+            self.call("POST", "doc", {"_id": device, "status": self.desk.text(12)}, "devices")
+            self.call("GET", "doc", col="devices", id=device)
 
     def report(self) -> None:
         self.connection.close()
