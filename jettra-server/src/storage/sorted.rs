@@ -8,6 +8,8 @@ use super::inline_key::Key;
 
 /// Pairs in a leaf, at most.
 pub(super) const LEAF: usize = 32;
+/// The leaves of a map with more pairs are unlikely to be in the CPU's cache.
+const MAX_CACHED_PAIRS: usize = 16_384;
 
 /// Values by their keys.
 #[derive(Debug, Clone)]
@@ -36,6 +38,11 @@ impl<V> Leaf<V> {
     fn of(pairs: Vec<(Key, V)>) -> Leaf<V> {
         debug_assert!((1..=LEAF).contains(&pairs.len()));
         Leaf { next: pairs.len(), pairs }
+    }
+
+    /// Loads the pairs into the CPU's cache. These loads overlap, whereas a binary search waits for one after another.
+    fn prefetch(&self) {
+        std::hint::black_box(self.pairs.iter().fold(0, |all, (key, _)| all | key.len()));
     }
 
     fn find(&self, key: &Key) -> Result<usize, usize> {
@@ -107,6 +114,10 @@ impl<V> Sorted<V> {
             Some((least, leaf)) => (Some(least), leaf),
             None => (None, &mut self.first),
         };
+        if self.len > MAX_CACHED_PAIRS {
+            leaf.prefetch();
+        }
+
         let found = leaf.find(&key);
         match (found, make(found.ok().map(|at| &leaf.pairs[at].1))) {
             (Ok(at), Some(value)) => leaf.pairs[at].1 = value,
