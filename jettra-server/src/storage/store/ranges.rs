@@ -53,7 +53,8 @@ impl Store {
     ) -> Result<Vec<Pair>> {
         self.works()?;
         let mut passed = None::<Vec<u8>>;
-        let (mut chunk, mut left) = (Vec::new(), limit);
+        let mut chunk = Vec::new();
+        let mut left = limit;
         // Where much was deleted, the way to the next pair is long.
         let mut step = limit.pairs;
         loop {
@@ -161,7 +162,8 @@ impl Store {
             return Ok((reached, is_buffered));
         }
 
-        let (mut stored, mut fresh) = (stored.into_iter().peekable(), fresh.into_iter());
+        let mut stored = stored.into_iter().peekable();
+        let mut fresh = fresh.into_iter();
         let precedes = |key: &[u8], other: &[u8]| if order == Order::Ascending { key < other } else { key > other };
         while left.pairs > 0 && (left.bytes > 0 || chunk.is_empty()) {
             let next_fresh = fresh.as_slice().first().map(|(key, _)| &key[..]);
