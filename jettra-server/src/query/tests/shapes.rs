@@ -39,6 +39,38 @@ fn finding_the_zones_of_a_point_examines_few_keys_and_documents() {
 }
 
 #[test]
+fn only_a_ready_index_over_all_shapes_of_a_path_replaces_their_validation() {
+    let valid = square(0.0, 0.0, 2.0);
+    let mut invalid = valid.clone();
+    let outside_hole = square(5.0, 5.0, 1.0)["coordinates"][0].clone();
+    invalid["coordinates"].as_array_mut().unwrap().push(outside_hole);
+
+    let condition = json!({"a": {"$geoIntersects": {"$geometry": {"type": "Point", "coordinates": [1, 1]}}}});
+    let alternatives = json!({"$or": [condition, {"b": 1}]});
+    let documents = [json!({"a": valid}).to_string(), json!({"a": invalid}).to_string()];
+    assert_eq!(Memory::new(&documents, &[SPHERE]).documents.len(), 1, "the index rejects the invalid shape");
+
+    for (index, is_ready, expected) in [
+        (SPHERE, true, &[0, 1][..]),
+        (SPHERE, false, &[0]),
+        (r#"{"keys":[["a","2dsphere"]],"filter":{"k":1}}"#, true, &[0]),
+        (r#"{"keys":[["a",1],["g","2dsphere"]]}"#, true, &[0]),
+        (r#"{"keys":[["a","2d"]]}"#, true, &[0]),
+    ] {
+        // The documents bypass the index, so the invalid shape matches exactly if its validation is skipped.
+        let mut memory = Memory::new(&[], &[index]);
+        memory.documents = Memory::new(&documents, &[]).documents;
+        memory.indexes[0].is_ready = is_ready;
+        let memory = Arc::new(memory);
+
+        for filter in [&condition, &alternatives] {
+            let by_id = Scan { hint: Some(IndexChoice::Name("_id".into())), ..scan(&memory, filter, "") };
+            assert_eq!(run(&memory, &by_id).0, expected, "{index}, ready: {is_ready}, {filter}");
+        }
+    }
+}
+
+#[test]
 fn geospatial_options_take_the_forms_that_mongodb_accepts() {
     let memory = collection(ValueModel::Bson, [json!([0, 0])], &[SPHERE]);
     let near = |distance: &str, location: &str| {
