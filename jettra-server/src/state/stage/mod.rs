@@ -412,11 +412,17 @@ impl<'a> Stage<'a> {
                 let first = if order == Order::Ascending { range.next() } else { range.next_back() };
                 first.map(|(key, _)| key.to_vec())
             };
-            let candidates = [stored.map(|(key, _)| key.to_vec()), written(&self.run), written(&self.entry)];
+            let candidates = [stored.as_ref().map(|(key, _)| key.to_vec()), written(&self.run), written(&self.entry)];
             let candidates = candidates.into_iter().flatten();
             let first = if order == Order::Ascending { candidates.min() } else { candidates.max() };
             let Some(key) = first else { return Ok(None) };
-            if let Some(value) = self.get(&key)? {
+
+            let value = match self.entry.get(&key).or_else(|| self.run.get(&key)) {
+                Some(write) => write.value().cloned(),
+                // A key that is not staged is the one that the store returned.
+                None => stored.map(|(_, value)| value),
+            };
+            if let Some(value) = value {
                 return Ok(Some((key, value)));
             }
             // Deleted in this run: look beyond it.
