@@ -37,7 +37,7 @@ pub struct StateStore {
     importing: Arc<Semaphore>,
     /// The highest store number used by this process.
     last: AtomicU64,
-    /// Signals that the write buffer is nearly full, once per checkpoint.
+    /// Signals that the write buffer is nearly full: once when it fills, and again if a checkpoint leaves it so.
     filling: Notify,
     is_notified: AtomicBool,
     /// See [`StateStore::applying_index`].
@@ -226,7 +226,10 @@ impl StateStore {
 
     /// Requests a checkpoint if the write buffer is nearly full.
     pub(super) fn look_at(&self, state: &State) {
-        if state.is_filling() && !self.is_notified.swap(true, Ordering::Relaxed) {
+        if !state.is_filling() {
+            // `apply` may have emptied the buffer itself, and then no checkpoint follows the last signal.
+            self.is_notified.store(false, Ordering::Relaxed);
+        } else if !self.is_notified.swap(true, Ordering::Relaxed) {
             self.filling.notify_one();
         }
     }
@@ -423,8 +426,29 @@ async fn remove_when_unused(path: PathBuf, used: Weak<Store>, environment: Envir
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+
     use super::*;
     use crate::raft::state_dir::mark_damaged;
+    use crate::storage::{Batch, keys};
+
+    #[tokio::test]
+    async fn a_filling_buffer_is_signalled_again_after_apply_has_emptied_it() {
+        let dir = tempfile::tempdir().unwrap();
+        let store = StateStore::open(dir.path(), &Options::default()).unwrap();
+        let state = State::open(Arc::new(Store::in_memory())).unwrap();
+        let signals_after = |bytes: usize| {
+            let mut batch = Batch::default();
+            batch.put(keys::change(bytes as u64, 0), vec![0_u8; bytes].into());
+            state.store().apply(batch).unwrap();
+            store.look_at(&state);
+            store.filling().now_or_never().is_some()
+        };
+
+        assert!(signals_after(1 << 20));
+        assert!(!signals_after(1), "this write has emptied the full buffer");
+        assert!(signals_after(1 << 20));
+    }
 
     #[test]
     fn a_corrupt_state_stays_current_at_every_crash_point_before_the_swap() {
