@@ -321,7 +321,10 @@ impl Exchange<'_> {
             Failure::Lost { .. } => self.timeout(true),
             Failure::Refused(refusal) => {
                 let code = refusal.code;
-                let in_doubt = retry::may_have_happened(safety, &Failure::Refused(refusal.clone()))
+                // The first attempt was applied, but the node no longer has its result.
+                let was_applied = refusal.details.get("applied").is_some_and(|applied| applied == true);
+                let in_doubt = was_applied
+                    || retry::may_have_happened(safety, &Failure::Refused(refusal.clone()))
                     || (self.doubt && !retry::settles(safety, code));
                 Error::Server {
                     code,

@@ -1,5 +1,7 @@
 //! What the client does when nodes do not do what they should.
 
+use std::io::{BufRead as _, BufReader, Write as _};
+use std::net::TcpListener;
 use std::time::{Duration, Instant};
 
 use jettra_client::testing::{FakeCluster, FakeNode, Mishap, Received};
@@ -175,6 +177,32 @@ async fn a_refusal_at_the_door_does_not_clear_an_earlier_doubt() {
     let error = client.save_document("shop", "users", "{}").await.unwrap_err();
     assert_eq!(error.code(), Some(ErrorCode::Forbidden));
     assert!(error.outcome_unknown(), "the first attempt did write");
+}
+
+#[tokio::test]
+async fn a_retry_whose_result_is_gone_is_not_reported_as_unapplied() {
+    for is_applied in [true, false] {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let url = format!("http://{}", listener.local_addr().unwrap());
+        let server = std::thread::spawn(move || {
+            let receive = || {
+                let (stream, _) = listener.accept().unwrap();
+                BufReader::new(&stream).skip_until(b'}').unwrap();
+                stream
+            };
+            drop(receive());
+
+            let detail = if is_applied { r#","applied":true"# } else { "" };
+            let body = format!(r#"{{"error":{{"code":"conflict","message":"m"{detail}}}}}"#);
+            write!(receive(), "HTTP/1.1 409 Conflict\r\nContent-Length: {}\r\n\r\n{body}", body.len()).unwrap();
+        });
+
+        let client = JettraClient::builder().url(url).discover(false).build().unwrap();
+        let error = client.command("shop", "UPDATE c SET n = n + 1 RETURNING n").await.unwrap_err();
+        assert_eq!(error.code(), Some(ErrorCode::Conflict), "{error:?}");
+        assert_eq!(error.outcome_unknown(), is_applied);
+        server.join().unwrap();
+    }
 }
 
 #[tokio::test]
