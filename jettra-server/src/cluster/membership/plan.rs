@@ -82,7 +82,8 @@ impl Verdict {
         if self.after.holds() && !self.zones.is_empty() {
             let risk = describe_risk(&self.zones);
             self.reason.push_str("; afterwards, ");
-            self.reason.push_str(risk.as_deref().unwrap_or("the majority would survive the loss of any one zone"));
+            self.reason
+                .push_str(risk.as_deref().unwrap_or("the majority would survive the loss of any one named zone"));
         }
         self
     }

@@ -34,7 +34,7 @@ fn zone_risk(zones: &[ZoneStatus]) -> String {
     let critical: Vec<&str> =
         zones.iter().filter(|zone| zone.loss_ends_majority).map(|zone| zone.name.as_str()).collect();
     if critical.is_empty() {
-        return "the majority survives the loss of any one zone".to_owned();
+        return "the majority survives the loss of any one named zone".to_owned();
     }
     format!("the loss of zone {} would end the majority", critical.join(" or "))
 }
