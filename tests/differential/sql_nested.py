@@ -7,6 +7,7 @@ generated together with its translation.
 from __future__ import annotations
 
 import contextlib
+import functools
 import json
 import re
 import sqlite3
@@ -49,6 +50,8 @@ class Generator(sql.Generator):
     budget = 0
     # The collections and common tables.
     relations: list[str]
+    # The columns that no document of some collection has.
+    absent: set[str]
 
     def row(self, name: str) -> dict[str, Any]:
         row = super().row(name)
@@ -78,19 +81,25 @@ class Generator(sql.Generator):
     def relation(self) -> str:
         return f"({self.table_query()})" if self.nests(0.25) else self.choice(self.relations)
 
+    def own(self, name: str, columns: str = NAMES) -> str:
+        """Columns of a source. An absent one needs its qualifier, or it would refer to an enclosing query."""
+        return ", ".join(f"{name}.{column}" if column in self.absent else column for column in columns.split(", "))
+
     def table_query(self) -> str:
         """A query with the usual columns."""
         name = self.alias()
+        own = functools.partial(self.own, name)
         with self.seeing([name + "."]):
             rest = f"FROM {self.relation()} {name}{self.where()}"
             maxima = ", ".join(f"MAX({name}.{column}) AS {column}" for column in ("_id", "x", "s", "g", "d"))
             return str(self.one(
                 f"SELECT * {rest}",
-                f"SELECT _id, {self.integer(1)} AS a, COALESCE(b, 1) AS b, x, 'a' AS s, g, d {rest}",
-                f"SELECT {NAMES} {rest} ORDER BY b DESC, {NAMES} LIMIT 3",
-                f"SELECT a, COUNT(*) AS b, {maxima} {rest} GROUP BY a",
-                f"SELECT _id, a, RANK() OVER (ORDER BY {name}.a) AS b, x, s, g, d {rest}",
-                f"SELECT {NAMES} {rest} {self.choice(SET_OPERATORS)} SELECT {NAMES} FROM t WHERE a > 1",
+                f"SELECT _id, {self.integer(1)} AS a, COALESCE({own('b')}, 1) AS b, {own('x')}, 'a' AS s, "
+                f"{own('g, d')} {rest}",
+                f"SELECT {own()} {rest} ORDER BY b DESC, {NAMES} LIMIT 3",
+                f"SELECT {own('a')}, COUNT(*) AS b, {maxima} {rest} GROUP BY {own('a')}",
+                f"SELECT _id, {own('a')}, RANK() OVER (ORDER BY {name}.a) AS b, {own('x, s, g, d')} {rest}",
+                f"SELECT {own()} {rest} {self.choice(SET_OPERATORS)} SELECT {NAMES} FROM t WHERE a > 1",
             ))
 
     def link(self, name: str, others: list[str]) -> str:
@@ -158,7 +167,9 @@ class Generator(sql.Generator):
             name = self.alias()
             text += f" {join} {self.relation()} {name}"
             if join in JOINS:
-                text += f" ON {self.link(name, self.tables)}"
+                link = self.link(name, self.tables)
+                # SQLite 3.40 applies a constant term of ON to the whole query, and loses the rows of a later FULL JOIN.
+                text += " ON " + either(link, f"CASE WHEN {name}.a IS {name}.a THEN {link} END")
             else:
                 conditions.append(self.link(name, self.tables))
             self.tables = [*self.tables, name + "."]
@@ -282,6 +293,7 @@ def load(pair: sql.Pair, generator: Generator) -> dict[str, list[dict[str, Any]]
             pair.node.command(f"CREATE INDEX ON {table} ({columns})")
         data[table] = [generator.row(str(n)) for n in range(size)]
         pair.load(table, data[table])
+    generator.absent = {column for rows in data.values() if rows for column in set(sql.COLUMNS).difference(*rows)}
 
     pair.sqlite.execute("ALTER TABLE t ADD list")
     arrays = [(json.dumps(row["list"]), row["_id"]) for row in data["t"] if row.get("list") is not None]
