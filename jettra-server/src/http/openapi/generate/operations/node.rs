@@ -45,19 +45,23 @@ pub fn operations() -> Vec<Operation> {
         operation("GET /api/cluster/report", "getNodeReport", "Collect a node's diagnostics for a bug report")
             .describe("Needs no leader. A section that fails or takes over 5 s is listed in `errors`, with status 200.")
             .parameter(member())
+            .statuses(&[404])
             .returns::<NodeReport>(json!({
                 "node": "node1", "url": "http://node1:8080", "errors": {}, "sections": {"config": {"Port": 8080}},
             })),
         operation("GET /api/log-level", "getLogLevel", "Get the node's log level")
             .parameter(member())
+            .statuses(&[404])
             .returns::<LogLevel>(log_level("info")),
         operation("PUT /api/log-level", "setLogLevel", "Change the node's log level")
             .describe("Applies to one node, until it restarts or reloads its configuration.")
             .body::<LogLevelRequest>(json!({"level": "debug"}))
             .parameter(member())
+            .statuses(&[404])
             .returns::<LogLevel>(log_level("debug")),
         operation("DELETE /api/log-level", "resetLogLevel", "Return to the node's configured log level")
             .parameter(member())
+            .statuses(&[404])
             .returns::<LogLevel>(log_level("info")),
         operation("GET /api/openapi.json", "getOpenApi", "Get the OpenAPI document")
             .returns::<JsonObject>(json!({"openapi": "3.1.0", "paths": {}})),
