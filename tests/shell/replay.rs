@@ -101,6 +101,11 @@ async fn the_command_lines_of_0_4_0_still_work() {
     replay("0.4.0").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_command_lines_of_0_5_0_still_work() {
+    replay("0.5.0").await;
+}
+
 #[test]
 fn every_released_flag_and_command_still_exists() {
     let dir = tempfile::tempdir().unwrap();
