@@ -45,8 +45,7 @@ class Client:
 
     def post(self, route: str, body: Any, parameters: str = "") -> tuple[Outcome, str | None]:
         """Returns the outcome and the position of the next page. The result is not decoded, so every digit counts."""
-        self.node.connection.request("POST", f"/api/{route}?db={self.model}{parameters}", json.dumps(body).encode())
-        response = self.node.connection.getresponse()
+        response = self.node.send("POST", f"/api/{route}?db={self.model}{parameters}", json.dumps(body).encode())
         text = response.read().decode().strip()
         if response.status != 200:
             error = json.loads(text)["error"]

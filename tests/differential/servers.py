@@ -4,12 +4,15 @@ from __future__ import annotations
 import contextlib
 import http.client
 import json
+import time
 from collections.abc import Iterator, Sequence
 from typing import Any
 
 import launcher
 
 SMALL_CACHE = ["--wiredTigerCacheSizeGB", "0.25"]
+# A node closes a connection that is idle for 30 seconds.
+MAX_IDLE_SECONDS = 5
 
 
 class Rejected(Exception):
@@ -24,12 +27,21 @@ class Node:
         self.port = server.port
         self.mongo_port = server.mongo_port
         self.connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=660)
+        self.last_used = time.monotonic()
+
+    def send(self, method: str, path: str, data: bytes | None) -> http.client.HTTPResponse:
+        """Sends a request once, on a new connection if the previous one has been idle."""
+        if time.monotonic() - self.last_used > MAX_IDLE_SECONDS:
+            self.connection.close()
+        self.last_used = time.monotonic()
+
+        self.connection.request(method, path, data)
+        return self.connection.getresponse()
 
     def request(self, method: str, path: str, body: Any = None) -> tuple[int, Any]:
         """Returns the status and the decoded response. A body of bytes is sent as it is."""
         data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
-        self.connection.request(method, path, data)
-        response = self.connection.getresponse()
+        response = self.send(method, path, data)
         return response.status, json.loads(response.read())
 
     def post(self, path: str, body: Any = None) -> Any:
