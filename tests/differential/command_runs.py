@@ -45,6 +45,12 @@ def run(database: Any, command: Document, session: Any) -> Any:
     return reply.get("n", reply.get("value", reply.get("values")))
 
 
+def for_reference(command: Document) -> Document:
+    """MongoDB 7.0 reads the keys of a `$group` without accumulators even from an index with another collation."""
+    has_plain_group = any(list(stage.get("$group", {})) == ["_id"] for stage in command.get("pipeline", []))
+    return command | {"hint": {"$natural": 1}} if has_plain_group else command
+
+
 def collate_as_equal(aggregate: Callable[..., Any], command: Document, ours: Any, theirs: Any) -> bool:
     """Whether two results of `distinct` differ only in their order and in which of several equal values they have."""
     if "distinct" not in command or Failure in (type(ours), type(theirs)) or len(ours) != len(theirs):
@@ -64,7 +70,8 @@ def compare(databases: list[Any], commands: list[Document], in_transaction: bool
             if in_transaction and not first.in_transaction:
                 for session in sessions:
                     session.start_transaction()
-            ours, theirs = (run(database, command, session) for database, session in zip(databases, sessions))
+            ours = run(databases[0], command, first)
+            theirs = run(databases[1], for_reference(command), second)
             if not same(ours, theirs) and not collate_as_equal(databases[1].c.aggregate, command, ours, theirs):
                 counts["different"] += 1
                 print(f"{command!s:.900}\n  JettraDB: {ours!s:.900}\n  MongoDB:  {theirs!s:.900}")

@@ -188,6 +188,11 @@ class Reference(Server):
         super().create_indexes([{**index, "hidden": True} for index in indexes])
 
     def run(self, command: Document) -> Outcome:
+        # The optimizer would remove this stage. If it stays, a `$sort` after it sees only the fields that the pipeline
+        # needs, and so misses the elements of an array that are not objects.
+        if command.get("pipeline", [])[:1] == [{"$match": {}}]:
+            command = {**command, "pipeline": command["pipeline"][1:]}
+
         name, hint = next(iter(command)), {"hint": "_id_"}
         if name in ("update", "delete"):
             command = {**command, f"{name}s": [{**statement, **hint} for statement in command[f"{name}s"]]}
