@@ -10,7 +10,8 @@ import time
 from pathlib import Path
 
 import harness
-from launcher import DETACHED, Cluster
+import wire
+from launcher import DETACHED, Cluster, wait_until
 from system import System, relay
 
 
@@ -38,6 +39,14 @@ class Jettra(System):
         cleanup.enter_context(self.cluster)
         if self.delay_ms:
             self.round_trip_ms = probe_ms(self.cluster.relay_ports[0]) - probe_ms(self.nodes[0].port)
+
+    def resume(self) -> None:
+        super().resume()
+
+        # Just after a suspension, a node can know its leader and still refuse drivers. The generator does not retry.
+        if "mongo" in self.protocols:
+            ports = [node.mongo_port for node in self.cluster.nodes]
+            wait_until("the nodes accept drivers", lambda: all(map(wire.accepts_handshake, ports)))
 
     def leader(self) -> int:
         return self.nodes.index(self.cluster.leader())

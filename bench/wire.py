@@ -66,6 +66,12 @@ def receive(replies: BinaryIO) -> bytes:
     return body
 
 
+def accepts_handshake(port: int) -> bool:
+    with socket.create_connection(("127.0.0.1", port), timeout=30) as connection, connection.makefile("rb") as replies:
+        connection.sendall(message("admin", {"hello": 1}))
+        return b"errmsg" not in fields(receive(replies))
+
+
 def rows(port: int, db: str, command: dict[str, Any]) -> Iterator[dict[bytes, bytes]]:
     """Runs `find` or `aggregate` on a new connection, and reads its cursor to the end."""
     with socket.create_connection(("127.0.0.1", port), timeout=660) as connection, connection.makefile("rb") as replies:
