@@ -9,6 +9,9 @@ use crate::wire::{BulkWriteResult, ErrorCode};
 /// The result of every call of the client.
 pub type Result<T> = std::result::Result<T, Error>;
 
+/// Starts the message of an [`Error::Connect`] if another node responded. The variant cannot gain a field for that.
+pub(crate) const NOT_SERVED: &str = "no reachable node can serve the request";
+
 /// Why a call failed.
 ///
 /// ```
@@ -46,8 +49,8 @@ pub enum Error {
         outcome_unknown: bool,
     },
 
-    /// No node could be reached; nothing was sent.
-    #[error("no node can be reached ({message}){}", after_no_connection(.message))]
+    /// No node that can serve the request could be reached; nothing was executed.
+    #[error("{}", describe_no_connection(.message))]
     Connect {
         /// The nodes that were tried and what became of each.
         message: String,
@@ -134,6 +137,13 @@ impl Error {
     pub(crate) fn invalid(message: impl Into<String>) -> Error {
         Error::InvalidInput { message: message.into() }
     }
+}
+
+fn describe_no_connection(message: &str) -> String {
+    if message.starts_with(NOT_SERVED) {
+        return message.to_owned();
+    }
+    format!("no node can be reached ({message}){}", after_no_connection(message))
 }
 
 /// A TLS failure names its own remedy.

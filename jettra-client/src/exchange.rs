@@ -1,5 +1,6 @@
 //! The retry loop of a call: attempts, backoff and the deadline.
 
+use std::collections::BTreeMap;
 use std::pin::pin;
 use std::time::{Duration, Instant};
 
@@ -9,7 +10,7 @@ use futures_util::future::{Either, select};
 use crate::address_check::Rejection;
 use crate::client::Inner;
 use crate::discovery::Route;
-use crate::error::{Error, Result};
+use crate::error::{Error, NOT_SERVED, Result};
 use crate::request::{Request, Source};
 use crate::retry::{self, Failure, Next, Safety};
 use crate::session::Ticket;
@@ -38,6 +39,8 @@ struct Exchange<'a> {
     doubt: bool,
     /// What became of the attempts, newest last.
     told: Vec<String>,
+    /// The messages of the nodes whose latest attempt ended with `unavailable`, by URL.
+    unavailable: BTreeMap<String, String>,
 }
 
 impl Inner {
@@ -61,6 +64,7 @@ impl Inner {
             logged_in: false,
             doubt: false,
             told: Vec::new(),
+            unavailable: BTreeMap::new(),
         };
         exchange.run().await
     }
@@ -275,6 +279,8 @@ impl Exchange<'_> {
     }
 
     fn note_failure(&mut self, url: &str, failure: &Failure, signs: &Signs) {
+        self.unavailable.remove(url);
+
         let what = match failure {
             Failure::Unreachable(message) | Failure::Lost { message, .. } => {
                 self.inner.targets().failed(url, Instant::now());
@@ -289,7 +295,10 @@ impl Exchange<'_> {
                         // Others may hear a leader.
                         targets.failed(url, Instant::now());
                     }
-                    ErrorCode::Unavailable => targets.failed(url, Instant::now()),
+                    ErrorCode::Unavailable => {
+                        targets.failed(url, Instant::now());
+                        self.unavailable.insert(url.to_owned(), refusal.message.clone());
+                    }
                     ErrorCode::NotLeader => {
                         if let Some(leader) = refusal.details.get("leaderUrl").and_then(|leader| leader.as_str()) {
                             drop(targets);
@@ -314,7 +323,7 @@ impl Exchange<'_> {
     fn give_up(&self, url: &str, failure: Failure) -> Error {
         let safety = self.request.safety;
         match failure {
-            Failure::Unreachable(_) => Error::Connect { message: self.story() },
+            Failure::Unreachable(_) => self.no_connection(),
             Failure::Lost { message, timed_out: false } => {
                 Error::Disconnected { url: url.to_owned(), message, written: safety != Safety::Read }
             }
@@ -340,10 +349,19 @@ impl Exchange<'_> {
     /// The error of a call whose time is up, after this failure.
     fn out_of_time(&self, last: Option<Failure>) -> Error {
         match last {
-            Some(Failure::Unreachable(_)) if !self.doubt => Error::Connect { message: self.story() },
+            Some(Failure::Unreachable(_)) if !self.doubt => self.no_connection(),
             Some(Failure::Refused(refusal)) => self.give_up("", Failure::Refused(refusal)),
             _ => self.timeout(self.doubt),
         }
+    }
+
+    /// The last node was unreachable, but another one may have said why the request needs it.
+    fn no_connection(&self) -> Error {
+        let message = match self.unavailable.values().next() {
+            Some(reason) => format!("{NOT_SERVED}: {reason} ({})", self.story()),
+            None => self.story(),
+        };
+        Error::Connect { message }
     }
 
     fn timeout(&self, outcome_unknown: bool) -> Error {

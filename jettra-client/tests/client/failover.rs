@@ -31,6 +31,22 @@ async fn a_dead_node_is_passed_by() {
 }
 
 #[tokio::test]
+async fn a_dead_node_does_not_hide_the_reason_that_another_gave() {
+    let node = FakeNode::start().unwrap();
+    node.next(Mishap::Refuse(ErrorCode::Unavailable));
+
+    // This deadline does not limit the attempts of a verification, but it prevents a second round.
+    let builder = JettraClient::builder().urls([node.url(), dead_url()]).deadline(Duration::from_millis(10));
+    let client = builder.discover(false).build().unwrap();
+    let error = client.verify_backup("all.zip").await.unwrap_err();
+    assert!(matches!(error, Error::Connect { .. }), "{error:?}");
+
+    let message = error.to_string();
+    assert!(message.starts_with("no reachable node can serve the request: a mishap was asked for"), "{message}");
+    assert!(message.contains(&format!("{}: ", dead_url())), "{message}");
+}
+
+#[tokio::test]
 async fn a_cluster_without_leader_is_asked_again_under_the_same_number() {
     let node = FakeNode::start().unwrap();
     let client = client_of([node.url()]);
