@@ -435,6 +435,35 @@ async fn users_come_back_with_the_key_that_they_were_sealed_for() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn the_doctor_still_names_a_role_that_outlasted_a_drop_after_a_restore() {
+    let mut node = Node::standalone(json!({})).await;
+    node.post("/api/change-password", r#"{"newPassword":"the admins"}"#).await.ok();
+    node.authorize(format!("Basic {}", base64::engine::general_purpose::STANDARD.encode("admin:the admins")));
+
+    let eva = json!({ "username": "eva", "password": "evas secret", "roles": [{ "role": "read", "db": "shop" }] });
+    node.post("/api/doc?db=shop&col=c", "{}").await.ok();
+    node.post("/api/users", &eva).await.ok();
+    node.delete("/api/dbs?name=shop").await.ok();
+    node.post("/api/doc?db=shop&col=c", "{}").await.ok();
+
+    let key = super::encryption::Key::new(node.dir(), "users");
+    node.put("/api/cluster/settings", json!({ "backupUsers": key.public })).await.ok();
+    let made = node.send(node.request("POST", "/api/backup").timeout(LIMIT)).await.ok();
+    let file = format!("old/backups/{}", made["file"].as_str().unwrap());
+
+    node.kill();
+    std::fs::rename(node.dir().join("data"), node.dir().join("old")).unwrap();
+    let restore = ["restore", &file, "--data-dir", "data", "--node-id", &node.id, "--users-key", &key.file];
+    let output = run_to_end(node.dir(), &restore).await;
+    assert!(output.status.success(), "{output:?}");
+
+    node.start().await;
+    node.catch_up().await;
+    let notices = node.get("/api/cluster/doctor").await.ok()["notices"].to_string();
+    assert!(notices.contains("created again") && notices.contains("eva"), "{notices}");
+}
+
 /// A backup of the document `old`, the only one, in which that is `new`, of the same length: digest and checksums hold.
 fn forged(file: &[u8], (id, rev): (&str, u64), old: &str, new: &str) -> Vec<u8> {
     let mut zip = zip::ZipArchive::new(Cursor::new(file)).unwrap();

@@ -146,17 +146,32 @@ pub(super) fn drop_unwanted_verifiers(stage: &mut Stage<'_>) -> Result<(), Halt>
 
 /// Sets the users of a backup.
 pub(in crate::state) fn take_users(stage: &mut Stage<'_>, users: Vec<BackupUser>) -> Result<(), Halt> {
-    for BackupUser { user: UserDoc { name, role, password_hash, databases, roles, .. }, scram } in users {
-        let user = NewUser::new(name, Roles::from_parts(role, databases, roles), password_hash);
-        let result = set_user(stage, &user, false, None).and_then(|answer| match &scram {
-            Some(verifier) => set_verifier(stage, &user.name, &user.password_hash, verifier),
-            None => Ok(answer),
-        });
-        match result {
-            Ok(_) => {}
+    for saved in users {
+        match take_user(stage, saved) {
+            Ok(()) => {}
             Err(AnswerOrHalt::Answer(error)) => return Err(Halt::Misuse { what: error.to_string() }),
             Err(AnswerOrHalt::Halt(halt)) => return Err(halt),
         }
+    }
+    Ok(())
+}
+
+fn take_user(stage: &mut Stage<'_>, saved: BackupUser) -> Result<(), AnswerOrHalt> {
+    let BackupUser { user: UserDoc { name, role, password_hash, databases, roles, outlasted, .. }, scram } = saved;
+    let user = NewUser::new(name, Roles::from_parts(role, databases, roles), password_hash);
+    set_user(stage, &user, false, None)?;
+
+    // Nothing else shows that a role is older than the database that now has its name.
+    if !outlasted.is_empty()
+        && stage.core.feature_level >= feature::ROLES_AFTER_DROPS
+        && let Some(known) = Arc::make_mut(&mut stage.core.users).get_mut(&user.name)
+    {
+        known.outlasted = outlasted;
+        store_user(stage, &user, None)?;
+    }
+
+    if let Some(verifier) = &scram {
+        set_verifier(stage, &user.name, &user.password_hash, verifier)?;
     }
     Ok(())
 }

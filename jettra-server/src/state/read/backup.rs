@@ -129,7 +129,8 @@ impl State {
         for (name, user) in pin.view().core.users.iter() {
             // The verifier is the current one, which belongs to another password if that has changed since the pin.
             let scram = self.scram_verifier(name)?.filter(|(now, _)| now.password_hash == user.password_hash);
-            let user = UserDoc::new(name, &user.roles, &user.password_hash);
+            let user =
+                UserDoc { outlasted: user.outlasted.clone(), ..UserDoc::new(name, &user.roles, &user.password_hash) };
             users.push(BackupUser { user, scram: scram.map(|(_, verifier)| verifier) });
         }
         let json = serde_json::to_vec(&users).map_err(|e| Halt::Misuse { what: e.to_string() })?;
