@@ -105,7 +105,10 @@ impl Binder<'_> {
             }
             Expr::Extract { field, syntax: _, expr } => return self.extract(field, expr),
             Expr::Position { expr, r#in } => ("STRPOS", vec![&**r#in, &**expr]),
-            Expr::AtTimeZone { timestamp, time_zone } => ("TIMEZONE", vec![&**time_zone, &**timestamp]),
+            Expr::AtTimeZone { timestamp, time_zone } => {
+                let operands = vec![self.scalar(time_zone)?, self.scalar(timestamp)?];
+                return self.at_time_zone(timestamp, operands);
+            }
             _ => return Err(self.unsupported("this form of a function", "")),
         };
         let operands = operands.into_iter().map(|operand| self.scalar(operand)).collect::<Result<_>>()?;
@@ -170,7 +173,11 @@ impl Binder<'_> {
         let expressions = args.iter().map(|arg| self.argument(&upper, arg)).collect::<Result<Vec<_>>>()?;
         let operands = self.beside(&expressions, false)?;
         self.at(name);
-        if upper == REGEXP_LIKE { self.pattern_match(operands) } else { self.function(&upper, operands) }
+        match (upper.as_str(), expressions.as_slice()) {
+            (REGEXP_LIKE, _) => self.pattern_match(operands),
+            ("TIMEZONE", [_, time]) => self.at_time_zone(time, operands),
+            _ => self.function(&upper, operands),
+        }
     }
 
     /// A call of a function of the library, by its name in uppercase.

@@ -21,6 +21,7 @@ mod select;
 mod subquery;
 mod syntax;
 mod temporal;
+mod time_zone;
 mod vector;
 mod window_call;
 mod window_definition;

@@ -13,7 +13,8 @@ use crate::document::place::quoted;
 use crate::document::value::Kind;
 use crate::error::Result;
 
-const TEMPORAL_FUNCTIONS: [&str; 6] = ["DATE_TRUNC", "TIMEZONE", "AGE", "MAKE_DATE", "TO_DATE", "TO_TIMESTAMP"];
+const TEMPORAL_FUNCTIONS: [&str; 7] =
+    ["DATE_TRUNC", "TIMEZONE", "FROM_TIMEZONE", "AGE", "MAKE_DATE", "TO_DATE", "TO_TIMESTAMP"];
 /// These return a time too, but released versions compare their results as text.
 const TEXT_TIME_FUNCTIONS: [&str; 5] = ["NOW", "CURRENT_DATE", "CURRENT_TIMESTAMP", "DATE", "DATETIME"];
 /// The functions whose results have the type of their arguments.

@@ -48,6 +48,12 @@ pub(super) fn in_zone(args: &Operands<'_>) -> Returned {
     returned(read_moment(args, 1)?.and_then(|time| zone.local(time)), args)
 }
 
+/// The instant at which a clock in a time zone has a reading.
+pub(super) fn from_zone(args: &Operands<'_>) -> Returned {
+    let zone = zone(args, 0)?;
+    returned(read_moment(args, 1)?.and_then(|time| zone.instant(time)), args)
+}
+
 fn zone(args: &Operands<'_>, n: usize) -> Result<Zone> {
     let name = args.text(n)?;
     // PostgreSQL reads `+02` as west of Greenwich and ISO 8601 as east, so neither reading is safe.

@@ -42,6 +42,10 @@ const fn timed(position: usize, max: usize, body: Strict) -> Definition {
     Definition { time_argument: Some(position), ..strict(position, max, body) }
 }
 
+/// `TIMEZONE` of a local time. Only the binder can name it. Calls are compared by name, so it needs its own.
+pub(crate) static FROM_TIMEZONE: Entry<Definition> =
+    Entry { name: "FROM_TIMEZONE", ..function("TIMEZONE", "", strict(2, 2, calendar::from_zone)) };
+
 pub(crate) static FUNCTIONS: &[Entry<Definition>] = &[
     function("LOWER", "`(text)`: lowercase", strict(1, 1, strings::lower)),
     function("LCASE", "The same as `LOWER`", strict(1, 1, strings::lower)),
@@ -245,7 +249,7 @@ pub(crate) static FUNCTIONS: &[Entry<Definition>] = &[
     ),
     function(
         "TIMEZONE",
-        "`(zone, time)`, or `time AT TIME ZONE zone`: the local time in a zone such as `'Europe/Berlin'`",
+        "`(zone, time)`, or `time AT TIME ZONE zone`: converts [to or from](#time-zones) a zone's local time",
         strict(2, 2, calendar::in_zone),
     ),
     function(

@@ -36,7 +36,7 @@ pub(crate) use arrays::{ARRAY, Direction, LISTING, Listing};
 pub(crate) use cast::{CAST, Type};
 pub(crate) use compare::{Constants, Relation};
 pub(crate) use date_arithmetic::{CHRONOLOGICAL, DATE_ARITHMETIC};
-pub(crate) use library::{FUNCTIONS, REGEXP_LIKE};
+pub(crate) use library::{FROM_TIMEZONE, FUNCTIONS, REGEXP_LIKE};
 pub(crate) use like::{LIKE, Like};
 pub(crate) use numbers::Arithmetic;
 #[cfg(test)]
