@@ -38,6 +38,7 @@ def update(change: Document) -> Document:
 
 
 EDGES = {"connectFromField": "b", "connectToField": "a"}
+DAYS = {"$dateDiff": {"startDate": "$a", "endDate": "$b", "unit": "day"}}
 DIFFERENCES = {
     "an update of several documents is atomic": Difference(
         {"update": "c", "updates": [{"q": {}, "u": {"$inc": {"n": 1}}, "multi": True}]},
@@ -206,6 +207,10 @@ DIFFERENCES = {
         [{"_id": 1, "a": [], "b": 1}],
         results.reorders_a_removed_field,
     ),
+    "a nested field that was missing comes last when it is set": Difference(
+        {"aggregate": "c", "pipeline": [{"$set": {"o": {"v": "$a", "w": 1}}}, {"$set": {"o.v": 2}}], "cursor": {}},
+        [{"_id": 1}],
+    ),
     "other documents may be examined before a limit is reached": Difference(
         {"find": "c", "filter": {"$expr": {"$size": "$a"}}, "sort": {"n": 1}, "limit": 1},
         [{"_id": 1, "a": [0], "n": 1}, {"_id": 2, "n": 2}],
@@ -214,10 +219,17 @@ DIFFERENCES = {
         indexes=[{"key": {"n": 1}}],
     ),
     "an operator may check an operand although another is null": Difference(
-        evaluate({"$dateDiff": {"startDate": "$a", "endDate": "$b", "unit": "day"}}),
+        evaluate(DAYS),
         [{"_id": 1, "a": 1}],
         errors.fails_beside_a_null_operand,
         needs_reduction=True,
+    ),
+    "the same holds for an operand from the filter of an upsert": Difference(
+        {"update": "c", "updates": [{"q": {"_id": 2, "a": "x"}, "u": [{"$set": {"v": DAYS}}], "upsert": True}]},
+        [{"_id": 1}],
+        errors.fails_beside_a_null_operand,
+        needs_reduction=True,
+        indexes=[{"key": {"n": 1}, "unique": True}],
     ),
     "an inexact sum may differ after 15 digits": Difference(
         evaluate({"$sum": [1e21, "$a", 3]}), [{"_id": 1, "a": Decimal128("2.50")}], numbers.rounds_a_sum_differently

@@ -76,10 +76,28 @@ def calls_in_pipeline(pipeline: list[Document], source: list[Document]) -> Itera
             yield from calls_in(operand if name in COMPUTING_STAGES else operands(operand, "$expr"), stages)
 
 
+def upsert_source(case: Case) -> list[Document]:
+    """Stages that produce the document from which an upsert starts. Empty unless a pipeline inserts one."""
+    statement = case.statement()
+    if not statement.get("upsert") or not isinstance(statement.get("u", statement.get("update")), list):
+        return []
+
+    query = statement.get("q", statement.get("query", {}))
+    options = {name: statement[name] for name in ("collation",) if name in statement}
+    command = {"findAndModify": "c", "query": query, "update": [], "upsert": True, "new": True, **options}
+    outcome = case.ask(command, c=case.initial_documents(), indexes=[])
+    if outcome.codes or outcome.value["lastErrorObject"]["updatedExisting"]:
+        return []
+
+    # `$facet` returns one document, even for an empty collection.
+    return [{"$facet": {"one": [{"$limit": 1}]}}, {"$replaceWith": {"$literal": outcome.value["value"]}}]
+
+
 def calls(case: Case, *names: str) -> list[Call]:
     """The calls of these operators, or of all."""
     statement = case.statement()
     pipeline = [{"$match": statement[name]} for name in ("filter", "query", "q") if name in statement]
+    pipeline += upsert_source(case)
     for name in ("pipeline", "u", "update"):
         if isinstance(statement.get(name), list):
             pipeline += statement[name]
