@@ -123,6 +123,19 @@ def moves_a_removed_field(case: Case) -> bool:
     return moves_only(case, removed_fields(case.statement))
 
 
+def moves_a_missing_field(case: Case) -> bool:
+    """Only top-level fields move that one stage computes and a later one sets."""
+    computed: set[str] = set()
+    set_again: set[str] = set()
+    for name, fields in members(case.statement):
+        if name in ("$set", "$addFields"):
+            set_again |= computed & {path.partition(".")[0] for path in fields}
+        if name in ("$set", "$addFields", "$project", "$replaceWith") and isinstance(fields, dict):
+            computed |= {path for path, value in fields.items() if isinstance(value, (str, dict))}
+
+    return bool(set_again) and moves_only(case, set_again)
+
+
 def moves_a_matched_array(case: Case) -> bool:
     return moves_only(case, {name for name, one in members(case.statement) if operands(one, "$elemMatch")})
 
@@ -220,6 +233,7 @@ SINCE_0_4: dict[str, Recognizer] = {
     "a $rename into an array has MongoDB's code": has_code(2, "$rename at ", old_code=28),
     "a tiny decimal exponent is not zero": has_no_real_power,
     "a date sum does not clamp": rejects_a_clamped_date,
+    "a missing field keeps its position": moves_a_missing_field,
 }
 ERRORS: dict[str, Recognizer] = {
     "two changes of one element have MongoDB's code": has_code(40, "changes the same array element"),

@@ -11,6 +11,8 @@ use crate::limits::DOCUMENT_TEXT;
 pub(crate) const LONGEST: usize = 16 << 20;
 /// The values that one operator merges or sorts in memory.
 const MAX_VALUES: usize = 250_000;
+/// Begins the name of a placeholder. No checked document contains an unescaped control character.
+pub(super) const PLACEHOLDER: char = '\u{2}';
 
 /// Writes an object, member by member.
 pub(crate) struct ObjectWriter<'o> {
@@ -39,6 +41,15 @@ impl<'o> ObjectWriter<'o> {
         push_string(self.out, key);
         self.out.push(b':');
         self.out
+    }
+
+    /// Writes a member that keeps the position of the field `key`. A later stage must replace it.
+    pub fn placeholder(&mut self, key: &str) {
+        self.comma();
+        let after_quote = self.out.len() + 1;
+        push_string(self.out, key);
+        self.out.insert(after_quote, PLACEHOLDER as u8);
+        self.out.extend_from_slice(b":0");
     }
 
     fn comma(&mut self) {

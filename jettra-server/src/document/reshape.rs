@@ -10,7 +10,7 @@ use std::collections::HashMap;
 use bytes::Bytes;
 
 use crate::document::ValueModel;
-use crate::document::compose::{self, ArrayWriter, ObjectWriter};
+use crate::document::compose::{self, ArrayWriter, ObjectWriter, PLACEHOLDER};
 use crate::document::expression::{Evaluated, Expression};
 use crate::document::field_set::FieldSet;
 use crate::document::filter::{Place, quoted};
@@ -28,9 +28,7 @@ use crate::limits;
 
 /// This many parts are searched faster than hashed.
 const SEARCHED_PARTS: usize = 16;
-/// Begins the name of a placeholder. No checked document contains an unescaped control character.
-const PLACEHOLDER: char = '\u{2}';
-/// The comparisons of a removed field with a later stage, for one pipeline.
+/// The comparisons of a removed field with a later stage, for one pipeline. Computed fields have as many again.
 pub const MAX_PLACEHOLDER_CHECKS: usize = 4_096;
 /// Steps to read, copy and check one byte of a document.
 const BYTE_STEPS: u64 = 8;
@@ -47,6 +45,8 @@ pub struct Shape {
     parts: Vec<(Box<str>, Part)>,
     /// The positions of the parts after the first [`SEARCHED_PARTS`], by name.
     positions: HashMap<Box<str>, usize>,
+    /// For each part, whether a missing value leaves a placeholder. Empty until [`Shape::reserve_positions`].
+    reserved: Box<[bool]>,
     model: ValueModel,
 }
 
@@ -98,7 +98,15 @@ impl Collate for Shape {
 
 impl Shape {
     fn new(others_stay: bool, model: ValueModel) -> Shape {
-        Shape { others_stay, sets: false, replaces_arrays: false, parts: Vec::new(), positions: HashMap::new(), model }
+        Shape {
+            others_stay,
+            sets: false,
+            replaces_arrays: false,
+            parts: Vec::new(),
+            positions: HashMap::new(),
+            reserved: Box::default(),
+            model,
+        }
     }
 
     /// That of `$project`.
@@ -322,6 +330,8 @@ impl Shape {
                 Part::Gets(_) | Part::GetsGiven(_) => {
                     if let Some(value) = part.value(source)? {
                         source.append(writer.raw_key(field.raw_key()), &value)?;
+                    } else {
+                        self.write_missing(n, &mut writer);
                     }
                 }
                 Part::Inside(shape) => {
@@ -342,8 +352,28 @@ impl Shape {
     fn write_new(&self, n: usize, source: Source<'_>, writer: &mut ObjectWriter<'_>) -> Result<()> {
         match &self.parts[n] {
             (name, Part::Inside(shape)) if shape.sets => shape.write_object(b"{}", source, writer.key(name)),
-            (name, part) => part.value(source)?.map_or(Ok(()), |value| source.append(writer.key(name), &value)),
+            (name, part) => match part.value(source)? {
+                Some(value) => source.append(writer.key(name), &value),
+                None => {
+                    self.write_missing(n, writer);
+                    Ok(())
+                }
+            },
         }
+    }
+
+    fn write_missing(&self, n: usize, writer: &mut ObjectWriter<'_>) {
+        if self.reserved.get(n) == Some(&true) {
+            writer.placeholder(&self.parts[n].0);
+        }
+    }
+
+    /// Makes each computed top-level field that `is_set_later` accepts leave a placeholder if its value is missing.
+    ///
+    /// Nested fields leave none: their order decides whether an object equals one that an earlier release has stored.
+    pub fn reserve_positions(&mut self, is_set_later: &mut dyn FnMut(&str) -> bool) {
+        self.reserved =
+            self.parts.iter().map(|(name, part)| matches!(part, Part::Gets(_)) && is_set_later(name)).collect();
     }
 
     /// Makes the removal of each path that `is_set_later` accepts leave a placeholder.

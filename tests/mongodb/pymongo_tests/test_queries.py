@@ -66,3 +66,18 @@ class Queries(DatabaseCase):
             {"total": Decimal128("5"), "lines": 1, "name": "Bob"},
             {"total": Decimal128("0.30"), "lines": 2, "name": "Ada"},
         ])
+
+    def test_a_field_that_is_computed_as_missing_keeps_its_position(self) -> None:
+        fields = {"_id": "$_id", "v": "$absent"}
+        join = {"$lookup": {"from": "others", "pipeline": [], "as": "joined"}}
+        fill = {"$set": {"v": 2}}
+        expected = [{"_id": 1, "v": 2, "joined": []}]
+
+        for name in ("$replaceWith", "$project", "$set"):
+            with self.subTest(name):
+                rows = self.db[name[1:]]
+                rows.insert_one({"_id": 1})
+                self.assert_same(list(rows.aggregate([{name: fields}, join, fill])), expected)
+
+                rows.update_one({}, [{name: fields}, {"$set": {"joined": []}}, fill])
+                self.assert_same(list(rows.find()), expected)

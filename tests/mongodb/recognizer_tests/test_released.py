@@ -28,6 +28,9 @@ EXAMPLES = {
     "a $rename into an array has MongoDB's code": Example(update({"$rename": {"a": "l.x"}}), [{"a": 1, "l": [1]}]),
     "a tiny decimal exponent is not zero": Example(evaluate({"$pow": [-1, "$n"]}), [{"n": Decimal128("1E-6176")}]),
     "a date sum does not clamp": Example(evaluate({"$add": ["$t", Int64(-(2**63))]}), [{"t": DatetimeMS(-1000)}]),
+    "a missing field keeps its position": Example(
+        aggregate([{"$replaceWith": {"_id": "$_id", "v": "$t", "w": "$a"}}, {"$set": {"v": 2}}]), [{"a": 1}]
+    ),
     "two changes of one element have MongoDB's code": Example(
         {"update": "c", "updates": [{"q": {"l": 1}, "u": {"$set": {"l.$": 2, "l.0": 3}}}]}, [{"l": [1]}]
     ),

@@ -29,7 +29,7 @@ impl Node {
             Node::Call(call) | Node::Sql(call) => {
                 call.arguments.iter().flatten().for_each(|node| node.add_inputs(fields))
             }
-            Node::Object(members) => members.iter().for_each(|(_, node)| node.add_inputs(fields)),
+            Node::Object(members, _) => members.iter().for_each(|(_, node)| node.add_inputs(fields)),
             Node::Array(nodes) => nodes.iter().for_each(|node| node.add_inputs(fields)),
             Node::Literal(_) | Node::Date(_) | Node::Missing | Node::Column(_) | Node::Field(..) => {}
         }

@@ -45,7 +45,7 @@ fn visit(node: &mut Node, variables: usize, loops: &mut Vec<Loop>) {
 
 fn visit_children(node: &mut Node, variables: usize, loops: &mut Vec<Loop>) {
     match node {
-        Node::Object(members) => members.iter_mut().for_each(|(_, node)| visit(node, variables, loops)),
+        Node::Object(members, _) => members.iter_mut().for_each(|(_, node)| visit(node, variables, loops)),
         Node::Array(nodes) => nodes.iter_mut().for_each(|node| visit(node, variables, loops)),
         Node::Call(call) => {
             for n in 0..call.arguments.len() {
@@ -77,7 +77,7 @@ fn bound_variables(call: &Call, n: usize) -> usize {
 fn varies(node: &Node, own: usize, count: usize) -> bool {
     match node {
         Node::Path(path) => matches!(path.from, Start::Variable(later) if (own..own + count).contains(&later)),
-        Node::Object(members) => members.iter().any(|(_, node)| varies(node, own, count)),
+        Node::Object(members, _) => members.iter().any(|(_, node)| varies(node, own, count)),
         Node::Array(nodes) => nodes.iter().any(|node| varies(node, own, count)),
         Node::Call(call) if matches!(call.prepared, Prepared::Random(_)) => true,
         Node::Call(call) | Node::Sql(call) => call.arguments.iter().enumerate().any(|(n, argument)| {

@@ -101,7 +101,8 @@ enum Node {
     Missing,
     Path(FieldPath),
     Meta(Meta),
-    Object(Box<[(Box<str>, Node)]>),
+    /// The members, and for each whether a missing value leaves a placeholder: see [`Expression::reserve_positions`].
+    Object(Box<[(Box<str>, Node)]>, Box<[bool]>),
     Array(Box<[Node]>),
     Call(Box<Call>),
     Invariant(Box<invariant::Invariant>),
@@ -207,6 +208,13 @@ impl Expression {
             collation: Collation::default(),
             model: at.model,
         })
+    }
+
+    /// If it is written as an object, makes each member that `is_set_later` accepts leave a placeholder when missing.
+    pub(crate) fn reserve_positions(&mut self, is_set_later: &mut dyn FnMut(&str) -> bool) {
+        if let Node::Object(members, reserved) = &mut self.node {
+            *reserved = members.iter().map(|(name, _)| is_set_later(name)).collect();
+        }
     }
 
     /// Whether it is `{"$meta":…}`.
@@ -354,7 +362,7 @@ impl Node {
     fn can_expand(&self) -> bool {
         match self {
             Node::Array(nodes) => nodes.iter().any(Node::can_expand),
-            Node::Object(members) => members.iter().any(|(_, node)| node.can_expand()),
+            Node::Object(members, _) => members.iter().any(|(_, node)| node.can_expand()),
             Node::Invariant(invariant) => invariant.node.can_expand(),
             Node::Call(call) => {
                 matches!(call.operator.name, "$range" | "$map" | "$reduce" | "$replaceAll" | "$zip" | "$regexFindAll")
@@ -369,7 +377,7 @@ impl Node {
         match self {
             Node::Date(_) => true,
             Node::Array(nodes) => nodes.iter().any(Node::has_date),
-            Node::Object(members) => members.iter().any(|(_, node)| node.has_date()),
+            Node::Object(members, _) => members.iter().any(|(_, node)| node.has_date()),
             Node::Call(call) => match call.operator.yields {
                 Yields::Date => true,
                 Yields::Argument | Yields::NumberOrDate => call.arguments.iter().flatten().any(Node::has_date),
@@ -396,14 +404,16 @@ impl Node {
                 return Ok(sql::non_null(scope.column(*column).and_then(|document| path.value(document))));
             }
             Node::Sql(call) => return (call.operator.run)(Arguments { call, scope }),
-            Node::Object(members) => {
+            Node::Object(members, reserved) => {
                 let mut out = Vec::new();
                 let mut object = ObjectWriter::new(&mut out);
-                for (key, node) in members {
+                for (n, (key, node)) in members.iter().enumerate() {
                     if let Some(value) = node.evaluate(scope)? {
                         let out = object.key(key);
                         out.extend_from_slice(&value);
                         compose::check_object_length(out.len())?;
+                    } else if reserved.get(n) == Some(&true) {
+                        object.placeholder(key);
                     }
                 }
                 object.end();

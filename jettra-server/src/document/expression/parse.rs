@@ -82,7 +82,7 @@ impl Parser {
                 });
                 let members: Box<[(Box<str>, Node)]> = members.collect::<Result<_>>()?;
                 let is_constant = members.iter().all(|(_, node)| matches!(node, Node::Literal(_)));
-                constant(Node::Object(members), is_constant, at.model)
+                constant(Node::Object(members, Box::default()), is_constant, at.model)
             }
             _ => Ok(Node::Literal(json.into())),
         }

@@ -71,7 +71,7 @@ impl Node {
     fn add_arranged(&self, paths: &mut Vec<Path>, model: ValueModel) -> Option<()> {
         match self {
             Node::Literal(_) | Node::Missing => Some(()),
-            Node::Object(members) => members.iter().try_for_each(|(_, node)| node.add_arranged(paths, model)),
+            Node::Object(members, _) => members.iter().try_for_each(|(_, node)| node.add_arranged(paths, model)),
             Node::Array(nodes) => nodes.iter().try_for_each(|node| node.add_arranged(paths, model)),
             node => node.as_path(model).map(|path| paths.push(path)),
         }

@@ -1,6 +1,6 @@
 //! The pipeline of an update, whose stages each turn one document into another.
 //!
-//! From [`crate::feature::EXTENDED_MODIFY`] on, `apply` runs these stages. Their list, results and costs are replicated
+//! From [`feature::EXTENDED_MODIFY`] on, `apply` runs these stages. Their list, results and costs are replicated
 //! logic. Their errors are not: `apply` declines a pipeline that fails.
 
 use std::sync::atomic::Ordering;
@@ -15,6 +15,7 @@ use crate::document::steps::StepBudget;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, json};
 use crate::error::Result;
+use crate::feature;
 
 const MAX_STAGES: usize = 1_000;
 
@@ -63,6 +64,9 @@ impl UpdatePipeline {
         let mut pipeline = UpdatePipeline { stages, has_strict_conversion };
         if at.model.is_bson() {
             pipeline.keep_positions();
+            if at.semantics.has(feature::MISSING_FIELD_POSITIONS) {
+                pipeline.reserve_positions();
+            }
         }
         Ok(pipeline)
     }
@@ -84,6 +88,24 @@ impl UpdatePipeline {
                 removal.keep_positions(&[], &mut |path| {
                     later.iter().zip(&mut checks).find_map(|((_, stage), _)| stage.fills(path)) == Some(true)
                 });
+            }
+        }
+    }
+
+    /// A top-level field that is computed as missing keeps its position for a later stage that sets it.
+    fn reserve_positions(&mut self) {
+        let mut checks = 0..MAX_PLACEHOLDER_CHECKS;
+
+        for n in 1..self.stages.len() {
+            let (earlier, later) = self.stages.split_at_mut(n);
+            let mut is_set_later = |name: &str| {
+                later.iter().zip(&mut checks).any(|((_, stage), _)| stage.sets(name))
+                    && later.iter().find_map(|(_, stage)| stage.fills(&[name])) == Some(true)
+            };
+
+            match &mut earlier[n - 1].1 {
+                Stage::Shape(shape) => shape.reserve_positions(&mut is_set_later),
+                Stage::Replace(root) => root.reserve_positions(&mut is_set_later),
             }
         }
     }
@@ -121,6 +143,11 @@ impl Stage {
             "$replaceRoot" => (Stage::Replace(reshape::parse_new_root(operand, at)?), false),
             _ => return Err(at.error("an update pipeline does not support this stage")),
         })
+    }
+
+    /// Rules out most fields faster than [`Stage::fills`], which walks the expressions.
+    fn sets(&self, name: &str) -> bool {
+        matches!(self, Stage::Shape(shape) if shape.fills(&[name]) == Some(true))
     }
 
     fn fills(&self, path: &[&str]) -> Option<bool> {

@@ -1,6 +1,6 @@
-//! As in MongoDB, a field that one stage removes and a later one sets returns to its position.
+//! As in MongoDB, a field that one stage removes or computes as missing, and a later one sets, returns to its position.
 //!
-//! MongoDB does this only in a document that the pipeline has already changed; from a stored one it removes the position too.
+//! After a removal, MongoDB does this only in a document that the pipeline has already changed.
 //! The first stage leaves a placeholder, but only if the second is certain to replace it before any stage can see it.
 
 use std::sync::Arc;
@@ -10,6 +10,11 @@ use crate::document::field_set::FieldSet;
 use crate::document::reshape::{MAX_PLACEHOLDER_CHECKS, sees_placeholder};
 
 pub(super) fn keep(stages: &mut [Stage]) {
+    keep_removed(stages);
+    keep_missing(stages);
+}
+
+fn keep_removed(stages: &mut [Stage]) {
     let (mut comparisons, mut is_changed) = (0..MAX_PLACEHOLDER_CHECKS, false);
     for n in 1..stages.len() {
         let (earlier, later) = stages.split_at_mut(n);
@@ -22,6 +27,33 @@ pub(super) fn keep(stages: &mut [Stage]) {
         removal.keep_positions(&[], &mut |path| {
             later.iter().zip(&mut comparisons).find_map(|(stage, _)| fills(&stage.operator, path)) == Some(true)
         });
+    }
+}
+
+fn keep_missing(stages: &mut [Stage]) {
+    let mut comparisons = 0..MAX_PLACEHOLDER_CHECKS;
+
+    for n in 1..stages.len() {
+        let (earlier, later) = stages.split_at_mut(n);
+        let mut is_set_later = |name: &str| {
+            later.iter().zip(&mut comparisons).any(|(stage, _)| sets(&stage.operator, name))
+                && later.iter().find_map(|stage| fills(&stage.operator, &[name])) == Some(true)
+        };
+
+        match &mut earlier[n - 1].operator {
+            Operator::Shape(shape) => Arc::make_mut(shape).reserve_positions(&mut is_set_later),
+            Operator::Replace(root) => Arc::make_mut(root).reserve_positions(&mut is_set_later),
+            _ => {}
+        }
+    }
+}
+
+/// Rules out most fields faster than [`fills`], which walks the expressions.
+fn sets(operator: &Operator, name: &str) -> bool {
+    match operator {
+        Operator::Shape(shape) => shape.fills(&[name]) == Some(true),
+        Operator::Lookup(lookup) => lookup.operands.into.fills(&[name]) == Some(true),
+        _ => false,
     }
 }
 
@@ -77,6 +109,8 @@ mod tests {
         r#"{"$lookup":{"from":"f","localField":"b","foreignField":"y","as":"b"}}"#,
         r#"{"$match":{"a":{"$exists":false}}}"#,
         r#"{"$sort":{"a":1}}"#,
+        r#"{"$replaceWith":{"a":"$absent","b":"$absent","c":"$c"}}"#,
+        r#"{"$project":{"a":"$absent","b":"$absent","c":"$c"}}"#,
     ];
 
     fn run(stages: &[&str], rows: &[Bytes]) -> Vec<Bytes> {
@@ -95,6 +129,15 @@ mod tests {
         assert_eq!(run(&stages, &documents()), [expected]);
         let expected = r#"{"_id":1,"b":[],"\u0002a":3,"d":[{"f":2}],"c":4,"a":7}"#;
         assert_eq!(run(&[STAGES[0], STAGES[5]], &documents()), [expected], "removed from a stored document");
+    }
+
+    #[test]
+    fn a_missing_field_keeps_its_position() {
+        assert_eq!(run(&[STAGES[14], STAGES[12], STAGES[5]], &documents()), [r#"{"a":7,"c":4}"#]);
+        assert_eq!(run(&[STAGES[15], STAGES[5]], &documents()), [r#"{"_id":1,"a":7,"c":4}"#]);
+
+        let escaped = [r#"{"$replaceWith":{"x\ny":"$absent","c":"$c"}}"#, r#"{"$set":{"x\ny":1}}"#];
+        assert_eq!(run(&escaped, &documents()), [r#"{"x\ny":1,"c":4}"#]);
     }
 
     proptest! {
