@@ -1,5 +1,7 @@
 //! What nodes take of the machine: bounded, and back to where it was.
 
+use std::collections::HashSet;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
@@ -12,6 +14,7 @@ pub struct Usage {
     /// Resident, in KiB.
     pub memory: u64,
     pub threads: u64,
+    /// See [`count_uncached`].
     pub files: u64,
 }
 
@@ -33,7 +36,9 @@ impl Usage {
             let line = status.lines().find_map(|line| line.strip_prefix(name))?;
             line.split_whitespace().next()?.parse().ok()
         };
-        let files = std::fs::read_dir(format!("/proc/{pid}/fd")).ok()?.count() as u64;
+
+        let descriptors = std::fs::read_dir(format!("/proc/{pid}/fd")).ok()?;
+        let files = count_uncached(descriptors.flatten().filter_map(|entry| entry.path().read_link().ok()));
         Some(Usage { memory: number("VmRSS:")?, threads: number("Threads:")?, files })
     }
 
@@ -55,6 +60,17 @@ impl std::fmt::Display for Usage {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{} MiB, {} threads, {} files", self.memory >> 10, self.threads, self.files)
     }
+}
+
+/// Counts open files, except for the one descriptor that a store caches for each table: those grow with the data.
+fn count_uncached(targets: impl Iterator<Item = PathBuf>) -> u64 {
+    let mut cached = HashSet::new();
+    targets.filter(|target| !(is_existing_table(target) && cached.insert(target.clone()))).count() as u64
+}
+
+fn is_existing_table(target: &Path) -> bool {
+    let is_table = target.parent().is_some_and(|folder| folder.ends_with("tree/tables"));
+    is_table && !target.to_string_lossy().ends_with(" (deleted)")
 }
 
 /// The most that a node takes now.
@@ -105,4 +121,13 @@ pub fn logs_are_bounded(world: &World) -> Result<(), String> {
         return Ok(());
     }
     Err(format!("a Raft log grew to {} MiB; the bound is {} MiB", largest >> 20, bound >> 20))
+}
+
+#[test]
+fn only_the_first_descriptor_of_an_existing_table_is_exempt() {
+    let count = |targets: &[&str]| count_uncached(targets.iter().map(PathBuf::from));
+
+    assert_eq!(count(&["/state/1/tree/tables/7", "/state/1/tree/tables/8"]), 0);
+    assert_eq!(count(&["/state/1/tree/tables/7", "/state/1/tree/tables/7"]), 1);
+    assert_eq!(count(&["/state/1/tree/tables/7 (deleted)", "/log/1", "socket:[5]"]), 3);
 }
