@@ -20,6 +20,9 @@ const CHECKPOINT_RECORDS: usize = 100_000;
 /// After this many checkpoints, both limits grow by [`LARGE_FACTOR`], so that a large store gets fewer tables.
 const SMALL_CHECKPOINTS: usize = 64;
 const LARGE_FACTOR: usize = 4;
+/// An import with at most this many checkpoints writes the rest of all key spaces in one more. Each checkpoint takes
+/// about eight fsyncs, whereas the compaction of so small a store needs little space.
+const FEW_CHECKPOINTS: usize = 4;
 
 /// Fills an empty store from the records of a snapshot.
 ///
@@ -132,7 +135,7 @@ impl Output {
         self.wait_for_checkpoint()?;
         for batch in std::mem::take(&mut self.pending).into_values() {
             self.store.apply(batch)?;
-            if self.checkpoints > 0 {
+            if self.checkpoints > FEW_CHECKPOINTS {
                 self.store.durable_point()?;
             }
         }

@@ -78,6 +78,30 @@ fn a_large_snapshot_is_compressed_while_it_is_installed() {
 }
 
 #[test]
+fn a_small_snapshot_takes_no_checkpoint_per_key_space() {
+    let last_manifest = |replica: &Replica| -> u64 {
+        let dir = tempfile::tempdir().unwrap();
+        let copy = import(replica.state.export(&replica.state.pin()).map(Result::unwrap).collect(), dir.path());
+        copy.verify().unwrap();
+
+        let mark = std::fs::read(dir.path().join("durable")).unwrap();
+        crate::sys::checksummed::read_line(&mark).unwrap().parse().unwrap()
+    };
+
+    let mut replica = updated(feature::LEVEL);
+    let after_one_checkpoint = last_manifest(&replica);
+
+    let body = json!({"pad": "x".repeat(500_000)}).to_string();
+    for id in 0..20 {
+        replica.save("db", "c", &id.to_string(), &body);
+    }
+
+    // One more checkpoint, whose table a compaction may move.
+    let added = last_manifest(&replica) - after_one_checkpoint;
+    assert!((1..=2).contains(&added), "{added} more manifests");
+}
+
+#[test]
 fn a_replay_frees_the_versions_that_expire_during_it() {
     let mut replica = Replica::at_level(feature::LEVEL);
     replica.run(settings(json!({"backupEveryMs": 60_000, "backupContinuous": 1, "maxVersions": 2}))).unwrap();
