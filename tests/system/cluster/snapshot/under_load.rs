@@ -90,6 +90,13 @@ async fn comes_back_beside_writers(missed: usize, settled: Duration, settings: V
     assert_eq!(digest(&cluster.nodes[away], index).await, expected);
     assert!(expected[0].0 >= missed / 2 && expected[1].0 >= 16, "{expected:?}");
     assert!(peak - began_memory < 64.0, "the leader's memory rose from {began_memory} to {peak} MiB");
+
+    let replaced = cluster.nodes[away].dir().join("data/state/1");
+    eventually(LIMIT, "the replaced store is removed", async || {
+        if replaced.exists() { Err("it still exists".to_owned()) } else { Ok(()) }
+    })
+    .await;
+
     p99_during / p99_before
 }
 
