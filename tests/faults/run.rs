@@ -423,7 +423,8 @@ impl Run {
 
     async fn check_archive(&mut self) {
         let Some(archive) = &self.world.archive else { return };
-        let check = std::panic::AssertUnwindSafe(archive.check(&self.world.machines, &mut self.seed));
+        let program = self.world.newest_program();
+        let check = std::panic::AssertUnwindSafe(archive.check(&self.world.machines, &program, &mut self.seed));
         match check.catch_unwind().await.unwrap_or_else(|panic| Err(said(&*panic))) {
             Ok(summary) => self.verdict.archive = Some(summary),
             Err(failure) => self.verdict.failures.push(format!("continuous backup: {failure}")),

@@ -121,6 +121,14 @@ impl World {
         }
     }
 
+    /// The program of the newest version that a node may have run.
+    pub fn newest_program(&self) -> PathBuf {
+        match &self.next_version {
+            Some(next) if self.upgraded.load(Ordering::Relaxed) => next.clone(),
+            _ => machines::program(),
+        }
+    }
+
     pub fn has(&self, need: Need) -> bool {
         match need {
             Need::Clock => self.places.clock.is_some(),

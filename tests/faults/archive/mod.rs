@@ -8,6 +8,7 @@ mod ledger;
 mod restores;
 mod retention;
 
+use std::path::Path;
 use std::sync::Mutex;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
@@ -78,11 +79,13 @@ impl Archive {
     }
 
     /// Checks the bucket of a healthy cluster after [`Archive::monitor`] was canceled. Returns a summary.
-    pub async fn check(&self, machines: &Machines, seed: &mut Seed) -> Result<String, String> {
+    ///
+    /// `program` reads the backups, so it must support the cluster's feature level.
+    pub async fn check(&self, machines: &Machines, program: &Path, seed: &mut Seed) -> Result<String, String> {
         let last_rev = self.ledger.close(machines).await;
         eventually(4 * LIMIT, "the last write is restorable", async || {
             self.observe_bucket();
-            let periods = restores::periods(&self.s3).await?;
+            let periods = restores::periods(program, &self.s3).await?;
             if periods.iter().any(|period| period.end.rev >= last_rev) { Ok(()) } else { Err(format!("{periods:?}")) }
         })
         .await;
@@ -91,7 +94,7 @@ impl Archive {
         let _disconnected = self.gateway.links.expel(self.gateway.server_place());
         let deleted = self.retention.lock().unwrap().result()?;
         let entries = self.ledger.take_points(machines).await?;
-        let restored = restores::check(&self.s3, &entries, seed).await?;
+        let restored = restores::check(program, &self.s3, &entries, seed).await?;
         Ok(format!("{restored}; {deleted}"))
     }
 }

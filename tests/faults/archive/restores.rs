@@ -1,5 +1,6 @@
 //! Restores the ends of each restorable period and times within it, and compares the results with the ledger.
 
+use std::path::Path;
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde_json::{Value, json};
@@ -7,7 +8,6 @@ use serde_json::{Value, json};
 use super::URL;
 use super::ledger::{self, COLLECTION, Point};
 use crate::common::Node;
-use crate::machines::program;
 use crate::s3::S3Server;
 use crate::workload::seed::Seed;
 
@@ -20,8 +20,8 @@ pub struct Period {
 }
 
 /// The periods that `backup inspect` reports.
-pub async fn periods(s3: &S3Server) -> Result<Vec<Period>, String> {
-    let report = s3.run_program(&program(), &std::env::temp_dir(), &["backup", "inspect", URL]).await?;
+pub async fn periods(program: &Path, s3: &S3Server) -> Result<Vec<Period>, String> {
+    let report = s3.run_program(program, &std::env::temp_dir(), &["backup", "inspect", URL]).await?;
     let lines = report.lines().filter_map(|line| line.trim().strip_prefix("restorable "));
     Ok(lines.map(parse_period).collect())
 }
@@ -41,10 +41,10 @@ fn parse_point(text: &str) -> Point {
 }
 
 /// Returns a summary, or the first wrong result.
-pub async fn check(s3: &S3Server, entries: &[Point], seed: &mut Seed) -> Result<String, String> {
-    s3.run_program(&program(), &std::env::temp_dir(), &["backup", "verify", URL, "--replay"]).await?;
+pub async fn check(program: &Path, s3: &S3Server, entries: &[Point], seed: &mut Seed) -> Result<String, String> {
+    s3.run_program(program, &std::env::temp_dir(), &["backup", "verify", URL, "--replay"]).await?;
 
-    let periods = periods(s3).await?;
+    let periods = periods(program, s3).await?;
     let mut restores = 0;
     for Period { start, end } in &periods {
         let first = Duration::from_millis(start.time_ms);
@@ -56,26 +56,26 @@ pub async fn check(s3: &S3Server, entries: &[Point], seed: &mut Seed) -> Result<
             let at = humantime::format_rfc3339_millis(UNIX_EPOCH + time).to_string();
             // An entry after the period may share the millisecond of its end.
             let is_included = |entry: &Point| u128::from(entry.time_ms) <= time.as_millis() && entry.rev <= end.rev;
-            compare(s3, &at, entries.partition_point(is_included)).await?;
+            compare(program, s3, &at, entries.partition_point(is_included)).await?;
             restores += 1;
         }
 
         let rev = start.rev + seed.next() % (end.rev - start.rev + 1);
-        compare(s3, &rev.to_string(), entries.partition_point(|entry| entry.rev <= rev)).await?;
+        compare(program, s3, &rev.to_string(), entries.partition_point(|entry| entry.rev <= rev)).await?;
         restores += 1;
     }
     Ok(format!("{restores} exact restores from {} periods", periods.len()))
 }
 
 /// Restores the point `at`, which must contain exactly the first `entries` entries.
-async fn compare(s3: &S3Server, at: &str, entries: usize) -> Result<(), String> {
+async fn compare(program: &Path, s3: &S3Server, at: &str, entries: usize) -> Result<(), String> {
     let root = tempfile::tempdir().unwrap();
     let mut node = Node::new(root.path(), "restored", json!({}));
     let arguments = ["restore", URL, "--data-dir", "data", "--no-schedule", "--at", at];
-    s3.run_program(&program(), node.dir(), &arguments).await.map_err(|error| format!("restore at {at}: {error}"))?;
+    s3.run_program(program, node.dir(), &arguments).await.map_err(|error| format!("restore at {at}: {error}"))?;
 
     s3.admit(&mut node);
-    node.run_program(Some(program()));
+    node.run_program(Some(program.to_owned()));
     node.start().await;
     let restored = node.get(&format!("/api/query?{COLLECTION}&limit=0")).await.success()?;
 
