@@ -343,6 +343,7 @@ impl LogStore {
     /// I/O errors, which end the log.
     pub(super) async fn save_vote(&self, vote: Vote) -> io::Result<()> {
         if planted::has(Bug::ForgetAVote) {
+            self.shared.summary.lock().vote = Some(vote);
             return Ok(());
         }
         self.write_synced(WalRecord::Vote(vote)).await
