@@ -45,6 +45,7 @@ pub mod environment;
 mod expiry;
 pub mod expression;
 pub mod extended;
+pub(crate) mod field_positions;
 pub mod field_set;
 pub mod filter;
 pub mod geo;

@@ -28,8 +28,6 @@ use crate::limits;
 
 /// This many parts are searched faster than hashed.
 const SEARCHED_PARTS: usize = 16;
-/// The comparisons of a removed field with a later stage, for one pipeline. Computed fields have as many again.
-pub const MAX_PLACEHOLDER_CHECKS: usize = 4_096;
 /// Steps to read, copy and check one byte of a document.
 const BYTE_STEPS: u64 = 8;
 

@@ -8,9 +8,10 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 
 use crate::document::expression::Expression;
+use crate::document::field_positions::{self, PositionStage};
 use crate::document::parse_limits::OPERATOR_PARTS;
 use crate::document::place::Place;
-use crate::document::reshape::{self, MAX_PLACEHOLDER_CHECKS, Shape};
+use crate::document::reshape::{self, Shape};
 use crate::document::steps::StepBudget;
 use crate::document::value::{Kind, Value};
 use crate::document::{Collate, Collation, json};
@@ -45,6 +46,7 @@ impl UpdatePipeline {
             return Err(at.error(format!("a pipeline is an array of at most {MAX_STAGES} stages")));
         }
 
+        let mut places = Vec::new();
         let mut stages = Vec::new();
         let mut has_text_ids = at.has_text_ids;
         for (n, json) in json.elements().enumerate() {
@@ -57,57 +59,20 @@ impl UpdatePipeline {
             let here = Place { has_text_ids, ..at.below(&n.to_string()).below(&name) };
             let (stage, keeps_id) = Stage::parse(&name, operand, &here)?;
             has_text_ids &= keeps_id;
-            stages.push((here.text, stage));
+            places.push(here.text);
+            stages.push(stage);
         }
 
-        let has_strict_conversion = at.together.has_strict_conversion.load(Ordering::Relaxed);
-        let mut pipeline = UpdatePipeline { stages, has_strict_conversion };
         if at.model.is_bson() {
-            pipeline.keep_positions();
+            field_positions::keep_removed(&mut stages);
             if at.semantics.has(feature::MISSING_FIELD_POSITIONS) {
-                pipeline.reserve_positions();
+                field_positions::keep_missing(&mut stages);
             }
         }
-        Ok(pipeline)
-    }
 
-    /// Once a stage has changed the document, a field that is removed and set again returns to its position.
-    fn keep_positions(&mut self) {
-        let mut checks = 0..MAX_PLACEHOLDER_CHECKS;
-        let mut is_changed = false;
-
-        for n in 1..self.stages.len() {
-            let (earlier, later) = self.stages.split_at_mut(n);
-            let (_, stage) = &mut earlier[n - 1];
-            is_changed |= match stage {
-                Stage::Shape(shape) => shape.computes(),
-                Stage::Replace(root) => root.as_path().is_none(),
-            };
-
-            if is_changed && let Stage::Shape(removal) = stage {
-                removal.keep_positions(&[], &mut |path| {
-                    later.iter().zip(&mut checks).find_map(|((_, stage), _)| stage.fills(path)) == Some(true)
-                });
-            }
-        }
-    }
-
-    /// A top-level field that is computed as missing keeps its position for a later stage that sets it.
-    fn reserve_positions(&mut self) {
-        let mut checks = 0..MAX_PLACEHOLDER_CHECKS;
-
-        for n in 1..self.stages.len() {
-            let (earlier, later) = self.stages.split_at_mut(n);
-            let mut is_set_later = |name: &str| {
-                later.iter().zip(&mut checks).any(|((_, stage), _)| stage.sets(name))
-                    && later.iter().find_map(|(_, stage)| stage.fills(&[name])) == Some(true)
-            };
-
-            match &mut earlier[n - 1].1 {
-                Stage::Shape(shape) => shape.reserve_positions(&mut is_set_later),
-                Stage::Replace(root) => root.reserve_positions(&mut is_set_later),
-            }
-        }
+        let stages = places.into_iter().zip(stages).collect();
+        let has_strict_conversion = at.together.has_strict_conversion.load(Ordering::Relaxed);
+        Ok(UpdatePipeline { stages, has_strict_conversion })
     }
 
     /// The document after all stages.
@@ -144,8 +109,30 @@ impl Stage {
             _ => return Err(at.error("an update pipeline does not support this stage")),
         })
     }
+}
 
-    /// Rules out most fields faster than [`Stage::fills`], which walks the expressions.
+impl PositionStage for Stage {
+    fn changes_documents(&self) -> bool {
+        match self {
+            Stage::Shape(shape) => shape.computes(),
+            Stage::Replace(root) => root.as_path().is_none(),
+        }
+    }
+
+    fn removal(&mut self) -> Option<&mut Shape> {
+        match self {
+            Stage::Shape(shape) => Some(shape),
+            Stage::Replace(_) => None,
+        }
+    }
+
+    fn reserve_positions(&mut self, is_set_later: &mut dyn FnMut(&str) -> bool) {
+        match self {
+            Stage::Shape(shape) => shape.reserve_positions(is_set_later),
+            Stage::Replace(root) => root.reserve_positions(is_set_later),
+        }
+    }
+
     fn sets(&self, name: &str) -> bool {
         matches!(self, Stage::Shape(shape) if shape.fills(&[name]) == Some(true))
     }

@@ -1,86 +1,64 @@
-//! As in MongoDB, a field that one stage removes or computes as missing, and a later one sets, returns to its position.
-//!
-//! After a removal, MongoDB does this only in a document that the pipeline has already changed.
-//! The first stage leaves a placeholder, but only if the second is certain to replace it before any stage can see it.
+//! How the operators of a query take part in keeping [field positions](field_positions).
 
 use std::sync::Arc;
 
 use super::plan::{Operator, Stage};
+use crate::document::field_positions::{self, PositionStage};
 use crate::document::field_set::FieldSet;
-use crate::document::reshape::{MAX_PLACEHOLDER_CHECKS, sees_placeholder};
+use crate::document::reshape::{Shape, sees_placeholder};
 
 pub(super) fn keep(stages: &mut [Stage]) {
-    keep_removed(stages);
-    keep_missing(stages);
+    field_positions::keep_removed(stages);
+    field_positions::keep_missing(stages);
 }
 
-fn keep_removed(stages: &mut [Stage]) {
-    let (mut comparisons, mut is_changed) = (0..MAX_PLACEHOLDER_CHECKS, false);
-    for n in 1..stages.len() {
-        let (earlier, later) = stages.split_at_mut(n);
-        is_changed |= changes_documents(&earlier[n - 1].operator);
-        let removal = match &mut earlier[n - 1].operator {
-            Operator::Shape(shape) if is_changed => Arc::make_mut(shape),
-            Operator::Unwind(unwind) if unwind.keeps_empty => &mut Arc::make_mut(unwind).without,
-            _ => continue,
-        };
-        removal.keep_positions(&[], &mut |path| {
-            later.iter().zip(&mut comparisons).find_map(|(stage, _)| fills(&stage.operator, path)) == Some(true)
-        });
+impl PositionStage for Stage {
+    fn changes_documents(&self) -> bool {
+        match &self.operator {
+            Operator::Shape(shape) => shape.computes(),
+            Operator::Replace(root) => root.as_path().is_none(),
+            Operator::Unwind(_)
+            | Operator::Lookup(_)
+            | Operator::GraphLookup(_)
+            | Operator::Group(_)
+            | Operator::Window(_)
+            | Operator::AutoBuckets(..) => true,
+            _ => false,
+        }
     }
-}
 
-fn keep_missing(stages: &mut [Stage]) {
-    let mut comparisons = 0..MAX_PLACEHOLDER_CHECKS;
+    fn removal(&mut self) -> Option<&mut Shape> {
+        match &mut self.operator {
+            Operator::Shape(shape) => Some(Arc::make_mut(shape)),
+            Operator::Unwind(unwind) if unwind.keeps_empty => Some(&mut Arc::make_mut(unwind).without),
+            _ => None,
+        }
+    }
 
-    for n in 1..stages.len() {
-        let (earlier, later) = stages.split_at_mut(n);
-        let mut is_set_later = |name: &str| {
-            later.iter().zip(&mut comparisons).any(|(stage, _)| sets(&stage.operator, name))
-                && later.iter().find_map(|stage| fills(&stage.operator, &[name])) == Some(true)
-        };
-
-        match &mut earlier[n - 1].operator {
-            Operator::Shape(shape) => Arc::make_mut(shape).reserve_positions(&mut is_set_later),
-            Operator::Replace(root) => Arc::make_mut(root).reserve_positions(&mut is_set_later),
+    fn reserve_positions(&mut self, is_set_later: &mut dyn FnMut(&str) -> bool) {
+        match &mut self.operator {
+            Operator::Shape(shape) => Arc::make_mut(shape).reserve_positions(is_set_later),
+            Operator::Replace(root) => Arc::make_mut(root).reserve_positions(is_set_later),
             _ => {}
         }
     }
-}
 
-/// Rules out most fields faster than [`fills`], which walks the expressions.
-fn sets(operator: &Operator, name: &str) -> bool {
-    match operator {
-        Operator::Shape(shape) => shape.fills(&[name]) == Some(true),
-        Operator::Lookup(lookup) => lookup.operands.into.fills(&[name]) == Some(true),
-        _ => false,
+    fn sets(&self, name: &str) -> bool {
+        match &self.operator {
+            Operator::Shape(shape) => shape.fills(&[name]) == Some(true),
+            Operator::Lookup(lookup) => lookup.operands.into.fills(&[name]) == Some(true),
+            _ => false,
+        }
     }
-}
 
-fn changes_documents(operator: &Operator) -> bool {
-    match operator {
-        Operator::Shape(shape) => shape.computes(),
-        Operator::Replace(root) => root.as_path().is_none(),
-        _ => matches!(
-            operator,
-            Operator::Unwind(_)
-                | Operator::Lookup(_)
-                | Operator::GraphLookup(_)
-                | Operator::Group(_)
-                | Operator::Window(_)
-                | Operator::AutoBuckets(..)
-        ),
-    }
-}
-
-/// Whether an operator fills a placeholder at this path; `None` if the placeholder passes unseen.
-fn fills(operator: &Operator, path: &[&str]) -> Option<bool> {
-    match operator {
-        Operator::Shape(shape) => shape.fills_unseen(path),
-        _ if sees_placeholder(&operator.inputs(FieldSet::EMPTY), path) => Some(false),
-        Operator::Lookup(lookup) => lookup.operands.into.fills(path),
-        Operator::Match(_) | Operator::Sort { .. } | Operator::Skip(_) | Operator::Limit(_) => None,
-        _ => Some(false),
+    fn fills(&self, path: &[&str]) -> Option<bool> {
+        match &self.operator {
+            Operator::Shape(shape) => shape.fills_unseen(path),
+            operator if sees_placeholder(&operator.inputs(FieldSet::EMPTY), path) => Some(false),
+            Operator::Lookup(lookup) => lookup.operands.into.fills(path),
+            Operator::Match(_) | Operator::Sort { .. } | Operator::Skip(_) | Operator::Limit(_) => None,
+            _ => Some(false),
+        }
     }
 }
 
