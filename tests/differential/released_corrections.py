@@ -123,15 +123,24 @@ def moves_a_removed_field(case: Case) -> bool:
     return moves_only(case, removed_fields(case.statement))
 
 
+def may_be_missing(expression: Any) -> bool:
+    """Whether an expression is a path, or an operator that selects a value. Other operators give at least null."""
+    if isinstance(expression, str):
+        return expression.startswith("$")
+
+    selectors = {"$arrayElemAt", "$cond", "$first", "$getField", "$ifNull", "$last", "$let", "$reduce", "$switch"}
+    return isinstance(expression, dict) and not selectors.isdisjoint(expression)
+
+
 def moves_a_missing_field(case: Case) -> bool:
-    """Only top-level fields move that one stage computes and a later one sets."""
+    """Only top-level fields move that one stage may compute as missing and a later one sets."""
     computed: set[str] = set()
     set_again: set[str] = set()
     for name, fields in members(case.statement):
         if name in ("$set", "$addFields"):
             set_again |= computed & {path.partition(".")[0] for path in fields}
         if name in ("$set", "$addFields", "$project", "$replaceWith") and isinstance(fields, dict):
-            computed |= {path for path, value in fields.items() if isinstance(value, (str, dict))}
+            computed |= {path for path, value in fields.items() if may_be_missing(value)}
 
     return bool(set_again) and moves_only(case, set_again)
 
