@@ -213,7 +213,15 @@ impl Inner {
         let own = view.nodes.iter().find(|node| Some(&node.id) == view.node_id.as_ref());
         let is_direct = own.is_some_and(|node| is_same_address(&node.url, url));
         let members = if is_direct { view.nodes.as_slice() } else { &[] };
-        targets.set_sightings(members.iter().filter_map(|node| sighting(node, requested)).collect());
+
+        let sightings = members.iter().filter_map(|node| {
+            // A node without a leader counts a member as reached for as long as the last leader listed it as active. Only
+            // a leader that replicates to the member reports a real contact.
+            let was_reached = node.matched_index.is_some() || Some(&node.id) == view.node_id.as_ref();
+            if was_reached { sighting(node, requested) } else { targets.sighting(&normalize(&node.url).ok()?) }
+        });
+        let sightings = sightings.collect();
+        targets.set_sightings(sightings);
     }
 
     async fn fetch(&self, url: &str, path: &str) -> std::result::Result<Answer, Attempt> {

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use jettra_client::{ErrorCode, JettraClient};
 use serde_json::json;
 
-use crate::common::{Cluster, LIMIT, Node, Tunnel, eventually, member_config};
+use crate::common::{Cluster, LIMIT, Node, SECOND, Tunnel, eventually, member_config};
 use crate::compatibility::released::{V0_1, V0_4};
 
 const PASSWORD: &str = "the same password";
@@ -85,10 +85,16 @@ async fn take_over_an_address(program: Option<PathBuf>, has_password: bool) {
     write_concurrently(&client).await;
     assert_eq!(client.count("d", "c").await.unwrap(), 2 * WRITERS);
 
+    // A follower renews its last contact with every member that is listed as active, including the dead one. It reports
+    // that time once it has lost its leader.
+    eventually(LIMIT, "node3 leads", async || client.transfer("node3").await.map_err(|error| error.to_string())).await;
+    tokio::time::sleep(SECOND).await;
+
     cluster.nodes[2].kill();
     assert_eq!(client.get_cluster().await.unwrap().node_id.as_deref(), Some("node2"));
     assert!(!client.is_member(&taken.url()).await.unwrap());
-    assert!(taken.has_carried("get /livez") && !taken.has_carried("authorization"));
+    assert!(taken.has_carried("get /livez"));
+    assert!(!taken.has_carried("authorization"));
     assert_eq!(count(&unrelated).await, 0);
 }
 
