@@ -65,14 +65,21 @@ impl Backups {
     }
 }
 
-/// Waits until the last scheduled backup is at most two intervals old. For a healthy cluster with correct clocks.
+/// Waits for a scheduled backup that began at most two intervals before this call. For a healthy cluster with correct
+/// clocks.
+///
+/// A backup is listed when it is complete, but with the time of its start. Under load it can already be two intervals
+/// old by then, so the earliest start must not advance during the wait.
 pub async fn are_current(machine: &Machine, options: &Options, allowance: Duration) -> Result<(), String> {
     let interval = interval(options);
     let end = Instant::now() + 3 * interval + allowance;
+    let earliest = UNIX_EPOCH.elapsed().unwrap() - 2 * interval;
+
     loop {
         let schedule = machine.get(SCHEDULE, Duration::from_secs(5)).await.and_then(|answer| answer.success());
         let made = schedule.as_ref().ok().and_then(|schedule| schedule["last"]["time"].as_u64());
-        if made.is_some_and(|ms| UNIX_EPOCH.elapsed().unwrap().abs_diff(Duration::from_millis(ms)) < 2 * interval) {
+        let latest = UNIX_EPOCH.elapsed().unwrap() + 2 * interval;
+        if made.is_some_and(|ms| (earliest..latest).contains(&Duration::from_millis(ms))) {
             return Ok(());
         }
         if Instant::now() > end {
