@@ -62,7 +62,10 @@ impl Site {
         let root = dir.path().to_owned();
         let tls = args.tls.as_ref().map(|dir| std::path::absolute(dir.join(tls::CERT)));
         let mut tls = tls.transpose().map_err(|error| unusable(&root, &error))?;
-        let mut nodes: Vec<NodeSite> = (0..args.nodes).map(|place| NodeSite::new(&root, place, args.port)).collect();
+        let mut nodes: Vec<NodeSite> = (0..args.nodes)
+            .zip(mongo_ports(args.nodes, args.port))
+            .map(|(place, mongo_port)| NodeSite::new(&root, place, args.port, mongo_port))
+            .collect();
         refuse_more_nodes_than_asked_for(&root, args)?;
         for (place, node) in nodes.iter_mut().enumerate() {
             if let Some(made) = node.made_before(args)? {
@@ -103,14 +106,9 @@ impl Dir {
 }
 
 impl NodeSite {
-    fn new(root: &Path, place: u16, first_port: u16) -> Self {
+    fn new(root: &Path, place: u16, first_port: u16, mongo_port: u16) -> Self {
         let id = format!("node{}", place + 1);
-        NodeSite {
-            url: NodeUrl::localhost(first_port + place),
-            mongo_port: mongo_port(place, first_port),
-            dir: root.join(&id),
-            id,
-        }
+        NodeSite { url: NodeUrl::localhost(first_port + place), mongo_port, dir: root.join(&id), id }
     }
 
     /// The node's configuration file.
@@ -226,21 +224,35 @@ fn unusable(path: &Path, error: &io::Error) -> DemoError {
     ))
 }
 
-/// MongoDB's usual port and those after it for a demo on the default ports, unless they are in use. Otherwise any free one.
-fn mongo_port(place: u16, first_port: u16) -> u16 {
-    const DEFAULT_PORTS: (u16, u16) = (8080, 27017);
-    let usual = DEFAULT_PORTS.1 + place;
-    if first_port == DEFAULT_PORTS.0 && refuse_port_in_use(usual).is_ok() {
-        return usual;
-    }
-    TcpListener::bind(("127.0.0.1", 0))
-        .and_then(|listener| listener.local_addr())
-        .map_or(usual, |address| address.port())
+/// Chooses each node's port for MongoDB's protocol. A demo on the default HTTP ports gets MongoDB's usual port and those
+/// after it, unless they are in use. Every other node gets a free port from the kernel.
+fn mongo_ports(nodes: u16, first_http_port: u16) -> Vec<u16> {
+    const DEFAULT_HTTP_PORT: u16 = 8080;
+    const DEFAULT_MONGO_PORT: u16 = 27017;
+
+    // The listeners stay open until all ports are chosen, because the kernel may assign a closed port again.
+    let mut listeners = Vec::new();
+    let mut reserve_free_port = || -> io::Result<u16> {
+        let listener = TcpListener::bind(("127.0.0.1", 0))?;
+        let port = listener.local_addr()?.port();
+        listeners.push(listener);
+        Ok(port)
+    };
+
+    let choose = |usual| {
+        if first_http_port == DEFAULT_HTTP_PORT && refuse_port_in_use(usual).is_ok() {
+            return usual;
+        }
+        reserve_free_port().unwrap_or(usual)
+    };
+    (DEFAULT_MONGO_PORT..DEFAULT_MONGO_PORT + nodes).map(choose).collect()
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used)]
+
+    use std::collections::BTreeSet;
 
     use super::*;
 
@@ -298,6 +310,15 @@ mod tests {
         let message = refusal(&args(dir.path(), 3, port + 1));
         assert!(message.contains(&format!("--port {port}")), "{message}");
         assert!(refusal(&args(dir.path(), 2, port)).contains("--nodes 3"));
+    }
+
+    #[test]
+    fn nodes_get_distinct_mongodb_ports() {
+        // Independent choices would collide in about half of these rounds.
+        for _ in 0..10 {
+            let ports: BTreeSet<u16> = mongo_ports(100, 18_080).into_iter().collect();
+            assert_eq!(ports.len(), 100);
+        }
     }
 
     #[test]
