@@ -25,7 +25,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The highest level that this version supports.
-pub const LEVEL: u64 = 11;
+pub const LEVEL: u64 = 12;
 
 /// From this level on, members have a placement, and there are the autopilot's settings and its status call.
 pub const AUTOPILOT: u64 = 11;

@@ -60,11 +60,12 @@ impl Settings {
         let heartbeat_ms = *rng.pick(&[50, 100, 100, 250, 250]);
         let max_latency = *rng.pick(&[1, 3, heartbeat_ms / 10, heartbeat_ms * 3 / 10]);
         let max_sync_latency = *rng.pick(&[2, 10, 30, heartbeat_ms / 2]);
+        let older_level = feature::LEVEL - rng.fork("level").range(1..=2);
 
         let mut settings = Settings {
             founders: nodes > 1 && rng.percent(50),
             standalone: nodes == 1 && rng.percent(30),
-            feature_level: feature::LEVEL - u64::from(rng.percent(25)),
+            feature_level: if rng.percent(25) { older_level } else { feature::LEVEL },
             latency: rng.range(1..=max_latency)..=max_latency,
             sync_latency: 1..=max_sync_latency,
             ..Settings::new(nodes)
