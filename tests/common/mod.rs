@@ -6,6 +6,7 @@
 //! - `http`: requests and answers, and what the contract says of every answer
 //! - `host`: small disks, wrong clocks and other facilities that need root or a package
 //! - `slow_disk`, `slow_resolver`: libraries that delay `fsync` and name lookups; `preload` builds them
+//! - `programs`: the programs under test and their versions; `routes`: the routes that tests must cover
 //! - `node`: one `jettra-server` process: start, kill, stop, freeze, restart
 //! - `cluster`: several of them, registered with one another
 //! - `tunnel`: a forwarded port that records its traffic
@@ -25,6 +26,8 @@ mod http;
 mod nginx;
 mod node;
 mod preload;
+mod programs;
+mod routes;
 mod shifted_clock;
 mod slow_disk;
 mod slow_resolver;
@@ -36,7 +39,9 @@ pub use cluster::{Cluster, LIMIT};
 pub use host::{SmallDisk, faketime, require_root};
 pub use http::{Answer, Http, send};
 pub use nginx::Nginx;
-pub use node::{Node, Whereabouts, free_ports, member_config, program, run_to_end, shell_program, signal};
+pub use node::{Node, Whereabouts, free_ports, member_config, run_to_end, signal};
+pub use programs::{Version, program, shell_program, supported_level};
+pub use routes::{Route, declared_routes};
 pub use shifted_clock::ShiftedClock;
 pub use slow_disk::slow_fsync_library;
 pub use slow_resolver::slow_resolver_library;

@@ -12,23 +12,8 @@ use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
 
 use super::http::{Answer, Http, send};
+use super::programs::program;
 use super::wait::{SECOND, eventually};
-
-/// The server under test.
-pub fn program() -> PathBuf {
-    built_program("jettra-server")
-}
-
-pub fn shell_program() -> PathBuf {
-    built_program("jettra-shell")
-}
-
-/// `CARGO_BIN_EXE_*` covers only the test's own package, and the compiler's `sh` wrapper may drop names with a hyphen.
-fn built_program(name: &str) -> PathBuf {
-    let program = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join(name);
-    assert!(program.exists(), "{} is missing: build it with cargo build --workspace", program.display());
-    program
-}
 
 /// Where a node runs, or ran last: for whoever must find it while somebody else starts and ends it.
 #[derive(Debug, Default)]

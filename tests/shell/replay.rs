@@ -7,7 +7,7 @@ use std::process::Output;
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::common::Cluster;
+use crate::common::{Cluster, Version, program, shell_program};
 use crate::recorded::{self, Variables};
 
 #[derive(Deserialize)]
@@ -31,7 +31,7 @@ struct Run {
 }
 
 fn shell(dir: &Path, args: &[impl AsRef<std::ffi::OsStr>], stdin: &str) -> Output {
-    let mut command = assert_cmd::Command::new(crate::common::shell_program());
+    let mut command = assert_cmd::Command::new(shell_program());
     command.env_clear().env("JETTRA_SHELL_CONFIG", "/nonexistent").current_dir(dir);
     command.args(args).write_stdin(stdin).output().unwrap()
 }
@@ -123,7 +123,5 @@ fn every_released_flag_and_command_still_exists() {
 
 #[test]
 fn the_version_includes_the_feature_level() {
-    let output = shell(Path::new("."), &["--version"], "");
-    let (version, level) = (env!("CARGO_PKG_VERSION"), jettra_client::wire::FEATURE_LEVEL);
-    assert_eq!(String::from_utf8_lossy(&output.stdout), format!("jettra-shell {version} (feature level {level})\n"));
+    assert_eq!(Version::of(&shell_program()), Version::of(&program()));
 }

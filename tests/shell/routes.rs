@@ -3,7 +3,7 @@
 use assert_cmd::Command;
 use serde_json::json;
 
-use crate::common::{LIMIT, Node};
+use crate::common::{LIMIT, Node, Route, declared_routes};
 
 /// The paths that need no command, by prefix.
 const EXEMPT: &[&str] = &[
@@ -74,15 +74,13 @@ async fn every_route_has_a_command() {
     assert!(output.contains(" readWrite@a, read@b") && !output.contains("backup, readWrite"), "{output}");
     assert!(output.contains("\n1 document\n{\"collated\":1}\n"), "{output}");
 
-    let (api, metrics) = (node.get("/api/openapi.json").await.ok(), node.get("/metrics").await.body);
+    let metrics = node.get("/metrics").await.body;
     let mut missing = Vec::new();
-    for (path, operations) in api["paths"].as_object().unwrap() {
-        for method in operations.as_object().unwrap().keys().map(|method| method.to_uppercase()) {
-            let counter = format!("jettra_request_seconds_count{{method=\"{method}\",path=\"{path}\"}} ");
-            let is_used = metrics.lines().any(|line| line.strip_prefix(&counter).is_some_and(|count| count != "0"));
-            if !is_used && path != "/" && !EXEMPT.iter().any(|prefix| path.starts_with(prefix)) {
-                missing.push(format!("{method} {path}"));
-            }
+    for Route { method, path, .. } in declared_routes() {
+        let counter = format!("jettra_request_seconds_count{{method=\"{method}\",path=\"{path}\"}} ");
+        let is_used = metrics.lines().any(|line| line.strip_prefix(&counter).is_some_and(|count| count != "0"));
+        if !is_used && path != "/" && !EXEMPT.iter().any(|prefix| path.starts_with(prefix)) {
+            missing.push(format!("{method} {path}"));
         }
     }
     assert!(missing.is_empty(), "no command of the script calls {missing:?}:\n{output}");

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::common::{Cluster, Node};
+use crate::common::{Cluster, Node, Route, declared_routes};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn parameters_in_the_body_take_effect() {
@@ -71,12 +71,10 @@ async fn every_body_is_inspected_unless_it_is_data() {
         "/api/restore/upload",
     ];
     let node = Node::standalone(json!({})).await;
-    for (path, operations) in node.get("/api/openapi.json").await.ok()["paths"].as_object().unwrap() {
-        for method in operations.as_object().unwrap().keys().filter(|method| *method != "get") {
-            let response = node.send(node.request(&method.to_uppercase(), path).body(r#"{"timeout":"soon"}"#)).await;
-            let is_data = DATA.contains(&path.as_str()) && method != "delete";
-            assert_eq!(response.body.contains("is not a duration"), !is_data, "{method} {path}: {}", response.body);
-        }
+    for Route { method, path, .. } in declared_routes().into_iter().filter(|route| route.method != "GET") {
+        let response = node.send(node.request(&method, &path).body(r#"{"timeout":"soon"}"#)).await;
+        let is_data = DATA.contains(&path.as_str()) && method != "DELETE";
+        assert_eq!(response.body.contains("is not a duration"), !is_data, "{method} {path}: {}", response.body);
     }
     let document = json!({ "_id": "a", "tx": "t", "db": "other", "timeuot": 1 });
     node.post("/api/doc?db=d&col=c", &document).await.ok();

@@ -180,24 +180,47 @@ async fn parameters_are_values_and_nothing_else() {
     }
 }
 
+/// The message must contain one of the `phrases`, which `|` separates. A line or column of 0 matches any.
+async fn assert_rejected_at(node: &Node, command: &str, line: u64, column: u64, phrases: &str) {
+    let error = run(node, command).await.error("bad_request");
+    let message = error["message"].as_str().unwrap();
+    assert!(phrases.split('|').any(|phrase| message.contains(phrase)), "{command}: {error}");
+
+    let is_at = |name: &str, expected: u64| match error[name].as_u64() {
+        Some(found) => expected == 0 || found == expected,
+        None => line == 0,
+    };
+    assert!(is_at("line", line) && is_at("column", column), "{command}: {error}");
+}
+
+/// These have a test of their own, because a later release may support them.
+#[tokio::test(flavor = "multi_thread")]
+async fn unsupported_statements_are_rejected_by_name() {
+    let node = shop().await;
+    for (command, line, column, phrases) in [
+        ("SELECT *\nFROM users\nWHERE age >> 5", 3, 0, ""),
+        ("SELECT a FROM users NATURAL JOIN d", 1, 0, "NATURAL"),
+        ("ALTER TABLE users ADD x INT", 1, 1, "ALTER is not supported"),
+        ("CREATE TABLE users (a INT)", 1, 1, "CREATE TABLE is not supported"),
+        ("TRUNCATE users", 1, 1, "TRUNCATE is not supported; use DELETE"),
+        ("db.users.find({a: {$where: '1'}})", 1, 0, "$where"),
+        ("db.users.mapReduce()", 1, 10, "not supported"),
+        ("db.users.find().forEach()", 1, 17, "not supported"),
+    ] {
+        assert_rejected_at(&node, command, line, column, phrases).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn errors_name_what_is_wrong_with_its_line_and_column() {
     let node = shop().await;
     for (command, line, column, told) in [
         ("DELETE FROM users", 1, 13, "delete without a condition; add WHERE, or WHERE TRUE for all"),
         ("UPDATE users SET a = 1", 1, 0, "add WHERE, or WHERE TRUE for all"),
-        ("SELECT *\nFROM users\nWHERE age >> 5", 3, 0, ""),
         ("SELECT a FROM users WHERE b >= (SELECT x, y FROM d)", 1, 0, "exactly one column"),
-        ("SELECT a FROM users NATURAL JOIN d", 1, 0, "NATURAL"),
         ("SELECT a FROM users WHERE RANK() OVER (ORDER BY a) = 1", 1, 0, "OVER|window"),
-        ("ALTER TABLE users ADD x INT", 1, 1, "ALTER is not supported"),
-        ("CREATE TABLE users (a INT)", 1, 1, "CREATE TABLE is not supported"),
-        ("TRUNCATE users", 1, 1, "TRUNCATE is not supported; use DELETE"),
-        ("db.users.find({a: {$where: '1'}})", 1, 0, "$where"),
         ("db.users.find({\n  age: {$gtt: 1}\n})", 1, 0, "did you mean $gt?"),
         ("db.users.fnd()", 1, 10, "did you mean find?"),
-        ("db.users.mapReduce()", 1, 10, "not supported"),
-        ("db.users.find().forEach()", 1, 17, "not supported"),
         ("db.users.updateMany({}, {a: 1})", 1, 0, "operators"),
         ("db.users.updateMany({}, {$bump: {a: 1}})", 1, 0, "$bump"),
         ("db.users.deleteMany()", 1, 10, "takes a filter"),
@@ -207,15 +230,7 @@ async fn errors_name_what_is_wrong_with_its_line_and_column() {
         ("", 1, 1, "a command begins with"),
         ("UPDATE users SET _id = 'x' WHERE TRUE", 1, 0, "_id never changes"),
     ] {
-        let error = run(&node, command).await.error("bad_request");
-        let message = error["message"].as_str().unwrap();
-        assert!(told.split('|').any(|told| message.contains(told)), "{command}: {error}");
-        // 0: somewhere.
-        let is_at = |name: &str, want: u64| match error[name].as_u64() {
-            Some(found) => want == 0 || found == want,
-            None => line == 0,
-        };
-        assert!(is_at("line", line) && is_at("column", column), "{command}: {error}");
+        assert_rejected_at(&node, command, line, column, told).await;
     }
     // Wrong only once the documents are looked at: nothing is written.
     for (command, told) in [

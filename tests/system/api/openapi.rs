@@ -6,7 +6,7 @@ use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use serde_json::{Value, json};
 
-use crate::common::{Cluster, LIMIT, Node, eventually};
+use crate::common::{Cluster, LIMIT, Node, declared_routes, eventually};
 
 /// The document that a node serves, and the operations that have succeeded so far.
 struct Api {
@@ -210,7 +210,7 @@ async fn every_operation_responds_as_documented() {
     membership(&mut api, &cluster).await;
     users(&mut api, &mut cluster.nodes[0]).await;
 
-    let ids = api.operations().map(|(.., operation)| text(&operation["operationId"]));
+    let ids = declared_routes().into_iter().map(|route| route.operation_id);
     let untested: Vec<String> = ids.filter(|id| !api.succeeded.contains(id)).collect();
     assert!(untested.is_empty(), "call these operations in this test: {untested:?}");
 }

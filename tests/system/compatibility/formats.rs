@@ -122,7 +122,7 @@ async fn a_standalone_node_of_the_first_level_can_be_raised() {
     let error = node.post("/api/index", &index).await.error("conflict");
     assert!(error["message"].as_str().unwrap().contains("/api/cluster/upgrade"), "{error}");
 
-    assert_eq!(node.post("/api/cluster/upgrade", "").await.ok()["featureLevel"], jettra_server::feature::LEVEL);
+    assert_eq!(node.post("/api/cluster/upgrade", "").await.ok()["featureLevel"], crate::common::supported_level());
     assert_eq!(node.post("/api/index", &index).await.ok()["status"], "created");
     node.post("/api/users", json!({ "username": "rita", "password": PASSWORD })).await.ok();
     let rules = json!({ "many": [{ "n": { "type": "non_negative" } }] });

@@ -5,7 +5,7 @@ use std::os::unix::fs::PermissionsExt as _;
 use jettra_server::feature::LEVEL;
 use serde_json::{Value, json};
 
-use crate::common::{LIMIT, Node, assert_private, run_to_end};
+use crate::common::{LIMIT, Node, Version, assert_private, program, run_to_end};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_script_may_put_its_configuration_and_log_into_the_data_directory() {
@@ -76,14 +76,18 @@ async fn a_configuration_file_is_decoded_or_its_encoding_is_named() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_version_and_the_feature_level_are_shown() {
-    let version = env!("CARGO_PKG_VERSION");
     assert_eq!(jettra_client::wire::FEATURE_LEVEL, LEVEL, "the shell prints the client's constant");
+
+    // A later release has a higher level and another number.
+    let version = Version::of(&program());
+    assert!(version.feature_level >= LEVEL, "{version:?}");
+    assert_eq!(version.number == env!("CARGO_PKG_VERSION"), version.feature_level == LEVEL, "{version:?}");
+
     for distributed in [false, true] {
         let node = Node::standalone(json!({ "distributed": distributed, "Bootstrap": true })).await;
         node.catch_up().await;
         let view = node.get("/api/cluster").await.ok();
-        assert_eq!((&view["version"], &view["featureLevel"]), (&json!(version), &json!(LEVEL)), "{view}");
-        let printed = String::from_utf8(run_to_end(node.dir(), &["--version"]).await.stdout).unwrap();
-        assert_eq!(printed, format!("jettra-server {version} (feature level {LEVEL})\n"));
+        assert_eq!(view["version"], version.number, "{view}");
+        assert_eq!(view["featureLevel"], version.feature_level, "{view}");
     }
 }

@@ -5,9 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crate::common::{Cluster, LIMIT, SECOND, eventually};
+use crate::common::{Cluster, LIMIT, SECOND, eventually, supported_level};
 use jettra_client::JettraClient;
-use jettra_server::feature::LEVEL;
 use serde_json::{Value, json};
 
 /// The program as a version would be that supports one feature level more. Cargo builds it with the tests.
@@ -49,6 +48,7 @@ fn data_dir(view: &Value) -> PathBuf {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_rolling_upgrade_under_load_and_no_way_back() {
+    let level = supported_level();
     let mut cluster = Cluster::start(3).await;
     let urls: Vec<String> = cluster.nodes.iter().map(|node| node.url()).collect();
     let stop = Arc::new(AtomicBool::new(false));
@@ -66,11 +66,11 @@ async fn a_rolling_upgrade_under_load_and_no_way_back() {
     // The followers first, the leader last. Before all are done the level cannot be raised.
     for turn in 0..3 {
         let leader = cluster.leader().await;
-        let old = |node: &Value| node["featureLevel"] == LEVEL;
+        let old = |node: &Value| node["featureLevel"] == level;
         let plan = cluster.nodes[leader].post("/api/cluster/upgrade?dry_run=true", "").await.ok();
         let nodes = plan["nodes"].as_array().unwrap().clone();
         assert_eq!(nodes.iter().filter(|node| old(node)).count(), 3 - turn, "{plan}");
-        let refused = cluster.nodes[leader].post("/api/cluster/upgrade", json!({ "featureLevel": LEVEL + 1 })).await;
+        let refused = cluster.nodes[leader].post("/api/cluster/upgrade", json!({ "featureLevel": level + 1 })).await;
         refused.error("conflict");
         let names: Vec<String> =
             nodes.iter().filter(|n| old(n)).map(|n| n["id"].as_str().unwrap().to_owned()).collect();
@@ -92,14 +92,14 @@ async fn a_rolling_upgrade_under_load_and_no_way_back() {
     cluster.settled().await;
 
     let raised = cluster.nodes[1].post("/api/cluster/upgrade", "").await;
-    assert_eq!(raised.ok()["featureLevel"], LEVEL + 1);
+    assert_eq!(raised.ok()["featureLevel"], level + 1);
     for node in &cluster.nodes {
         eventually(LIMIT, "every node is at the new level and has kept it beside its data", async || {
             let view = node.try_get("/api/cluster").await?.success()?;
             let dir = data_dir(&node.try_get("/api/config").await?.success()?);
             let identity: Value =
                 serde_json::from_slice(&std::fs::read(node.dir().join(dir).join("node.json")).unwrap()).unwrap();
-            if view["featureLevel"] == LEVEL + 1 && identity["featureLevel"] == LEVEL + 1 {
+            if view["featureLevel"] == level + 1 && identity["featureLevel"] == level + 1 {
                 Ok(())
             } else {
                 Err(view.to_string())
@@ -125,7 +125,7 @@ async fn a_rolling_upgrade_under_load_and_no_way_back() {
     node.run_program(None);
     node.launch();
     assert_eq!(node.ended(10 * SECOND).await.code(), Some(2));
-    assert!(node.log_tail(3).contains(&format!("feature level {}", LEVEL + 1)), "{}", node.log_tail(3));
+    assert!(node.log_tail(3).contains(&format!("feature level {}", level + 1)), "{}", node.log_tail(3));
     assert_eq!(files(&dir), before);
     node.run_program(Some(next_version()));
     node.start().await;

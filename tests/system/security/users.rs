@@ -2,7 +2,7 @@
 
 use std::io::Write as _;
 
-use crate::common::{Answer, Cluster, LIMIT, Node, eventually};
+use crate::common::{Answer, Cluster, LIMIT, Node, Route, declared_routes, eventually};
 use base64::Engine as _;
 use serde_json::{Value, json};
 
@@ -81,30 +81,29 @@ async fn every_route_restricts_every_role_to_its_databases() {
     }
     let document = node.get("/api/openapi.json").await.ok();
     let (mut touched, mut served) = (0, Vec::new());
-    for (path, operations) in document["paths"].as_object().unwrap() {
-        for (method, operation) in operations.as_object().unwrap() {
-            let Some(wanted) = operation["x-jettra-role"].as_str() else { continue };
-            let route = format!("{} {path}", method.to_uppercase());
-            let wanted = roles.iter().position(|role| *role == wanted).unwrap();
-            let touches = !operation["x-jettra-database"].is_null();
-            let is_for_admins = wanted == 3;
-            assert!(
-                touches || is_for_admins || OF_NO_DATABASE.contains(&&*route),
-                "{route}: which database does it touch?"
-            );
-            let (query, body) = filled(operation, path);
-            let path = path.replace("{db}", "other");
-            for (place, role) in roles[..3].iter().enumerate() {
-                if place >= wanted && !touches {
-                    continue;
-                }
-                let request = node.anonymous(&method.to_uppercase(), &format!("{path}?{query}"));
-                let body = if operation["requestBody"].is_null() { String::new() } else { body.to_string() };
-                let answer = node.send(request.header("authorization", basic(role, "long enough")).body(body)).await;
-                touched += usize::from(touches);
-                if answer.status != 403 {
-                    served.push(format!("{route} as {role}: {}", answer.shown()));
-                }
+    for Route { method, path, .. } in &declared_routes() {
+        let operation = &document["paths"][path][method.to_lowercase()];
+        let Some(wanted) = operation["x-jettra-role"].as_str() else { continue };
+        let route = format!("{method} {path}");
+        let wanted = roles.iter().position(|role| *role == wanted).unwrap();
+        let touches = !operation["x-jettra-database"].is_null();
+        let is_for_admins = wanted == 3;
+        assert!(
+            touches || is_for_admins || OF_NO_DATABASE.contains(&&*route),
+            "{route}: which database does it touch?"
+        );
+        let (query, body) = filled(operation, path);
+        let path = path.replace("{db}", "other");
+        for (place, role) in roles[..3].iter().enumerate() {
+            if place >= wanted && !touches {
+                continue;
+            }
+            let request = node.anonymous(method, &format!("{path}?{query}"));
+            let body = if operation["requestBody"].is_null() { String::new() } else { body.to_string() };
+            let answer = node.send(request.header("authorization", basic(role, "long enough")).body(body)).await;
+            touched += usize::from(touches);
+            if answer.status != 403 {
+                served.push(format!("{route} as {role}: {}", answer.shown()));
             }
         }
     }

@@ -61,7 +61,7 @@ async fn the_guard_and_its_setting_work_at_every_feature_level() {
     unguarded.restart().await;
     unguarded.catch_up().await;
 
-    for level in 1..=11 {
+    for level in 1..=crate::common::supported_level() {
         for node in [&guarded, &unguarded] {
             if level > 1 {
                 node.post("/api/cluster/upgrade", json!({ "featureLevel": level })).await.ok();
@@ -123,7 +123,7 @@ async fn a_retry_gets_its_first_result_although_the_guard_would_now_reject_it() 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_checks_see_a_transactions_writes_and_add_no_conflicts() {
-    for level in [9, 11] {
+    for level in [9, crate::common::supported_level()] {
         let root = tempfile::tempdir().unwrap();
         let node = node_at_level(root.path(), level).await;
         node.post("/api/docs?db=json&col=staff", staff()).await.ok();

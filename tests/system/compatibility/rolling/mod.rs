@@ -8,13 +8,13 @@ mod network;
 use std::path::PathBuf;
 
 use futures_util::future::join_all;
-use jettra_server::feature::{BSON, CONTINUOUS_BACKUP, LEVEL};
+use jettra_server::feature::{BSON, CONTINUOUS_BACKUP};
 use serde_json::{Value, json};
 
 use self::load::Load;
 use self::network::{Network, Partition};
 use super::released::{Release, V0_1, V0_2, V0_3, V0_4};
-use crate::common::{Cluster, LIMIT, SECOND, eventually, free_ports, send};
+use crate::common::{Cluster, LIMIT, SECOND, eventually, free_ports, send, supported_level};
 use crate::storage::archive_recovery::Site;
 use crate::storage::continuous::{URL, archived};
 
@@ -80,6 +80,7 @@ async fn views(cluster: &Cluster, field: &str) -> Vec<Value> {
 }
 
 async fn upgrade_under_load_with_a_rollback(release: &'static Release) {
+    let level = supported_level();
     let mut cluster = released_nodes(release).await;
     let site = Site::new().await;
     cluster.nodes.iter_mut().for_each(|node| site.bucket.admit(node));
@@ -107,7 +108,7 @@ async fn upgrade_under_load_with_a_rollback(release: &'static Release) {
     replace(&mut cluster, 1, None).await;
     verify_under(&cluster, 0).await;
     for node in &cluster.nodes {
-        node.post("/api/cluster/upgrade", json!({ "featureLevel": LEVEL })).await.error("conflict");
+        node.post("/api/cluster/upgrade", json!({ "featureLevel": level })).await.error("conflict");
     }
     replace(&mut cluster, 0, None).await;
     verify_under(&cluster, 1).await;
@@ -122,9 +123,9 @@ async fn upgrade_under_load_with_a_rollback(release: &'static Release) {
     for place in 0..3 {
         replace(&mut cluster, place, None).await;
     }
-    assert_eq!(cluster.nodes[0].post("/api/cluster/upgrade", "").await.ok()["featureLevel"], LEVEL);
+    assert_eq!(cluster.nodes[0].post("/api/cluster/upgrade", "").await.ok()["featureLevel"], level);
     verify_under(&cluster, 2).await;
-    assert_eq!(views(&cluster, "featureLevel").await, [LEVEL; 3]);
+    assert_eq!(views(&cluster, "featureLevel").await, [level; 3]);
     load.stop_and_verify(&cluster).await;
 
     if has_archive {
@@ -140,7 +141,7 @@ async fn upgrade_under_load_with_a_rollback(release: &'static Release) {
     node.run_program(Some(release.server().await));
     node.launch();
     assert_eq!(node.ended(LIMIT).await.code(), Some(2));
-    assert!(node.log_tail(3).contains(&format!("feature level {LEVEL}")), "{}", node.log_tail(3));
+    assert!(node.log_tail(3).contains(&format!("feature level {level}")), "{}", node.log_tail(3));
 }
 
 /// Writes increasing values through the two old nodes. After each acknowledgement, a lease read on any running node

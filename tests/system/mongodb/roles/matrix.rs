@@ -10,8 +10,8 @@ use bson::{Bson, doc};
 use serde_json::{Value, json};
 
 use super::{create_user, roles};
-use crate::common::Node;
-use crate::mongodb::wire::{Connection, code};
+use crate::common::{Node, Route, declared_routes};
+use crate::mongodb::wire::code;
 use crate::mongodb::{PASSWORD, connect_as, node_with_password};
 
 const ADMINISTRATORS: [&str; 3] = ["admin", "root", "userAdminAnyDatabase"];
@@ -143,21 +143,21 @@ async fn node_with_users() -> Node {
     node
 }
 
+#[test]
+fn every_route_has_a_line() {
+    let route = |case: &Case| case.request.split([' ', '?']).take(2).collect::<Vec<_>>().join(" ");
+    let covered: BTreeSet<String> = Case::parse_all("routes.txt").iter().map(route).collect();
+
+    for Route { method, path, .. } in declared_routes() {
+        let route = format!("{method} {}", path.replace("{db}", "own").replace("{file}", "api.js"));
+        assert!(covered.contains(&route), "add {route} to routes.txt");
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn every_role_may_use_exactly_its_routes() {
     let node = node_with_users().await;
     let cases = Case::parse_all("routes.txt");
-
-    let route = |case: &Case| case.request.split([' ', '?']).take(2).collect::<Vec<_>>().join(" ");
-    let covered: BTreeSet<String> = cases.iter().map(route).collect();
-    let description = node.get("/api/openapi.json").await.ok();
-    for (path, operations) in description["paths"].as_object().unwrap() {
-        let path = path.replace("{db}", "own").replace("{file}", "api.js");
-        for method in operations.as_object().unwrap().keys() {
-            let route = format!("{} {path}", method.to_uppercase());
-            assert!(covered.contains(&route), "add {route} to routes.txt");
-        }
-    }
 
     check(&node, &cases, 403, async |request: &str| {
         let mut parts = request.splitn(3, ' ');
@@ -184,7 +184,12 @@ fn to_bson(json: &Value) -> Bson {
     }
 }
 
-async fn assert_complete(connection: &mut Connection, cases: &[Case]) {
+#[tokio::test(flavor = "multi_thread")]
+async fn every_command_and_role_has_a_line() {
+    let node = node_with_users().await;
+    let mut connection = connect_as(&node, "eva").await;
+    let cases = Case::parse_all("commands.txt");
+
     let covered: BTreeSet<&str> = cases.iter().map(|case| case.request.split('"').nth(1).unwrap()).collect();
     let listed = connection.run("admin", doc! { "listCommands": 1 }).await.ok();
     for name in listed.get_document("commands").unwrap().keys() {
@@ -203,7 +208,6 @@ async fn every_role_may_run_exactly_its_commands() {
     let node = node_with_users().await;
     let cases = Case::parse_all("commands.txt");
     let mut eva = connect_as(&node, "eva").await;
-    assert_complete(&mut eva, &cases).await;
 
     check(&node, &cases, code::UNAUTHORIZED, async |request: &str| {
         let (db, json) = request.split_once(' ').unwrap();

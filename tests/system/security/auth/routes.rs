@@ -5,18 +5,17 @@ use std::io::Write as _;
 use serde_json::{Value, json};
 
 use super::{PASSWORD, ask, basic, set_password, token};
-use crate::common::{Cluster, Node, curl};
+use crate::common::{Cluster, Node, Route, curl, declared_routes};
 
 /// Every route of the API: method, path with its places filled, and who may use it.
 async fn routes(node: &Node) -> Vec<(String, String, Value)> {
     let document = ask(node, "GET", "/api/openapi.json", None).await.ok();
     let mut routes = Vec::new();
-    for (path, operations) in document["paths"].as_object().unwrap() {
-        for (method, operation) in operations.as_object().unwrap() {
-            routes.push((method.to_uppercase(), path.replace("{db}", "shop"), operation.clone()));
-        }
+    for Route { method, path, .. } in declared_routes() {
+        let operation = document["paths"][&path][method.to_lowercase()].clone();
+        assert!(operation.is_object(), "the node does not describe {method} {path}");
+        routes.push((method, path.replace("{db}", "shop"), operation));
     }
-    assert!(routes.len() > 30, "{}", routes.len());
     routes
 }
 

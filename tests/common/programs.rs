@@ -1,0 +1,53 @@
+//! The programs under test.
+//!
+//! A release's tests also run against later programs (`tests/released/run`), so they must not assume that a program has
+//! the version or the feature level of the libraries that they link.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+/// The server under test.
+pub fn program() -> PathBuf {
+    built_program("jettra-server")
+}
+
+/// The shell under test.
+pub fn shell_program() -> PathBuf {
+    built_program("jettra-shell")
+}
+
+/// `CARGO_BIN_EXE_*` would cover only the test's own package.
+fn built_program(name: &str) -> PathBuf {
+    let program = std::env::current_exe().unwrap().ancestors().nth(2).unwrap().join(name);
+    assert!(program.exists(), "{} is missing: build it with cargo build --workspace", program.display());
+    program
+}
+
+/// The output of a program's `--version`.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Version {
+    pub number: String,
+    /// The highest level that the program supports.
+    pub feature_level: u64,
+}
+
+impl Version {
+    /// Runs the program, and panics unless it prints `NAME NUMBER (feature level LEVEL)`.
+    pub fn of(program: &Path) -> Version {
+        let output = Command::new(program).env_clear().arg("--version").output().unwrap();
+        let text = String::from_utf8(output.stdout).unwrap();
+        let name = program.file_name().unwrap().to_str().unwrap();
+        Version::parse(name, &text).unwrap_or_else(|| panic!("{name} --version printed {text:?}"))
+    }
+
+    fn parse(name: &str, text: &str) -> Option<Version> {
+        let text = text.strip_prefix(name)?.strip_prefix(' ')?.strip_suffix(")\n")?;
+        let (number, level) = text.split_once(" (feature level ")?;
+        Some(Version { number: number.to_owned(), feature_level: level.parse().ok()? })
+    }
+}
+
+/// The highest feature level that the server under test supports.
+pub fn supported_level() -> u64 {
+    Version::of(&program()).feature_level
+}
