@@ -17,7 +17,6 @@ import os
 import random
 import subprocess
 import sys
-import tempfile
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -34,6 +33,7 @@ from released_corrections import (
     SINCE_0_2,
     SINCE_0_3,
     SINCE_0_4,
+    SINCE_0_5,
     Case,
     Recognizer,
     follows_latest_beyond_a_limit,
@@ -76,28 +76,18 @@ RELEASES = {
     "0.2.0": Release("d274d63", SINCE_0_2, CommandsOf02, {"SqlExactArithmetic": True}, omitted=("(- 0)",)),
     "0.3.0": Release("2094c82a", SINCE_0_3, CommandsOf03, {STRICT: True}),
     "0.4.0": Release("ae1c8a1e", SINCE_0_4, CommandsOf04),
+    "0.5.0": Release("b257d43f", SINCE_0_5, CommandsOf04),
 }
 
 
-def released_server(commit: str) -> str:
-    """The binary that JETTRA_SERVER_<COMMIT> names, or else one built from git history into the cache that
-    tests/system/compatibility/released.rs uses."""
-    if named := os.environ.get(f"JETTRA_SERVER_{commit.upper()}"):
-        return named
+def corrections_since(release: Release) -> dict[str, Recognizer]:
+    """The corrections of 0.5.0 also apply to the releases before 0.4.0, and this version's apply to every release."""
+    inherited = {} if release is RELEASES["0.5.0"] else SINCE_0_4
+    return release.corrections | inherited | SINCE_0_5
 
-    cache = TARGET / "released" / commit
-    if not (cache / "jettra-server").exists():
-        cache.mkdir(parents=True, exist_ok=True)
-        environment = {**os.environ, "CARGO_PROFILE_DEV_DEBUG": "false", "RUSTC_WORKSPACE_WRAPPER": ""}
-        with tempfile.TemporaryDirectory(dir=cache) as source:
-            archive = subprocess.check_output(["git", "archive", commit], cwd=ROOT)
-            subprocess.run(["tar", "-x", "-C", source], input=archive, check=True)
-            build = ["cargo", "build", "--locked", "--bins", "--target-dir", "target"]
-            subprocess.run(build, cwd=source, env=environment, check=True)
-            # The server is moved last: its presence marks the cache as complete.
-            for name in ("jettra-shell", "jettra-server"):
-                Path(source, "target", "debug", name).rename(cache / name)
-    return str(cache / "jettra-server")
+
+def released_server(commit: str) -> str:
+    return subprocess.check_output([ROOT / "tests/released/build", commit], text=True).strip()
 
 
 @contextlib.contextmanager
@@ -155,7 +145,7 @@ def run_round(
         elif follows_latest_beyond_a_limit(case):
             verdict = "beyond a limit, as the latest release"
         else:
-            verdict = recognized(release.corrections | SINCE_0_4, case) or "UNLISTED"
+            verdict = recognized(corrections_since(release), case) or "UNLISTED"
         verdicts[verdict] += 1
         if verdict == "UNLISTED":
             print(f"{kind}: {round_.text(statement)}\n  released:   {case.old}\n  this build: {case.new}")

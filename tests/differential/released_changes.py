@@ -18,7 +18,7 @@ from released_rounds import Client
 Document = dict[str, Any]
 
 # The releases that have all of these operators, and this build.
-VERSIONS = ("0.3.0", "0.4.0", "current")
+VERSIONS = ("0.3.0", "0.4.0", "0.5.0", "current")
 STRICT = "StrictStringConversions"
 
 
@@ -28,8 +28,8 @@ class Change:
 
     source: Any
     a: Any
-    # The value of `v`, or the error, for each of VERSIONS.
-    results: tuple[Any, Any, Any]
+    # The value of `v`, or the error, for each of VERSIONS. The last result also holds for the later versions.
+    results: tuple[Any, ...]
     kind: str = "expression"
     models: tuple[str, ...] = ("bson",)
     # With this setting, this build gives the first result.
@@ -97,7 +97,8 @@ def has_listed_results(client: Client, version: str, settings: dict[str, Any]) -
     passed = True
     for change in (change for change in CHANGES if client.model in change.models):
         is_restored = change.setting is not None and settings.get(change.setting)
-        expected = show(change.results[0 if is_restored else VERSIONS.index(version)])
+        position = min(VERSIONS.index(version), len(change.results) - 1)
+        expected = show(change.results[0 if is_restored else position])
 
         for method in METHODS[change.kind]:
             if (found := show(result(client, change, method))) != expected:

@@ -7,7 +7,7 @@ use jettra_client::{ErrorCode, JettraClient};
 use serde_json::json;
 
 use crate::common::{Cluster, LIMIT, Node, SECOND, Tunnel, eventually, member_config};
-use crate::compatibility::released::{V0_1, V0_4};
+use crate::compatibility::released::{V0_1, V0_4, V0_5};
 
 const PASSWORD: &str = "the same password";
 const WRITERS: u64 = 32;
@@ -108,6 +108,14 @@ async fn an_address_that_changes_its_cluster_gets_no_request() {
 async fn soak_released_ae1c8a1e_addresses_are_checked() {
     for has_password in [false, true] {
         take_over_an_address(Some(V0_4.server().await), has_password).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "builds the release from git history, unless JETTRA_SERVER_B257D43F names its binary"]
+async fn soak_released_b257d43f_addresses_are_checked() {
+    for has_password in [false, true] {
+        take_over_an_address(Some(V0_5.server().await), has_password).await;
     }
 }
 

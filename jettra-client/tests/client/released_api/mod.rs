@@ -1,4 +1,4 @@
-//! A program that uses the whole public API of the client at a7c10c3, d274d63, 2094c82a and ae1c8a1e. It stops
+//! A program that uses the whole public API of the client of each release from a7c10c3 to b257d43f. It stops
 //! compiling if a change breaks it.
 //!
 //! It was generated from the declarations of those commits. It calls every function with its argument and return
@@ -24,6 +24,7 @@ mod client_items;
 mod items_of_0_2;
 mod items_of_0_3;
 mod items_of_0_4;
+mod items_of_0_5;
 mod types_items;
 mod wire_items;
 mod wire_items_of_0_3;
