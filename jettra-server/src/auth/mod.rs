@@ -60,6 +60,7 @@ use crate::cluster::{Actor, Call, Cluster, Consistency, Protocol};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
 use crate::state::{Authorization, Command, NewUser, Op, State, User};
+use crate::sys::opaque::Opaque;
 use crate::sys::task;
 use jettra_client::wire::{ErrorCode, LoginAnswer};
 
@@ -93,7 +94,7 @@ pub enum Basis {
 
 /// Checks credentials on one node.
 pub struct Auth {
-    cluster: Arc<Cluster>,
+    cluster: Opaque<Arc<Cluster>>,
     /// `AdminPassword`. Until it is stored, local connections are not trusted without it.
     configured: Option<String>,
     verifier: Verifier,
@@ -123,7 +124,7 @@ impl Auth {
         );
         let ends = UserRateLimit::new("this user has revoked all tokens too often: try again later", 20.0, 0.2);
         Arc::new(Auth {
-            cluster,
+            cluster: Opaque::new(cluster),
             configured,
             verifier,
             renewals: Renewals::default(),

@@ -85,6 +85,7 @@ use crate::backup::shelf::Shelf;
 use crate::error::{Error, Result};
 use crate::peers::{Peers, Secrets, Sessions};
 use crate::raft::{Consensus, Envelope, LogStore};
+use crate::sys::opaque::Opaque;
 use crate::sys::task;
 use crate::sys::window_counter::WindowCounter;
 use crate::tls::Tls;
@@ -97,28 +98,28 @@ pub struct Cluster {
     pub disk: Arc<DiskGuard>,
     clock: Arc<ClusterClock>,
     /// Takes reads and writes to the leader.
-    pub routing: Routing,
+    pub routing: Opaque<Routing>,
     /// The membership view, reports and the event log.
-    pub status: Monitoring,
+    pub status: Opaque<Monitoring>,
     /// Admits, changes and removes members.
-    pub membership: Members,
+    pub membership: Opaque<Members>,
     /// Places leadership and replaces dead voters.
-    pub autopilot: Arc<Autopilot>,
+    pub autopilot: Opaque<Arc<Autopilot>>,
     /// Runs the health checks.
-    pub doctor: Arc<Doctor>,
-    tasks: Arc<TaskContext>,
+    pub doctor: Opaque<Arc<Doctor>>,
+    tasks: Opaque<Arc<TaskContext>>,
     /// Clients for the other nodes.
     pub peers: Arc<Peers>,
     /// Sessions that other nodes have opened with this one.
     pub sessions: Arc<Sessions>,
     /// Decides which process speaks for each member.
-    pub incumbents: Arc<Incumbents>,
+    pub incumbents: Opaque<Arc<Incumbents>>,
     /// Counts the wrong passwords sent to this node.
     pub wrong_passwords: Arc<WindowCounter>,
     /// The cluster's statistics for the last 15 minutes.
     pub samples: Samples,
     /// This node's backup directory.
-    pub backups: Arc<Shelf>,
+    pub backups: Opaque<Arc<Shelf>>,
     /// This node's certificate and trusted authorities.
     pub tls: Arc<Tls>,
 }
@@ -175,18 +176,18 @@ impl Cluster {
             local,
             disk,
             clock,
-            routing,
-            status,
-            membership,
-            autopilot,
-            doctor,
-            tasks,
+            routing: Opaque::new(routing),
+            status: Opaque::new(status),
+            membership: Opaque::new(membership),
+            autopilot: Opaque::new(autopilot),
+            doctor: Opaque::new(doctor),
+            tasks: Opaque::new(tasks),
             peers,
             sessions,
-            incumbents,
+            incumbents: Opaque::new(incumbents),
             wrong_passwords,
             samples,
-            backups,
+            backups: Opaque::new(backups),
             tls,
         }))
     }

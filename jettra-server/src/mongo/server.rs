@@ -21,6 +21,7 @@ use crate::service::Service;
 use crate::service::cursors::{self, Registry};
 use crate::service::response_budget::ResponseBudget;
 use crate::service::sessions::{SessionOwner, SessionSet, SessionUse};
+use crate::sys::opaque::Opaque;
 
 /// The interval at which the node looks for a leader.
 const TICK: Duration = Duration::from_millis(100);
@@ -38,9 +39,9 @@ pub struct Server {
     pub replica_set: Option<ReplicaSet>,
     pub counters: Counters,
     pub transactions: Transactions,
-    pub streams: Registry<ChangeStream>,
-    pub tails: Registry<TailableCursor>,
-    pub listings: Registry<Listing>,
+    pub streams: Opaque<Registry<ChangeStream>>,
+    pub tails: Opaque<Registry<TailableCursor>>,
+    pub listings: Opaque<Registry<Listing>>,
     pub sessions: RecentSessions,
     /// The memory of finished replies that wait for a part of `MaxAnswerBytes`.
     pub waiting_replies: ResponseBudget,
@@ -63,9 +64,9 @@ impl Server {
             message_growth: ResponseBudget::new(service.config.max_in_flight_bytes),
             service,
             transactions: Transactions::default(),
-            streams: Registry::default(),
-            tails: Registry::default(),
-            listings: Registry::default(),
+            streams: Opaque::new(Registry::default()),
+            tails: Opaque::new(Registry::default()),
+            listings: Opaque::new(Registry::default()),
             sessions: RecentSessions::default(),
             started: Instant::now(),
             process_id: ObjectId::from_bytes(crate::sys::random::bytes()),

@@ -19,6 +19,7 @@ use super::secret::Secrets;
 use super::slot::Slot;
 use crate::error::Error;
 use crate::sys::environment::{BoxSocket, Environment};
+use crate::sys::opaque::Opaque;
 
 /// The destination of a call.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -42,7 +43,7 @@ pub struct Peers {
     environment: Environment,
     tls: SharedTls,
     /// The connections by URL. They outlast sessions.
-    pools: Mutex<BTreeMap<String, Arc<Pool>>>,
+    pools: Opaque<Mutex<BTreeMap<String, Arc<Pool>>>>,
     caller: RwLock<Caller>,
     /// Weak, because the gatekeeper holds this node's clients.
     gatekeeper: OnceLock<Weak<dyn Gatekeeper>>,
@@ -51,7 +52,7 @@ pub struct Peers {
     is_cut_off: AtomicBool,
     /// The log index by which this node was removed, according to an authenticated member.
     removed: Mutex<Option<u64>>,
-    table: Mutex<BTreeMap<Target, Arc<Peer>>>,
+    table: Opaque<Mutex<BTreeMap<Target, Arc<Peer>>>>,
     /// Where members are, by Raft id.
     addresses: RwLock<BTreeMap<u64, Address>>,
     /// The last contact with each member.
@@ -131,13 +132,13 @@ impl Peers {
         Peers {
             environment: environment.clone(),
             tls: Arc::new(RwLock::new(tls)),
-            pools: Mutex::default(),
+            pools: Opaque::new(Mutex::default()),
             caller: RwLock::default(),
             gatekeeper: OnceLock::new(),
             session_epoch: AtomicU64::new(0),
             is_cut_off: AtomicBool::new(false),
             removed: Mutex::default(),
-            table: Mutex::default(),
+            table: Opaque::new(Mutex::default()),
             addresses: RwLock::default(),
             hearing: Hearing::default(),
             clocks: Clocks::default(),

@@ -242,7 +242,7 @@ pub async fn restore_upload(
     upload: impl Read + Send + 'static,
 ) -> Result<(String, Restored)> {
     context.principal.require(RESTORE)?;
-    let directory = &service.cluster.backups;
+    let directory = &*service.cluster.backups;
     directory.open()?;
     let (name, mut file) = directory.begin(&format!("uploaded_{}", stamp(service.cluster.time_ms())))?;
     let (path, partial) = (directory.path(&name)?, directory.unfinished(&name));

@@ -39,14 +39,15 @@ use crate::raft::Committed;
 use crate::state::{Command, Halt, Op, Outcome, State};
 use crate::sys::environment::Environment;
 use crate::sys::log_level::LogControl;
+use crate::sys::opaque::Opaque;
 use crate::transaction::Transactions;
 
 /// A node's database service.
 pub struct Service {
     /// Consensus, the state, and routing to the leader.
-    pub cluster: Arc<Cluster>,
+    pub cluster: Opaque<Arc<Cluster>>,
     /// Authenticates users.
-    pub auth: Arc<Auth>,
+    pub auth: Opaque<Arc<Auth>>,
     /// The effective configuration.
     pub config: Config,
     /// `None` in an embedded node, whose program owns the log.
@@ -64,16 +65,16 @@ pub struct Service {
     pub statistics: OnceLock<Weak<dyn StatisticsSource>>,
     /// The memory budget of responses that are collected for another node.
     pub(super) relay_budget: ResponseBudget,
-    pub(super) activity: Arc<Tracker>,
-    pub(super) restores: Restores,
+    pub(super) activity: Opaque<Arc<Tracker>>,
+    pub(super) restores: Opaque<Restores>,
     /// Distinguishes the staging areas of this run of the node from those of earlier runs.
     pub(super) run_id: String,
     /// The members whose lag is exported as a gauge.
     pub(super) lag_gauges: Mutex<BTreeSet<String>>,
-    pub(super) snapshots: Snapshots,
-    pub(super) transactions: Transactions,
+    pub(super) snapshots: Opaque<Snapshots>,
+    pub(super) transactions: Opaque<Transactions>,
     pub(super) attempts: Attempts,
-    pub(super) cursors: Registry<Cursor>,
+    pub(super) cursors: Opaque<Registry<Cursor>>,
     /// The evidence for warnings about SQL names.
     pub(super) name_evidence: EvidenceCache,
     /// The memory of queries and cursors.
@@ -129,8 +130,8 @@ impl Service {
         let environment = cluster.environment();
 
         Arc::new(Service {
-            activity: Tracker::new(cluster.clone(), config.slow_query),
-            auth,
+            activity: Opaque::new(Tracker::new(cluster.clone(), config.slow_query)),
+            auth: Opaque::new(auth),
             request_budget: Arc::new(Semaphore::new((config.max_in_flight_bytes / 1024).min(Semaphore::MAX_PERMITS))),
             response_budget: ResponseBudget::new(config.max_answer_bytes),
             parse_budget: ParseBudget::new(query_memory.request_bytes()),
@@ -138,13 +139,13 @@ impl Service {
             session_owner: OnceLock::new(),
             statistics: OnceLock::new(),
             relay_budget: ResponseBudget::new(4 * Self::MAX_RELAYED_BYTES),
-            restores: Restores::default(),
+            restores: Opaque::new(Restores::default()),
             run_id: environment.random.hex::<4>(),
             lag_gauges: Mutex::default(),
-            snapshots: Snapshots::default(),
-            transactions: Transactions::new(environment),
+            snapshots: Opaque::new(Snapshots::default()),
+            transactions: Opaque::new(Transactions::new(environment)),
             attempts: Attempts::default(),
-            cursors: Registry::default(),
+            cursors: Opaque::new(Registry::default()),
             name_evidence: EvidenceCache::default(),
             query_memory,
             imports: Arc::new(Semaphore::new(limits::IMPORTS)),
@@ -152,7 +153,7 @@ impl Service {
             scans: Arc::new(Semaphore::new(limits::SCANS)),
             query_pool: QueryPool::new(environment),
             search_pool: QueryPool::new(environment),
-            cluster,
+            cluster: Opaque::new(cluster),
             config,
             log,
         })

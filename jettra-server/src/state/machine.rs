@@ -26,6 +26,7 @@ use crate::planted::{self, Bug};
 use crate::storage::keys::{self, CollectionId};
 use crate::storage::{Batch, ChunkLimit, Order, Store};
 use crate::sys::blocking::off_runtime;
+use crate::sys::opaque::Opaque;
 
 /// The number of recent digest checks that a node remembers.
 const MAX_DIGEST_CHECKS: usize = 2;
@@ -38,7 +39,7 @@ const SMALL_WRITES_MS: u64 = 1_500;
 
 /// The replicated state of a node, with one writer and any number of readers. Clones share it.
 #[derive(Clone)]
-pub struct State(Arc<Inner>);
+pub struct State(Arc<Opaque<Inner>>);
 
 struct Inner {
     store: Arc<Store>,
@@ -90,7 +91,7 @@ impl State {
         let feed = ChangeFeed::at(view.rev());
         let mut timeline = Timeline::default();
         timeline.record(view.rev(), view.meta.time_ms / 1000);
-        Ok(State(Arc::new(Inner {
+        let inner = Inner {
             vector_cache: VectorCache::new(store.vector_cache_bytes),
             store,
             view: RwLock::new(Arc::new(view)),
@@ -113,7 +114,8 @@ impl State {
             highest_ids: Mutex::default(),
             reclaim_cursors: Mutex::default(),
             ledger: Mutex::default(),
-        })))
+        };
+        Ok(State(Arc::new(Opaque::new(inner))))
     }
 
     /// The last applied entry. It may not be in a checkpoint yet.

@@ -21,6 +21,7 @@ use crate::raft::{Consensus, Member};
 use crate::state::{MemberDoc, State};
 use crate::sys::environment::Environment;
 use crate::sys::fatal::Kind;
+use crate::sys::opaque::Opaque;
 use crate::sys::scheduler::Scheduler;
 use crate::sys::supervise;
 use crate::tls::Tls;
@@ -36,11 +37,11 @@ pub struct LocalNode {
     pub promise: PromiseStore,
     pub split_brain: SplitBrainGuard,
     pub copies: Sightings,
-    pub lifecycle: Lifecycle,
+    pub lifecycle: Opaque<Lifecycle>,
     pub health: Health,
     pub scheduler: Arc<Scheduler>,
-    pub peers: Arc<Peers>,
-    pub tls: Arc<Tls>,
+    pub peers: Opaque<Arc<Peers>>,
+    pub tls: Opaque<Arc<Tls>>,
 }
 
 impl LocalNode {
@@ -59,15 +60,15 @@ impl LocalNode {
             promise: PromiseStore::load(&data_dir, &identity.get())?,
             split_brain: SplitBrainGuard::load(&data_dir, &identity.get())?,
             copies: Sightings::default(),
-            lifecycle: Lifecycle::new(data_dir.path.clone()),
+            lifecycle: Opaque::new(Lifecycle::new(data_dir.path.clone())),
             health: Health::default(),
             scheduler: Scheduler::new(&environment),
             options,
             environment,
             data_dir,
             identity,
-            peers,
-            tls,
+            peers: Opaque::new(peers),
+            tls: Opaque::new(tls),
         }))
     }
 

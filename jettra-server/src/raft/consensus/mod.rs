@@ -50,6 +50,7 @@ use crate::sys::environment::Environment;
 use crate::sys::fatal::{FatalError, Kind};
 use crate::sys::latencies::Latencies;
 use crate::sys::log_limiter::LogLimiter;
+use crate::sys::opaque::Opaque;
 use crate::sys::scheduler::Scheduler;
 use crate::sys::task;
 
@@ -74,14 +75,14 @@ type Raft = openraft::Raft<TypeConfig, Machine>;
 
 /// A running Raft.
 pub struct Consensus {
-    raft: Raft,
-    store: Arc<StateStore>,
-    log: LogStore,
+    raft: Opaque<Raft>,
+    store: Opaque<Arc<StateStore>>,
+    log: Opaque<LogStore>,
     id: u64,
     cluster: String,
     applied: watch::Receiver<u64>,
     unapplied: Arc<Unapplied>,
-    batcher: Arc<Batcher>,
+    batcher: Opaque<Arc<Batcher>>,
     in_flight: Arc<Semaphore>,
     /// The bytes of `in_flight` that one command takes at most.
     max_charged: usize,
@@ -92,7 +93,7 @@ pub struct Consensus {
     /// See [`lease`].
     lease: Duration,
     contact: Contact,
-    pub(super) peers: Arc<Peers>,
+    pub(super) peers: Opaque<Arc<Peers>>,
     followers: Arc<Followers>,
     candidates: Arc<Candidates>,
     /// The end of any promise to a leader that this node made before it started.
@@ -158,18 +159,18 @@ impl Consensus {
             role_changes,
             takeover_log: LogLimiter::default(),
             stop_logged: Once::new(),
-            raft,
-            store,
-            log,
+            raft: Opaque::new(raft),
+            store: Opaque::new(store),
+            log: Opaque::new(log),
             id,
             cluster: cluster.to_owned(),
             applied,
             unapplied,
             max_charged: crate::limits::largest_share(settings.in_flight_bytes),
             in_flight: Arc::new(Semaphore::new((settings.in_flight_bytes / KIB).min(Semaphore::MAX_PERMITS))),
-            batcher: Arc::default(),
+            batcher: Opaque::new(Arc::default()),
             commits: Arc::default(),
-            peers,
+            peers: Opaque::new(peers),
             followers,
             candidates,
             heartbeat: settings.heartbeat,
