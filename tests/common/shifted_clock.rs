@@ -2,7 +2,8 @@
 
 use std::os::unix::fs::FileExt as _;
 
-use super::node::{Node, program};
+use super::node::Node;
+use super::programs::program;
 use super::preload::compile;
 
 const SOURCE: &str = r#"
