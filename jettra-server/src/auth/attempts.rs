@@ -190,9 +190,11 @@ mod tests {
             names.filter(|n| attempts.take_at(now, &format!("user {n}"), from).is_ok()).count()
         };
         assert_eq!(taken(network("192.0.2.1"), 0..1000), 100);
-        for n in 0..300_u32 {
+
+        // Each network takes 101 buckets, so these overfill the table.
+        for n in 0..MAX_BUCKETS / 100 + 2 {
             let from = network(&format!("10.{}.{}.1", n / 250, n % 250));
-            taken(from, 0..200);
+            taken(from, 0..110);
         }
         assert!(attempts.drained_at.lock().len() <= MAX_BUCKETS);
         assert_eq!(taken(network("203.0.113.1"), 0..100), 0, "those without a place share one");

@@ -43,7 +43,7 @@ fn an_uncached_scan_equals_an_ordinary_one_after_any_writes() {
     for (engine, _) in ENGINES {
         let dir = tempfile::tempdir().unwrap();
         let store = Store::open(&dir.path().join("store"), &Options { engine, ..Options::default() }).unwrap();
-        for round in 0..24_u32 {
+        for round in 0..crate::testing::scaled(12, 24_u32) {
             let mut batch = Batch::default();
             for n in (round * 617 % 2_000..).take(900) {
                 match (round % 3, n % 50) {

@@ -135,7 +135,7 @@ fn runtime() -> tokio::runtime::Runtime {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(400)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(256, 400)))]
 
     #[test]
     fn what_is_committed_is_as_if_one_came_after_the_other(

@@ -145,7 +145,7 @@ fn document() -> impl Strategy<Value = String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(2_000)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(256, 2_000)))]
 
     #[test]
     fn no_text_makes_it_panic(text in ".{0,60}", command in command()) {

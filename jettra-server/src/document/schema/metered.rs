@@ -325,7 +325,8 @@ mod tests {
             };
             let needed = attempt(1 << 30).unwrap();
             assert_eq!(attempt(needed), Some(needed));
-            assert!((0..needed).rev().step_by(16).all(|limit| attempt(limit).is_none()));
+            let step = crate::testing::scaled(112, 16);
+            assert!((0..needed).rev().step_by(step).all(|limit| attempt(limit).is_none()));
         }
     }
 }

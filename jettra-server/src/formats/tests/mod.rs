@@ -79,7 +79,7 @@ fn imported(file: &[u8], format: Format) -> Vec<String> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(20_000)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(256, 20_000)))]
 
     #[test]
     fn typed_csv_imports_as_the_same_bytes(stored in collection()) {

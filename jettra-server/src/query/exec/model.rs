@@ -96,7 +96,7 @@ fn any_stage() -> impl Strategy<Value = Stage> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(5_000)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(256, 5_000)))]
 
     #[test]
     fn pipelines_do_what_the_model_does(documents in any_documents(), stages in prop::collection::vec(any_stage(), 1..5)) {

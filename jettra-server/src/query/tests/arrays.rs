@@ -117,7 +117,7 @@ fn definition(model: ValueModel, json: &Value) -> IndexDefinition {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(12_000)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(128, 12_000)))]
 
     #[test]
     fn no_index_over_arrays_changes_a_result(

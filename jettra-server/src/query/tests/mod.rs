@@ -287,7 +287,7 @@ fn by_looking_at_all(memory: &Memory, filter: &Filter, sort: &Sort) -> Vec<Strin
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(2_400)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(128, 2_400)))]
 
     #[test]
     fn indexes_change_nothing_but_the_time(
@@ -334,7 +334,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(100_000)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(256, 100_000)))]
 
     #[test]
     fn queries_do_what_the_model_does(

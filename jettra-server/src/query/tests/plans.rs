@@ -156,7 +156,7 @@ fn stored(is_bson: bool, order: Option<NaturalOrder>, documents: &[String]) -> A
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { max_global_rejects: u32::MAX, ..ProptestConfig::with_cases(crate::testing::cases(6_000)) })]
+    #![proptest_config(ProptestConfig { max_global_rejects: u32::MAX, ..ProptestConfig::with_cases(crate::testing::cases(96, 6_000)) })]
 
     #[test]
     fn no_plan_changes_the_rows_of_a_pipeline(

@@ -63,7 +63,7 @@ fn the_state_does_not_depend_on_where_entries_are_deferred() {
         let reference = Replica::new().state;
         let expected = reference.apply(&entries).unwrap();
         assert!(expected.iter().any(|outcome| outcome.result.is_err()));
-        for allowance in (0..120_000).step_by(2_900) {
+        for allowance in (0..120_000).step_by(crate::testing::scaled(8_700, 2_900)) {
             let (state, mut outcomes, mut deferred) = (Replica::new().state, Vec::new(), 0);
             while outcomes.len() < entries.len() {
                 outcomes.extend(state.apply_within(&entries[outcomes.len()..], allowance).unwrap());

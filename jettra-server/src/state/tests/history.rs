@@ -386,7 +386,7 @@ fn step() -> impl Strategy<Value = Step> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: crate::testing::cases(64), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::testing::cases(32, 64), ..ProptestConfig::default() })]
 
     #[test]
     fn no_result_depends_on_the_sweep(

@@ -99,7 +99,7 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(400)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(128, 400)))]
 
     #[test]
     fn an_index_holds_what_the_documents_say_at_each_revision(steps in steps(), is_current: bool) {

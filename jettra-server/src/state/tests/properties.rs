@@ -331,7 +331,7 @@ fn check_nothing_is_left_over(state: &State) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: crate::testing::cases(256), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::testing::cases(128, 256), ..ProptestConfig::default() })]
 
     #[test]
     fn the_state_machine_matches_the_reference_model((steps, between) in (steps(), between())) {
@@ -342,7 +342,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: crate::testing::cases(24), ..ProptestConfig::default() })]
+    #![proptest_config(ProptestConfig { cases: crate::testing::cases(24, 24), ..ProptestConfig::default() })]
 
     #[test]
     fn all_engines_reach_the_same_digest(

@@ -194,7 +194,7 @@ fn check_random_history(fixture: &mut Fixture) {
 
 proptest! {
     // Each case runs all six combinations of similarity and cache size.
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(8_000).div_ceil(128)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(1, 63)))]
 
     #[test]
     fn a_cached_vector_search_equals_brute_force_at_every_pin(

@@ -59,7 +59,7 @@ fn the_longest_vectors_overflow_no_sum() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(cases(20_000)))]
+    #![proptest_config(ProptestConfig::with_cases(cases(256, 20_000)))]
 
     #[test]
     fn no_bound_exceeds_its_distance(

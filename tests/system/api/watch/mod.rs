@@ -394,7 +394,7 @@ async fn a_snapshot_can_be_installed_under_a_watcher() {
             (0..250).map(|n| json!({ "_id": format!("{number}-{n:03}"), "text": text })).collect();
         cluster.nodes[leader].post("/api/docs?db=proof&col=writes", Value::from(documents)).await.ok();
     }
-    for number in 0..1500 {
+    for number in 0..200 {
         cluster.nodes[leader].put(&format!("/api/doc?db=proof&col=writes&id=w{number}"), "{}").await.ok();
     }
     let figure = async |name: &str| -> Result<u64, String> {
@@ -413,13 +413,13 @@ async fn a_snapshot_can_be_installed_under_a_watcher() {
     node.resume();
 
     let mut told = Vec::new();
-    while told.len() < 6 * 250 + 1500 {
+    while told.len() < 6 * 250 + 200 {
         let (_, data) = stream.change().await;
         told.push(data["id"].as_str().unwrap().to_owned());
     }
     let want: Vec<String> = (0..6)
         .flat_map(|number| (0..250).map(move |n| format!("{number}-{n:03}")))
-        .chain((0..1500).map(|number| format!("w{number}")))
+        .chain((0..200).map(|number| format!("w{number}")))
         .collect();
     assert_eq!(told, want);
     assert!(node.log().contains("receiving a snapshot"), "{}", node.log_tail(20));

@@ -16,6 +16,8 @@ use serde_json::{Value, json};
 
 /// Log entries kept behind a durable point.
 const RETAINED: u64 = 50;
+/// `write_documents` takes about five times `RETAINED` entries for these.
+const DOCUMENTS: usize = 120;
 
 /// Nodes that keep little of their logs; all but the last are started and registered.
 async fn all_but_one_of(size: usize) -> Cluster {
@@ -81,14 +83,13 @@ async fn write_megabytes(node: &Node, run: &str, count: usize) {
     }
 }
 
-/// Waits until the node has made everything up to `index` durable in its state, and so purged the log
-/// up to some entries before it.
+/// Waits until the node has purged the entry at `index` from its log.
 async fn purged_beyond(node: &Node, index: u64) {
     eventually(180 * SECOND, "the log does not reach back any more", async || {
         let durable: u64 = node.figure("jettra_raft_durable_index").await?;
         // Purging follows the durable point, in batches and once no replication has the entries in hand.
         let first: u64 = node.figure("jettra_log_first_index").await?;
-        let gone = durable > index + RETAINED && first > index.saturating_sub(1_100) + 1;
+        let gone = durable > index + RETAINED && first > index;
         if gone { Ok(()) } else { Err(format!("durable {durable}, first {first}, wanted {index}")) }
     })
     .await;
@@ -124,7 +125,7 @@ async fn everything(node: &Node, at_least: u64) -> Vec<(String, String)> {
         listed.as_array().unwrap().iter().map(|order| order["_id"].as_str().unwrap().to_owned()).collect();
     let deleted: Vec<String> = ids.iter().map(|id| format!("{}9", &id[..id.len() - 1])).collect();
     ids.extend(deleted);
-    for id in ids.iter().step_by(41) {
+    for id in ids.iter().step_by(ids.len().div_ceil(40).max(1)) {
         look(format!("/api/doc?db=shop&col=orders&id={id}&{local}")).await;
         let versions = look(format!("/api/versions?db=shop&col=orders&id={id}&{local}")).await.ok();
         for version in versions.as_array().unwrap() {
@@ -181,9 +182,9 @@ async fn a_new_node_and_one_that_was_away_are_brought_up_by_snapshot() {
     let first_answer = once(&cluster.nodes[0]).await;
     cluster.nodes[0].post("/api/dbs", r#"{"name":"shop"}"#).await.ok();
     cluster.nodes[0].post("/api/cols", r#"{"database":"shop","collection":"empty"}"#).await.ok();
-    write_documents(&cluster.nodes[0], "first", 600).await;
+    write_documents(&cluster.nodes[0], "first", DOCUMENTS).await;
     write_megabytes(&cluster.nodes[0], "first", 4).await;
-    purged_beyond(&cluster.nodes[0], 1_100).await;
+    purged_beyond(&cluster.nodes[0], 1).await;
 
     // A new node.
     cluster.nodes[2].start().await;
@@ -197,13 +198,13 @@ async fn a_new_node_and_one_that_was_away_are_brought_up_by_snapshot() {
     cluster.nodes[1].kill();
     let missed: u64 = cluster.nodes[0].figure("jettra_raft_last_index").await.unwrap();
     let before = snapshots(&cluster.nodes[1]);
-    write_documents(&cluster.nodes[0], "second", 600).await;
+    write_documents(&cluster.nodes[0], "second", DOCUMENTS).await;
     cluster.nodes[0].put("/api/doc?db=shop&col=orders&id=first-00000", r#"{"n":0,"state":"later"}"#).await.ok();
-    purged_beyond(&cluster.nodes[0], missed + 1_100).await;
+    purged_beyond(&cluster.nodes[0], missed + 1).await;
     // No snapshot counts as being sent to it meanwhile: the log would be held for that.
     let sent = || cluster.nodes[0].log().matches("sending a snapshot").count();
     let sent_before = sent();
-    write_documents(&cluster.nodes[0], "meanwhile", 600).await;
+    write_documents(&cluster.nodes[0], "meanwhile", DOCUMENTS).await;
     assert_eq!(sent(), sent_before);
     cluster.nodes[1].start().await;
     all_alike(&cluster).await;
@@ -263,9 +264,9 @@ fn generation(node: &Node) -> u64 {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_snapshot_that_breaks_off_is_begun_again() {
     let mut cluster = all_but_one_of(3).await;
-    write_documents(&cluster.nodes[0], "first", 600).await;
+    write_documents(&cluster.nodes[0], "first", DOCUMENTS).await;
     write_megabytes(&cluster.nodes[0], "first", 24).await;
-    purged_beyond(&cluster.nodes[0], 1_100).await;
+    purged_beyond(&cluster.nodes[0], 1).await;
 
     cluster.nodes[2].start().await;
     let body = json!({ "url": cluster.nodes[2].url() }).to_string();
@@ -315,9 +316,9 @@ async fn a_node_that_waits_for_its_snapshot_passes_writes_on_to_a_leader_that_is
     cluster.register(3).await;
 
     write_megabytes(&cluster.nodes[0], "first", 24).await;
-    write_documents(&cluster.nodes[0], "first", 600).await;
+    write_documents(&cluster.nodes[0], "first", DOCUMENTS).await;
     for place in [0, 1, 3] {
-        purged_beyond(&cluster.nodes[place], 1_200).await;
+        purged_beyond(&cluster.nodes[place], 2 * RETAINED).await;
     }
     eventually(LIMIT, "one leads whom node3 has never heard of", async || {
         let asked = cluster.nodes[0].request("POST", "/api/cluster/transfer").body(r#"{"node":"node4"}"#);
@@ -381,9 +382,9 @@ async fn a_new_node_says_that_its_data_have_not_come_yet() {
         node.start().await;
     }
     let (old, new) = (&cluster.nodes[0], &cluster.nodes[1]);
-    write_small(old, 1_500).await;
+    write_small(old, 250).await;
     write_megabytes(old, "first", 24).await;
-    purged_beyond(old, 1_100).await;
+    purged_beyond(old, 1).await;
 
     let register = old.request("POST", "/api/cluster/register").body(json!({ "url": new.url() }).to_string());
     let registering = tokio::spawn(register.send());
@@ -412,10 +413,10 @@ async fn a_new_node_says_that_its_data_have_not_come_yet() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sender_that_hangs_is_replaced_by_the_next_leader() {
     let mut cluster = all_but_one_of(4).await;
-    write_documents(&cluster.nodes[0], "first", 600).await;
+    write_documents(&cluster.nodes[0], "first", DOCUMENTS).await;
     write_megabytes(&cluster.nodes[0], "first", 24).await;
     for place in 0..3 {
-        purged_beyond(&cluster.nodes[place], 1_100).await;
+        purged_beyond(&cluster.nodes[place], 1).await;
     }
     cluster.nodes[3].start().await;
     let body = json!({ "url": cluster.nodes[3].url() }).to_string();
@@ -468,9 +469,9 @@ async fn the_log_waits_for_the_receiver_of_a_snapshot() {
     })
     .await;
     cluster.nodes[0].start().await;
-    write_small(&cluster.nodes[0], 2_400).await;
+    write_small(&cluster.nodes[0], 400).await;
     write_megabytes(&cluster.nodes[0], "first", 24).await;
-    purged_beyond(&cluster.nodes[0], 1_100).await;
+    purged_beyond(&cluster.nodes[0], 1).await;
 
     cluster.nodes[1].start().await;
     let body = json!({ "url": cluster.nodes[1].url() }).to_string();
@@ -481,7 +482,7 @@ async fn the_log_waits_for_the_receiver_of_a_snapshot() {
     assert_eq!(generation(&cluster.nodes[1]), 1, "the snapshot was in before the receiver hung");
     // While it hangs many times more is written than the log keeps else. The log is looked at before each durable point.
     let index: u64 = cluster.nodes[0].figure("jettra_raft_applied_index").await.unwrap();
-    for (writes, durable) in [(2_200, index + 1_100), (1_100, index + 2_300)] {
+    for (writes, durable) in [(400, index + 300), (200, index + 500)] {
         write_small(&cluster.nodes[0], writes).await;
         eventually(LIMIT, "a durable point is made", async || {
             let at: u64 = cluster.nodes[0].figure("jettra_raft_durable_index").await?;

@@ -29,7 +29,7 @@ fn check(list: &[(u8, u8)], mut run: impl FnMut(&str) -> String) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(40)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(40, 40)))]
 
     /// A write is an id with its group, or with `None` for a delete.
     #[test]

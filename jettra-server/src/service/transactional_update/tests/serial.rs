@@ -94,7 +94,7 @@ fn commit_and_replay(
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(200)))]
+    #![proptest_config(ProptestConfig::with_cases(crate::testing::cases(32, 200)))]
 
     #[test]
     fn concurrent_transactions_equal_their_serial_replay(
