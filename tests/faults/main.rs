@@ -50,7 +50,6 @@ mod machines;
 mod measurements;
 mod network;
 mod places;
-#[cfg(feature = "planted-bugs")]
 mod planted;
 mod report;
 mod resources;

@@ -1,7 +1,7 @@
 //! Bugs that are put in on purpose, one at a time: a check that finds none of them is no check.
 //!
-//! Only in a build with the feature `planted-bugs` of the server. Those that only a power cut shows are tried by the test
-//! `power`.
+//! They need the server of `tests/run`, which has the feature `planted-bugs`. The power tests find the bugs that only a
+//! power cut shows.
 
 use std::time::{Duration, Instant};
 

@@ -50,8 +50,8 @@ impl Verdict {
         let minutes = self.length.as_secs_f64() / 60.0;
         let only = if self.only.is_empty() { String::new() } else { format!(" FAULTS_ONLY='{}'", self.only.join(",")) };
         format!(
-            "FAULTS_ENVIRONMENT={} FAULTS_SEED={} FAULTS_MINUTES={minutes} FAULTS_NODES={}{only} cargo test --workspace \
-             --test faults -- --ignored --nocapture soak_run",
+            "FAULTS_ENVIRONMENT={} FAULTS_SEED={} FAULTS_MINUTES={minutes} FAULTS_NODES={}{only} tests/run faults \
+             --ignored --nocapture soak_run",
             self.environment.name(),
             self.seed,
             self.nodes

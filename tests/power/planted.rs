@@ -1,5 +1,5 @@
 //! Bugs that were put in on purpose, each of which a power cut must bring to light:
-//! `cargo test -p jettra-server --features planted-bugs --test power planted -- --nocapture`
+//! `.ci/long injected-bugs:power`
 
 use jettra_server::planted::Bug;
 
@@ -28,26 +28,31 @@ async fn is_found(bug: Bug, by_trio: bool) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_append_that_is_acknowledged_before_it_is_on_disk() {
+#[ignore = "needs root and /dev/fuse"]
+async fn soak_an_append_that_is_acknowledged_before_it_is_on_disk() {
     is_found(Bug::AcknowledgeBeforeFlush, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_log_that_is_purged_behind_what_is_durable() {
+#[ignore = "needs root and /dev/fuse"]
+async fn soak_a_log_that_is_purged_behind_what_is_durable() {
     is_found(Bug::PurgePastDurable, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_file_that_is_not_yet_in_its_directory() {
+#[ignore = "needs root and /dev/fuse"]
+async fn soak_a_file_that_is_not_yet_in_its_directory() {
     is_found(Bug::UnsyncedEntry, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_snapshot_whose_pointer_is_not_yet_in_its_directory() {
+#[ignore = "needs root and /dev/fuse"]
+async fn soak_a_snapshot_whose_pointer_is_not_yet_in_its_directory() {
     is_found(Bug::UnsyncedEntry, true).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_vote_that_is_not_written() {
+#[ignore = "needs root and /dev/fuse"]
+async fn soak_a_vote_that_is_not_written() {
     is_found(Bug::ForgetAVote, true).await;
 }
