@@ -17,3 +17,8 @@ jobs:
       - uses: actions/checkout@v5
       - uses: ./.github/actions/setup
       - run: .ci/run
+      - if: always()
+        uses: actions/upload-artifact@v5
+        with:
+          name: logs-and-times
+          path: target/ci/

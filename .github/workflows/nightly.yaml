@@ -17,7 +17,7 @@ jobs:
       fail-fast: false
       matrix:
         steps:
-          - properties tree
+          - properties tree advisories
           - simulation determinism
           - power-soak bit-flips
           - faults
@@ -29,13 +29,11 @@ jobs:
           fetch-depth: 0
       - uses: ./.github/actions/setup
       - run: .ci/prerequisites
-      - if: contains(matrix.steps, 'differential')
-        run: .ci/conda-tools references mongodb=7 python=3.11 pymongo >>"$GITHUB_PATH"
       - run: .ci/long explore ${{ matrix.steps }}
       - if: failure()
         uses: actions/upload-artifact@v5
         with:
           name: failures-${{ strategy.job-index }}
           path: |
-            target/faults/
+            target/long/
             jettra-*/proptest-regressions/

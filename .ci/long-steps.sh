@@ -1,0 +1,182 @@
+# shellcheck shell=bash disable=SC2034,SC2154 # .ci/long reads the lists, and sets `seed` and `target`
+# The steps of .ci/long and their inputs. The step NAME:PART is the function step_NAME with the argument PART.
+
+fixed_steps=(dependencies rustdoc unattended injected-bugs:{simulation,power,faults} bench rolling-upgrade install artifacts
+    deployment released-tests:{system,shell,drivers} mongodb-applications application)
+random_steps=(properties tree simulation determinism system-soak power-soak
+    faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} bit-flips differential released openapi mongodb
+    migrate)
+# Their results depend on a corpus or a database outside the checkout, so they are not gates.
+exploring_steps=(fuzz advisories)
+
+# Prints the paths that a step does not read. Everything else is an input, so a new file or step errs towards a rerun.
+unread_paths() {
+    local prose=(docs README.md CHANGELOG.md CONTRIBUTING.md .github .codespellrc .ci/run '.ci/lint*')
+    local script_suites=(bench tests/{applications,artifacts,deployment,differential,migrate,mongodb,openapi})
+
+    case ${1%%:*} in
+        dependencies | rustdoc | tree)
+            printf '%s\n' "${prose[@]}" packaging bench tests ;;
+        simulation | determinism | injected-bugs | power-soak | faults | bit-flips)
+            printf '%s\n' "${prose[@]}" packaging "${script_suites[@]}" tests/{released,shell,system} ;;
+        system-soak | unattended | rolling-upgrade | released-tests)
+            printf '%s\n' "${prose[@]}" packaging "${script_suites[@]}" tests/{power,shell,simulation} ;;
+        bench | differential | released | openapi | mongodb | mongodb-applications | application | migrate)
+            printf '%s\n' "${prose[@]}" tests/{faults,power,shell,simulation,system} ;;
+    esac
+}
+
+# Every step that needs a test server uses this one, which .ci/run builds too.
+programs=$target/optimized/debug
+
+build() {
+    tests/build
+    export JETTRA_SERVER=${JETTRA_SERVER:-$programs/jettra-server}
+}
+
+# soak SUITE ARGUMENT...
+soak() { tests/run "$1" --ignored --nocapture "${@:2}"; }
+
+# use_tools NAME PACKAGE...
+use_tools() { PATH=$(.ci/conda-tools "$@"):$PATH; }
+
+use_mongodb() { use_tools references mongodb=7.0 mongo-tools python=3.11 pymongo; }
+use_cargo_deny() { use_tools cargo-deny cargo-deny=0.19; }
+
+use_rclone() {
+    RCLONE=$(.ci/find-rclone)
+    export RCLONE
+}
+
+as_root() {
+    if [ "$EUID" -eq 0 ]; then "$@"; else sudo -E env PATH="$PATH:/usr/sbin" "$@"; fi
+}
+
+step_dependencies() {
+    use_cargo_deny
+    cargo deny --locked check licenses bans sources
+}
+
+# Needs the RustSec database from GitHub.
+step_advisories() {
+    use_cargo_deny
+    timeout 600 cargo deny --locked check advisories
+}
+
+step_rustdoc() { RUSTDOCFLAGS="-D warnings" cargo doc --workspace --no-deps --locked --lib --bin jettra-shell; }
+
+step_properties() {
+    export PROPTEST_THOROUGH=1
+    cargo test --workspace --locked --lib --bins
+    tests/run faults checks::
+}
+
+step_tree() { cargo test --workspace --locked --lib -- --ignored --nocapture soak_tree_histories; }
+
+step_simulation() { soak simulation campaign::soak_explore; }
+step_determinism() { soak simulation campaign::determinism::soak_; }
+
+# One test at a time: some of them compare latencies.
+step_system_soak() { soak system --test-threads=1 soak_ --skip soak_released --skip soak_unattended; }
+
+step_unattended() {
+    use_rclone
+    soak system soak_unattended
+}
+
+# Checking every write and sync takes hours.
+step_power_soak() {
+    TESTS_NEED_ROOT=1 POWER_EVERY=${POWER_EVERY:-25} soak power --test-threads=1 soak_ --skip planted::
+}
+
+step_faults() {
+    use_rclone
+    export FAULTS_ENVIRONMENT=$1 FAULTS_MINUTES=${FAULTS_MINUTES:-10}
+    export FAULTS_NEXT_PROGRAM=$programs/examples/next_level
+
+    # Some faults occur only with half of the seeds, so each environment derives its own.
+    FAULTS_SEED=$((FAULTS_SEED + $(cksum <<<"$1" | cut -d ' ' -f 1)))
+    TESTS_NEED_ROOT=1 soak faults --exact soak_run
+}
+
+step_bit_flips() { TESTS_NEED_ROOT=1 soak faults --exact soak_bit_flips; }
+
+step_injected_bugs() {
+    [ "$1" = simulation ] || export TESTS_NEED_ROOT=1
+    soak "$1" planted::
+}
+
+step_fuzz() { fuzz/run "${FUZZ_SECONDS:-60}"; }
+
+# Only builds: benchmarks need a quiet machine.
+step_bench() { cargo build --locked --manifest-path bench/Cargo.toml --target-dir "$target/bench"; }
+
+step_rolling_upgrade() { soak system --test-threads=2 soak_released; }
+
+step_install() { packaging/test-install --quick --system; }
+
+step_artifacts() { packaging/release --fast; }
+
+step_deployment() {
+    build
+    as_root tests/deployment/run "$JETTRA_SERVER"
+}
+
+step_differential() {
+    use_mongodb
+    build
+
+    local script status=0
+    for script in sql sql_windows sql_nested mongo mongo_{series,search,shapes,collations,collections}; do
+        python3 "tests/differential/$script.py" --seed "$seed" --server "$JETTRA_SERVER" || status=1
+    done
+    return "$status"
+}
+
+step_released() {
+    use_mongodb
+    build
+    python3 tests/differential/released.py --seed "$seed" --server "$JETTRA_SERVER"
+}
+
+step_released_tests() {
+    use_rclone
+    build
+
+    # Not as root, so that the cache stays the user's.
+    tests/released/build --tests
+    as_root tests/released/run "$1"
+}
+
+step_openapi() {
+    build
+    tests/openapi/run
+}
+
+step_mongodb() {
+    use_mongodb
+    build
+    tests/mongodb/run --seed "$seed"
+}
+
+step_mongodb_applications() {
+    build
+    tests/applications/run
+}
+
+# Uses the shipped programs, and so shares its build with `artifacts`.
+step_migrate() {
+    local programs=$target/ship/programs
+    packaging/build
+
+    use_mongodb
+    PYTHONPATH=tests/mongodb:tests/differential python3 tests/migrate/live/run.py --seed "$seed" \
+        --server "$programs/jettra-server" --shell "$programs/jettra-shell" --megabytes "${MIGRATE_MEGABYTES:-1000}"
+}
+
+# Only compares the answers of the application benchmark with those of mongod.
+step_application() {
+    use_mongodb
+    build
+    bench/run application --server "$JETTRA_SERVER" --documents 4000 --seconds 0
+}
