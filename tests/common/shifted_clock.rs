@@ -3,8 +3,8 @@
 use std::os::unix::fs::FileExt as _;
 
 use super::node::Node;
-use super::programs::program;
 use super::preload::compile;
+use super::programs::program;
 
 const SOURCE: &str = r#"
 #define _GNU_SOURCE
