@@ -14,11 +14,14 @@ use crate::state::NewEvent;
 
 /// Between two looks at who leads, at most.
 const LOOK: Duration = Duration::from_millis(500);
+/// The interval between two checks while the cluster's first entry is being committed.
+const FORMATION_LOOK: Duration = Duration::from_millis(2);
 
 /// Tells of each election that this node wins.
 #[derive(Default)]
 pub(super) struct Elections {
     has_looked: bool,
+    awaits_formation: bool,
     /// The term that is in the journal.
     told: Option<u64>,
     /// The term that was logged. A new leader accepts no write until a majority has answered, so the event may need retries.
@@ -30,11 +33,15 @@ impl PeriodicTask for Elections {
     const LEADER_ONLY: bool = true;
 
     fn due(&self) -> Due {
-        if self.has_looked { Due::Change(LOOK) } else { Due::After(Duration::ZERO) }
+        if !self.has_looked {
+            return Due::After(Duration::ZERO);
+        }
+        Due::Change(if self.awaits_formation { FORMATION_LOOK } else { LOOK })
     }
 
     fn reset(&mut self) {
         self.has_looked = true;
+        self.awaits_formation = false;
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
@@ -43,6 +50,13 @@ impl PeriodicTask for Elections {
         if picture.state != ServerState::Leader || self.told == Some(picture.term) {
             return;
         }
+
+        // The event log begins with the creation of the cluster, which another task proposes.
+        self.awaits_formation = consensus.state().cluster_id().is_none();
+        if self.awaits_formation {
+            return;
+        }
+
         let name = |id: u64| picture.member(id).map_or_else(|| format!("raft id {id}"), |m| m.name.clone());
         let event = elected(&cx.local.name(), picture.term, consensus.contact().cause(), name);
         if self.logged.replace(picture.term) != Some(picture.term) {
