@@ -49,10 +49,11 @@ use parameters::Dollars;
 use sql::Way;
 use text::{Place, Reader};
 
-/// Bytes in the longest command.
-const LONGEST: usize = 64 << 10;
-/// The most parameters that a command can use: each takes a character and a separator.
-pub const MAX_PARAMETERS: usize = LONGEST / 2;
+/// The size limit of SQL and JQL statements. A mongosh call has its documents and filters in its text, so only the limit of
+/// its request applies.
+const MAX_SQL_BYTES: usize = 64 << 10;
+/// The most parameters that an SQL statement can use: each takes a character and a separator.
+pub const MAX_PARAMETERS: usize = MAX_SQL_BYTES / 2;
 
 /// What begins legal SQL that is not supported, and what to do instead.
 const UNSUPPORTED: [(&str, &str); 11] = [
@@ -104,11 +105,7 @@ pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64, model: Value
 /// `bad_request` or `invalid_name`, with `line` and `column`.
 pub fn sibling_database(text: &str) -> Result<Option<DatabaseName>> {
     let mut reader = Reader::new(text, &[], ValueModel::Json);
-    if text.len() <= LONGEST && reader.word().eq_ignore_ascii_case("db") {
-        mongo::sibling(&mut reader)
-    } else {
-        Ok(None)
-    }
+    if reader.word().eq_ignore_ascii_case("db") { mongo::sibling(&mut reader) } else { Ok(None) }
 }
 
 /// Parses a command; its language is seen by its first words. `parameters` stand for `?`, or `$1`, `$2` and so on.
@@ -142,20 +139,22 @@ fn parse_in_model(
     catalog: Catalog<'_>,
 ) -> Result<Parsed> {
     let Environment { now_ms, model, .. } = environment;
-    if text.len() > LONGEST {
-        return Err(Error::too_large(format!("the command has {} bytes; the limit is {LONGEST}", text.len())));
-    }
-    let parameters =
-        parameters.iter().enumerate().map(|(n, json)| parameter(n + 1, json, model)).collect::<Result<Vec<_>>>()?;
     let mut reader = Reader::new(text, &[], model);
     reader.skip_blank();
     let start = reader.place();
     let word = reader.word();
     let first = word.to_ascii_uppercase();
 
+    let is_mongosh = (first == "DB" || word == "rs") && matches!(reader.peek(), Some('.' | '['));
+    if !is_mongosh && text.len() > MAX_SQL_BYTES {
+        return Err(Error::too_large(format!("the command has {} bytes; the limit is {MAX_SQL_BYTES}", text.len())));
+    }
+    let parameters =
+        parameters.iter().enumerate().map(|(n, json)| parameter(n + 1, json, model)).collect::<Result<Vec<_>>>()?;
+
     let mut mongosh = Reader::new(text, &parameters, model);
     mongosh.notations = environment.notations;
-    if (first == "DB" || word == "rs") && matches!(reader.peek(), Some('.' | '[')) {
+    if is_mongosh {
         let action = mongo::parse(&mut mongosh, now_ms, catalog)?;
         return Ok(converted(action, &mongosh));
     }

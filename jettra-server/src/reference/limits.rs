@@ -123,7 +123,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Stages in a pipeline", Count(Private("query/logical/parse.rs", "MAX_STAGES"))),
         ("Stages in the pipeline of an update", Count(Private("document/update/pipeline.rs", "MAX_STAGES"))),
         ("Nesting depth of pipelines", Count(Private("query/logical/parse.rs", "MAX_DEPTH"))),
-        ("Size of an SQL, JQL or mongosh statement", Bytes(Private("dialect/mod.rs", "LONGEST"))),
+        ("Size of an SQL or JQL statement", Bytes(Private("dialect/mod.rs", "MAX_SQL_BYTES"))),
         ("`params` of a statement", Count(size(crate::dialect::MAX_PARAMETERS))),
         ("Size of those parameters, counting each use", Bytes(Private("dialect/parameters.rs", "MOST_COPIED"))),
         ("Nesting depth of SQL", Count(Private("dialect/sql/syntax.rs", "DEEPEST"))),

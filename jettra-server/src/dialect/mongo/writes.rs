@@ -194,6 +194,10 @@ pub(super) fn bulk(call: &mut Call, target: &mut Target<'_>) -> Result<Action> {
     let options = call.options(&[&["ordered"], COMMAND_OPTIONS].concat())?;
     let parser = Parser::new(call.mode(), &options)?;
 
+    if call.model.value(&json).elements().nth(BULK_DOCUMENTS).is_some() {
+        return Err(Error::too_large(format!("bulkWrite takes at most {BULK_DOCUMENTS} operations")));
+    }
+
     let mut operations = Vec::new();
     for (n, operation) in call.model.value(&json).elements().enumerate() {
         let parsed = bulk_operation(&parser, bulk_call(n, place, operation, call.mode())?, target);
