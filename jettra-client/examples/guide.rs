@@ -1,9 +1,10 @@
-//! The examples of `docs/guide/rust-client.md` as one program. It imports `stock.csv`, with the columns `sku` and `left`,
-//! from the current directory.
+//! The examples of the guides that are not part of `examples/orders`, as one program. It imports `stock.csv`, with the
+//! columns `sku` and `left`, from the current directory.
 
 use futures_util::TryStreamExt;
 use jettra_client::{
-    BatchOperation, ColumnType, CsvOptions, ImportOptions, IndexSpec, JettraClient, NewUser, UserRole, WriteOptions,
+    BatchOperation, ColumnType, CsvOptions, ImportOptions, IndexSpec, JettraClient, NewUser, UserRole, WatchOptions,
+    WriteOptions,
 };
 use serde::{Deserialize, Serialize};
 use serde_json::json;
@@ -35,7 +36,7 @@ async fn main() -> jettra_client::Result<()> {
         println!("{}", item._id);
     }
 
-    let mut changes = stock.watch().await?.into_stream();
+    let mut changes = stock.changes(&WatchOptions::new()).await?.into_stream();
     stock.patch("pen", json!({"left": 12})).await?;
     if let Some(change) = changes.try_next().await? {
         println!("{:?} {:?} at {}", change.op, change.id, change.position);
@@ -50,16 +51,21 @@ async fn main() -> jettra_client::Result<()> {
         .await?;
 
     let sold = client
-        .transaction(async |tx| {
+        .run_transaction(async |tx| {
             let shop = tx.database("shop");
             let stock = shop.collection::<Item>("stock");
             let Some(pen) = stock.get("pen").await?.filter(|pen| pen.left > 0) else { return Ok(false) };
             stock.save(&Item { left: pen.left - 1, ..pen }).await?;
             shop.collection("orders").save(&json!({"item": "pen"})).await?;
-            Ok(true)
+            Ok::<_, jettra_client::Error>(true)
         })
         .await?;
     println!("sold: {sold}");
+
+    let guard = client.database("shop").lock("inventory").acquire().await?;
+    let write = BatchOperation::patch(&stock, "pen", json!({"counted": true}));
+    client.write_batch([guard.check(), write]).await?;
+    guard.release().await?;
 
     stock.ensure_index(&IndexSpec::ascending("left")).await?;
 

@@ -5,8 +5,10 @@ use std::time::Duration;
 use crate::client::JettraClient;
 use crate::connector::Connector;
 use crate::error::{Error, Result};
+use crate::pool::{self, MAX_REQUESTS, MIN_REQUESTS};
 use crate::settings::{Identity, Settings};
 use crate::targets::Targets;
+#[cfg(feature = "__rustls")]
 use crate::tls::Tls;
 
 /// Configures a [`JettraClient`].
@@ -29,6 +31,7 @@ use crate::tls::Tls;
 pub struct JettraClientBuilder {
     urls: Vec<String>,
     identity: Identity,
+    #[cfg(feature = "__rustls")]
     tls: Tls,
     settings: Settings,
 }
@@ -38,12 +41,15 @@ impl Default for JettraClientBuilder {
         JettraClientBuilder {
             urls: Vec::new(),
             identity: Identity::default(),
+            #[cfg(feature = "__rustls")]
             tls: Tls::default(),
             settings: Settings {
                 deadline: Duration::from_secs(10),
                 connect_timeout: Duration::from_secs(1),
                 attempt_timeout: Duration::from_secs(3),
                 max_response_bytes: 64 * 1024 * 1024,
+                max_concurrent_requests: 512,
+                reject_lossy_values: false,
                 discover: true,
                 configured_urls_only: false,
             },
@@ -97,6 +103,7 @@ impl JettraClientBuilder {
     }
 
     /// Sets the trusted CAs and the client certificate for `https`. By default the system's CAs are trusted.
+    #[cfg(feature = "__rustls")]
     pub fn tls(mut self, tls: Tls) -> Self {
         self.tls = tls;
         self
@@ -105,6 +112,23 @@ impl JettraClientBuilder {
     /// Sets the maximum size of a response in bytes. The default is 64 MiB.
     pub fn max_response_bytes(mut self, bytes: usize) -> Self {
         self.settings.max_response_bytes = bytes;
+        self
+    }
+
+    /// Limits the requests that are sent concurrently, each of which needs a connection. Further calls queue until their
+    /// deadline. The default is 512, and the minimum 16.
+    ///
+    /// Ordinary calls get a quarter of the limit. The rest is reserved for slow calls, open transactions, commits and
+    /// lock renewals, so these never queue behind ordinary calls. Watches, tails and downloads do not count.
+    pub fn max_concurrent_requests(mut self, limit: usize) -> Self {
+        self.settings.max_concurrent_requests = limit.clamp(MIN_REQUESTS, MAX_REQUESTS);
+        self
+    }
+
+    /// Sets whether typed writes fail with [`Error::InvalidInput`] if a value would be read back as another one. JSON has
+    /// no NaN and no infinity, and `Some(None)` is `null` like `None`. The default is false, which stores `null` for these.
+    pub fn reject_lossy_values(mut self, rejects: bool) -> Self {
+        self.settings.reject_lossy_values = rejects;
         self
     }
 
@@ -122,16 +146,27 @@ impl JettraClientBuilder {
         self
     }
 
-    /// Makes the client. Nothing is sent yet.
+    /// Creates the client without sending a request.
     ///
     /// # Errors
-    /// [`Error::InvalidInput`] if no URL was given or one is no URL of a node, or if the certificates of
-    /// [`tls`](Self::tls) cannot be used.
+    /// [`Error::InvalidInput`] if there is no URL, a URL is invalid or needs TLS that this build lacks, or the certificates
+    /// cannot be used.
     pub fn build(self) -> Result<JettraClient> {
         let targets = Targets::new(&self.urls)?;
-        let tls = self.tls.client_config();
-        let tls = tls.map_err(|error| Error::invalid(format!("cannot use the TLS certificates: {error}")))?;
-        let connector = Connector { tls, timeout: self.settings.connect_timeout };
+        let needs_tls = targets.urls().iter().any(|url| url.starts_with("https://"));
+        if needs_tls && !cfg!(feature = "__rustls") {
+            return Err(Error::invalid(
+                "an https URL needs TLS; enable the feature `tls` or `tls-ring` of jettra-client",
+            ));
+        }
+
+        let connector = Connector {
+            #[cfg(feature = "__rustls")]
+            tls: (self.tls.client_config())
+                .map_err(|error| Error::invalid(format!("cannot use the TLS certificates: {error}")))?,
+            timeout: self.settings.connect_timeout,
+            max_idle_per_node: pool::ordinary_slots(self.settings.max_concurrent_requests),
+        };
         JettraClient::from_parts(connector, self.settings, targets, self.identity)
     }
 }

@@ -5,16 +5,20 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Instant;
 
+use serde::Serialize;
 use serde::de::DeserializeOwned;
 
 use crate::codec::Codec;
 use crate::connector::Connector;
 use crate::error::{Error, Result};
+use crate::lock::Waiters;
+use crate::lossless::find_loss;
+use crate::pool::Pool;
 use crate::request::Request;
-use crate::retry::Safety;
-use crate::session::Session;
+use crate::session::Sessions;
 use crate::settings::{Identity, Settings};
 use crate::targets::Targets;
+use crate::transaction::TransactionHandle;
 use crate::transport::{Answer, Authorization};
 
 /// A client of a JettraDB node or cluster. Create one with [`builder`](JettraClient::builder), then call
@@ -43,20 +47,8 @@ pub struct JettraClient {
     /// Why no call can be made, if [`JettraClient::new`] was given what makes no client.
     inner: std::result::Result<Arc<Inner>, Error>,
     /// The transaction that its calls are within.
-    transaction: Option<Arc<str>>,
+    transaction: Option<Arc<TransactionHandle>>,
 }
-
-/// Calls that can be within a transaction.
-const TRANSACTED: [&str; 8] = [
-    "/api/batch",
-    "/api/doc",
-    "/api/docs",
-    "/api/query",
-    "/api/count",
-    "/api/command",
-    "/api/aggregate",
-    "/api/cursor",
-];
 
 /// What the clones of a client share.
 pub(crate) struct Inner {
@@ -66,7 +58,9 @@ pub(crate) struct Inner {
     pub(crate) http: reqwest::Client,
     pub(crate) connector: Connector,
     pub(crate) settings: Settings,
-    pub(crate) session: Session,
+    pub(crate) pool: Pool,
+    pub(crate) sessions: Sessions,
+    pub(crate) lock_waiters: Waiters,
     /// Locked for moments only, never across an await.
     targets: Mutex<Targets>,
     /// Locked for moments only, never across an await.
@@ -92,8 +86,10 @@ impl JettraClient {
             this: this.clone(),
             http,
             connector,
+            pool: Pool::new(settings.max_concurrent_requests),
+            sessions: Sessions::new(settings.max_concurrent_requests),
+            lock_waiters: Waiters::default(),
             settings,
-            session: Session::new(),
             targets: Mutex::new(targets),
             identity: Mutex::new(identity),
             index: AtomicU64::new(0),
@@ -124,14 +120,15 @@ impl JettraClient {
 
     pub(crate) async fn call(&self, request: Request) -> Result<Answer> {
         let inner = self.inner()?;
-        let answer = inner.call(&self.in_transaction(request)?).await?;
-        inner.discover();
-        Ok(answer)
+        let Some(transaction) = &self.transaction else { return inner.call(&request).await };
+
+        // Boxed, so that the future of every call does not contain the retry loop twice.
+        Box::pin(transaction.call(request)).await
     }
 
     /// The same client, whose calls are within a transaction.
-    pub(crate) fn within(&self, transaction: &str) -> JettraClient {
-        JettraClient { inner: self.inner.clone(), transaction: Some(transaction.into()) }
+    pub(crate) fn within(&self, transaction: Arc<TransactionHandle>) -> JettraClient {
+        JettraClient { inner: self.inner.clone(), transaction: Some(transaction) }
     }
 
     /// The same client, whose calls are within none.
@@ -139,21 +136,26 @@ impl JettraClient {
         JettraClient { inner: self.inner.clone(), transaction: None }
     }
 
-    fn in_transaction(&self, mut request: Request) -> Result<Request> {
-        let Some(transaction) = &self.transaction else { return Ok(request) };
-        if !TRANSACTED.contains(&request.path.as_str()) {
-            return Err(Error::invalid(format!("{} is not supported inside a transaction", request.name())));
+    pub(crate) fn is_in_transaction(&self) -> bool {
+        self.transaction.is_some()
+    }
+
+    /// Fails if this client rejects lossy values and `loss` describes one.
+    pub(crate) fn check_loss(&self, loss: impl FnOnce() -> Option<String>) -> Result<()> {
+        let is_rejected = self.inner.as_ref().is_ok_and(|inner| inner.settings.reject_lossy_values);
+        if is_rejected && let Some(loss) = loss() {
+            return Err(Error::invalid(format!("the document would not be read back as it is: {loss}")));
         }
-        // There a write has no number: a repeat would be a second one. The transaction is done anew instead.
-        if request.safety == Safety::Numbered {
-            request.safety = Safety::Once;
-        }
-        Ok(request.param("tx", transaction))
+        Ok(())
+    }
+
+    pub(crate) fn check_lossless<T: Serialize + ?Sized>(&self, document: &T, codec: Codec) -> Result<()> {
+        self.check_loss(|| find_loss(document, codec))
     }
 
     pub(crate) async fn call_json<T: DeserializeOwned>(&self, request: Request) -> Result<T> {
         let name = request.name();
-        let written = request.safety != Safety::Read;
+        let written = request.safety.is_write();
         let answer = self.call(request).await?;
         decode(&name, written, &answer.body)
     }

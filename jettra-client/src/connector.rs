@@ -6,19 +6,23 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
-use rustls::ClientConfig;
 use tower::{BoxError, Service};
 
 use crate::error::{Error, Result};
 use crate::transport::NO_CONNECTION;
+
+/// Nodes close a connection after 30 s without a request. A request that meets that moment would fail.
+const MAX_IDLE_TIME: Duration = Duration::from_secs(20);
 
 /// Decides whether a new connection may be used. The error says why not.
 pub(crate) type Check = Arc<dyn Fn() -> BoxFuture<'static, std::result::Result<(), String>> + Send + Sync>;
 
 /// The settings that all pools of a client share.
 pub(crate) struct Connector {
-    pub(crate) tls: ClientConfig,
+    #[cfg(feature = "__rustls")]
+    pub(crate) tls: rustls::ClientConfig,
     pub(crate) timeout: Duration,
+    pub(crate) max_idle_per_node: usize,
 }
 
 impl Connector {
@@ -34,8 +38,13 @@ impl Connector {
     }
 
     fn builder(&self) -> reqwest::ClientBuilder {
-        reqwest::Client::builder()
-            .tls_backend_preconfigured(self.tls.clone())
+        let builder = reqwest::Client::builder();
+        #[cfg(feature = "__rustls")]
+        let builder = builder.tls_backend_preconfigured(self.tls.clone());
+
+        builder
+            .pool_idle_timeout(MAX_IDLE_TIME)
+            .pool_max_idle_per_host(self.max_idle_per_node)
             .no_proxy()
             // Another process may listen on the same port of ::1.
             .resolve("localhost", SocketAddr::from(([127, 0, 0, 1], 0)))

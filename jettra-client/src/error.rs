@@ -12,6 +12,16 @@ pub type Result<T> = std::result::Result<T, Error>;
 /// Starts the message of an [`Error::Connect`] if another node responded. The variant cannot gain a field for that.
 pub(crate) const NOT_SERVED: &str = "no reachable node can serve the request";
 
+/// The detail that the client adds to the conflict of a lock's check. Its value is the name of the lock.
+pub(crate) const LOST_LOCK: &str = "lostLock";
+
+/// The ends of the messages for a duplicate key, without a final number. Their beginnings can contain any id.
+const DUPLICATE_KEY_ENDINGS: [&str; 3] = [
+    " exists already, at revision ",
+    " exists but does not match the filter: nothing was written",
+    " is unique: change one of them",
+];
+
 /// Why a call failed.
 ///
 /// ```
@@ -132,6 +142,36 @@ impl Error {
     pub fn partial_result(&self) -> Option<BulkWriteResult> {
         let Error::Server { details, .. } = self else { return None };
         serde_json::from_value(details.get("result")?.clone()).ok()
+    }
+
+    /// Whether a write failed because its `_id`, or a key of a unique index, already exists. For a bulk write, this
+    /// refers to the first failed operation.
+    pub fn is_duplicate_key(&self) -> bool {
+        let Error::Server { code: ErrorCode::Conflict, message, details, .. } = self else { return false };
+        let first_failure = details.get("errors").and_then(|errors| errors[0]["message"].as_str());
+
+        // Only some of these errors have details. Their texts are replicated state, so no release changes them.
+        let message = first_failure.unwrap_or(message).trim_end_matches(|c: char| c.is_ascii_digit());
+        details.contains_key("keyPattern") || DUPLICATE_KEY_ENDINGS.iter().any(|ending| message.ends_with(ending))
+    }
+
+    /// Whether a guarded batch or transaction failed because its [lock](crate::Lock) is no longer held.
+    pub fn is_lock_lost(&self) -> bool {
+        matches!(self, Error::Server { details, .. } if details.contains_key(LOST_LOCK))
+    }
+
+    /// Corrects [`outcome_unknown`](Error::outcome_unknown), if the caller knows more than the request has revealed.
+    pub(crate) fn with_outcome_unknown(mut self, is_unknown: bool) -> Error {
+        match &mut self {
+            Error::Server { outcome_unknown, .. } | Error::Timeout { outcome_unknown, .. } => {
+                *outcome_unknown = is_unknown;
+            }
+            Error::Disconnected { written, .. }
+            | Error::Decode { written, .. }
+            | Error::AnswerTooLarge { written, .. } => *written = is_unknown,
+            Error::Connect { .. } | Error::InvalidInput { .. } => {}
+        }
+        self
     }
 
     pub(crate) fn invalid(message: impl Into<String>) -> Error {

@@ -2,18 +2,22 @@
 
 use std::collections::BTreeMap;
 use std::pin::pin;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures_util::FutureExt as _;
 use futures_util::future::{Either, select};
+use tracing::{Instrument as _, Span};
 
 use crate::address_check::Rejection;
 use crate::client::Inner;
 use crate::discovery::Route;
 use crate::error::{Error, NOT_SERVED, Result};
+use crate::pool::{Lane, Slot};
 use crate::request::{Request, Source};
 use crate::retry::{self, Failure, Next, Safety};
 use crate::session::Ticket;
+use crate::span;
 use crate::transport::{Answer, Attempt, Authorization, NO_CONNECTION, Signs, Way, attempt};
 use crate::wire::ErrorCode;
 
@@ -21,11 +25,14 @@ use crate::wire::ErrorCode;
 const MOST_SILENT: u32 = 2;
 /// How many failures a message tells of.
 const MOST_TOLD: usize = 4;
+/// A call stops queueing this long before its deadline.
+const MIN_TIME_AFTER_QUEUE: Duration = Duration::from_millis(100);
 
 /// A call under way.
 struct Exchange<'a> {
     inner: &'a Inner,
     request: &'a Request,
+    span: &'a Span,
     started: Instant,
     allowed: Duration,
     /// The write's number, kept through all attempts.
@@ -45,16 +52,27 @@ struct Exchange<'a> {
 
 impl Inner {
     /// Makes a call: asks nodes in turn until one answers, or time is up.
-    pub(crate) async fn call(&self, request: &Request) -> Result<Answer> {
+    pub(crate) async fn call(self: &Arc<Self>, request: &Request) -> Result<Answer> {
+        let span = span::of_call(request);
+        let result = self.call_in(request, &span).instrument(span.clone()).await;
+        match &result {
+            Ok(_) => self.discover(),
+            Err(error) => span::record_error(&span, request, error),
+        }
+        result
+    }
+
+    async fn call_in(&self, request: &Request, span: &Span) -> Result<Answer> {
         let started = Instant::now();
         let allowed = request.deadline.unwrap_or(self.settings.deadline);
         let ticket = match request.safety {
             Safety::Numbered => Some(self.ticket(started, allowed).await?),
-            Safety::Read | Safety::Idempotent | Safety::Once => None,
+            Safety::Read | Safety::SingleRead | Safety::Idempotent | Safety::Once => None,
         };
         let exchange = Exchange {
             inner: self,
             request,
+            span,
             started,
             allowed,
             ticket,
@@ -70,7 +88,7 @@ impl Inner {
     }
 
     async fn ticket(&self, started: Instant, allowed: Duration) -> Result<Ticket<'_>> {
-        tokio::time::timeout(allowed, self.session.begin()).await.map_err(|_elapsed| Error::Timeout {
+        tokio::time::timeout(allowed, self.sessions.begin()).await.map_err(|_elapsed| Error::Timeout {
             outcome_unknown: false,
             waited: started.elapsed(),
             message: "this client has too many writes in flight; nothing was sent".into(),
@@ -104,6 +122,7 @@ impl Inner {
 
     /// Asks one node, once.
     async fn ask(&self, path: &str, url: &str, route: &Route) -> std::result::Result<Answer, Attempt> {
+        let _slot = self.pool.acquire(Lane::Probe).await;
         let way = Way {
             http: &route.http,
             url,
@@ -117,10 +136,27 @@ impl Inner {
     }
 }
 
-impl Exchange<'_> {
+/// Reports an attempt whose future was dropped. Otherwise a caller with a short timeout would never leave a frozen node.
+struct Unanswered<'a> {
+    inner: &'a Inner,
+    url: &'a str,
+    sent: Instant,
+}
+
+impl Drop for Unanswered<'_> {
+    fn drop(&mut self) {
+        self.inner.targets().abandoned(self.url, self.sent, self.inner.settings.attempt_timeout, Instant::now());
+    }
+}
+
+impl<'a> Exchange<'a> {
     async fn run(mut self) -> Result<Answer> {
         loop {
+            // The node is chosen after the wait, during which the leader can change.
+            let slot = self.slot().await?;
             let url = self.next_url().await?;
+            span::record_node(self.span, &url);
+
             let route = self.inner.route(&url)?;
             let authorization = if self.request.anonymous { Authorization::None } else { self.inner.authorization() };
             let way = Way {
@@ -133,13 +169,18 @@ impl Exchange<'_> {
                 max_bytes: self.inner.settings.max_response_bytes,
             };
             self.attempts += 1;
-            let (failure, signs) = match self.attempt(way).await {
+
+            let unanswered = Unanswered { inner: self.inner, url: &url, sent: Instant::now() };
+            let attempted = slot.run(pin!(self.attempt(way))).await;
+            std::mem::forget(unanswered);
+
+            let (failure, signs) = match attempted {
                 Ok(answer) => {
                     self.inner.note(&url, &answer.signs);
                     return Ok(answer);
                 }
                 Err(Attempt::TooLarge) => {
-                    let written = self.request.safety != Safety::Read;
+                    let written = self.request.safety.is_write();
                     return Err(Error::AnswerTooLarge { limit: self.inner.settings.max_response_bytes, written });
                 }
                 Err(Attempt::Unsendable(message)) => {
@@ -179,6 +220,17 @@ impl Exchange<'_> {
                 self.pause(at_least, &failure).await?;
             }
         }
+    }
+
+    async fn slot(&mut self) -> Result<Slot<'a>> {
+        let acquire = self.inner.pool.acquire(self.request.lane);
+
+        // An attempt without time would only make the outcome of a write unknown.
+        let limit = self.time_left().saturating_sub(self.least_attempt().min(MIN_TIME_AFTER_QUEUE));
+        tokio::time::timeout(limit, acquire).await.map_err(|_elapsed| {
+            self.told.push("this client has too many requests in flight".to_owned());
+            self.timeout(self.doubt)
+        })
     }
 
     /// Whether the client has left the cluster of `route` while this call still has time.
@@ -230,7 +282,7 @@ impl Exchange<'_> {
     }
 
     fn prefers_leader(&self) -> bool {
-        self.request.safety != Safety::Read
+        self.request.safety.is_write()
     }
 
     fn time_left(&self) -> Duration {
@@ -310,6 +362,8 @@ impl Exchange<'_> {
                 refusal.code.to_string()
             }
         };
+        tracing::debug!(url, reason = what, "an attempt failed");
+
         let told = format!("{url}: {what}");
         if self.told.last() != Some(&told) {
             self.told.push(told);
@@ -325,9 +379,9 @@ impl Exchange<'_> {
         match failure {
             Failure::Unreachable(_) => self.no_connection(),
             Failure::Lost { message, timed_out: false } => {
-                Error::Disconnected { url: url.to_owned(), message, written: safety != Safety::Read }
+                Error::Disconnected { url: url.to_owned(), message, written: safety.is_write() }
             }
-            Failure::Lost { .. } => self.timeout(true),
+            Failure::Lost { .. } => self.timeout(safety.is_write()),
             Failure::Refused(refusal) => {
                 let code = refusal.code;
                 // The first attempt was applied, but the node no longer has its result.

@@ -67,29 +67,7 @@ pub(crate) fn decode<T: DeserializeOwned>(json: &[u8]) -> bson::error::Result<T>
 }
 
 fn parse(json: &[u8]) -> bson::error::Result<Bson> {
-    serde_json::from_slice::<Value>(&wrap_doubles(json))?.try_into()
-}
-
-/// Rewrites each double as `$numberDouble`, because serde_json's default parser can be wrong in the last bit.
-fn wrap_doubles(json: &[u8]) -> Vec<u8> {
-    let (mut out, mut rest, mut in_string) = (Vec::with_capacity(json.len()), json, false);
-    while let Some(first) = rest.first() {
-        let is_number = !in_string && matches!(first, b'-' | b'0'..=b'9');
-        let length = match first {
-            _ if is_number => rest.iter().take_while(|byte| byte.is_ascii_digit() || b"+-.eE".contains(byte)).count(),
-            b'\\' => rest.len().min(2),
-            _ => 1,
-        };
-        in_string ^= *first == b'"';
-        let (token, after) = rest.split_at(length);
-        if is_number && token.iter().any(|byte| b".eE".contains(byte)) {
-            out.extend([br#"{"$numberDouble":""#.as_slice(), token, br#""}"#].concat());
-        } else {
-            out.extend_from_slice(token);
-        }
-        rest = after;
-    }
-    out
+    serde_json::from_slice::<Value>(json)?.try_into()
 }
 
 #[cfg(test)]

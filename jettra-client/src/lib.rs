@@ -38,21 +38,28 @@
 //! | Task | Start at |
 //! |---|---|
 //! | Connect, authenticate, set timeouts | [`JettraClient::builder`] |
-//! | Write, read and query documents | [`Collection::save`], [`Collection::get`], [`Collection::find`] |
+//! | Create a document | [`Collection::insert_one`] |
+//! | Create or replace a document | [`Collection::save`] |
+//! | Change fields | [`Collection::update_one`], or [`Collection::upsert_one`] to create a missing document |
+//! | Read one document | [`Collection::get`] |
+//! | Query | [`Collection::find`] |
+//! | Store dates and ids | [`values`] |
 //! | Change and return one document | [`Collection::find_one_and_update`] |
 //! | Run SQL or mongosh text | [`Database::command`]; for a large result, [`JettraClient::stream_command`] |
 //! | Apply known writes atomically | [`JettraClient::write_batch`] |
-//! | Read and then write atomically | [`JettraClient::transaction`] |
+//! | Read and then write atomically | [`JettraClient::run_transaction`] |
 //! | Send independent writes together | [`Collection::bulk_write`] |
 //! | Use MongoDB's types | `Database::bson_collection` (feature `bson`) |
-//! | Follow changes | [`Collection::watch`] |
+//! | Follow changes | [`Collection::changes`] |
+//! | Take a lock, or elect a leader | [`Database::lock`] |
 //! | Create an index | [`Collection::ensure_index`] |
 //! | Find the nearest vectors | [`Collection::vector_search`] |
 //! | Import and export files | [`Collection::import`], [`Collection::export`] |
 //! | Manage users | [`JettraClient::add_user`], [`JettraClient::update_user`] |
 //! | Back up and restore | [`JettraClient::backup`], [`JettraClient::restore_with_report`] |
 //! | Inspect the cluster | [`JettraClient::get_cluster`], [`JettraClient::get_health_report`] |
-//! | Handle failures | [`Error`], [`ErrorCode`] |
+//! | Handle failures | [`Error`] |
+//! | Test your program | `TestDatabase` (feature `test-database`) |
 //!
 //! # Guarantees
 //!
@@ -60,6 +67,8 @@
 //!   first result.
 //! - **An unknown outcome is reported.** If a write fails after it may have reached a node, [`Error::outcome_unknown`]
 //!   returns true.
+//! - **Any future can be dropped.** Transactions roll back, locks and cursors are released, and a stream continues where
+//!   it was. A write that was already sent may still be applied.
 //! - **Documents are preserved.** A [`Document`] has the stored field order and the exact digits of each number.
 //! - **Failover is automatic.** The client sends writes to the leader, skips unreachable nodes and discovers the other
 //!   members of the cluster.
@@ -70,17 +79,22 @@
 //!
 //! | Feature | Default | Provides |
 //! |---|---|---|
-//! | `http` | yes | The client. Without it, the crate has only the types in [`wire`] and [`import`]. |
-//! | `tls` | with `http` | Certificate settings for `https` |
+//! | `http` | yes | `client` and `tls` |
+//! | `client` | with `http` | The client. Without it, the crate has only the types in [`wire`] and [`import`]. |
+//! | `tls` | with `http` | `https`, through rustls with aws-lc-rs |
+//! | `tls-ring` | no | `https`, through rustls with ring |
 //! | `bson` | no | `BsonCollection`, for structs with `ObjectId`, `DateTime` and `Decimal128` fields |
 //! | `schemars` | no | `JsonSchema` for the wire types |
-//! | `test-util` | no | `testing::FakeNode`, an in-memory node for your tests |
+//! | `test-database` | no | `TestDatabase`, a database for each test on a real server |
+//! | `test-util` | no | `testing::FakeNode`, an in-memory node with a small part of the API |
 
-// Layout: `api/` has the calls, one file per area, and `spec/` and `options` their arguments. A call builds a `request`,
-// which `exchange` runs until its deadline: `targets` picks a node, `transport` makes one HTTP attempt, `retry` decides
-// what follows a failure, and `session` numbers the writes. `events` parses Server-Sent Events. `syntax`, `nearest`,
-// `spreadsheet` and `tls_failure` are shared with the server and the shell. `discovery` learns the other members, and
-// `connector` opens connections to them only after an `address_check`.
+// Layout: `api/` has the calls, one file per area, and `spec/` and `options` their arguments. `transaction/` and `lock/`
+// are protocols of several calls. A call builds a `request`, which `exchange` runs until its deadline: `pool` limits the
+// requests in flight, `targets` picks a node, `transport` makes one HTTP attempt, `retry` decides what follows a failure,
+// `session` numbers the writes, and `span` traces the call. `task` has the work that outlasts a canceled future.
+// `codec` converts documents, and `events` parses Server-Sent Events. `syntax`, `nearest`, `spreadsheet` and
+// `tls_failure` are shared with the server and the shell. `discovery` learns the other members, and `connector` opens
+// connections to them only after an `address_check`.
 
 #![deny(missing_docs)]
 #![cfg_attr(test, allow(clippy::unwrap_used))]
@@ -96,89 +110,111 @@ pub mod syntax;
 #[doc(hidden)]
 pub use nearest::{edit_distance, nearest};
 
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod address_check;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod api;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod bare_id;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod builder;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod client;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod codec;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod connector;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod discovery;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod document;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod error;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod events;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod exchange;
-#[cfg(all(feature = "bson", feature = "http"))]
+#[cfg(all(feature = "bson", feature = "client"))]
 pub mod extended;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod identities;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
+mod lock;
+#[cfg(feature = "client")]
+mod lossless;
+#[cfg(feature = "client")]
 mod options;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
+mod pool;
+#[cfg(feature = "client")]
 mod request;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod retry;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod session;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod settings;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
+mod span;
+#[cfg(feature = "client")]
 mod spec;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 mod targets;
+#[cfg(feature = "client")]
+mod task;
+#[cfg(feature = "test-database")]
+mod test_database;
 #[cfg(feature = "test-util")]
 pub mod testing;
-#[cfg(feature = "tls")]
+#[cfg(feature = "__rustls")]
 pub mod tls;
-#[cfg(feature = "tls")]
+#[cfg(any(feature = "client", feature = "__rustls"))]
 #[doc(hidden)]
 pub mod tls_failure;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
+mod transaction;
+#[cfg(feature = "client")]
 mod transport;
+#[cfg(feature = "client")]
+pub mod values;
 
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 pub use api::{
-    AuditQuery, BatchOperation, BulkOperation, Change, Collection, CommandOutput, Database, Download, Find,
-    FindAndModifyOptions, Found, RowStream, Scored, StatementOutput, Transaction, VectorCounts, VectorIndexStatus,
-    Watch,
+    AuditQuery, BatchOperation, BulkOperation, Change, Changes, Collection, CommandOutput, Database, Download, Find,
+    FindAndModifyOptions, Found, RowStream, Scored, StatementOutput, TypedChange, Upserted, VectorCounts,
+    VectorIndexStatus, Watch,
 };
-#[cfg(all(feature = "bson", feature = "http"))]
+#[cfg(all(feature = "bson", feature = "client"))]
 pub use api::{BsonChange, BsonCollection, BsonWatch};
 #[cfg(feature = "bson")]
 pub use bson;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 pub use builder::JettraClientBuilder;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 pub use client::JettraClient;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 pub use document::{Document, DocumentBody};
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 pub use error::{Error, Result};
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 pub use identities::Identities;
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
+pub use lock::{Lock, LockGuard, LockHolder};
+#[cfg(feature = "client")]
 pub use options::{
     Archive, Consistency, EventOptions, IndexOptions, MembershipOptions, QueryOptions, ReadOptions, Restore,
     WatchOptions, WriteOptions,
 };
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
 pub use spec::{
     ColumnType, Compression, CsvOptions, ExportOptions, ImportMode, ImportOptions, IndexSpec, NewUser, Similarity,
     UserRole, UserUpdate, VectorSearch,
 };
-#[cfg(feature = "tls")]
+#[cfg(feature = "test-database")]
+pub use test_database::TestDatabase;
+#[cfg(feature = "__rustls")]
 pub use tls::{Tls, TlsError};
-#[cfg(feature = "http")]
+#[cfg(feature = "client")]
+pub use transaction::Transaction;
+#[cfg(feature = "client")]
 pub use wire::{ErrorCode, ValueModel};

@@ -400,6 +400,7 @@ pub struct WatchOptions {
     pub(crate) collection: Option<String>,
     pub(crate) after: Option<Position>,
     pub(crate) filter: Option<String>,
+    pub(crate) undecided: bool,
 }
 
 impl WatchOptions {
@@ -416,5 +417,8 @@ impl WatchOptions {
         after = Some(Position);
         /// Omits the saved documents that do not match this filter (JSON). Deletions are always reported.
         filter = Text;
+        /// Also returns the saves for which the filter exceeded a work limit; see
+        /// [`Change::undecided`](crate::Change::undecided). Otherwise they are skipped, with a traced warning.
+        undecided = true;
     }
 }

@@ -11,10 +11,14 @@ use reqwest::Method;
 use crate::error::{Error, Result};
 use crate::identities::Identities;
 use crate::options::{Condition, ReadOptions, WriteOptions};
+use crate::pool::Lane;
 use crate::retry::Safety;
 
 /// What stands for itself in a URL (RFC 3986, 2.3); everything else is encoded, a blank as `%20`.
 const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
+
+/// The longest query string that is sent. A whole URL can have 65,534 bytes.
+const MAX_QUERY_BYTES: usize = 65_000;
 
 /// A call: what to send and how it may be repeated.
 #[derive(Debug, Clone)]
@@ -44,6 +48,11 @@ pub(crate) struct Request {
     pub(crate) encoding: Option<String>,
     /// The URL of the node to try first.
     pub(crate) preferred_url: Option<String>,
+    pub(crate) lane: Lane,
+    /// The names for the span. Without an operation, the route names it.
+    pub(crate) operation: Option<&'static str>,
+    pub(crate) database: Option<String>,
+    pub(crate) collection: Option<String>,
 }
 
 /// Gives a body as often as it is asked for one.
@@ -94,6 +103,10 @@ impl Request {
             identities: None,
             encoding: None,
             preferred_url: None,
+            lane: Lane::Ordinary,
+            operation: None,
+            database: None,
+            collection: None,
         }
     }
 
@@ -135,6 +148,21 @@ impl Request {
         self
     }
 
+    pub(crate) fn lane(mut self, lane: Lane) -> Request {
+        self.lane = lane;
+        self
+    }
+
+    pub(crate) fn operation(mut self, name: &'static str) -> Request {
+        self.operation = Some(name);
+        self
+    }
+
+    /// Whether the parameters fit in a URL.
+    pub(crate) fn fits_in_url(&self) -> bool {
+        self.query.len() <= MAX_QUERY_BYTES
+    }
+
     /// Leaves out who asks.
     pub(crate) fn anonymous(mut self) -> Request {
         self.anonymous = true;
@@ -143,6 +171,12 @@ impl Request {
 
     /// Adds a parameter.
     pub(crate) fn param(mut self, name: &str, value: impl AsRef<str>) -> Request {
+        match name {
+            "db" => self.database = Some(value.as_ref().to_owned()),
+            "col" => self.collection = Some(value.as_ref().to_owned()),
+            _ => {}
+        }
+
         if !self.query.is_empty() {
             self.query.push('&');
         }

@@ -11,12 +11,20 @@ use crate::wire::ErrorCode;
 pub(crate) enum Safety {
     /// Changes nothing.
     Read,
+    /// Changes nothing, and goes to one node once, because the caller has another way to its result.
+    SingleRead,
     /// A numbered write: a repeat gets the first answer.
     Numbered,
     /// Not numbered, but doing it twice is doing it once.
     Idempotent,
     /// A repeat would be a second one.
     Once,
+}
+
+impl Safety {
+    pub(crate) fn is_write(self) -> bool {
+        !matches!(self, Safety::Read | Safety::SingleRead)
+    }
 }
 
 /// How an attempt failed.
@@ -68,6 +76,8 @@ pub(crate) enum Next {
 /// Decides the next step after a failed attempt of a call.
 pub(crate) fn next(safety: Safety, failure: &Failure) -> Next {
     match failure {
+        Failure::Refused(refusal) if refusal.code == ErrorCode::Unauthorized => Next::LogIn,
+        _ if safety == Safety::SingleRead => Next::GiveUp,
         Failure::Unreachable(_) => Next::Elsewhere,
         Failure::Lost { .. } if safety == Safety::Once => Next::GiveUp,
         Failure::Lost { .. } => Next::Elsewhere,
@@ -82,7 +92,6 @@ fn after_refusal(safety: Safety, refusal: &Refusal) -> Next {
         // Refused at the door: nothing happened, whatever the call.
         ErrorCode::Busy => Next::Wait(refusal.retry_after.unwrap_or_default()),
         ErrorCode::NotLeader => Next::Elsewhere,
-        ErrorCode::Unauthorized => Next::LogIn,
         // A retry would exceed the statement's own time limit.
         ErrorCode::Timeout if refusal.details.contains_key("maxTimeMS") => Next::GiveUp,
         // The node may have taken part in it before it said so.
@@ -95,7 +104,7 @@ fn after_refusal(safety: Safety, refusal: &Refusal) -> Next {
 
 /// Whether the attempt may have had an effect, or may still have one.
 pub(crate) fn may_have_happened(safety: Safety, failure: &Failure) -> bool {
-    safety != Safety::Read
+    safety.is_write()
         && match failure {
             Failure::Unreachable(_) => false,
             Failure::Lost { .. } => true,

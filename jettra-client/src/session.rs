@@ -1,143 +1,158 @@
 //! Session sequence numbers, which let the server apply a retried write only once.
 //!
-//! Each client has a session: a random id and a counter. A write carries its number and how far
-//! everything before is settled (`Jettra-Session: <id>;<sequence>;<acknowledged-up-to>`). The
-//! cluster keeps the answers of numbers above that mark, so a repeat of a write gets the first
-//! answer, and refuses numbers at or below it, so a copy that was delayed on the way does nothing.
+//! A session is a random id and a counter. A write carries its number, and the number up to which all writes are settled
+//! (`Jettra-Session: <id>;<sequence>;<acknowledged>`). The cluster stores the results above that number, so a retry gets
+//! the first result. It rejects numbers at or below it, so a delayed copy of a request has no effect.
+//!
+//! One slow write stops the acknowledged number, and with it the session's window. Later writes then use another session.
 
 use std::collections::BTreeSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use uuid::Uuid;
 
 /// How far the newest number may be ahead of the acknowledged one. Nodes allow 256.
-const WINDOW: usize = 128;
+const WINDOW: u64 = 128;
 
-/// The writes of one client.
+/// The sessions of one client.
 #[derive(Debug)]
-pub(crate) struct Session {
-    id: String,
-    numbers: Mutex<Numbers>,
-    /// One permit for each number that may still be given out.
-    room: Semaphore,
+pub(crate) struct Sessions {
+    list: Mutex<SessionList>,
+    /// One permit for each unsettled write. A full session has at least one, so this also limits the sessions.
+    unsettled: Semaphore,
 }
 
-/// Which numbers are given out and which are settled. Pure arithmetic.
-#[derive(Debug, Default)]
-struct Numbers {
+#[derive(Debug)]
+struct SessionList {
+    sessions: Vec<Session>,
+    /// Used until it is full, so that a write fences an abandoned one before it.
+    current: usize,
+}
+
+#[derive(Debug)]
+struct Session {
+    id: Uuid,
     last: u64,
-    /// Every number up to here is settled.
+    /// Every number up to this one is settled.
     acknowledged: u64,
-    /// Settled numbers above `acknowledged`; there is a gap before each run of them.
+    /// The settled numbers above `acknowledged`.
     ahead: BTreeSet<u64>,
 }
 
-impl Numbers {
-    fn next(&mut self) -> u64 {
-        self.last += 1;
-        self.last
+impl Session {
+    fn new() -> Session {
+        Session { id: Uuid::new_v4(), last: 0, acknowledged: 0, ahead: BTreeSet::new() }
     }
 
-    /// Notes that `number` will not be sent again. Returns how far the acknowledged mark moved.
-    fn settle(&mut self, number: u64) -> usize {
-        let before = self.acknowledged;
+    fn is_full(&self) -> bool {
+        self.last - self.acknowledged >= WINDOW
+    }
+
+    /// Records that `number` will not be sent again.
+    fn settle(&mut self, number: u64) {
         self.ahead.insert(number);
         while self.ahead.remove(&(self.acknowledged + 1)) {
             self.acknowledged += 1;
         }
-        usize::try_from(self.acknowledged - before).unwrap_or(WINDOW)
     }
 }
 
-impl Session {
-    pub(crate) fn new() -> Session {
-        Session {
-            id: Uuid::new_v4().simple().to_string(),
-            numbers: Mutex::new(Numbers::default()),
-            room: Semaphore::new(WINDOW),
-        }
+impl Sessions {
+    pub(crate) fn new(max_unsettled: usize) -> Sessions {
+        let list = SessionList { sessions: vec![Session::new()], current: 0 };
+        Sessions { list: Mutex::new(list), unsettled: Semaphore::new(max_unsettled) }
     }
 
-    /// Takes the next number; waits while the window is full.
+    /// Numbers a write. It waits only if too many writes are unsettled.
     pub(crate) async fn begin(&self) -> Ticket<'_> {
-        match self.room.acquire().await {
-            // It comes back when the acknowledged mark moves past the number, not when the write ends.
-            Ok(permit) => permit.forget(),
-            // The semaphore is never closed.
-            Err(_closed) => {}
+        // The semaphore is never closed.
+        let permit = self.unsettled.acquire().await.ok();
+
+        let mut list = self.list();
+        if list.sessions[list.current].is_full() {
+            list.current = list.sessions.iter().position(|session| !session.is_full()).unwrap_or(list.sessions.len());
+            if list.current == list.sessions.len() {
+                list.sessions.push(Session::new());
+            }
         }
-        Ticket { session: self, number: self.numbers().next() }
+
+        let index = list.current;
+        let session = &mut list.sessions[index];
+        debug_assert!(!session.is_full());
+        session.last += 1;
+        Ticket { sessions: self, index, number: session.last, _permit: permit }
     }
 
-    fn numbers(&self) -> MutexGuard<'_, Numbers> {
-        self.numbers.lock().unwrap_or_else(PoisonError::into_inner)
+    fn list(&self) -> MutexGuard<'_, SessionList> {
+        self.list.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// The number of one write. Dropping it says that the write will not be sent again: it was
-/// answered, or the caller no longer waits for it.
+/// The number of one write. Dropping it settles the write: it has a response, or its caller no longer waits.
 #[derive(Debug)]
 pub(crate) struct Ticket<'a> {
-    session: &'a Session,
+    sessions: &'a Sessions,
+    index: usize,
     number: u64,
+    _permit: Option<SemaphorePermit<'a>>,
 }
 
 impl Ticket<'_> {
-    /// The value of `Jettra-Session`, as of now.
+    /// The current value of `Jettra-Session`.
     pub(crate) fn header(&self) -> String {
-        let acknowledged = self.session.numbers().acknowledged;
-        format!("{};{};{acknowledged}", self.session.id, self.number)
+        let session = &self.sessions.list().sessions[self.index];
+        format!("{};{};{}", session.id.simple(), self.number, session.acknowledged)
     }
 }
 
 impl Drop for Ticket<'_> {
     fn drop(&mut self) {
-        let moved = self.session.numbers().settle(self.number);
-        self.session.room.add_permits(moved);
+        self.sessions.list().sessions[self.index].settle(self.number);
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+
     use super::*;
 
     #[test]
     fn the_mark_stops_before_the_first_unsettled_number() {
-        let mut numbers = Numbers::default();
-        for expected in 1..=5 {
-            assert_eq!(numbers.next(), expected);
+        let mut session = Session::new();
+        for (number, acknowledged) in [(2, 0), (4, 0), (1, 2), (3, 4), (5, 5)] {
+            session.settle(number);
+            assert_eq!(session.acknowledged, acknowledged);
         }
-        assert_eq!(numbers.settle(2), 0);
-        assert_eq!(numbers.settle(4), 0);
-        assert_eq!(numbers.acknowledged, 0);
-        assert_eq!(numbers.settle(1), 2);
-        assert_eq!(numbers.acknowledged, 2);
-        assert_eq!(numbers.settle(3), 2);
-        assert_eq!(numbers.settle(5), 1);
-        assert_eq!((numbers.acknowledged, numbers.ahead.len()), (5, 0));
+        assert!(session.ahead.is_empty());
     }
 
     #[tokio::test]
     async fn a_header_names_session_number_and_mark() {
-        let session = Session::new();
-        let first = session.begin().await;
-        let second = session.begin().await;
-        assert_eq!(second.header(), format!("{};2;0", session.id));
+        let sessions = Sessions::new(2);
+        let id = sessions.list().sessions[0].id.simple();
+        let first = sessions.begin().await;
+        let second = sessions.begin().await;
+        assert_eq!(second.header(), format!("{id};2;0"));
+        assert!(sessions.begin().now_or_never().is_none());
+
         drop(first);
-        assert_eq!(second.header(), format!("{};2;1", session.id));
+        assert_eq!(second.header(), format!("{id};2;1"));
     }
 
     #[tokio::test]
-    async fn one_stuck_write_holds_the_window_though_others_are_answered() {
-        let session = Session::new();
-        let stuck = session.begin().await;
-        for _ in 1..WINDOW {
-            drop(session.begin().await);
+    async fn a_stuck_write_delays_no_other_and_its_session_is_reused() {
+        let sessions = Sessions::new(2);
+        for _ in 0..5 {
+            let stuck = sessions.begin().await;
+            for _ in 0..3 * WINDOW {
+                let header = sessions.begin().await.header();
+                let numbers: Vec<u64> = header.split(';').skip(1).map(|number| number.parse().unwrap()).collect();
+                assert!(numbers[0] - numbers[1] <= WINDOW, "{header}");
+            }
+            drop(stuck);
         }
-        assert_eq!(session.room.available_permits(), 0, "number 129 would be more than the window ahead");
-        drop(stuck);
-        assert_eq!(session.room.available_permits(), WINDOW);
-        assert!(session.begin().await.header().ends_with(";129;128"));
+        assert_eq!(sessions.list().sessions.len(), 2);
     }
 }

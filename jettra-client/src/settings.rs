@@ -9,6 +9,8 @@ pub(crate) struct Settings {
     pub(crate) connect_timeout: Duration,
     pub(crate) attempt_timeout: Duration,
     pub(crate) max_response_bytes: usize,
+    pub(crate) max_concurrent_requests: usize,
+    pub(crate) reject_lossy_values: bool,
     pub(crate) discover: bool,
     pub(crate) configured_urls_only: bool,
 }

@@ -49,13 +49,15 @@ struct Target {
     node: Option<String>,
     has_answered: bool,
     rests_until: Option<Instant>,
+    /// When the first of the attempts was sent that were abandoned since its last response.
+    unanswered_since: Option<Instant>,
     /// The checked connections to an advertised URL, from its first use.
     pool: Option<reqwest::Client>,
 }
 
 impl Target {
     fn new(url: String, given: bool) -> Target {
-        Target { url, given, node: None, has_answered: false, rests_until: None, pool: None }
+        Target { url, given, node: None, has_answered: false, rests_until: None, unanswered_since: None, pool: None }
     }
 
     fn rests(&self, now: Instant) -> bool {
@@ -167,6 +169,7 @@ impl Targets {
     pub(crate) fn answered(&mut self, url: &str, node: Option<&str>, now: Instant) {
         if let Some(at) = self.position(url) {
             self.list[at].rests_until = None;
+            self.list[at].unanswered_since = None;
             self.list[at].has_answered = true;
             if let Some(node) = node {
                 self.list[at].node = Some(node.to_owned());
@@ -186,6 +189,17 @@ impl Targets {
         }
         if self.leader.as_deref() == Some(url) {
             self.leader = None;
+        }
+    }
+
+    /// Records that a caller stopped waiting for an attempt. If that happens again after `limit` without any response, the
+    /// node counts as failed. A single abandoned attempt may just have been a long query.
+    pub(crate) fn abandoned(&mut self, url: &str, sent: Instant, limit: Duration, now: Instant) {
+        let Some(at) = self.position(url) else { return };
+        match self.list[at].unanswered_since {
+            None => self.list[at].unanswered_since = Some(sent),
+            Some(since) if now.duration_since(since) >= limit => self.failed(url, now),
+            Some(_) => {}
         }
     }
 

@@ -2,6 +2,10 @@
 
 use std::sync::Arc;
 
+#[cfg(feature = "tls")]
+use rustls::crypto::aws_lc_rs::default_provider;
+#[cfg(not(feature = "tls"))]
+use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
@@ -56,7 +60,7 @@ impl Tls {
     /// Certificates that cannot be used: damaged, or of another key.
     pub fn client_config(&self) -> Result<ClientConfig, TlsError> {
         let wrong = unusable;
-        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let provider = Arc::new(default_provider());
         let builder = || ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
         let builder = if self.authorities.is_empty() {
             // A system without any authority, such as a bare container: there http works, and https does not.

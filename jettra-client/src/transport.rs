@@ -101,6 +101,10 @@ pub(crate) struct Way<'a> {
 
 /// Sends the call once and reads the answer whole, or, where the request streams, its head.
 pub(crate) async fn attempt(request: &Request, way: Way<'_>) -> Result<Answer, Attempt> {
+    if !request.fits_in_url() {
+        let size = request.query.len();
+        return Err(Attempt::Unsendable(format!("its parameters take {size} bytes, which exceeds the limit of a URL")));
+    }
     if !request.streams {
         return send(request, way).await;
     }

@@ -67,7 +67,7 @@ impl JettraClient {
     ) -> Result<Vec<R>> {
         let request = pipeline_request((database, collection), pipeline, collation, options);
         let name = request.name();
-        let written = request.safety != Safety::Read;
+        let written = request.safety.is_write();
         let response = self.call(request).await?;
         codec.decode_response(&name, written, &response.body)
     }

@@ -8,10 +8,10 @@ use super::collection::Collection;
 use super::find::json;
 use crate::client::JettraClient;
 use crate::document::DocumentBody;
-use crate::error::{Error, Result};
+use crate::error::{Error, LOST_LOCK, Result};
 use crate::options::Condition;
 use crate::request::Request;
-use crate::wire::BatchWritten;
+use crate::wire::{BatchWritten, ErrorCode};
 
 /// One operation of [`JettraClient::write_batch`]. The collection handle supplies only the names and the document type.
 #[derive(Debug, Clone)]
@@ -24,17 +24,19 @@ pub struct BatchOperation {
     /// An error is reported by `write_batch`, so that building an operation cannot fail.
     document: Option<Result<Box<RawValue>>>,
     condition: Option<Condition>,
+    /// The name of the lock that this operation checks.
+    lock: Option<String>,
 }
 
 impl BatchOperation {
     /// Inserts the document, or replaces the one with the same `_id`.
     pub fn save<T: Serialize>(collection: &Collection<T>, document: &T) -> Self {
-        Self { document: Some(collection.codec.encode(document)), ..Self::new("save", collection, None) }
+        Self { document: Some(collection.encode(document)), ..Self::new("save", collection, None) }
     }
 
     /// Stores the document under `id`, whether or not that id exists.
     pub fn replace<T: Serialize>(collection: &Collection<T>, id: &str, document: &T) -> Self {
-        Self { document: Some(collection.codec.encode(document)), ..Self::new("replace", collection, Some(id)) }
+        Self { document: Some(collection.encode(document)), ..Self::new("replace", collection, Some(id)) }
     }
 
     /// Applies a JSON merge patch (RFC 7396) to an existing document.
@@ -70,6 +72,11 @@ impl BatchOperation {
         self
     }
 
+    pub(crate) fn guarding(mut self, lock: &str) -> Self {
+        self.lock = Some(lock.to_owned());
+        self
+    }
+
     fn new<T>(op: &'static str, collection: &Collection<T>, id: Option<&str>) -> Self {
         Self {
             op,
@@ -78,6 +85,7 @@ impl BatchOperation {
             id: id.map(str::to_owned),
             document: None,
             condition: None,
+            lock: None,
         }
     }
 
@@ -136,9 +144,35 @@ impl JettraClient {
     /// # Ok(())
     /// # }
     /// ```
-    pub async fn write_batch(&self, operations: impl IntoIterator<Item = BatchOperation>) -> Result<BatchWritten> {
-        let operations = operations.into_iter().enumerate().map(|(position, one)| one.into_wire(position));
-        let body = DocumentBody::of(&WireBatch { operations: operations.collect::<Result<_>>()? })?;
-        self.call_json(Request::write(Method::POST, "/api/batch").bytes(body.into_bytes())).await
+    pub fn write_batch(
+        &self,
+        operations: impl IntoIterator<Item = BatchOperation>,
+    ) -> impl Future<Output = Result<BatchWritten>> + Send {
+        // Not an `async fn`, whose future would hold the iterator. With a closure in that, it could not be proven `Send`.
+        self.send_batch(operations.into_iter().collect())
     }
+
+    async fn send_batch(&self, operations: Vec<BatchOperation>) -> Result<BatchWritten> {
+        let locks: Vec<Option<String>> = operations.iter().map(|operation| operation.lock.clone()).collect();
+        let result = self.call_json(batch_request(operations)?).await;
+        result.map_err(|error| name_lost_lock(error, &locks))
+    }
+}
+
+pub(crate) fn batch_request(operations: Vec<BatchOperation>) -> Result<Request> {
+    let operations = operations.into_iter().enumerate().map(|(position, one)| one.into_wire(position));
+    let body = DocumentBody::of(&WireBatch { operations: operations.collect::<Result<_>>()? })?;
+    Ok(Request::write(Method::POST, "/api/batch").bytes(body.into_bytes()))
+}
+
+/// Marks the conflict of an operation that checks a lock. `locks` has an element for each operation.
+fn name_lost_lock(mut error: Error, locks: &[Option<String>]) -> Error {
+    if let Error::Server { code: ErrorCode::Conflict, message, details, .. } = &mut error
+        && let Some(position) = details.get("operation").and_then(|position| position.as_u64())
+        && let Some(Some(lock)) = usize::try_from(position).ok().and_then(|position| locks.get(position))
+    {
+        *message = format!("the lock {lock:?} is no longer held, so nothing was written; acquire it again");
+        details.insert(LOST_LOCK.to_owned(), lock.as_str().into());
+    }
+    error
 }

@@ -7,11 +7,12 @@ use bson::{Bson, Document};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use super::bson_watch::BsonWatch;
 use super::collection::Collection;
 use super::database::Database;
 use super::find::Find;
 use super::find_and_modify::FindAndModifyOptions;
+use super::upsert::Upserted;
+use super::watch::BsonWatch;
 use crate::client::JettraClient;
 use crate::codec::Codec;
 use crate::error::{Error, Result};
@@ -123,8 +124,12 @@ impl<T> BsonCollection<T> {
     ///
     /// # Errors
     /// See [`Collection::aggregate`].
-    pub async fn aggregate<R: DeserializeOwned>(&self, pipeline: impl IntoIterator<Item = Document>) -> Result<Vec<R>> {
-        self.0.aggregate(json(Vec::from_iter(pipeline))).await
+    pub fn aggregate<R: DeserializeOwned>(
+        &self,
+        pipeline: impl IntoIterator<Item = Document>,
+    ) -> impl Future<Output = Result<Vec<R>>> + Send {
+        // Not an `async fn`, for the same reason as `write_batch`.
+        self.0.aggregate(json(Vec::from_iter(pipeline)))
     }
 
     /// Applies update operators or a pipeline to the documents that match `filter`.
@@ -141,6 +146,14 @@ impl<T> BsonCollection<T> {
     /// See [`Collection::update_one`].
     pub async fn update_one(&self, filter: Document, update: impl Into<Bson>) -> Result<CommandAnswer> {
         self.0.update_one(json(filter), json(update)).await
+    }
+
+    /// Updates the first document that matches `filter`, or inserts one.
+    ///
+    /// # Errors
+    /// See [`Collection::upsert_one`].
+    pub async fn upsert_one(&self, filter: Document, update: impl Into<Bson>) -> Result<Upserted> {
+        self.0.upsert_one(json(filter), json(update)).await
     }
 
     /// Deletes the documents that match `filter`.

@@ -4,6 +4,7 @@ use reqwest::Method;
 use serde::Serialize;
 
 use crate::client::JettraClient;
+use crate::codec::Codec;
 use crate::document::DocumentBody;
 use crate::error::{Error, Result};
 use crate::request::{Request, place};
@@ -46,6 +47,7 @@ impl JettraClient {
                 "{given} documents exceed the limit of {MOST}; save them in several calls"
             )));
         }
+        self.check_lossless(documents, Codec::Json)?;
         self.save_bulk(database, collection, DocumentBody::of(documents)?).await
     }
 

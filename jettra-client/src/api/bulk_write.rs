@@ -9,6 +9,7 @@ use super::collection::Collection;
 use super::find_and_modify::member;
 use crate::codec::Codec;
 use crate::error::{Error, Result};
+use crate::lossless::find_loss;
 use crate::wire::BulkWriteResult;
 
 /// One operation of [`Collection::bulk_write`]. Invalid JSON is reported by that call, before anything is sent.
@@ -22,6 +23,8 @@ pub struct BulkOperation<T> {
     document: Option<(&'static str, Result<Box<RawValue>>)>,
     /// The codec of `document`.
     codec: Codec,
+    /// A lossy value in `document`. Only the client that sends the operation knows whether that is an error.
+    loss: Option<String>,
     documents: PhantomData<fn() -> T>,
 }
 
@@ -50,7 +53,7 @@ impl<T: Serialize> BulkOperation<T> {
     }
 
     fn with_document(self, name: &'static str, document: &T, codec: Codec) -> Self {
-        Self { document: Some((name, codec.encode(document))), codec, ..self }
+        Self { document: Some((name, codec.encode(document))), codec, loss: find_loss(document, codec), ..self }
     }
 }
 
@@ -86,7 +89,7 @@ impl<T> BulkOperation<T> {
     }
 
     fn new(method: &'static str) -> Self {
-        Self { method, arguments: Vec::new(), document: None, codec: Codec::Json, documents: PhantomData }
+        Self { method, arguments: Vec::new(), document: None, codec: Codec::Json, loss: None, documents: PhantomData }
     }
 
     fn with(mut self, name: &'static str, value: impl ToString) -> Self {
@@ -107,6 +110,7 @@ impl<T> BulkOperation<T> {
                     "use insert_one_bson and replace_one_bson with a BsonCollection, and only with one",
                 ));
             }
+            collection.client.check_loss(|| self.loss)?;
             params.push(document?);
             members.push(format!("{name}:?"));
         }
@@ -122,8 +126,6 @@ struct Response {
 impl<T> Collection<T> {
     /// Applies the operations in order, and stops at the first that fails. The operations before it remain applied; for
     /// an atomic write, use [`write_batch`](crate::JettraClient::write_batch).
-    ///
-    /// The operations may take 64 KiB without their documents, which is about 2,500 inserts.
     ///
     /// ```no_run
     /// # async fn restock(stock: jettra_client::Collection<serde_json::Value>) -> jettra_client::Result<()> {
@@ -142,19 +144,23 @@ impl<T> Collection<T> {
     /// # Errors
     /// The error of the first failed operation. Its detail `errors` lists the `operation`, `code` and `message` of each
     /// failure, and [`Error::partial_result`] returns the effect of the other operations.
-    pub async fn bulk_write(&self, operations: impl IntoIterator<Item = BulkOperation<T>>) -> Result<BulkWriteResult> {
-        self.send_bulk(operations.into_iter().collect(), true).await
+    pub fn bulk_write(
+        &self,
+        operations: impl IntoIterator<Item = BulkOperation<T>>,
+    ) -> impl Future<Output = Result<BulkWriteResult>> + Send {
+        // Not an `async fn`, for the same reason as `write_batch`.
+        self.send_bulk(operations.into_iter().collect(), true)
     }
 
     /// Applies the operations like [`bulk_write`](Collection::bulk_write), but continues after one that fails.
     ///
     /// # Errors
     /// See [`bulk_write`](Collection::bulk_write).
-    pub async fn bulk_write_unordered(
+    pub fn bulk_write_unordered(
         &self,
         operations: impl IntoIterator<Item = BulkOperation<T>>,
-    ) -> Result<BulkWriteResult> {
-        self.send_bulk(operations.into_iter().collect(), false).await
+    ) -> impl Future<Output = Result<BulkWriteResult>> + Send {
+        self.send_bulk(operations.into_iter().collect(), false)
     }
 
     async fn send_bulk(&self, operations: Vec<BulkOperation<T>>, is_ordered: bool) -> Result<BulkWriteResult> {

@@ -16,7 +16,6 @@ use super::transfer::Download;
 use super::watch::Watch;
 use crate::client::JettraClient;
 use crate::codec::Codec;
-use crate::document::DocumentBody;
 use crate::error::{Error, Result};
 use crate::import::ImportReport;
 use crate::options::{IndexOptions, QueryOptions, ReadOptions, WatchOptions, WriteOptions};
@@ -148,7 +147,7 @@ impl<T> Collection<T> {
     /// Code `bad_request` if the path or the filter is invalid.
     pub async fn distinct<V: DeserializeOwned>(&self, path: &str, filter: impl ToString) -> Result<Vec<V>> {
         let path = serde_json::Value::from(path).to_string();
-        self.search("distinct", &[&path, &filter.to_string()], &self.read).await?.decode(self.codec)
+        self.search("distinct", &[path, filter.to_string()], &[], &self.read).await?.decode(self.codec)
     }
 
     /// Runs an aggregation pipeline on the collection.
@@ -177,7 +176,7 @@ impl<T> Collection<T> {
     /// Code `bad_request` if the filter or the update is invalid, or too many documents match; `conflict` or
     /// `validation_failed` if a result violates a unique index or a rule.
     pub async fn update_many(&self, filter: impl ToString, update: impl ToString) -> Result<CommandAnswer> {
-        self.write("updateMany", &[&filter.to_string(), &update.to_string()]).await
+        self.write("updateMany", &[filter.to_string(), update.to_string()], &[]).await?.parse()
     }
 
     /// Applies `update` to the first document, in `_id` order, that matches `filter`.
@@ -185,7 +184,7 @@ impl<T> Collection<T> {
     /// # Errors
     /// See [`update_many`](Collection::update_many).
     pub async fn update_one(&self, filter: impl ToString, update: impl ToString) -> Result<CommandAnswer> {
-        self.write("updateOne", &[&filter.to_string(), &update.to_string()]).await
+        self.write("updateOne", &[filter.to_string(), update.to_string()], &[]).await?.parse()
     }
 
     /// Atomically deletes the documents that match `filter`, up to 10,000. Their previous versions remain available.
@@ -193,7 +192,7 @@ impl<T> Collection<T> {
     /// # Errors
     /// Code `bad_request` if the filter is invalid or too many documents match.
     pub async fn delete_many(&self, filter: impl ToString) -> Result<CommandAnswer> {
-        self.write("deleteMany", &[&filter.to_string()]).await
+        self.write("deleteMany", &[filter.to_string()], &[]).await?.parse()
     }
 
     /// Deletes the document with this id, if it exists.
@@ -265,7 +264,9 @@ impl<T> Collection<T> {
         self.client.delete_collection(&self.database, &self.name).await
     }
 
-    /// Watches the changes that are committed after this call returns.
+    /// Watches the changes that are committed after this call returns, with unparsed documents.
+    ///
+    /// Prefer [`Collection::changes`].
     ///
     /// # Errors
     /// See [`JettraClient::watch`].
@@ -273,7 +274,9 @@ impl<T> Collection<T> {
         self.client.watch(&self.database, &self.name).await
     }
 
-    /// Watches the changes after `position`.
+    /// Watches the changes after `position`, with unparsed documents.
+    ///
+    /// Prefer [`Collection::changes`].
     ///
     /// # Errors
     /// Code `compacted` if those changes are no longer retained.
@@ -314,22 +317,40 @@ impl<T> Collection<T> {
     /// Calls a mongosh method that writes. Each `?` in `arguments` stands for one of `params`.
     pub(super) async fn write_with(
         &self,
-        method: &str,
+        method: &'static str,
         arguments: &str,
         params: &[&RawValue],
     ) -> Result<CommandOutput> {
         self.client.method_with(self.place(), (method, arguments), params, &ReadOptions::new()).await
     }
 
-    async fn write(&self, method: &str, arguments: &[&str]) -> Result<CommandAnswer> {
-        self.search(method, arguments, &ReadOptions::new()).await?.parse()
+    pub(super) async fn write(
+        &self,
+        method: &'static str,
+        arguments: &[String],
+        options: &[&str],
+    ) -> Result<CommandOutput> {
+        self.search(method, arguments, options, &ReadOptions::new()).await
     }
 
-    /// Calls a mongosh method that takes a filter, with the collation as its last argument.
-    async fn search(&self, method: &str, arguments: &[&str], read: &ReadOptions) -> Result<CommandOutput> {
-        let collation = self.collation.as_deref().map(|text| json("the collation", text)).transpose()?;
-        let options = collation.map(|collation| format!(r#"{{"collation":{collation}}}"#));
-        let arguments = [arguments, options.as_deref().as_slice()].concat();
+    /// Calls a mongosh method that takes a filter. Its last argument has the JSON members `options`, and the collation.
+    async fn search(
+        &self,
+        method: &'static str,
+        arguments: &[String],
+        options: &[&str],
+        read: &ReadOptions,
+    ) -> Result<CommandOutput> {
+        let mut members: Vec<String> = options.iter().map(ToString::to_string).collect();
+        if let Some(collation) = &self.collation {
+            members.push(format!(r#""collation":{}"#, json("the collation", collation)?));
+        }
+
+        let options = format!("{{{}}}", members.join(","));
+        let mut arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+        if !members.is_empty() {
+            arguments.push(&options);
+        }
         self.client.method(self.place(), method, &arguments, read).await
     }
 }
@@ -364,7 +385,7 @@ impl<T: DeserializeOwned> Collection<T> {
     /// # Errors
     /// See [`Found::next`](crate::Found::next).
     pub async fn find_one(&self, filter: impl ToString) -> Result<Option<T>> {
-        self.find(filter).limit(1).stream().next().await
+        Ok(self.find(filter).limit(1).all().await?.pop())
     }
 }
 
@@ -393,21 +414,26 @@ impl<T: Serialize> Collection<T> {
         self.client.save_documents(&self.database, &self.name, &self.encode_all(documents)?).await
     }
 
-    /// Atomically inserts new documents, up to 64 KiB in total. The result lists their `ids`.
+    /// Atomically inserts up to 10,000 new documents or 16 MiB. The result lists their `ids`.
     ///
     /// # Errors
-    /// Code `conflict` if an `_id` already exists.
+    /// An error that satisfies [`Error::is_duplicate_key`] if an `_id` or a unique key exists.
     pub async fn insert_many(&self, documents: &[T]) -> Result<CommandAnswer> {
-        let documents = DocumentBody::of(&self.encode_all(documents)?)?;
-        self.write_with("insertMany", &String::from_utf8_lossy(documents.as_bytes()), &[]).await?.parse()
+        let documents = Codec::Json.encode(&self.encode_all(documents)?)?;
+        self.write_with("insertMany", "?", &[&documents]).await?.parse()
     }
 
-    fn body(&self, document: &T) -> Result<String> {
-        Ok(Box::<str>::from(self.codec.encode(document)?).into())
+    pub(super) fn encode(&self, document: &T) -> Result<Box<RawValue>> {
+        self.client.check_lossless(document, self.codec)?;
+        self.codec.encode(document)
+    }
+
+    pub(super) fn body(&self, document: &T) -> Result<String> {
+        Ok(Box::<str>::from(self.encode(document)?).into())
     }
 
     fn encode_all(&self, documents: &[T]) -> Result<Vec<Box<RawValue>>> {
-        documents.iter().map(|document| self.codec.encode(document)).collect()
+        documents.iter().map(|document| self.encode(document)).collect()
     }
 }
 

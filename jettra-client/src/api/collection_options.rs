@@ -8,6 +8,7 @@ use serde_json::json;
 
 use crate::client::JettraClient;
 use crate::error::Result;
+use crate::pool::Lane;
 use crate::request::{Request, place};
 use crate::wire::{CollectionInfo, TailBatch};
 
@@ -87,6 +88,7 @@ impl JettraClient {
     ) -> Result<TailBatch<T>> {
         let request =
             place(Request::read("/api/tail"), database, collection).maybe("filter", filter).maybe("after", after);
-        self.call_json(request.param("wait_ms", MAX_WAIT.as_millis().to_string()).at_length()).await
+        self.call_json(request.param("wait_ms", MAX_WAIT.as_millis().to_string()).at_length().lane(Lane::Dedicated))
+            .await
     }
 }

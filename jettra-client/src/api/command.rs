@@ -38,7 +38,7 @@ pub struct CommandOutput {
 
 impl CommandOutput {
     pub(super) fn of(request: &Request, response: Answer) -> Result<CommandOutput> {
-        let written = request.safety != Safety::Read;
+        let written = request.safety.is_write();
         let json = decode(&request.name(), written, &response.body)?;
         Ok(CommandOutput { json, written, warning: response.warning })
     }
@@ -84,7 +84,7 @@ impl CommandOutput {
 
 impl JettraClient {
     /// Runs a command in a database: SQL (`SELECT …`), JQL (`FIND IN …`) or what is typed in mongosh
-    /// (`db.users.find({…})`); one, of at most 64 KiB.
+    /// (`db.users.find({…})`); one statement. SQL and JQL may have 64 KiB.
     ///
     /// Prefer [`Database::command`](crate::Database::command).
     ///
@@ -126,16 +126,6 @@ impl JettraClient {
         params: &[Value],
         options: &ReadOptions,
     ) -> Result<CommandOutput> {
-        self.send_command(database, command, params, options).await
-    }
-
-    async fn send_command<P: Serialize>(
-        &self,
-        database: &str,
-        command: &str,
-        params: &[P],
-        options: &ReadOptions,
-    ) -> Result<CommandOutput> {
         self.call_for_output(command_request(database, command, params, options)?).await
     }
 
@@ -148,7 +138,7 @@ impl JettraClient {
     pub(super) async fn method(
         &self,
         place: (&str, &str),
-        method: &str,
+        method: &'static str,
         arguments: &[&str],
         options: &ReadOptions,
     ) -> Result<CommandOutput> {
@@ -162,14 +152,15 @@ impl JettraClient {
     pub(super) async fn method_with(
         &self,
         (database, collection): (&str, &str),
-        (method, arguments): (&str, &str),
+        (method, arguments): (&'static str, &str),
         params: &[&RawValue],
         options: &ReadOptions,
     ) -> Result<CommandOutput> {
         // A name with other characters than those of a word stands in quotes.
         let is_word = collection.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
         let place = if is_word { format!(".{collection}") } else { format!("[{}]", Value::from(collection)) };
-        self.send_command(database, &format!("db{place}.{method}({arguments})"), params, options).await
+        let request = command_request(database, &format!("db{place}.{method}({arguments})"), params, options)?;
+        self.call_for_output(Request { collection: Some(collection.to_owned()), ..request.operation(method) }).await
     }
 }
 

@@ -47,6 +47,11 @@ impl Database {
         &self.name
     }
 
+    /// The client of this handle, for transactions and batches.
+    pub fn client(&self) -> &JettraClient {
+        &self.client
+    }
+
     /// Sets the read options for [`command`](Self::command) and for the collections returned by this handle.
     #[must_use]
     pub fn reading(mut self, options: ReadOptions) -> Self {

@@ -4,8 +4,9 @@ use reqwest::Method;
 use serde_json::value::RawValue;
 
 use super::cluster::found;
-use super::find::query;
+use super::find::{json, query};
 use crate::client::{JettraClient, decode};
+use crate::codec::Codec;
 use crate::document::{Document, DocumentBody};
 use crate::error::Result;
 use crate::options::{QueryOptions, ReadOptions, WriteOptions};
@@ -293,6 +294,13 @@ impl JettraClient {
     ) -> Result<u64> {
         let request = place(Request::read("/api/count"), database, collection).maybe("filter", filter);
         let request = request.maybe("collation", collation).reading(options);
+        if let Some(filter) = filter.filter(|_| !request.fits_in_url()) {
+            let pipeline = count_pipeline(filter)?;
+            let counts: Vec<CountAnswer> =
+                self.run_pipeline((database, collection), pipeline, collation, options, Codec::Json).await?;
+            return Ok(counts.first().map_or(0, |answer| answer.count));
+        }
+
         let request = if options.timeout.is_some() { request.at_length() } else { request };
         let answer: CountAnswer = self.call_json(request).await?;
         Ok(answer.count)
@@ -313,4 +321,9 @@ impl JettraClient {
         let status: StatusAnswer = decode(&name, true, &answer.body)?;
         Ok(status.rev.or(answer.signs.index).unwrap_or_default())
     }
+}
+
+/// A count as a pipeline, which takes its filter in the request body.
+pub(super) fn count_pipeline(filter: &str) -> Result<String> {
+    Ok(format!(r#"[{{"$match":{}}},{{"$count":"count"}}]"#, json("the filter", filter)?))
 }

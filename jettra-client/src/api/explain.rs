@@ -1,5 +1,6 @@
 //! The plans of queries, counts and pipelines.
 
+use super::documents::count_pipeline;
 use super::find::query;
 use crate::client::JettraClient;
 use crate::error::Result;
@@ -29,6 +30,9 @@ impl JettraClient {
         options: &ReadOptions,
     ) -> Result<PlanReport> {
         let request = place(Request::read("/api/count"), database, collection).maybe("filter", filter);
+        if let Some(filter) = filter.filter(|_| !request.fits_in_url()) {
+            return self.explain_aggregate(database, collection, count_pipeline(filter)?, options).await;
+        }
         self.call_json(request.param("explain", "true").reading(options).at_length()).await
     }
 

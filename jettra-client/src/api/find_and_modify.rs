@@ -115,7 +115,7 @@ impl<T: DeserializeOwned> Collection<T> {
     where
         T: Serialize,
     {
-        let replacement = self.codec.encode(replacement)?;
+        let replacement = self.encode(replacement)?;
         self.find_and_modify("findOneAndReplace", &filter.to_string(), ("?,", &[&replacement]), options).await
     }
 
@@ -134,7 +134,7 @@ impl<T: DeserializeOwned> Collection<T> {
     /// `change` is the argument between the filter and the options, with its comma.
     async fn find_and_modify(
         &self,
-        method: &str,
+        method: &'static str,
         filter: &str,
         (change, params): (&str, &[&RawValue]),
         options: &FindAndModifyOptions,

@@ -8,14 +8,13 @@ mod autopilot;
 mod batch;
 #[cfg(feature = "bson")]
 mod bson_collection;
-#[cfg(feature = "bson")]
-mod bson_watch;
 mod bulk;
 mod bulk_write;
 mod cluster;
 mod collection;
 mod collection_options;
 mod command;
+mod cursor;
 mod database;
 mod databases;
 mod describe;
@@ -34,10 +33,10 @@ mod rows;
 mod rules;
 mod settings;
 mod streams;
-mod transaction;
 mod transfer;
 mod typed;
 mod undo;
+mod upsert;
 mod users;
 mod vector_search;
 mod versions;
@@ -45,10 +44,9 @@ mod watch;
 
 pub use audit::AuditQuery;
 pub use batch::BatchOperation;
+pub(crate) use batch::batch_request;
 #[cfg(feature = "bson")]
 pub use bson_collection::BsonCollection;
-#[cfg(feature = "bson")]
-pub use bson_watch::{BsonChange, BsonWatch};
 pub use bulk_write::BulkOperation;
 pub use collection::Collection;
 pub use command::CommandOutput;
@@ -56,7 +54,9 @@ pub use database::Database;
 pub use find::{Find, Found};
 pub use find_and_modify::FindAndModifyOptions;
 pub use rows::{RowStream, StatementOutput};
-pub use transaction::Transaction;
 pub use transfer::Download;
+pub use upsert::Upserted;
 pub use vector_search::{Scored, VectorCounts, VectorIndexStatus};
-pub use watch::{Change, Watch};
+#[cfg(feature = "bson")]
+pub use watch::{BsonChange, BsonWatch};
+pub use watch::{Change, Changes, TypedChange, Watch};

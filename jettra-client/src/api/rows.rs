@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::command::{CommandOutput, command_request};
+use super::cursor::Cursor;
 use super::find::query;
 use crate::client::{JettraClient, decode};
 use crate::codec::Codec;
@@ -14,16 +15,14 @@ use crate::document::Document;
 use crate::error::{Error, Result};
 use crate::options::{QueryOptions, ReadOptions};
 use crate::request::Request;
-use crate::retry::Safety;
+use crate::task::InFlight;
 use crate::transport::Answer;
 use crate::wire::ErrorCode;
 
-const CURSOR: &str = "/api/cursor";
 /// The first batch is small, so that it arrives quickly. The node limits the others by size and time.
 const FIRST_BATCH_ROWS: usize = 101;
 /// The default timeout of a later batch, which may have to scan far for its first row. It is a node's maximum.
 const BATCH_TIMEOUT: Duration = Duration::from_secs(600);
-const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The result of [`JettraClient::stream_command`].
 #[derive(Debug)]
@@ -53,50 +52,31 @@ pub struct RowStream {
     rows: std::vec::IntoIter<Document>,
     /// `None` after the last batch.
     cursor: Option<Box<Cursor>>,
+    fetch: InFlight<Answer>,
+    timeout: Duration,
+    failure: Option<Error>,
     warning: Option<String>,
     codec: Codec,
 }
 
-/// A cursor that is open on a node.
-#[derive(Debug)]
-struct Cursor {
-    client: JettraClient,
-    /// Names the next batch, so that the node can reject a retry that would skip a lost one.
-    token: String,
-    /// The URL that opened the cursor. Other nodes would have to relay its batches.
-    url: String,
-    timeout: Duration,
-    failure: Option<Error>,
-}
-
-impl Cursor {
-    /// Returns the next batch, and the token of the one after it.
-    async fn fetch(&self) -> Result<(Vec<Document>, Option<String>)> {
-        let request = Request::post(CURSOR, Safety::Read).param("cursor", &self.token).preferring(&self.url);
-        let name = request.name();
-        let response = self.client.call(request.patient(self.timeout)).await?;
-        Ok((decode(&name, false, &response.body)?, response.cursor))
-    }
-
-    async fn close(self) {
-        let request = Request::delete(CURSOR, Safety::Read).param("cursor", &self.token).preferring(&self.url);
-        // The node also closes an idle cursor, so a failure needs no handling.
-        self.client.outside().call(request.patient(CLOSE_TIMEOUT)).await.ok();
-    }
-}
-
 impl RowStream {
     fn new(client: &JettraClient, request: &Request, response: Answer, codec: Codec) -> Result<RowStream> {
-        let rows: Vec<Document> = decode(&request.name(), request.safety != Safety::Read, &response.body)?;
-        let timeout = request.deadline.unwrap_or(BATCH_TIMEOUT);
-        let open = |token| Cursor { client: client.clone(), token, url: response.url, timeout, failure: None };
-        let cursor = response.cursor.map(open).map(Box::new);
-        Ok(RowStream { rows: rows.into_iter(), cursor, warning: response.warning, codec })
+        let cursor = Cursor::of(client, &response).map(Box::new);
+        let rows: Vec<Document> = decode(&request.name(), request.safety.is_write(), &response.body)?;
+        Ok(RowStream {
+            rows: rows.into_iter(),
+            cursor,
+            fetch: InFlight::new(),
+            timeout: request.deadline.unwrap_or(BATCH_TIMEOUT),
+            failure: None,
+            warning: response.warning,
+            codec,
+        })
     }
 
     /// Returns the next row, or `None` after the last one.
     ///
-    /// Canceling the call stops the work on the node. A later call then continues or fails, but never skips rows.
+    /// This method is cancel safe: the node continues with the batch until the stream is closed or dropped.
     ///
     /// # Errors
     /// Those of the query. Code `not_found` if the cursor has expired, or a batch was lost. Every later call returns the
@@ -133,6 +113,7 @@ impl RowStream {
 
     /// Ends the query on the node, and waits up to 2 s for that. Dropping the stream does the same in the background.
     pub async fn close(mut self) {
+        self.fetch.cancel();
         if let Some(cursor) = self.cursor.take() {
             cursor.close().await;
         }
@@ -149,29 +130,22 @@ impl RowStream {
     async fn fill(&mut self) -> Result<()> {
         while self.buffered().is_empty() {
             let Some(cursor) = &mut self.cursor else { break };
-            if let Some(error) = &cursor.failure {
+            if let Some(error) = &self.failure {
                 return Err(error.clone());
             }
 
-            let fetched = cursor.fetch().await;
-            let (rows, token) = fetched.inspect_err(|error| cursor.failure = Some(error.clone()))?;
-            self.rows = rows.into_iter();
-            match token {
-                Some(token) => cursor.token = token,
-                None => self.cursor = None,
-            }
+            let fetch = || {
+                let client = cursor.client().clone();
+                let request = cursor.next_batch().patient(self.timeout);
+                async move { client.call(request).await }
+            };
+            let response = self.fetch.resume_or(fetch).await;
+
+            let rows = response.and_then(|response| cursor.advance(response));
+            self.rows = rows.inspect_err(|error| self.failure = Some(error.clone()))?.into_iter();
+            self.cursor.take_if(|cursor| cursor.has_ended());
         }
         Ok(())
-    }
-}
-
-impl Drop for RowStream {
-    fn drop(&mut self) {
-        if let Some(cursor) = self.cursor.take()
-            && let Ok(runtime) = tokio::runtime::Handle::try_current()
-        {
-            runtime.spawn(cursor.close());
-        }
     }
 }
 

@@ -21,6 +21,7 @@ use crate::options::{Archive, ReadOptions, Restore};
 use crate::request::{Request, Source, place};
 use crate::retry::Safety;
 use crate::spec::{ExportOptions, ImportOptions};
+use crate::task::InFlight;
 use crate::wire::{
     BackupFile, BackupMade, BackupPolicy, BackupReport, BackupSchedule, BackupScheduleChange, BackupStatus,
     BackupVerification, BackupVerified, Imported, RestoreReport, Restored,
@@ -37,6 +38,8 @@ pub struct Download {
     client: JettraClient,
     url: String,
     response: reqwest::Response,
+    /// Ends if the node stops responding while a chunk is awaited.
+    probes: InFlight<()>,
 }
 
 impl Download {
@@ -45,17 +48,28 @@ impl Download {
         self.response.headers().get("x-jettra-warning")?.to_str().ok()
     }
 
-    /// Returns the next chunk, or `None` at the end.
+    /// Returns the next chunk, or `None` at the end. This method is cancel safe.
     ///
     /// # Errors
     /// [`Error::Disconnected`] if the download is interrupted; the file is then incomplete.
     pub async fn next(&mut self) -> Result<Option<Bytes>> {
-        let broken = |message| Error::Disconnected { url: self.url.clone(), message, written: false };
-        let next = pin!(self.response.chunk());
-        match select(next, pin!(self.client.inner()?.hangs(&self.url))).await {
-            Either::Left((next, _)) => next.map_err(|error| broken(error.to_string())),
-            Either::Right(_) => Err(broken("the node stopped responding".to_owned())),
-        }
+        let inner = self.client.inner()?;
+        let url = &self.url;
+        let probe = || {
+            let inner = inner.clone();
+            let url = url.clone();
+            async move {
+                inner.hangs(&url).await;
+                Ok(())
+            }
+        };
+
+        let chunk = match select(pin!(self.response.chunk()), pin!(self.probes.resume_or(probe))).await {
+            Either::Left((chunk, _)) => chunk.map_err(|error| error.to_string()),
+            Either::Right(_) => Err("the node stopped responding".to_owned()),
+        };
+        self.probes.cancel();
+        chunk.map_err(|message| Error::Disconnected { url: url.clone(), message, written: false })
     }
 }
 
@@ -202,7 +216,7 @@ impl JettraClient {
     async fn download(&self, request: Request) -> Result<Download> {
         let opened = self.call(request.streaming()).await?.opened;
         let opened = opened.ok_or_else(|| Error::invalid("the response is not a file"))?;
-        Ok(Download { client: self.clone(), url: opened.url, response: opened.response })
+        Ok(Download { client: self.clone(), url: opened.url, response: opened.response, probes: InFlight::new() })
     }
 
     /// Writes a backup of a database, or of all, on the node that is asked.

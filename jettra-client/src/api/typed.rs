@@ -5,6 +5,7 @@ use serde::de::DeserializeOwned;
 
 use super::find::query;
 use crate::client::JettraClient;
+use crate::codec::Codec;
 use crate::document::DocumentBody;
 use crate::error::Result;
 use crate::options::QueryOptions;
@@ -38,6 +39,7 @@ impl JettraClient {
     /// # }
     /// ```
     pub async fn save<T: Serialize + ?Sized>(&self, database: &str, collection: &str, value: &T) -> Result<Saved> {
+        self.check_lossless(value, Codec::Json)?;
         self.save_document(database, collection, DocumentBody::of(value)?).await
     }
 

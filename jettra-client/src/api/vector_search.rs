@@ -6,6 +6,8 @@ use serde_json::json;
 
 use super::collection::Collection;
 use super::find::json as checked;
+use crate::codec::Codec;
+use crate::document::Document;
 use crate::error::Result;
 use crate::spec::VectorSearch;
 
@@ -52,7 +54,17 @@ impl<T: DeserializeOwned> Collection<T> {
     pub async fn vector_search(&self, search: &VectorSearch) -> Result<Vec<Scored<T>>> {
         checked("the filter", &search.filter)?;
         let scored = json!({"$replaceWith": {"document": "$$ROOT", "score": {"$meta": "vectorSearchScore"}}});
-        self.aggregate(format!(r#"[{{"$vectorSearch":{}}},{scored}]"#, search.operand())).await
+        let pipeline = format!(r#"[{{"$vectorSearch":{}}},{scored}]"#, search.operand());
+
+        // Each document is decoded by itself, as in any other read.
+        let mut raw = self.clone();
+        raw.codec = Codec::Json;
+        let decode = |found: Scored<Document>| {
+            let document =
+                self.codec.decode_response("POST /api/aggregate", false, found.document.as_str().as_bytes())?;
+            Ok(Scored { document, score: found.score })
+        };
+        raw.aggregate(pipeline).await?.into_iter().map(decode).collect()
     }
 }
 

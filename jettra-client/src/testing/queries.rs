@@ -165,7 +165,8 @@ pub(super) fn command(store: &mut Store, call: &Call) -> Answered {
     let (path, arguments) = taken.ok_or_else(unknown)?;
     let (col, method) = path.rsplit_once('.').ok_or_else(unknown)?;
     let col = col.trim_start_matches(['.', '[', '"']).trim_end_matches("\"]");
-    let arguments: Vec<Value> = serde_json::from_str(&format!("[{arguments}]")).map_err(|_| unknown())?;
+    let arguments = if arguments == "?" { call.json()["params"].to_string() } else { format!("[{arguments}]") };
+    let arguments: Vec<Value> = serde_json::from_str(&arguments).map_err(|_| unknown())?;
     let argument = |place: usize| arguments.get(place).unwrap_or(&Value::Null);
     match method {
         "insertMany" => insert(store, db, col, argument(0)),

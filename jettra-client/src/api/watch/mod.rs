@@ -1,57 +1,32 @@
 //! Watching changes.
 
+#[cfg(feature = "bson")]
+mod bson;
+mod change;
+mod typed;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use crate::client::JettraClient;
-use crate::document::Document;
+#[cfg(feature = "bson")]
+pub use self::bson::{BsonChange, BsonWatch};
+pub use self::change::Change;
+pub use self::typed::{Changes, TypedChange};
+use crate::client::{Inner, JettraClient};
 use crate::error::{Error, Result};
 use crate::events::{Event, Events};
 use crate::options::WatchOptions;
+use crate::pool::Lane;
 use crate::request::Request;
 use crate::retry;
-use crate::transport::Opened;
-use crate::wire::{ChangeData, ChangeOp, CollectionPath, CompactedData, ErrorCode, Position};
+use crate::task::InFlight;
+use crate::transport::{Answer, Opened};
+use crate::wire::{CompactedData, ErrorCode, Position};
 
-/// A node says something every 5 s; one that is silent for so long is left.
+/// A node sends an event every 5 s. After this long without one, the watch moves to another node.
 const SILENCE: Duration = Duration::from_secs(15);
 
 const WATCH: &str = "/api/watch";
-
-/// A committed change.
-///
-/// Database and collection have the names that they had at its revision.
-#[derive(Debug, Clone)]
-#[non_exhaustive]
-pub struct Change {
-    /// Where it stands in the order of all changes: what to give to [`WatchOptions::after`] to go on behind it.
-    pub position: Position,
-    /// What it did.
-    pub op: ChangeOp,
-    /// The database.
-    pub database: String,
-    /// The collection.
-    pub collection: String,
-    /// The document; absent where the collection itself was dropped or renamed.
-    pub id: Option<String>,
-    /// Of a saved document, what that revision wrote, unless it is no longer kept.
-    pub document: Option<Document>,
-    before: Option<Box<Document>>,
-    /// Of a renamed collection, where it is from then on.
-    pub renamed_to: Option<CollectionPath>,
-}
-
-impl Change {
-    /// The previous version of the document, if its collection records pre-images and the version is still retained.
-    pub fn before(&self) -> Option<&Document> {
-        self.before.as_deref()
-    }
-
-    /// The revision that made the change.
-    pub fn rev(&self) -> u64 {
-        self.position.rev
-    }
-}
 
 /// A feed of committed changes, from [`JettraClient::watch`].
 ///
@@ -61,13 +36,13 @@ impl Change {
 pub struct Watch {
     client: JettraClient,
     database: String,
-    collection: Option<String>,
-    filter: Option<String>,
+    options: WatchOptions,
     /// Everything up to here was told; none before the first connection says where "now" is.
     position: Option<Position>,
     /// The cluster whose history the position refers to.
     cluster: Option<Arc<str>>,
     connection: Option<Connection>,
+    connecting: InFlight<Answer>,
     /// Connections in a row that told nothing.
     fruitless: u32,
     /// When a change was told last, or it was looked whether the node still hears of them.
@@ -79,12 +54,17 @@ struct Connection {
     opened: Opened,
     events: Events,
     has_told: bool,
+    /// The start of the wait for data. It outlasts a canceled call.
+    silent_since: Option<Instant>,
+    /// Checks whether the node is partitioned from a working cluster.
+    partition_check: InFlight<bool>,
+    is_check_due: bool,
 }
 
 impl JettraClient {
     /// Watches a collection from now on: every change that is committed after this returns is told, in order.
     ///
-    /// Prefer [`Collection::watch`](crate::Collection::watch).
+    /// Prefer [`Collection::changes`](crate::Collection::changes).
     ///
     /// # Errors
     /// See [`Error`]; code `busy` if too many watch.
@@ -146,11 +126,11 @@ impl JettraClient {
         let mut watch = Watch {
             client: self.clone(),
             database: database.to_owned(),
-            collection: options.collection.clone(),
-            filter: options.filter.clone(),
+            options: options.clone(),
             position: options.after,
             cluster: None,
             connection: None,
+            connecting: InFlight::new(),
             fruitless: 0,
             looked: Instant::now(),
         };
@@ -194,13 +174,26 @@ impl Watch {
         self.position.unwrap_or(Position::after(0))
     }
 
+    /// Returns the next change, or `None` for a progress event. All state is in `self`, so any await may be canceled.
     async fn step(&mut self) -> Result<Option<Change>> {
+        let inner = self.client.inner()?.clone();
         loop {
-            let limit = self.client.inner()?.settings.max_response_bytes;
             let Some(connection) = &mut self.connection else {
                 self.connect().await?;
                 continue;
             };
+
+            // A partitioned node still sends progress events, but no changes.
+            if connection.is_check_due {
+                let check = || is_left_behind(inner.clone(), connection.opened.url.clone());
+                let is_left_behind = connection.partition_check.resume_or(check).await?;
+                connection.is_check_due = false;
+                if is_left_behind {
+                    self.lost()?;
+                }
+                continue;
+            }
+
             if let Some(event) = connection.events.next() {
                 connection.has_told = true;
                 self.fruitless = 0;
@@ -210,30 +203,36 @@ impl Watch {
                         return Ok(Some(change));
                     }
                     Ok(Told::Progress) => {
-                        if self.looked.elapsed() >= SILENCE {
+                        if let Some(connection) = self.connection.as_mut().filter(|_| self.looked.elapsed() >= SILENCE)
+                        {
                             self.looked = Instant::now();
-                            if self.is_left_behind().await? {
-                                self.lost()?;
-                            }
+                            connection.is_check_due = true;
                         }
                         return Ok(None);
                     }
                     Ok(Told::Nothing) => continue,
-                    Err(e) => {
-                        // What could not be taken has to be told anew: going on here would leave it out.
+                    Err(error) => {
+                        // Continuing on this connection would skip the event, so it is requested again.
                         self.connection = None;
                         self.fruitless = 1;
-                        return Err(e);
+                        return Err(error);
                     }
                 }
             }
+
+            let limit = inner.settings.max_response_bytes;
             if connection.events.waiting() > limit {
                 self.connection = None;
                 return Err(Error::AnswerTooLarge { limit, written: false });
             }
-            match tokio::time::timeout(SILENCE, connection.opened.response.chunk()).await {
-                Ok(Ok(Some(bytes))) => connection.events.push(&bytes),
-                // The node ended it, or the connection broke, or hangs.
+
+            let deadline = *connection.silent_since.get_or_insert_with(Instant::now) + SILENCE;
+            match tokio::time::timeout_at(deadline.into(), connection.opened.response.chunk()).await {
+                Ok(Ok(Some(bytes))) => {
+                    connection.silent_since = None;
+                    connection.events.push(&bytes);
+                }
+                // The node has ended the stream, the connection has broken, or the node is frozen.
                 Ok(Ok(None) | Err(_)) | Err(_) => self.lost()?,
             }
         }
@@ -256,27 +255,31 @@ impl Watch {
                 let data: CompactedData = serde_json::from_str(&event.data).map_err(unreadable)?;
                 Err(self.compacted(data.oldest))
             }
-            "" | "message" => {
+            kind @ ("" | "message" | "undecided") => {
                 let at = position.ok_or_else(|| unreadable("a change without a position"))?;
-                let data = match serde_json::from_str::<ChangeData>(&event.data) {
-                    Err(_) if has_unknown_op(&event.data) => None,
-                    data => Some(data.map_err(unreadable)?),
+                let change = match kind {
+                    "undecided" => Change::parse_undecided(at, &event.data).map(Some),
+                    _ => Change::parse(at, &event.data),
                 };
+                let change = change.map_err(unreadable)?;
                 if self.position.is_some_and(|before| at <= before) {
                     return Ok(Told::Nothing);
                 }
                 self.position = Some(at);
-                let Some(data) = data else { return Ok(Told::Nothing) };
-                Ok(Told::Change(Change {
-                    position: at,
-                    op: data.op,
-                    database: data.db,
-                    collection: data.col,
-                    id: data.id,
-                    document: data.doc.map(|doc| Document::from_raw(doc, Some(data.rev))),
-                    before: pre_image(&event.data).map(Box::new),
-                    renamed_to: data.to,
-                }))
+
+                match change {
+                    Some(change) if change.undecided.is_some() && !self.options.undecided => {
+                        tracing::warn!(
+                            db.namespace = change.database,
+                            db.collection.name = change.collection,
+                            position = %at,
+                            "a watch skipped a change for which its filter exceeded a work limit"
+                        );
+                        Ok(Told::Nothing)
+                    }
+                    Some(change) => Ok(Told::Change(change)),
+                    None => Ok(Told::Nothing),
+                }
             }
             // Of a later version.
             _ => Ok(Told::Nothing),
@@ -284,17 +287,26 @@ impl Watch {
     }
 
     async fn connect(&mut self) -> Result<()> {
-        if self.fruitless > 0 {
+        let connect = || {
+            let client = self.client.clone();
             let random = uuid::Uuid::new_v4().as_u64_pair().1;
-            tokio::time::sleep(retry::pause(self.fruitless - 1, random)).await;
-        }
-        let request = Request::read(WATCH)
-            .param("db", &self.database)
-            .maybe("col", self.collection.as_ref())
-            .maybe("filter", self.filter.as_ref())
-            .maybe("from", self.position)
-            .streaming();
-        let response = self.client.call(request).await?;
+            let pause = self.fruitless.checked_sub(1).map(|round| retry::pause(round, random));
+            let request = Request::read(WATCH)
+                .param("db", &self.database)
+                .maybe("col", self.options.collection.as_ref())
+                .maybe("filter", self.options.filter.as_ref())
+                .maybe("from", self.position)
+                .lane(Lane::Dedicated)
+                .streaming();
+
+            async move {
+                if let Some(pause) = pause {
+                    tokio::time::sleep(pause).await;
+                }
+                client.call(request).await
+            }
+        };
+        let response = self.connecting.resume_or(connect).await?;
 
         // In a recreated cluster, the same position would silently skip unrelated changes.
         if let Some(cluster) = response.signs.cluster
@@ -304,24 +316,15 @@ impl Watch {
         }
 
         let opened = response.opened.ok_or_else(|| unreadable("the response is not an event stream"))?;
-        self.connection = Some(Connection { opened, events: Events::default(), has_told: false });
+        self.connection = Some(Connection {
+            opened,
+            events: Events::default(),
+            has_told: false,
+            silent_since: None,
+            partition_check: InFlight::new(),
+            is_check_due: false,
+        });
         Ok(())
-    }
-
-    /// Whether the node is cut off from the others, of which one goes on.
-    async fn is_left_behind(&self) -> Result<bool> {
-        let inner = self.client.inner()?;
-        let Some(url) = self.connection.as_ref().map(|connection| &connection.opened.url) else { return Ok(false) };
-        if inner.is_ready(url).await {
-            return Ok(false);
-        }
-        let others = inner.targets().urls();
-        for other in others.iter().filter(|other| *other != url) {
-            if inner.is_ready(other).await {
-                return Ok(true);
-            }
-        }
-        Ok(false)
     }
 
     /// Leaves a node whose stream has ended.
@@ -357,21 +360,19 @@ enum Told {
     Nothing,
 }
 
-fn pre_image(data: &str) -> Option<Document> {
-    #[derive(serde::Deserialize)]
-    struct Fields {
-        before: Option<Box<serde_json::value::RawValue>>,
+/// Whether the node at `url` has no leader while another node has one.
+async fn is_left_behind(inner: Arc<Inner>, url: String) -> Result<bool> {
+    if inner.is_ready(&url).await {
+        return Ok(false);
     }
-    Some(Document::from_raw(serde_json::from_str::<Fields>(data).ok()?.before?, None))
-}
 
-/// Whether a change is well-formed JSON with an `op` that only a later version knows.
-fn has_unknown_op(data: &str) -> bool {
-    #[derive(serde::Deserialize)]
-    struct Head {
-        op: String,
+    let others = inner.targets().urls();
+    for other in others {
+        if other != url && inner.is_ready(&other).await {
+            return Ok(true);
+        }
     }
-    serde_json::from_str::<Head>(data).is_ok_and(|head| serde_json::from_value::<ChangeOp>(head.op.into()).is_err())
+    Ok(false)
 }
 
 fn unreadable(what: impl ToString) -> Error {

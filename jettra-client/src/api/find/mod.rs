@@ -1,5 +1,7 @@
 //! Queries: what is asked for, and the documents as they come.
 
+mod collect;
+
 use std::marker::PhantomData;
 
 use serde::Serialize;
@@ -13,6 +15,7 @@ use crate::error::{Error, Result};
 use crate::options::QueryOptions;
 use crate::request::{Request, place};
 use crate::retry::Safety;
+use crate::task::InFlight;
 use crate::wire::Explanation;
 
 const QUERY: &str = "/api/query";
@@ -40,78 +43,83 @@ const PAGE: u64 = 500;
 #[derive(Debug, Clone)]
 #[must_use = "a query does nothing until `all`, `into_stream`, `stream` or `explain` is called"]
 pub struct Find<T> {
-    client: JettraClient,
-    database: String,
-    collection: String,
-    options: QueryOptions,
-    /// Documents to ask for at once.
-    page: u64,
-    /// Whether all pages are of the revision of the first.
-    is_of_one_state: bool,
+    query: Query,
     codec: Codec,
     documents: PhantomData<fn() -> T>,
 }
 
+/// The part of a [`Find`] that does not depend on the type of its documents.
+#[derive(Debug, Clone)]
+struct Query {
+    client: JettraClient,
+    database: String,
+    collection: String,
+    options: QueryOptions,
+    /// The number of documents per request.
+    page: u64,
+    /// Whether all pages must have the revision of the first.
+    is_snapshot: bool,
+}
+
 impl<T> Find<T> {
     pub(super) fn new(client: &JettraClient, place: (&str, &str), options: QueryOptions, codec: Codec) -> Find<T> {
-        Find {
+        let query = Query {
             client: client.clone(),
             database: place.0.to_owned(),
             collection: place.1.to_owned(),
             options,
-            codec,
             page: PAGE,
-            is_of_one_state: false,
-            documents: PhantomData,
-        }
+            is_snapshot: false,
+        };
+        Find { query, codec, documents: PhantomData }
     }
 
     /// Sets the order: `born:desc,name`, or `json!({"born":-1,"name":1})`. Ties are ordered by `_id`.
     pub fn sort(mut self, order: impl ToString) -> Self {
-        self.options.sort = Some(order.to_string());
+        self.query.options.sort = Some(order.to_string());
         self
     }
 
     /// Sets the maximum number of documents; 0 means all.
     pub fn limit(mut self, limit: u64) -> Self {
-        self.options.limit = Some(limit);
+        self.query.options.limit = Some(limit);
         self
     }
 
     /// Skips this many documents.
     pub fn offset(mut self, offset: u64) -> Self {
-        self.options.offset = Some(offset);
+        self.query.options.offset = Some(offset);
         self
     }
 
     /// The fields to return: `name,address.city`, or `json!({"notes":0})` for all but some.
     pub fn fields(mut self, fields: impl ToString) -> Self {
-        self.options.fields = Some(fields.to_string());
+        self.query.options.fields = Some(fields.to_string());
         self
     }
 
     /// Forces the query to use the index with this name.
     pub fn hint(mut self, index: impl Into<String>) -> Self {
-        self.options.hint = Some(index.into());
+        self.query.options.hint = Some(index.into());
         self
     }
 
     /// Compares strings by the rules of a language. `json!({"locale":"en","strength":2})` ignores case.
     pub fn collation(mut self, collation: impl ToString) -> Self {
-        self.options.collation = Some(collation.to_string());
+        self.query.options.collation = Some(collation.to_string());
         self
     }
 
     /// Reads all pages at the revision of the first. If that snapshot expires or its node stops, the next page fails
     /// with code `compacted`.
     pub fn snapshot(mut self) -> Self {
-        self.is_of_one_state = true;
+        self.query.is_snapshot = true;
         self
     }
 
     /// Sets the number of documents per request. The default is 500. The client reduces it if a response is too large.
     pub fn page(mut self, documents: u64) -> Self {
-        self.page = documents.max(1);
+        self.query.page = documents.max(1);
         self
     }
 
@@ -120,29 +128,20 @@ impl<T> Find<T> {
     /// # Errors
     /// See [`Found::next`].
     pub async fn explain(self) -> Result<Explanation> {
-        self.client.explain(&self.database, &self.collection, &self.options).await
+        let Query { client, database, collection, options, .. } = self.query;
+        client.explain(&database, &collection, &options).await
     }
 
     /// Returns a cursor that can continue after an error. For a `futures::Stream`, use
     /// [`into_stream`](Find::into_stream).
     pub fn stream(self) -> Found<T> {
-        let left = self.options.limit.filter(|limit| *limit > 0);
-        Found { query: self, left, page: Vec::new().into_iter(), has_more: true }
-    }
-}
-
-impl<T: DeserializeOwned> Find<T> {
-    /// Runs the query and collects all documents.
-    ///
-    /// # Errors
-    /// See [`Found::next`].
-    pub async fn all(self) -> Result<Vec<T>> {
-        let mut found = self.stream();
-        let mut all = Vec::new();
-        while let Some(document) = found.next().await? {
-            all.push(document);
+        Found {
+            pages: Pages::new(self.query),
+            fetch: InFlight::new(),
+            page: Vec::new().into_iter(),
+            codec: self.codec,
+            documents: PhantomData,
         }
-        Ok(all)
     }
 }
 
@@ -177,12 +176,12 @@ impl<T: DeserializeOwned> Find<T> {
 /// [`into_stream`](Found::into_stream) converts it to a `futures::Stream`.
 #[derive(Debug)]
 pub struct Found<T> {
-    query: Find<T>,
-    /// How many documents may still be asked for; none: as many as there are.
-    left: Option<u64>,
+    pages: Pages,
+    /// The next page, and the position after it.
+    fetch: InFlight<(Vec<Document>, Pages)>,
     page: std::vec::IntoIter<Document>,
-    /// Whether there is a page behind this one.
-    has_more: bool,
+    codec: Codec,
+    documents: PhantomData<fn() -> T>,
 }
 
 impl<T: DeserializeOwned> Found<T> {
@@ -196,41 +195,64 @@ impl<T: DeserializeOwned> Found<T> {
     pub async fn next(&mut self) -> Result<Option<T>> {
         loop {
             if let Some(document) = self.page.next() {
-                return document.decode(self.query.codec).map(Some);
+                return document.decode(self.codec).map(Some);
             }
-            if !self.has_more {
+            if !self.pages.has_more {
                 return Ok(None);
             }
-            self.turn().await?;
+
+            let fetch = || {
+                let mut pages = self.pages.clone();
+                async move { Ok((pages.next().await?, pages)) }
+            };
+            let (documents, pages) = self.fetch.resume_or(fetch).await?;
+            self.page = documents.into_iter();
+            self.pages = pages;
         }
     }
+}
 
-    /// Gets the next page, or notes that it has to be smaller.
-    async fn turn(&mut self) -> Result<()> {
-        let query = &mut self.query;
-        let size = self.left.map_or(query.page, |left| left.min(query.page));
-        if query.is_of_one_state && query.options.at.is_none() {
+/// A position in the pages of a query.
+#[derive(Debug, Clone)]
+struct Pages {
+    query: Query,
+    /// The rest of the query's limit.
+    left: Option<u64>,
+    has_more: bool,
+    /// The revision of the last page.
+    rev: Option<u64>,
+}
+
+impl Pages {
+    fn new(mut query: Query) -> Pages {
+        if query.is_snapshot {
             query.options.at = Some(NEWEST);
         }
-        let options = QueryOptions { limit: Some(size), ..query.options.clone() };
-        let page = match query.client.page(&query.database, &query.collection, &options).await {
-            Err(Error::AnswerTooLarge { .. }) if size > 1 => {
-                query.page = size / 2;
-                return Ok(());
+        Pages { left: query.options.limit.filter(|limit| *limit > 0), query, has_more: true, rev: None }
+    }
+
+    async fn next(&mut self) -> Result<Vec<Document>> {
+        let query = &mut self.query;
+        let page = loop {
+            let size = self.left.map_or(query.page, |left| left.min(query.page));
+            let options = QueryOptions { limit: Some(size), ..query.options.clone() };
+            match query.client.page(&query.database, &query.collection, &options).await {
+                Err(Error::AnswerTooLarge { .. }) if size > 1 => query.page = size / 2,
+                page => break page?,
             }
-            page => page?,
         };
+
         self.left = self.left.map(|left| left.saturating_sub(page.documents.len() as u64));
         self.has_more = page.next.is_some() && self.left != Some(0);
-        // The next page begins behind this one, wherever this one began.
+        self.rev = page.rev;
+
+        // The next page starts after this one, and in a snapshot at the revision that the node has opened.
         query.options.offset = None;
-        if query.is_of_one_state {
-            // Where the node kept a view of it.
-            query.options.at = query.options.at.filter(|at| *at != NEWEST).or(page.rev);
-        }
         query.options.after = page.next;
-        self.page = page.documents.into_iter();
-        Ok(())
+        if query.options.at == Some(NEWEST) {
+            query.options.at = page.rev.or(Some(NEWEST));
+        }
+        Ok(page.documents)
     }
 }
 
@@ -308,8 +330,9 @@ pub(super) fn query(database: &str, collection: &str, options: &QueryOptions, ex
 }
 
 fn short_query(database: &str, collection: &str, options: &QueryOptions, explain: bool) -> Result<Request> {
-    let Some(filter) = options.filter.as_deref().filter(|filter| !is_everything(filter)) else {
-        return Ok(place(Request::read(QUERY), database, collection)
+    let filter = options.filter.as_deref().filter(|filter| !is_everything(filter));
+    if filter.is_none() {
+        let request = place(Request::read(QUERY), database, collection)
             .maybe("limit", options.limit)
             .maybe("offset", options.offset)
             .maybe("sort", options.sort.as_ref())
@@ -319,12 +342,16 @@ fn short_query(database: &str, collection: &str, options: &QueryOptions, explain
             .maybe("collation", options.collation.as_ref())
             .maybe("at", at(options))
             .maybe("explain", explain.then_some(true))
-            .reading(&options.read));
-    };
+            .reading(&options.read);
+        if request.fits_in_url() {
+            return Ok(request);
+        }
+    }
+
     let body = Body {
         db: database,
         col: collection,
-        filter: json("the filter", filter)?,
+        filter: json("the filter", filter.unwrap_or("{}"))?,
         sort: options.sort.as_deref(),
         fields: options.fields.as_deref(),
         limit: options.limit,
@@ -336,7 +363,8 @@ fn short_query(database: &str, collection: &str, options: &QueryOptions, explain
     };
     let body = serde_json::to_vec(&body)
         .map_err(|error| Error::invalid(format!("cannot serialize the query as JSON: {error}")))?;
-    Ok(Request::post(QUERY, Safety::Read).bytes(body.into()).maybe("at", at(options)).reading(&options.read))
+    let request = Request::post(QUERY, Safety::Read).bytes(body.into()).maybe("at", at(options)).reading(&options.read);
+    Ok(Request { database: Some(database.to_owned()), collection: Some(collection.to_owned()), ..request })
 }
 
 /// Stands for the newest revision, of which the node is to keep a view.

@@ -1,13 +1,11 @@
 //! Changes whose documents have BSON types.
 
-use std::marker::PhantomData;
-
 use bson::Bson;
 use futures_util::stream::{BoxStream, try_unfold};
 use serde::de::DeserializeOwned;
 
-use super::watch::Watch;
-use crate::document::Document;
+use super::{Changes, Watch};
+use crate::codec::Codec;
 use crate::error::Result;
 use crate::extended;
 use crate::wire::{ChangeOp, CollectionPath, Position};
@@ -28,18 +26,17 @@ pub struct BsonChange<T> {
     pub before: Option<T>,
     /// The new name of a renamed collection.
     pub renamed_to: Option<CollectionPath>,
+    /// See [`Change::undecided`](crate::Change::undecided).
+    pub undecided: Option<String>,
 }
 
 /// A [`Watch`] of a [`BsonCollection`](crate::BsonCollection). Any watch of a `bson` database converts to it.
 #[derive(Debug)]
-pub struct BsonWatch<T> {
-    watch: Watch,
-    documents: PhantomData<fn() -> T>,
-}
+pub struct BsonWatch<T>(Changes<T>);
 
 impl<T> From<Watch> for BsonWatch<T> {
     fn from(watch: Watch) -> Self {
-        BsonWatch { watch, documents: PhantomData }
+        BsonWatch(Changes::new(watch, Codec::Bson))
     }
 }
 
@@ -50,20 +47,21 @@ impl<T: DeserializeOwned> BsonWatch<T> {
     /// See [`Watch::next`]. [`Error::InvalidInput`](crate::Error::InvalidInput) if a document does not match `T`; the
     /// next call continues after that change.
     pub async fn next(&mut self) -> Result<BsonChange<T>> {
-        let change = self.watch.next().await?;
+        let change = self.0.next().await?;
         Ok(BsonChange {
             position: change.position,
             op: change.op,
             id: change.id.as_deref().map(extended::parse_id).transpose()?,
-            document: change.document.as_ref().map(Document::parse_bson).transpose()?,
-            before: change.before().map(Document::parse_bson).transpose()?,
+            document: change.document,
+            before: change.before,
             renamed_to: change.renamed_to,
+            undecided: change.undecided,
         })
     }
 
     /// The position up to which all changes have been returned.
     pub fn position(&self) -> Position {
-        self.watch.position()
+        self.0.position()
     }
 
     /// Returns the changes as a `futures::Stream`, which ends after its first error.

@@ -1,0 +1,171 @@
+//! The two documents of a lock, and the conditional batches that change them.
+//!
+//! Renewals change only the second document, so they do not conflict with transactions that check the first.
+
+use std::time::{Duration, SystemTime};
+
+use serde::{Deserialize, Serialize};
+
+use super::waiters::Queue;
+use crate::api::{BatchOperation, Collection, batch_request};
+use crate::client::JettraClient;
+use crate::error::Result;
+use crate::pool::Lane;
+use crate::request::Request;
+use crate::retry::Safety;
+use crate::values::Date;
+use crate::wire::{BatchWritten, ErrorCode};
+
+pub(super) const COLLECTION: &str = "jettra_locks";
+/// With these prefixes, an id has the same text in both value models.
+pub(super) const LOCK_PREFIX: &str = "lock:";
+const RENEWAL_PREFIX: &str = "renewal:";
+
+/// The holder of a lock, from [`Lock::holder`](crate::Lock::holder).
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LockHolder {
+    /// The holder's [name](crate::Lock::holder_name).
+    pub name: String,
+    /// The holder's [fencing token](crate::LockGuard::token).
+    pub token: u64,
+    /// The time of the acquisition by the holder's clock.
+    pub since: SystemTime,
+}
+
+#[derive(Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct LockRecord {
+    holder: String,
+    period_ms: u64,
+    since: Date,
+}
+
+#[derive(Serialize, Deserialize)]
+struct RenewalRecord {
+    count: u64,
+    at: Date,
+}
+
+/// The state of a held lock, as a contender has read it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Observation {
+    token: u64,
+    /// The revision and the time of the last renewal.
+    renewal: Option<(u64, Date)>,
+    pub(super) period: Duration,
+}
+
+impl Observation {
+    /// Compares the clocks of two machines, so it must never justify a takeover.
+    pub(super) fn seems_alive(&self) -> bool {
+        let Some((_, Date(renewed))) = self.renewal else { return false };
+        renewed.elapsed().unwrap_or_else(|ahead| ahead.duration()) < self.period
+    }
+}
+
+#[derive(Debug, Clone)]
+pub(super) struct LockDocuments {
+    client: JettraClient,
+    locks: Collection<LockRecord>,
+    renewals: Collection<RenewalRecord>,
+    name: String,
+}
+
+impl LockDocuments {
+    pub(super) fn new(client: &JettraClient, database: &str, name: String) -> Self {
+        let locks = client.collection(database, COLLECTION);
+        let renewals = client.collection(database, COLLECTION);
+        LockDocuments { client: client.clone(), locks, renewals, name }
+    }
+
+    pub(super) fn client(&self) -> &JettraClient {
+        &self.client
+    }
+
+    pub(super) fn name(&self) -> &str {
+        &self.name
+    }
+
+    pub(super) fn queue(&self) -> Result<Queue> {
+        Queue::join(&self.client, self.locks.database_name(), &self.name)
+    }
+
+    pub(super) async fn holder(&self) -> Result<Option<LockHolder>> {
+        let Some((record, token)) = self.locks.get_with_rev(&self.lock_id()).await? else { return Ok(None) };
+        Ok(Some(LockHolder { name: record.holder, token, since: record.since.0 }))
+    }
+
+    /// Returns `None` if the lock is free. The two reads need not be atomic, because a takeover checks both revisions.
+    pub(super) async fn observe(&self) -> Result<Option<Observation>> {
+        let Some((record, token)) = self.locks.get_with_rev(&self.lock_id()).await? else { return Ok(None) };
+        let renewal = self.renewals.get_with_rev(&self.renewal_id()).await?;
+
+        let renewal = renewal.map(|(renewal, rev)| (rev, renewal.at));
+        Ok(Some(Observation { token, renewal, period: Duration::from_millis(record.period_ms) }))
+    }
+
+    /// Takes a lock that is free, or unchanged since it was `abandoned`. Returns the token, or `None` if it is neither.
+    pub(super) async fn claim(
+        &self,
+        holder: &str,
+        period: Duration,
+        abandoned: Option<Observation>,
+    ) -> Result<Option<u64>> {
+        let period_ms = u64::try_from(period.as_millis()).unwrap_or(u64::MAX);
+        let record = LockRecord { holder: holder.to_owned(), period_ms, since: Date::now() };
+        let lock = BatchOperation::replace(&self.locks, &self.lock_id(), &record);
+        let renewal = self.write_renewal(0);
+
+        let operations = match abandoned {
+            None => [lock.if_absent(), renewal],
+            Some(Observation { token, renewal: Some((rev, _)), .. }) => [lock.if_rev(token), renewal.if_rev(rev)],
+            Some(Observation { token, renewal: None, .. }) => [lock.if_rev(token), renewal.if_absent()],
+        };
+        self.send(batch_request(operations.into())?.operation("acquireLock")).await
+    }
+
+    /// Returns whether the lock is still held with `token`.
+    pub(super) async fn renew(&self, token: u64, count: u64, timeout: Option<Duration>) -> Result<bool> {
+        let request = batch_request(vec![self.check(token), self.write_renewal(count)])?;
+
+        // A repeated renewal is harmless. Without a number, it does not queue behind the application's writes.
+        let request = Request { safety: Safety::Idempotent, deadline: timeout, ..request };
+        Ok(self.send(request.lane(Lane::Renewal).operation("renewLock")).await?.is_some())
+    }
+
+    /// Frees the lock if it is still held with `token`.
+    pub(super) async fn release(&self, token: u64) -> Result<()> {
+        let lock = BatchOperation::delete(&self.locks, &self.lock_id()).if_rev(token);
+        let renewal = BatchOperation::delete(&self.renewals, &self.renewal_id());
+
+        let request = Request { safety: Safety::Idempotent, ..batch_request(vec![lock, renewal])? };
+        self.send(request.lane(Lane::Completion).operation("releaseLock")).await.map(drop)
+    }
+
+    pub(super) fn check(&self, token: u64) -> BatchOperation {
+        BatchOperation::check_rev(&self.locks, &self.lock_id(), token).guarding(&self.name)
+    }
+
+    /// Returns the revision of the batch, or `None` if one of its conditions failed.
+    async fn send(&self, mut request: Request) -> Result<Option<u64>> {
+        request.database = Some(self.locks.database_name().to_owned());
+        match self.client.call_json::<BatchWritten>(request).await {
+            Ok(written) => Ok(Some(written.rev)),
+            Err(error) if error.code() == Some(ErrorCode::Conflict) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn write_renewal(&self, count: u64) -> BatchOperation {
+        BatchOperation::replace(&self.renewals, &self.renewal_id(), &RenewalRecord { count, at: Date::now() })
+    }
+
+    fn lock_id(&self) -> String {
+        format!("{LOCK_PREFIX}{}", self.name)
+    }
+
+    fn renewal_id(&self) -> String {
+        format!("{RENEWAL_PREFIX}{}", self.name)
+    }
+}
