@@ -3,7 +3,7 @@
 
 fixed_steps=(dependencies rustdoc unattended injected-bugs:{simulation,power,faults} bench rolling-upgrade install artifacts
     deployment released-tests:{system,shell,drivers} mongodb-applications application)
-random_steps=(properties tree simulation determinism system-soak power-soak
+random_steps=(properties tree simulation determinism system-soak service-soak power-soak
     faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} bit-flips differential released openapi mongodb
     migrate)
 # Their results depend on a corpus or a database outside the checkout, so they are not gates.
@@ -19,7 +19,7 @@ unread_paths() {
             printf '%s\n' "${prose[@]}" packaging bench tests ;;
         simulation | determinism | injected-bugs | power-soak | faults | bit-flips)
             printf '%s\n' "${prose[@]}" packaging "${script_suites[@]}" tests/{released,shell,system} ;;
-        system-soak | unattended | rolling-upgrade | released-tests)
+        system-soak | service-soak | unattended | rolling-upgrade | released-tests)
             printf '%s\n' "${prose[@]}" packaging "${script_suites[@]}" tests/{power,shell,simulation} ;;
         bench | differential | released | openapi | mongodb | mongodb-applications | application | migrate)
             printf '%s\n' "${prose[@]}" tests/{faults,power,shell,simulation,system} ;;
@@ -78,6 +78,11 @@ step_determinism() { soak simulation campaign::determinism::soak_; }
 
 # One test at a time: some of them compare latencies.
 step_system_soak() { soak system --test-threads=1 soak_ --skip soak_released --skip soak_unattended; }
+
+step_service_soak() {
+    build
+    tests/outside/run --ignored --nocapture soak_
+}
 
 step_unattended() {
     use_rclone

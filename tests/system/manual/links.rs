@@ -7,8 +7,18 @@ use regex::Regex;
 use super::{read, repository};
 
 /// The folders with the project's own files. The fixtures are frozen, so they are not checked.
-const FOLDERS: [&str; 9] =
-    [".ci", "bench", "docs", "jettra-client", "jettra-server", "jettra-shell", "packaging", "patches", "tests"];
+const FOLDERS: [&str; 10] = [
+    ".ci",
+    "bench",
+    "docs",
+    "examples",
+    "jettra-client",
+    "jettra-server",
+    "jettra-shell",
+    "packaging",
+    "patches",
+    "tests",
+];
 const SKIPPED: [&str; 4] = ["target", "node_modules", "__pycache__", "fixtures"];
 
 fn collect_files(dir: &Path, files: &mut Vec<PathBuf>) {
