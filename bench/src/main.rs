@@ -5,6 +5,7 @@
 //! - `workload`: the operations; `documents`: their data
 //! - `drivers`: a minimal client for each protocol
 //! - `prepare`: loads the data; `measure`: runs the closed loop
+//! - `locks`: contenders for one lock
 //! - `relay`: a proxy that delays traffic between nodes
 
 // Shared with `jettra-shell bench`, so that both count in the same way.
@@ -12,6 +13,7 @@
 mod closed_loop;
 mod documents;
 mod drivers;
+mod locks;
 mod measure;
 mod prepare;
 mod relay;
@@ -48,6 +50,8 @@ enum Command {
         #[command(flatten)]
         load: measure::Load,
     },
+    /// Pass one lock among contenders, and print the result as JSON
+    Locks(locks::Contention),
     /// Send one MongoDB command to the admin database and print the reply as JSON
     Admin {
         address: SocketAddr,
@@ -101,6 +105,10 @@ async fn run(command: Command) -> Result<()> {
     let (target, action) = match command {
         Command::Prepare { target, jobs } => (target, Action::Prepare { jobs }),
         Command::Measure { target, load } => (target, Action::Measure(load)),
+        Command::Locks(contention) => {
+            println!("{}", locks::run(contention).await?);
+            return Ok(());
+        }
         Command::Admin { address, command } => {
             let command: Value = serde_json::from_str(&command)?;
             println!("{}", Mongo::connect(address).await?.admin(&command).await?);

@@ -58,6 +58,32 @@ impl Etcd {
     }
 }
 
+/// The Lock service of `v3lockpb/v3lock.proto`, which runs etcd's mutex on the server.
+impl Etcd {
+    /// Grants the lease `id`, which must be from 1 to 127, for an hour.
+    pub async fn grant_lease(&self, id: u8) -> Result<()> {
+        const ONE_HOUR: [u8; 3] = [1 << 3, 0x90, 0x1c];
+        let request = [&ONE_HOUR[..], &[2 << 3, id]].concat();
+        self.call(&self.method("/etcdserverpb.Lease/LeaseGrant")?, &request).await.map(drop)
+    }
+
+    pub async fn lock(&self, name: &str, lease: u8) -> Result<()> {
+        let request = [field(KEY, name.as_bytes()), vec![2 << 3, lease]].concat();
+        self.call(&self.method("/v3lockpb.Lock/Lock")?, &request).await.map(drop)
+    }
+
+    pub async fn unlock(&self, name: &str, lease: u8) -> Result<()> {
+        let request = field(KEY, format!("{name}/{lease:x}").as_bytes());
+        self.call(&self.method("/v3lockpb.Lock/Unlock")?, &request).await.map(drop)
+    }
+
+    fn method(&self, path: &'static str) -> Result<Uri> {
+        let mut parts = self.put.clone().into_parts();
+        parts.path_and_query = Some(http::uri::PathAndQuery::from_static(path));
+        Ok(Uri::from_parts(parts)?)
+    }
+}
+
 impl Driver for Etcd {
     async fn connect(address: SocketAddr) -> Result<Etcd> {
         let stream = socket::connect(address).await?;
