@@ -8,11 +8,14 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use crate::cluster::local::node::LocalNode;
+use crate::cluster::routing::call::Call;
 use crate::cluster::routing::write::Writer;
 use crate::cluster::status::events::EventLog;
+use crate::document::NodeName;
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::raft::{Consensus, Picture, ServerState};
+use crate::state::{Command, Op};
 
 /// The time limit for one change of the Raft membership.
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
@@ -45,6 +48,22 @@ impl Changes {
             queue: tokio::sync::Mutex::default(),
             stopping: Mutex::default(),
         })
+    }
+
+    /// Deletes the document of the member `name`, unless that name now belongs to another Raft id.
+    ///
+    /// # Errors
+    /// `not_leader` or `no_leader` if this node has been deposed. The next leader finds the document and can finish.
+    pub(super) async fn delete_member(&self, name: &str, raft_id: u64) -> Result<()> {
+        let members = self.local.state()?.members();
+        if members.iter().any(|member| member.id == name && member.raft_id != raft_id) {
+            return Ok(());
+        }
+
+        // The command has only the name. Forwarded, it could delete a successor that the next leader has registered.
+        let call = Call { forward: false, ..Call::internal(CHANGE_TIMEOUT) };
+        let command = Command::new(Op::ClusterDeregister { id: NodeName::parse(name)? });
+        self.writer.submit(&call, &command).await?.outcome.into_result().map(drop)
     }
 
     /// A place in the queue of changes.

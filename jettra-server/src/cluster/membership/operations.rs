@@ -17,7 +17,7 @@ use crate::cluster::status::view::heard_within;
 use crate::document::NodeName;
 use crate::error::{Cause, Error, Result};
 use crate::peers::{Peer, PeerError};
-use crate::raft::{Consensus, Envelope, ServerState};
+use crate::raft::{Consensus, Envelope, NotLeader, ServerState};
 use crate::state::{MemberDoc, NodeChange, Op};
 
 /// How long a member that was heard of late is looked for before it counts as being down.
@@ -41,7 +41,14 @@ pub async fn deregister(
     }
     changes.events.record_intent(principal, "deregister", &doc.id).await?;
     consensus.remove(doc.raft_id, limit).await?;
-    changes.writer.propose(Op::ClusterDeregister { id: NodeName::parse(&doc.id)? }).await?;
+    match changes.delete_member(&doc.id, doc.raft_id).await {
+        // The request goes to the next leader, which repeats these steps.
+        Err(error) if matches!(error.code(), ErrorCode::NotLeader | ErrorCode::NoLeader) => {
+            return Ok(Err(NotLeader { leader: None }));
+        }
+        deleted => deleted?,
+    }
+
     // It hears nothing more of the cluster: tell it. If it is away, members tell it when it calls.
     let (peer, call) = call_to(&changes.local, &consensus, &doc, json!({"index": consensus.applied_index()}));
     let told = peer.call_json::<Value>("/raft/rpc/removed", &call, Duration::from_secs(1)).await;

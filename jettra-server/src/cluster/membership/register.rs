@@ -206,8 +206,8 @@ pub async fn join_node(
 ) -> Result<Joined> {
     let info = identify_joiner(&changes.local, consensus, url).await?;
     let stranger = changes.local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
-    let name = NodeName::parse(&info.name)?;
-    let (incarnation, id) = (info.incarnation.clone(), name.clone());
+    let id = NodeName::parse(&info.name)?;
+    let incarnation = info.incarnation.clone();
     skip_founder_ids(changes, consensus).await?;
     let op = Op::ClusterRegister { id, url: url.to_owned(), incarnation, description, replica };
     let (raft_id, existed) = match changes.writer.propose(op).await? {
@@ -233,7 +233,7 @@ pub async fn join_node(
             }
             Err(e) => {
                 if !existed {
-                    changes.writer.propose(Op::ClusterDeregister { id: name }).await?;
+                    changes.delete_member(&info.name, raft_id).await?;
                 }
                 return Err(cannot_register(url, e));
             }

@@ -13,10 +13,9 @@ use super::plan::Action;
 use crate::cluster::local::startup::other_members;
 use crate::cluster::routing::call::NODE_PRINCIPAL;
 use crate::cluster::status::view::MembershipView;
-use crate::document::NodeName;
 use crate::error::{Error, Result};
 use crate::raft::Consensus;
-use crate::state::{MemberDoc, Op};
+use crate::state::MemberDoc;
 use crate::sys::fatal::{FatalError, Kind};
 
 /// A member that has responded this recently still runs, perhaps at an address that it has not announced yet.
@@ -44,7 +43,7 @@ pub async fn remove_predecessor(changes: &Changes, consensus: &Consensus, url: &
     assess(local, consensus, Action::Remove(old.raft_id)).await.where_confirmed().permit(false)?;
     changes.events.record_request(NODE_PRINCIPAL, "replace", &old.id).await;
     consensus.remove(old.raft_id, CHANGE_TIMEOUT).await?;
-    changes.writer.propose(Op::ClusterDeregister { id: NodeName::parse(&old.id)? }).await?;
+    changes.delete_member(&old.id, old.raft_id).await?;
     tracing::warn!(
         node = old.id,
         raft_id = old.raft_id,
