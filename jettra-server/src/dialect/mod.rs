@@ -111,7 +111,7 @@ pub fn sibling_database(text: &str) -> Result<Option<DatabaseName>> {
 /// Parses a command; its language is seen by its first words. `parameters` stand for `?`, or `$1`, `$2` and so on.
 ///
 /// # Errors
-/// `bad_request` with `line` and `column`, `too_large` beyond 64 KiB, `invalid_name` for a collection's name.
+/// `bad_request` with `line` and `column`, `too_large` for SQL or JQL beyond 64 KiB, `invalid_name` for a collection's name.
 pub fn parse_in(
     text: &str,
     parameters: &[Box<RawValue>],

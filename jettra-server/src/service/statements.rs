@@ -102,7 +102,8 @@ pub async fn run(
     batch: Option<usize>,
 ) -> Result<Execution> {
     let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
-    let source = Source { db: dialect::sibling_database(&text)?.unwrap_or(db), text, parameters, cost };
+    let sibling = cost.run(|| dialect::sibling_database(&text))?;
+    let source = Source { db: sibling.unwrap_or(db), text, parameters, cost };
     if let Some(owner) = relay::owner(service, context) {
         return run_on_owner(service, context, &owner, source).boxed().await;
     }

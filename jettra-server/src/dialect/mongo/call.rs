@@ -20,6 +20,8 @@ use crate::query::logical::CommandTime;
 /// large sorts use the disk.
 const WITHOUT_EFFECT: [&str; 6] = ["allowDiskUse", "background", "batchSize", "comment", "cursor", "writeConcern"];
 pub(super) const BYPASS_VALIDATION: &str = "bypassDocumentValidation";
+/// More than any method takes. A long statement could otherwise have millions.
+const MAX_ARGUMENTS: usize = 16;
 
 /// A method with its arguments, which are taken one after the other.
 pub(super) struct Call {
@@ -46,6 +48,10 @@ impl Call {
         reader.expect('(')?;
         while !reader.take(')') {
             let place = reader.place();
+            if arguments.len() == MAX_ARGUMENTS {
+                return Err(place.error(format!("{method} has too many arguments")));
+            }
+
             let position = prepare(reader, method, arguments.len());
             arguments.push((place, relaxed::value(reader, Dates { position, now_ms })?));
             if !reader.take(',') && reader.peek() != Some(')') {

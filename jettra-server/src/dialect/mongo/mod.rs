@@ -32,6 +32,9 @@ use super::text::Reader;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::Result;
 
+/// More parts than a valid collection name can have. A long statement could otherwise have millions.
+const MAX_NAME_PARTS: usize = 512;
+
 /// The rows of the reference page, for the methods of a collection, a cursor, `db` and `rs`.
 #[cfg(test)]
 pub(super) fn reference() -> [Vec<[String; 2]>; 4] {
@@ -133,6 +136,10 @@ fn first_call(reader: &mut Reader<'_>, now_ms: u64) -> Result<(Option<Collection
     let mut names: Vec<String> = Vec::new();
     let start = reader.place();
     loop {
+        if names.len() > MAX_NAME_PARTS {
+            return Err(start.error("the name of the collection is too long"));
+        }
+
         if reader.take('[') {
             match reader.peek() {
                 Some('"' | '\'') => names.push(reader.quoted()?),

@@ -224,6 +224,8 @@ fn what_nests_deeply_or_is_long_is_an_error() {
         repeated("db.c.find(", "{a:", ")", 20_000),
         repeated("INSERT INTO c DOC ", "[", "", 60_000),
         repeated("db.c.find(", "NumberLong(", ")", 5_000),
+        repeated("db.c.find(", "1,", ")", 100_000),
+        repeated("db", ".c", ".find()", 100_000),
         "SELECT a FROM c WHERE a = 'x".to_owned() + &"x".repeat(70_000),
     ] {
         let cut = text.chars().take(60).collect::<String>();
