@@ -118,7 +118,8 @@ impl JettraClientBuilder {
     /// Limits the requests that are sent concurrently, each of which needs a connection. Further calls queue until their
     /// deadline. The default is 512, and the minimum 16.
     ///
-    /// Ordinary calls get a quarter of the limit. The rest is reserved for slow calls, open transactions, commits and
+    /// Ordinary calls get a quarter of the limit, and as many closures of
+    /// [`run_transaction`](JettraClient::run_transaction) run at once. The rest is reserved for slow calls, open transactions, commits and
     /// lock renewals, so these never queue behind ordinary calls. Watches, tails and downloads do not count.
     pub fn max_concurrent_requests(mut self, limit: usize) -> Self {
         self.settings.max_concurrent_requests = limit.clamp(MIN_REQUESTS, MAX_REQUESTS);

@@ -136,8 +136,8 @@ impl JettraClient {
         JettraClient { inner: self.inner.clone(), transaction: None }
     }
 
-    pub(crate) fn is_in_transaction(&self) -> bool {
-        self.transaction.is_some()
+    pub(crate) fn transaction_handle(&self) -> Option<&TransactionHandle> {
+        self.transaction.as_deref()
     }
 
     /// Fails if this client rejects lossy values and `loss` describes one.

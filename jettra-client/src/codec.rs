@@ -8,6 +8,10 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use crate::error::{Error, Result};
 
+const ID: &str = "_id";
+/// A name that no type has. It is as long as [`ID`], so positions in error messages stay the same.
+const OTHER_NAME: &str = "_~~";
+
 /// A handle chooses its codec explicitly, so enabling a feature changes no existing program.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Codec {
@@ -29,14 +33,23 @@ impl Codec {
         }
     }
 
-    /// Decodes a document or a list of documents. The server adds `_id` to a saved value, so a type that rejects this
-    /// field, such as an enum, is decoded without it.
+    /// Decodes a document or a list of documents. The server adds `_id` to a saved value, so a type without room for a
+    /// further field, such as an enum, is decoded without it.
     pub(crate) fn decode<T: DeserializeOwned>(self, json: &[u8]) -> std::result::Result<T, String> {
-        self.decode_exactly(json).or_else(|error| {
-            let Some(stripped) = without_ids(json) else { return Err(error) };
-            self.decode_exactly(stripped.as_bytes())
-                .map_err(|other| if error.contains("`_id`") { other } else { error })
-        })
+        let error = match self.decode_exactly(json) {
+            Ok(value) => return Ok(value),
+            Err(error) => error,
+        };
+
+        // If the type has its own `_id`, an id of the wrong type must stay an error. Only then does the name matter.
+        let renamed = rename_ids(json, Some(OTHER_NAME));
+        let other_error = renamed.and_then(|renamed| self.decode_exactly::<T>(renamed.as_bytes()).err());
+        let is_name_irrelevant = other_error.is_some_and(|other| other.replace(OTHER_NAME, ID) == error);
+
+        match rename_ids(json, None).filter(|_| is_name_irrelevant) {
+            Some(stripped) => self.decode_exactly(stripped.as_bytes()),
+            None => Err(error),
+        }
     }
 
     fn decode_exactly<T: DeserializeOwned>(self, json: &[u8]) -> std::result::Result<T, String> {
@@ -53,18 +66,18 @@ impl Codec {
     }
 }
 
-/// An object, or an array of objects, without the top-level `_id`s. The other values keep their text.
-fn without_ids(json: &[u8]) -> Option<String> {
-    let strip = |json: &[u8]| serde_json::Deserializer::from_slice(json).deserialize_map(WithoutId).ok();
-    let Ok(documents) = serde_json::from_slice::<Vec<&RawValue>>(json) else { return strip(json) };
+/// An object, or an array of objects, in which each top-level `_id` has another name or is removed.
+fn rename_ids(json: &[u8], name: Option<&str>) -> Option<String> {
+    let rename = |json: &[u8]| serde_json::Deserializer::from_slice(json).deserialize_map(RenameId(name)).ok();
+    let Ok(documents) = serde_json::from_slice::<Vec<&RawValue>>(json) else { return rename(json) };
 
-    let stripped: Option<Vec<String>> = documents.iter().map(|document| strip(document.get().as_bytes())).collect();
-    Some(format!("[{}]", stripped?.join(",")))
+    let renamed: Option<Vec<String>> = documents.iter().map(|document| rename(document.get().as_bytes())).collect();
+    Some(format!("[{}]", renamed?.join(",")))
 }
 
-struct WithoutId;
+struct RenameId<'a>(Option<&'a str>);
 
-impl<'de> Visitor<'de> for WithoutId {
+impl<'de> Visitor<'de> for RenameId<'_> {
     type Value = String;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -74,8 +87,10 @@ impl<'de> Visitor<'de> for WithoutId {
     fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> std::result::Result<String, A::Error> {
         let mut members = Vec::new();
         while let Some((name, value)) = map.next_entry::<&RawValue, &RawValue>()? {
-            if name.get() != r#""_id""# {
+            if name.get().trim_matches('"') != ID {
                 members.push(format!("{name}:{value}"));
+            } else if let Some(other) = self.0 {
+                members.push(format!("\"{other}\":{value}"));
             }
         }
         Ok(format!("{{{}}}", members.join(",")))

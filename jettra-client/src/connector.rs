@@ -46,6 +46,11 @@ impl Connector {
             .pool_idle_timeout(MAX_IDLE_TIME)
             .pool_max_idle_per_host(self.max_idle_per_node)
             .no_proxy()
+            // Another crate may enable these features of reqwest, which would then decompress an export.
+            .no_gzip()
+            .no_zstd()
+            .no_brotli()
+            .no_deflate()
             // Another process may listen on the same port of ::1.
             .resolve("localhost", SocketAddr::from(([127, 0, 0, 1], 0)))
             .http1_only()

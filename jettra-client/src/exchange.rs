@@ -25,8 +25,6 @@ use crate::wire::ErrorCode;
 const MOST_SILENT: u32 = 2;
 /// How many failures a message tells of.
 const MOST_TOLD: usize = 4;
-/// A call stops queueing this long before its deadline.
-const MIN_TIME_AFTER_QUEUE: Duration = Duration::from_millis(100);
 
 /// A call under way.
 struct Exchange<'a> {
@@ -67,7 +65,7 @@ impl Inner {
         let allowed = request.deadline.unwrap_or(self.settings.deadline);
         let ticket = match request.safety {
             Safety::Numbered => Some(self.ticket(started, allowed).await?),
-            Safety::Read | Safety::SingleRead | Safety::Idempotent | Safety::Once => None,
+            Safety::Read | Safety::SingleRead | Safety::Idempotent | Safety::Commit | Safety::Once => None,
         };
         let exchange = Exchange {
             inner: self,
@@ -225,8 +223,9 @@ impl<'a> Exchange<'a> {
     async fn slot(&mut self) -> Result<Slot<'a>> {
         let acquire = self.inner.pool.acquire(self.request.lane);
 
-        // An attempt without time would only make the outcome of a write unknown.
-        let limit = self.time_left().saturating_sub(self.least_attempt().min(MIN_TIME_AFTER_QUEUE));
+        // Under overload every call leaves the queue late. With too little time, a write's outcome would be unknown.
+        let reserve = self.inner.settings.attempt_timeout.min(self.allowed / 3);
+        let limit = self.time_left().saturating_sub(reserve);
         tokio::time::timeout(limit, acquire).await.map_err(|_elapsed| {
             self.told.push("this client has too many requests in flight".to_owned());
             self.timeout(self.doubt)

@@ -40,6 +40,8 @@ pub(crate) struct Pool {
     completion: Semaphore,
     renewal: Semaphore,
     probe: Semaphore,
+    /// As many as the statement and completion lanes have slots, so that these transactions do not queue again.
+    transactions: Semaphore,
 }
 
 impl Pool {
@@ -48,11 +50,17 @@ impl Pool {
         Pool {
             ordinary: Semaphore::new(ordinary_slots(max_requests)),
             statement: Semaphore::new(max_requests / 4),
-            slow: Semaphore::new(max_requests / 4),
-            completion: Semaphore::new(max_requests / 8),
+            slow: Semaphore::new(max_requests / 8),
+            completion: Semaphore::new(max_requests / 4),
             renewal: Semaphore::new(max_requests / 16),
             probe: Semaphore::new(max_requests / 16),
+            transactions: Semaphore::new(max_requests / 4),
         }
+    }
+
+    /// Waits until one more closure of `run_transaction` may run.
+    pub(crate) async fn admit_transaction(&self) -> Option<SemaphorePermit<'_>> {
+        self.transactions.acquire().await.ok()
     }
 
     /// Waits for a slot, in the order of arrival.

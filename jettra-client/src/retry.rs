@@ -17,6 +17,8 @@ pub(crate) enum Safety {
     Numbered,
     /// Not numbered, but doing it twice is doing it once.
     Idempotent,
+    /// A commit. A repeat gets the first result, but a node that relays it can fail after it has passed the request on.
+    Commit,
     /// A repeat would be a second one.
     Once,
 }
@@ -108,9 +110,11 @@ pub(crate) fn may_have_happened(safety: Safety, failure: &Failure) -> bool {
         && match failure {
             Failure::Unreachable(_) => false,
             Failure::Lost { .. } => true,
-            Failure::Refused(refusal) => {
-                matches!(refusal.code, ErrorCode::Timeout | ErrorCode::Internal | ErrorCode::Unknown)
-            }
+            Failure::Refused(refusal) => match refusal.code {
+                ErrorCode::Timeout | ErrorCode::Internal | ErrorCode::Unknown => true,
+                ErrorCode::Busy | ErrorCode::NoLeader | ErrorCode::Unavailable => safety == Safety::Commit,
+                _ => false,
+            },
         }
 }
 
@@ -118,7 +122,7 @@ pub(crate) fn may_have_happened(safety: Safety, failure: &Failure) -> bool {
 /// numbered write, what the log answers does: had the earlier attempt been applied, its answer
 /// would have come back. What was refused at the door says nothing about the earlier attempt.
 pub(crate) fn settles(safety: Safety, code: ErrorCode) -> bool {
-    safety == Safety::Numbered
+    matches!(safety, Safety::Numbered | Safety::Commit)
         && matches!(code, ErrorCode::Conflict | ErrorCode::NotFound | ErrorCode::ValidationFailed)
 }
 

@@ -8,7 +8,8 @@ use super::collection::Collection;
 use super::find::json;
 use crate::client::JettraClient;
 use crate::document::DocumentBody;
-use crate::error::{Error, LOST_LOCK, Result};
+use crate::error::{Error, Result};
+use crate::lock::LockCheck;
 use crate::options::Condition;
 use crate::request::Request;
 use crate::wire::{BatchWritten, ErrorCode};
@@ -24,8 +25,8 @@ pub struct BatchOperation {
     /// An error is reported by `write_batch`, so that building an operation cannot fail.
     document: Option<Result<Box<RawValue>>>,
     condition: Option<Condition>,
-    /// The name of the lock that this operation checks.
-    lock: Option<String>,
+    /// The lock that this operation checks.
+    lock: Option<LockCheck>,
 }
 
 impl BatchOperation {
@@ -72,8 +73,8 @@ impl BatchOperation {
         self
     }
 
-    pub(crate) fn guarding(mut self, lock: &str) -> Self {
-        self.lock = Some(lock.to_owned());
+    pub(crate) fn guarding(mut self, lock: LockCheck) -> Self {
+        self.lock = Some(lock);
         self
     }
 
@@ -153,9 +154,14 @@ impl JettraClient {
     }
 
     async fn send_batch(&self, operations: Vec<BatchOperation>) -> Result<BatchWritten> {
-        let locks: Vec<Option<String>> = operations.iter().map(|operation| operation.lock.clone()).collect();
+        let locks: Vec<Option<LockCheck>> = operations.iter().map(|operation| operation.lock.clone()).collect();
         let result = self.call_json(batch_request(operations)?).await;
-        result.map_err(|error| name_lost_lock(error, &locks))
+        let written = result.map_err(|error| name_lost_lock(error, &locks))?;
+
+        if let Some(transaction) = self.transaction_handle() {
+            transaction.record_guards(locks.into_iter().flatten());
+        }
+        Ok(written)
     }
 }
 
@@ -166,13 +172,12 @@ pub(crate) fn batch_request(operations: Vec<BatchOperation>) -> Result<Request> 
 }
 
 /// Marks the conflict of an operation that checks a lock. `locks` has an element for each operation.
-fn name_lost_lock(mut error: Error, locks: &[Option<String>]) -> Error {
-    if let Error::Server { code: ErrorCode::Conflict, message, details, .. } = &mut error
+fn name_lost_lock(error: Error, locks: &[Option<LockCheck>]) -> Error {
+    if let Error::Server { code: ErrorCode::Conflict, details, .. } = &error
         && let Some(position) = details.get("operation").and_then(|position| position.as_u64())
         && let Some(Some(lock)) = usize::try_from(position).ok().and_then(|position| locks.get(position))
     {
-        *message = format!("the lock {lock:?} is no longer held, so nothing was written; acquire it again");
-        details.insert(LOST_LOCK.to_owned(), lock.as_str().into());
+        return lock.lost(error);
     }
     error
 }

@@ -53,7 +53,12 @@ impl<T: Serialize> BulkOperation<T> {
     }
 
     fn with_document(self, name: &'static str, document: &T, codec: Codec) -> Self {
-        Self { document: Some((name, codec.encode(document))), codec, loss: find_loss(document, codec), ..self }
+        let json = codec.encode(document);
+
+        // Every lossy value becomes `null`, so most documents need no second pass.
+        let has_null = json.as_ref().is_ok_and(|json| json.get().contains("null"));
+        let loss = if has_null { find_loss(document, codec) } else { None };
+        Self { document: Some((name, json)), codec, loss, ..self }
     }
 }
 

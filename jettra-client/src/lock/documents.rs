@@ -6,6 +6,7 @@ use std::time::{Duration, SystemTime};
 
 use serde::{Deserialize, Serialize};
 
+use super::check::LockCheck;
 use super::waiters::Queue;
 use crate::api::{BatchOperation, Collection, batch_request};
 use crate::client::JettraClient;
@@ -126,11 +127,11 @@ impl LockDocuments {
     }
 
     /// Returns whether the lock is still held with `token`.
-    pub(super) async fn renew(&self, token: u64, count: u64, timeout: Option<Duration>) -> Result<bool> {
+    pub(super) async fn renew(&self, token: u64, count: u64, timeout: Duration) -> Result<bool> {
         let request = batch_request(vec![self.check(token), self.write_renewal(count)])?;
 
         // A repeated renewal is harmless. Without a number, it does not queue behind the application's writes.
-        let request = Request { safety: Safety::Idempotent, deadline: timeout, ..request };
+        let request = Request { safety: Safety::Idempotent, deadline: Some(timeout), ..request };
         Ok(self.send(request.lane(Lane::Renewal).operation("renewLock")).await?.is_some())
     }
 
@@ -144,7 +145,8 @@ impl LockDocuments {
     }
 
     pub(super) fn check(&self, token: u64) -> BatchOperation {
-        BatchOperation::check_rev(&self.locks, &self.lock_id(), token).guarding(&self.name)
+        let lock = LockCheck { database: self.locks.database_name().to_owned(), name: self.name.clone() };
+        BatchOperation::check_rev(&self.locks, &self.lock_id(), token).guarding(lock)
     }
 
     /// Returns the revision of the batch, or `None` if one of its conditions failed.

@@ -40,7 +40,10 @@ impl LockGuard {
         if sent.elapsed() > lock.renewal_interval() {
             sent = Instant::now();
             count += 1;
-            match lock.documents.renew(token, count, None).await {
+
+            // A later success would return a guard that is already lost.
+            let timeout = lock.expiry(sent) - sent;
+            match lock.documents.renew(token, count, timeout).await {
                 Ok(true) => {}
                 Ok(false) => return Ok(None),
                 Err(error) => {
@@ -150,7 +153,7 @@ async fn renew_until_lost(lock: Lock, token: u64, mut count: u64, sent: Instant,
         // A frozen node must leave time for another one.
         count += 1;
         let timeout = (remaining / 2).max(lock.renewal_interval()).min(remaining);
-        match lock.documents.renew(token, count, Some(timeout)).await {
+        match lock.documents.renew(token, count, timeout).await {
             Ok(true) => {
                 // The holder may have seen the expiry already, so a late success must not revive the lock.
                 expiry.send_if_modified(|expiry| {

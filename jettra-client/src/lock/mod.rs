@@ -1,18 +1,21 @@
 //! Locks and leader election, as a protocol on ordinary documents (`docs/guide/locks.md`).
 //!
 //! - `documents`: the two documents of a lock, and the conditional batches that change them
+//! - `check`: the errors of guarded writes
 //! - `guard`: a held lock, and its renewal
 //! - `waiters`: the tasks of one client that wait for a release
 //!
 //! Safety rests on one rule: the token is the revision of the lock document, and a guarded write checks that revision.
 //! Clocks only decide when a contender tries a takeover, as in Kubernetes' leader election.
 
+mod check;
 mod documents;
 mod guard;
 mod waiters;
 
 use std::time::Duration;
 
+pub(crate) use check::LockCheck;
 pub use documents::LockHolder;
 use documents::{LockDocuments, Observation};
 pub use guard::LockGuard;
@@ -89,7 +92,8 @@ impl Lock {
     }
 
     /// Waits until the lock is free or abandoned, and takes it. Use `tokio::time::timeout` to limit the wait: if the
-    /// future is dropped, a lock that it has just taken is released.
+    /// future is dropped, a lock that it has just taken is released. Successive waits of one client add up to the
+    /// period that a takeover needs.
     ///
     /// The tasks of one client get the lock in order. Between clients, there is no order. The lock is not reentrant.
     ///
@@ -139,12 +143,13 @@ impl Lock {
 
         // Reading first also lets the waiters of other clients pass a holder who has just released the lock.
         let Some(mut observed) = self.documents.observe().await? else { return self.claim(None).await };
-        if patience == Patience::GiveUp && observed.seems_alive() {
+
+        // The holder sent the observed renewal before this moment, and gives up less than a period after sending it.
+        let mut unchanged_since = queue.unchanged_since(observed);
+        if patience == Patience::GiveUp && observed.seems_alive() && unchanged_since.elapsed() < observed.period {
             return Ok(None);
         }
 
-        // The holder sent the observed renewal before this moment, and gives up less than a period after sending it.
-        let mut unchanged_since = Instant::now();
         loop {
             let remaining = observed.period.saturating_sub(unchanged_since.elapsed());
             if remaining.is_zero() {
@@ -166,7 +171,7 @@ impl Lock {
                 Some(_) if patience == Patience::GiveUp => return Ok(None),
                 Some(current) => {
                     observed = current;
-                    unchanged_since = Instant::now();
+                    unchanged_since = queue.unchanged_since(current);
                 }
             }
         }

@@ -7,8 +7,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use tokio::sync::Notify;
+use tokio::time::Instant;
 
-use super::documents::{COLLECTION, LOCK_PREFIX};
+use super::documents::{COLLECTION, LOCK_PREFIX, Observation};
 use crate::api::Watch;
 use crate::client::{Inner, JettraClient};
 use crate::error::Result;
@@ -19,10 +20,22 @@ const IDLE_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Matches no document, so the watch reports only deletions, which are releases.
 const NO_SAVES: &str = r#"{"_id":{"$exists":false}}"#;
+/// Beyond this number of observed locks, the least recently read one is forgotten.
+const MAX_OBSERVED_LOCKS: usize = 4_096;
 
-/// The waiters of one client, by database.
+/// The waiters of one client.
 #[derive(Default)]
-pub(crate) struct Waiters(Mutex<HashMap<String, DatabaseWaiters>>);
+pub(crate) struct Waiters {
+    by_database: Mutex<HashMap<String, DatabaseWaiters>>,
+    /// By database and name. An entry outlasts its waiters, so waits that are each shorter than a period still add up.
+    observed: Mutex<HashMap<(String, String), Observed>>,
+}
+
+struct Observed {
+    state: Observation,
+    first_read: Instant,
+    last_read: Instant,
+}
 
 #[derive(Default)]
 struct DatabaseWaiters {
@@ -45,7 +58,7 @@ struct Signals {
 
 impl Waiters {
     fn databases(&self) -> MutexGuard<'_, HashMap<String, DatabaseWaiters>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.by_database.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Wakes the contender for one lock, or those for all locks of the database.
@@ -95,6 +108,23 @@ impl Queue {
     /// Waits until the earlier tasks of this client have taken the lock or given up.
     pub(super) async fn turn(&self) -> tokio::sync::MutexGuard<'_, ()> {
         self.signals.turn.lock().await
+    }
+
+    /// Records a state that has just been read, and returns when this client first read it.
+    pub(super) fn unchanged_since(&self, state: Observation) -> Instant {
+        let now = Instant::now();
+        let key = (self.database.clone(), self.name.clone());
+        let mut observed = self.inner.lock_waiters.observed.lock().unwrap_or_else(PoisonError::into_inner);
+        let first_read =
+            observed.remove(&key).filter(|known| known.state == state).map_or(now, |known| known.first_read);
+
+        if observed.len() >= MAX_OBSERVED_LOCKS
+            && let Some(oldest) = observed.iter().min_by_key(|(_, known)| known.last_read).map(|(key, _)| key.clone())
+        {
+            observed.remove(&oldest);
+        }
+        observed.insert(key, Observed { state, first_read, last_read: now });
+        first_read
     }
 
     /// Returns true if the lock may have been released, and false after `limit`.

@@ -4,11 +4,14 @@ use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use tokio::sync::SemaphorePermit;
+
 use super::handle::{Retry, TransactionHandle};
 use super::{Control, Transaction};
 use crate::api::BatchOperation;
 use crate::client::JettraClient;
 use crate::error::{Error, Result};
+use crate::pool::Lane;
 use crate::task::uncancelled;
 use crate::wire::ErrorCode;
 
@@ -24,6 +27,9 @@ impl JettraClient {
     /// `work` gets the transaction's client; only handles from that client belong to the transaction. It may borrow, and
     /// may return any error that [`Error`] converts to. After a conflict or the loss of a node, it runs again in a new
     /// transaction for up to 30 s, so it must not move or change what it captures.
+    ///
+    /// A client runs a [limited number](crate::JettraClientBuilder::max_concurrent_requests) of these transactions at once.
+    /// Others wait for up to 30 s, or the client's deadline if that is longer.
     ///
     /// ```no_run
     /// use jettra_client::{Collection, JettraClient};
@@ -73,7 +79,10 @@ impl JettraClient {
         F: Future<Output = std::result::Result<T, E>>,
         E: From<Error>,
     {
-        let mut attempts = Attempts::begin(self).await?;
+        let _admission = self.admit_transaction().await?;
+
+        // An admitted transaction has a slot in this lane, so its wait for a lease delays no other call.
+        let mut attempts = Attempts::begin(self, Lane::Statement).await?;
         loop {
             let client = attempts.transaction.client().clone();
             let checked = match &guard {
@@ -91,6 +100,16 @@ impl JettraClient {
         }
     }
 
+    async fn admit_transaction(&self) -> Result<Option<SemaphorePermit<'_>>> {
+        let inner = self.inner()?;
+        let limit = inner.settings.deadline.max(RETRY_PERIOD);
+        tokio::time::timeout(limit, inner.pool.admit_transaction()).await.map_err(|_elapsed| Error::Timeout {
+            outcome_unknown: false,
+            waited: limit,
+            message: "this client has too many transactions in progress; nothing was sent".to_owned(),
+        })
+    }
+
     /// Runs `work` in a serializable transaction and commits it, with the same retries as
     /// [`run_transaction`](JettraClient::run_transaction).
     ///
@@ -99,7 +118,7 @@ impl JettraClient {
     /// # Errors
     /// The error of `work`; code `conflict` if conflicts continue for 30 s.
     pub async fn transaction<T>(&self, work: impl AsyncFn(&JettraClient) -> Result<T>) -> Result<T> {
-        let mut attempts = Attempts::begin(self).await?;
+        let mut attempts = Attempts::begin(self, Lane::Ordinary).await?;
         loop {
             let result = work(attempts.transaction.client()).await;
 
@@ -118,12 +137,14 @@ struct Attempts<'a> {
     transaction: Transaction,
     started: Instant,
     pause: Duration,
+    /// The lane in which a retry waits for its lease.
+    retry_lane: Lane,
 }
 
 impl<'a> Attempts<'a> {
-    async fn begin(client: &'a JettraClient) -> Result<Self> {
+    async fn begin(client: &'a JettraClient, retry_lane: Lane) -> Result<Self> {
         let transaction = client.begin_first(Control::Client).await?;
-        Ok(Attempts { client, transaction, started: Instant::now(), pause: FIRST_PAUSE })
+        Ok(Attempts { client, transaction, started: Instant::now(), pause: FIRST_PAUSE, retry_lane })
     }
 
     /// Ends the current transaction according to the closure's `result`. Either that is final, or the next one has begun.
@@ -146,7 +167,7 @@ impl<'a> Attempts<'a> {
             Ok(value) => match uncancelled(commit(handle)).await {
                 Ok(Verdict::Committed) => return ControlFlow::Break(Ok(value)),
                 Ok(Verdict::Failed(error)) => {
-                    retry = Retry::after(&error);
+                    retry = Retry::after(&error).filter(|_| !error.is_lock_lost());
                     error.into()
                 }
                 Ok(Verdict::RolledBack(error)) => {
@@ -185,7 +206,7 @@ impl<'a> Attempts<'a> {
             self.pause = (self.pause * 2).min(MAX_PAUSE);
 
             let begun = match retry {
-                Retry::Aborted => self.client.begin_after(&self.transaction, Control::Client).await,
+                Retry::Aborted => self.client.begin_after(&self.transaction, Control::Client, self.retry_lane).await,
                 Retry::NodeFailed => self.client.begin_first(Control::Client).await,
             };
             match begun {

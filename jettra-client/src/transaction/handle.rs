@@ -1,10 +1,12 @@
 //! The state that all handles of one transaction share.
 
+use std::collections::HashSet;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use super::Control;
 use crate::client::JettraClient;
 use crate::error::{Error, Result};
+use crate::lock::LockCheck;
 use crate::pool::Lane;
 use crate::request::Request;
 use crate::retry::Safety;
@@ -41,6 +43,8 @@ struct State {
     /// The commits that are in flight, or whose outcome is unknown.
     unresolved_commits: usize,
     failures: Failures,
+    /// The locks that the transaction has checked.
+    guards: HashSet<LockCheck>,
 }
 
 /// The failures of a transaction's statements. An application's error type may hide them, or the application may ignore them.
@@ -92,6 +96,10 @@ impl TransactionHandle {
         self.state().failures.clone()
     }
 
+    pub(crate) fn record_guards(&self, guards: impl IntoIterator<Item = LockCheck>) {
+        self.state().guards.extend(guards);
+    }
+
     /// Sends a read or a write as part of the transaction.
     pub(crate) async fn call(&self, mut request: Request) -> Result<Answer> {
         if !ROUTES.contains(&request.path.as_str()) {
@@ -133,7 +141,7 @@ impl TransactionHandle {
     /// The caller must not drop this future, which would leave the commit unresolved.
     pub(super) async fn commit(&self) -> Result<u64> {
         self.state().unresolved_commits += 1;
-        let request = self.completion("/api/tx/commit");
+        let request = Request { safety: Safety::Commit, ..self.completion("/api/tx/commit") };
         let error = match self.client.call_json::<StatusAnswer>(request).await {
             Ok(status) => {
                 self.state().has_ended = true;
@@ -142,15 +150,17 @@ impl TransactionHandle {
             Err(error) => error,
         };
 
-        // A node that relays the commit can lose the transaction's node after it has passed the request on.
-        if error.outcome_unknown() || matches!(error.code(), Some(ErrorCode::NoLeader | ErrorCode::Unavailable)) {
-            return Err(error.with_outcome_unknown(true));
+        if error.outcome_unknown() {
+            return Err(error);
         }
 
         let mut state = self.state();
         state.unresolved_commits -= 1;
         state.has_ended |= Retry::after(&error) == Some(Retry::Aborted);
-        Err(error)
+        match state.guards.iter().find(|guard| guard.is_cause_of(&error)) {
+            Some(guard) => Err(guard.lost(error)),
+            None => Err(error),
+        }
     }
 
     pub(super) async fn rollback(&self) -> Result<()> {

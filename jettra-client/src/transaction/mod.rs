@@ -12,6 +12,7 @@ pub(crate) use handle::TransactionHandle;
 
 use crate::client::{JettraClient, decode};
 use crate::error::{Error, Result};
+use crate::pool::Lane;
 use crate::request::Request;
 use crate::retry::Safety;
 use crate::task::uncancelled;
@@ -84,16 +85,17 @@ impl JettraClient {
     /// # Errors
     /// As [`begin`](JettraClient::begin).
     pub async fn begin_retry(&self, failed: &Transaction) -> Result<Transaction> {
-        self.begin_after(failed, Control::Application).await
+        self.begin_after(failed, Control::Application, Lane::Ordinary).await
     }
 
     async fn begin_first(&self, control: Control) -> Result<Transaction> {
         self.send_begin(Request::post(BEGIN, Safety::Idempotent), control).await
     }
 
-    async fn begin_after(&self, failed: &Transaction, control: Control) -> Result<Transaction> {
+    async fn begin_after(&self, failed: &Transaction, control: Control, lane: Lane) -> Result<Transaction> {
         // A second attempt of this request would lose its position in the queue.
-        let request = Request::post(BEGIN, Safety::Idempotent).param("retry", failed.handle.id()).at_length();
+        let request =
+            Request::post(BEGIN, Safety::Idempotent).param("retry", failed.handle.id()).at_length().lane(lane);
         match self.send_begin(request, control).await {
             // Servers before 0.4.0 reject the parameter.
             Err(Error::Server { code: ErrorCode::BadRequest, .. }) => self.begin_first(control).await,

@@ -31,7 +31,7 @@ impl<T: DeserializeOwned> Find<T> {
         let first_rev = pages.rev;
 
         // A snapshot and a transaction keep their revision by themselves.
-        let mut checks_revisions = !whole.is_snapshot && !whole.client.is_in_transaction();
+        let mut checks_revisions = !whole.is_snapshot && whole.client.transaction_handle().is_none();
         while pages.has_more {
             documents.extend(pages.next().await?);
             if checks_revisions && pages.rev != first_rev {

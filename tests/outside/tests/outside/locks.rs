@@ -106,7 +106,30 @@ async fn a_transaction_is_fenced_at_its_commit_and_not_retried() {
         assert!(writing.await.unwrap_err().is_lock_lost());
         assert_eq!((runs.into_inner(), items.count("{}").await.unwrap()), (1, 0));
         timeout(LIMIT, guard.lost()).await.unwrap();
+
+        let guard = database.lock("other").acquire().await.unwrap();
+        let transaction = database.client().begin().await.unwrap();
+        transaction.client().write_batch([guard.check(), BatchOperation::save(&items, &json!({}))]).await.unwrap();
+        guard.release().await.unwrap();
+        assert!(transaction.commit().await.unwrap_err().is_lock_lost());
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn waits_that_are_shorter_than_the_period_add_up_to_a_takeover() {
+    let node = node().await;
+    let (dead, runtime) = paused_holder(node.url(), "shop".to_owned());
+    runtime.shutdown_background();
+
+    let lock = client_of(&node).database("shop").lock("job");
+    let impatiently = async {
+        loop {
+            if let Ok(guard) = timeout(SECOND, lock.acquire()).await {
+                return guard.unwrap();
+            }
+        }
+    };
+    assert!(timeout(LIMIT, impatiently).await.unwrap().token() > dead.token());
 }
 
 #[tokio::test(flavor = "multi_thread")]

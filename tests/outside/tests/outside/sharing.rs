@@ -14,29 +14,31 @@ use tokio::time::timeout;
 use crate::common::{LIMIT, Node, SECOND};
 use crate::support::{cluster, node};
 
-const URLS: &str = "OUTSIDE_TEST_URLS";
+const URL: &str = "OUTSIDE_TEST_URL";
 const TASKS: usize = 10_000;
 
 /// The limit applies to a whole process, so the test runs itself again as a child.
 #[tokio::test(flavor = "multi_thread")]
 async fn ten_thousand_tasks_share_one_client_under_1024_descriptors() {
-    if let Ok(urls) = std::env::var(URLS) {
+    if let Ok(url) = std::env::var(URL) {
         setrlimit(Resource::RLIMIT_NOFILE, 1024, 1024).unwrap();
-        return run_tasks(&urls).await;
+        return run_tasks(&url).await;
     }
 
     let cluster = cluster().await;
-    let urls: Vec<String> = cluster.nodes.iter().rev().map(Node::url).collect();
+
+    // Writes then go to the leader's advertised URL, where each new connection needs a second one for its check.
+    let url = cluster.nodes[cluster.followers().await[0]].url();
     let mut child = tokio::process::Command::new(std::env::current_exe().unwrap());
-    child.arg("ten_thousand_tasks").env(URLS, urls.join(",")).kill_on_drop(true);
+    child.arg("ten_thousand_tasks").env(URL, url).kill_on_drop(true);
 
     let output = child.output().await.unwrap();
     let report = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success() && report.contains(" 1 passed"), "{report}");
 }
 
-async fn run_tasks(urls: &str) {
-    let client = JettraClient::builder().urls(urls.split(',')).deadline(10 * LIMIT).build().unwrap();
+async fn run_tasks(url: &str) {
+    let client = JettraClient::builder().url(url).deadline(10 * LIMIT).build().unwrap();
     let items = client.database("shop").collection::<Value>("items");
     items.save(&json!({"_id": "first"})).await.unwrap();
 
@@ -45,8 +47,10 @@ async fn run_tasks(urls: &str) {
         let items = items.clone();
         tokio::spawn(async move {
             match n % 20 {
-                0 => client.run_transaction(async |tx| items.with_client(&tx).save(&json!({})).await).await.map(drop),
-                1..4 => items.save(&json!({})).await.map(drop),
+                0..2 => {
+                    client.run_transaction(async |tx| items.with_client(&tx).save(&json!({})).await).await.map(drop)
+                }
+                2..4 => items.save(&json!({})).await.map(drop),
                 _ => items.get("first").await.map(|found| assert!(found.is_some())),
             }
         })
@@ -136,7 +140,7 @@ async fn watches_commits_and_renewals_pass_a_full_pool() {
         tokio::spawn(async move { stuck.save(&json!({})).await });
     }
     // The ordinary lane and the slow one are then full.
-    for _ in 0..8 {
+    for _ in 0..6 {
         stalled.recv().await.unwrap();
     }
     assert!(timeout(Duration::from_millis(500), items.get("a")).await.is_err());

@@ -161,6 +161,16 @@ async fn a_type_without_room_for_the_id_is_readable() {
     }
     assert_readable(&bson.bson_collection("typed").await.unwrap(), Shape::Line(1, 2)).await;
 
+    // An id of the wrong type is an error, not an absent id.
+    #[derive(Debug, Deserialize)]
+    #[serde(deny_unknown_fields)]
+    struct Numbered {
+        _id: Option<u64>,
+    }
+    json.collection("numbered").save(&json!({"_id": "a"})).await.unwrap();
+    let numbered = json.collection::<Numbered>("numbered");
+    assert!(numbered.get("a").await.is_err() && numbered.aggregate::<Numbered>("[]").await.is_err());
+
     // The error names the field that is really unknown.
     client.save("json", "strict", &json!({"n": 1, "extra": 2})).await.unwrap();
     let error = client.query::<Strict>("json", "strict", &QueryOptions::new()).await.unwrap_err();
