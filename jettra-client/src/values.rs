@@ -63,7 +63,7 @@ impl<'de> Deserialize<'de> for Date {
     }
 }
 
-/// For `#[serde(with = "…")]`: stores a field as a [`Date`](super::values::Date).
+/// For `#[serde(with = "…")]`: stores a field as a [`Date`].
 pub mod date {
     use std::time::SystemTime;
 
