@@ -199,7 +199,7 @@ pub use error::{Error, Result};
 #[cfg(feature = "client")]
 pub use identities::Identities;
 #[cfg(feature = "client")]
-pub use lock::{Lock, LockGuard, LockHolder};
+pub use lock::{Lock, LockGuard, LockHolder, LockStatus};
 #[cfg(feature = "client")]
 pub use options::{
     Archive, Consistency, EventOptions, IndexOptions, MembershipOptions, QueryOptions, ReadOptions, Restore,

@@ -91,6 +91,8 @@ fn after_refusal(safety: Safety, refusal: &Refusal) -> Next {
     match refusal.code {
         // A retry would only replace the error with "no such cursor".
         _ if refusal.details.contains_key("cursorClosed") => Next::GiveUp,
+        // An import has stored this many documents. Those without an id would be stored again.
+        _ if safety == Safety::Once && refusal.details.get("count").is_some_and(|count| count != 0) => Next::GiveUp,
         // Refused at the door: nothing happened, whatever the call.
         ErrorCode::Busy => Next::Wait(refusal.retry_after.unwrap_or_default()),
         ErrorCode::NotLeader => Next::Elsewhere,

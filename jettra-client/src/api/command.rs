@@ -1,8 +1,8 @@
 //! Commands as text: SQL, JQL, or as typed in mongosh.
 
 use reqwest::Method;
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use serde_json::value::RawValue;
 
@@ -25,6 +25,16 @@ struct Body<'a, P> {
     command: &'a str,
     #[serde(skip_serializing_if = "<[P]>::is_empty")]
     params: &'a [P],
+}
+
+#[derive(Deserialize)]
+struct StatementDescription {
+    columns: Option<Vec<ColumnDescription>>,
+}
+
+#[derive(Deserialize)]
+struct ColumnDescription {
+    name: String,
 }
 
 /// What a command answered: rows, one document, or what became of it.
@@ -127,6 +137,24 @@ impl JettraClient {
         options: &ReadOptions,
     ) -> Result<CommandOutput> {
         self.call_for_output(command_request(database, command, params, options)?).await
+    }
+
+    /// The names of the columns that an SQL or JQL statement would return. The statement is not run. Returns `None` if it
+    /// has no columns, or if they depend on the documents, as those of `SELECT *` do.
+    ///
+    /// # Errors
+    /// Code `bad_request` for an invalid statement, and from a server before 0.6.0.
+    pub async fn column_names<P: Serialize + Sync>(
+        &self,
+        database: &str,
+        command: &str,
+        params: &[P],
+    ) -> Result<Option<Vec<String>>> {
+        let body = DocumentBody::of(&Body { command, params })?.into_bytes();
+        let request = Request::post(COMMAND, Safety::Read).param("db", database).param("columns", "only").bytes(body);
+
+        let description: StatementDescription = self.call_json(request).await?;
+        Ok(description.columns.map(|columns| columns.into_iter().map(|column| column.name).collect()))
     }
 
     pub(super) async fn call_for_output(&self, request: Request) -> Result<CommandOutput> {

@@ -36,6 +36,7 @@ mod streams;
 mod transfer;
 mod typed;
 mod undo;
+mod upload;
 mod upsert;
 mod users;
 mod vector_search;

@@ -182,6 +182,21 @@ impl JettraClient {
         params: &[Value],
         options: &ReadOptions,
     ) -> Result<StatementOutput> {
+        self.stream_command_with(database, command, params, options).await
+    }
+
+    /// Like [`stream_command`](JettraClient::stream_command), with parameters of any type. A
+    /// [`RawValue`](serde_json::value::RawValue) keeps all digits of a number.
+    ///
+    /// # Errors
+    /// As that method.
+    pub async fn stream_command_with<P: serde::Serialize + Sync>(
+        &self,
+        database: &str,
+        command: &str,
+        params: &[P],
+        options: &ReadOptions,
+    ) -> Result<StatementOutput> {
         let request = command_request(database, command, params, options)?;
         let response = self.first_batch(&request).await?;
 

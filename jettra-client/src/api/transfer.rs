@@ -1,11 +1,8 @@
 //! Files: documents in and out, and backups.
 
-use std::fs::File;
 use std::io::Read;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::pin::pin;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -13,6 +10,7 @@ use futures_util::future::{Either, select};
 use reqwest::Method;
 use serde_json::json;
 
+use super::upload::{readable, reading, reading_once};
 use crate::client::JettraClient;
 use crate::error::{Error, Result};
 use crate::identities::Identities;
@@ -29,8 +27,6 @@ use crate::wire::{
 
 /// How long a file may take.
 pub(super) const LONG: Duration = Duration::from_secs(24 * 60 * 60);
-/// Bytes that are read of it at once.
-const PIECE: usize = 256 << 10;
 
 /// An export or a backup that is being downloaded.
 #[derive(Debug)]
@@ -71,51 +67,6 @@ impl Download {
         self.probes.cancel();
         chunk.map_err(|message| Error::Disconnected { url: url.clone(), message, written: false })
     }
-}
-
-/// Says at once that a file cannot be sent: later it would look as if the node had gone.
-fn readable(path: &Path) -> Result<()> {
-    let opened = File::open(path).and_then(|file| file.metadata());
-    match opened {
-        Ok(found) if found.is_file() => Ok(()),
-        Ok(_) => Err(Error::invalid(format!("{} is not a regular file", path.display()))),
-        Err(error) => Err(Error::invalid(format!("{}: {error}", path.display()))),
-    }
-}
-
-/// A file that is read while it is sent; `tell` is given how many bytes were.
-fn reading(path: PathBuf, tell: impl Fn(u64) + Clone + Send + Sync + 'static) -> Source {
-    let taken = Arc::new(AtomicU64::new(0));
-    Source::new(taken.clone(), move || {
-        let (pieces, mut sent) = tokio::sync::mpsc::channel::<std::io::Result<Bytes>>(4);
-        let (path, tell, taken) = (path.clone(), tell.clone(), taken.clone());
-        tokio::task::spawn_blocking(move || {
-            let mut file = match File::open(&path) {
-                Ok(file) => file,
-                Err(error) => return drop(pieces.blocking_send(Err(error))),
-            };
-            let mut total = 0;
-            loop {
-                let mut piece = vec![0; PIECE];
-                let read = file.read(&mut piece).map(|length| {
-                    piece.truncate(length);
-                    Bytes::from(piece)
-                });
-                let length = read.as_ref().map_or(0, Bytes::len) as u64;
-                if matches!(&read, Ok(piece) if piece.is_empty()) {
-                    return;
-                }
-                let is_broken = read.is_err();
-                if pieces.blocking_send(read).is_err() || is_broken {
-                    return;
-                }
-                total += length;
-                taken.fetch_add(length, Ordering::Relaxed);
-                tell(total);
-            }
-        });
-        reqwest::Body::wrap_stream(futures_util::stream::poll_fn(move |context| sent.poll_recv(context)))
-    })
 }
 
 /// `encoding` is a header on the wire.
@@ -168,6 +119,32 @@ impl JettraClient {
         progress: impl Fn(u64) + Clone + Send + Sync + 'static,
     ) -> Result<ImportReport> {
         readable(path.as_ref())?;
+        let source = reading(path.as_ref().to_owned(), progress);
+        self.import_source((database, collection), source, parameters).await
+    }
+
+    /// Like [`import_file_with_report`](JettraClient::import_file_with_report), for a pipe or any other reader. It is read
+    /// on a thread of its own, in constant memory, and must provide 64 KiB per minute.
+    ///
+    /// # Errors
+    /// As that method. A failure of `reader` is [`Error::Disconnected`].
+    pub async fn import_reader(
+        &self,
+        database: &str,
+        collection: &str,
+        reader: impl Read + Send + 'static,
+        parameters: &[(&str, &str)],
+        progress: impl Fn(u64) + Clone + Send + Sync + 'static,
+    ) -> Result<ImportReport> {
+        self.import_source((database, collection), reading_once(reader, progress), parameters).await
+    }
+
+    async fn import_source(
+        &self,
+        (database, collection): (&str, &str),
+        source: Source,
+        parameters: &[(&str, &str)],
+    ) -> Result<ImportReport> {
         let mut request = place(Request::post("/api/import", Safety::Once), database, collection).patient(LONG);
         for (name, value) in parameters {
             request = match (*name, *value) {
@@ -175,7 +152,7 @@ impl JettraClient {
                 _ => request.param(name, value),
             };
         }
-        self.call_json(request.sending(reading(path.as_ref().to_owned(), progress))).await
+        self.call_json(request.sending(source)).await
     }
 
     /// A collection as a file. `parameters` are those of `GET /api/export`: `format`, `filter`, `sort`, `fields`, `typed`, `raw`; and

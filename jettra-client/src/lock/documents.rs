@@ -48,6 +48,39 @@ struct RenewalRecord {
     at: Date,
 }
 
+/// A lock that has not been released, from [`Database::locks`](crate::Database::locks).
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct LockStatus {
+    /// The name of the lock.
+    pub name: String,
+    /// Its last holder, which may have failed since.
+    pub holder: LockHolder,
+    /// The holder's [period](crate::Lock::period).
+    pub period: Duration,
+    /// The time of the last renewal by the holder's clock.
+    pub renewed: Option<SystemTime>,
+}
+
+/// The locks of a database, by name.
+pub(super) async fn list(client: &JettraClient, database: &str) -> Result<Vec<LockStatus>> {
+    #[derive(Deserialize)]
+    struct Key {
+        #[serde(rename = "_id")]
+        id: String,
+    }
+
+    let is_lock = serde_json::json!({"_id": {"$regex": format!("^{LOCK_PREFIX}")}});
+    let keys = client.collection::<Key>(database, COLLECTION).find(is_lock).fields("_id").all().await?;
+
+    // Only a read by id returns the revision, which is the token.
+    let mut locks = Vec::new();
+    for name in keys.iter().filter_map(|key| key.id.strip_prefix(LOCK_PREFIX)) {
+        locks.extend(LockDocuments::new(client, database, name.to_owned()).status().await?);
+    }
+    Ok(locks)
+}
+
 /// The state of a held lock, as a contender has read it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Observation {
@@ -95,6 +128,18 @@ impl LockDocuments {
     pub(super) async fn holder(&self) -> Result<Option<LockHolder>> {
         let Some((record, token)) = self.locks.get_with_rev(&self.lock_id()).await? else { return Ok(None) };
         Ok(Some(LockHolder { name: record.holder, token, since: record.since.0 }))
+    }
+
+    async fn status(&self) -> Result<Option<LockStatus>> {
+        let Some((record, token)) = self.locks.get_with_rev(&self.lock_id()).await? else { return Ok(None) };
+        let renewal = self.renewals.get(&self.renewal_id()).await?;
+
+        Ok(Some(LockStatus {
+            name: self.name.clone(),
+            holder: LockHolder { name: record.holder, token, since: record.since.0 },
+            period: Duration::from_millis(record.period_ms),
+            renewed: renewal.map(|renewal| renewal.at.0),
+        }))
     }
 
     /// Returns `None` if the lock is free. The two reads need not be atomic, because a takeover checks both revisions.

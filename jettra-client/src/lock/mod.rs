@@ -16,8 +16,8 @@ mod waiters;
 use std::time::Duration;
 
 pub(crate) use check::LockCheck;
-pub use documents::LockHolder;
 use documents::{LockDocuments, Observation};
+pub use documents::{LockHolder, LockStatus};
 pub use guard::LockGuard;
 use tokio::time::Instant;
 pub(crate) use waiters::Waiters;
@@ -64,6 +64,14 @@ impl Database {
     pub fn lock(&self, name: impl Into<String>) -> Lock {
         let documents = LockDocuments::new(&self.client().outside(), self.name(), name.into());
         Lock { documents, holder_name: format!("process {}", std::process::id()), period: DEFAULT_PERIOD }
+    }
+
+    /// Lists the locks that have not been released, by name.
+    ///
+    /// # Errors
+    /// Those of any read.
+    pub async fn locks(&self) -> Result<Vec<LockStatus>> {
+        documents::list(&self.client().outside(), self.name()).await
     }
 }
 

@@ -143,6 +143,11 @@ impl CsvOptions {
         self.set("trim", trim)
     }
 
+    /// Sets the cells that stand for a missing value, separated by commas: `NA,.`. Like an empty cell, they omit their field.
+    pub fn null(self, cells: &str) -> Self {
+        self.set("null", cells)
+    }
+
     /// Sets whether the header declares the column types, as in [`ExportOptions::typed_csv`].
     pub fn typed_header(self, is_typed: bool) -> Self {
         self.set("typed", is_typed)

@@ -142,6 +142,15 @@ impl Operation<'_> {
         Operation::Aggregate { scan: Scan::new(collection.as_str(), Filter::all(pipeline.model)), pipeline }
     }
 
+    /// The names of the columns of a `SELECT` or `RETURNING`, unless they depend on the documents.
+    pub fn column_names(&self) -> Option<Vec<&str>> {
+        match self {
+            Operation::Select(select) => select.column_names(),
+            Operation::Returning(_, returning) => returning.output.names(),
+            _ => None,
+        }
+    }
+
     /// Sets the collation of a query, or of a write with one filter.
     #[must_use]
     pub fn with_collation(mut self, collation: Option<Collation>) -> Self {

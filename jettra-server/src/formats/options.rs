@@ -9,8 +9,11 @@ use crate::document::names::shown;
 use crate::error::{Error, Result};
 
 /// The parameters that apply only to CSV, except for `key=none`.
-const CSV_ONLY: [&str; 11] =
-    ["types", "delimiter", "decimal", "header", "key", "nest", "arrays", "trim", "typed", "raw", "detect"];
+const CSV_ONLY: [&str; 12] =
+    ["types", "delimiter", "decimal", "header", "key", "nest", "arrays", "null", "trim", "typed", "raw", "detect"];
+/// Every cell is compared with each value of `null`.
+const MAX_NULLS: usize = 32;
+
 /// The defaults with `detect=false`, which reads a file as release 0.1.0 did.
 const WITHOUT_DETECTION: [(&str, &str); 7] = [
     ("delimiter", "comma"),
@@ -56,6 +59,8 @@ pub struct ImportOptions {
     pub(super) nest: Option<bool>,
     /// Whether columns that are numbered from zero form an array.
     pub(super) arrays: Option<bool>,
+    /// The cells that stand for a missing value.
+    pub(super) nulls: Vec<String>,
     /// Whether spaces around cells are removed.
     pub(super) trim: Option<bool>,
     /// Whether the header declares the column types.
@@ -121,6 +126,7 @@ impl ImportOptions {
             types: types(given("types").unwrap_or_default(), model)?,
             nest: flag("nest")?,
             arrays: flag("arrays")?,
+            nulls: nulls(given("null").unwrap_or_default())?,
             trim: flag("trim")?,
             typed: flag("typed")?,
             raw: flag("raw")?.unwrap_or(false),
@@ -132,6 +138,16 @@ impl ImportOptions {
 fn parsed<T>(name: &str, value: Option<&str>, expected: &str, parse: impl Fn(&str) -> Option<T>) -> Result<Option<T>> {
     let invalid = |value: &str| Error::bad_request(format!("{name}: {} is not {expected}", shown(value)));
     value.map(|value| parse(value).ok_or_else(|| invalid(value))).transpose()
+}
+
+/// Parses `NA,.`.
+fn nulls(text: &str) -> Result<Vec<String>> {
+    let cells: Vec<String> =
+        text.split(',').map(|cell| cell.trim_ascii().to_owned()).filter(|cell| !cell.is_empty()).collect();
+    if cells.len() > MAX_NULLS {
+        return Err(Error::bad_request(format!("null: the list has {} values; the limit is {MAX_NULLS}", cells.len())));
+    }
+    Ok(cells)
 }
 
 fn delimiter(value: &str) -> Option<u8> {

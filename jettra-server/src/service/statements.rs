@@ -142,6 +142,26 @@ pub async fn run(
     Ok(Execution::Done { result: Converted { value, loses_types: parsed.loses_types }, warnings })
 }
 
+/// The names of the columns that [`run`] would return, if the statement determines them. Nothing is executed.
+pub async fn column_names(
+    service: &Service,
+    context: &Context,
+    db: DatabaseName,
+    text: String,
+    parameters: Vec<Box<RawValue>>,
+) -> Result<Option<Vec<String>>> {
+    context.principal.check(access::INSPECT, db.as_str())?;
+    let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
+    let source = Source { db, text, parameters, cost };
+
+    let model = service.model(context, &source.db).await.unwrap_or(ValueModel::Json);
+    let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
+    let Action::Operation(statement, _) = source.parse(service, model, Catalog::default())?.value else {
+        return Ok(None);
+    };
+    Ok(statement.column_names().map(|names| names.into_iter().map(str::to_owned).collect()))
+}
+
 /// A pipeline may write to another database than its own.
 fn written_database<'a>(statement: &'a Statement, own: &'a DatabaseName) -> &'a DatabaseName {
     let Statement::Aggregate { pipeline, .. } = statement else { return own };

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::conjuncts::{self, Equality};
 use super::fields::FieldFinder;
 use super::planner::Planner;
-use super::tree::{Block, Column, Item, Member, Output, Query, Source};
+use super::tree::{Block, Item, Member, Query, Source};
 use crate::dialect::scalar::superset;
 use crate::document::{Sort, ValueModel};
 use crate::error::Result;
@@ -84,10 +84,9 @@ impl Select {
         names
     }
 
-    /// The number of columns; `None` if it depends on the documents.
-    pub fn width(&self) -> Option<usize> {
-        let Output::Columns(columns) = &self.query.blocks().into_iter().next()?.output else { return None };
-        columns.iter().all(|column| matches!(column, Column::Named(..))).then_some(columns.len())
+    /// The names of the columns; `None` if they depend on the documents.
+    pub fn column_names(&self) -> Option<Vec<&str>> {
+        self.query.blocks().into_iter().next()?.output.names()
     }
 
     /// The statement after the word `SELECT`, with `?` in place of each value.

@@ -126,7 +126,7 @@ impl Binder<'_> {
     /// The query of an `INSERT` with so many names.
     fn inserted_query(&mut self, query: &Query, names: usize) -> Result<Select> {
         let select = self.source_query(query)?;
-        match select.width() {
+        match select.column_names().map(|names| names.len()) {
             _ if names == 0 => Ok(select),
             Some(columns) if columns == names => Ok(select),
             Some(columns) => Err(self.error(format!("the query has {columns} columns for {names} names"))),

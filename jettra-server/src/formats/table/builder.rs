@@ -8,11 +8,21 @@ use crate::document::names::shown;
 use crate::error::Error;
 use crate::formats::entry::{Limits, UNBUDGETED_BYTES};
 
-pub(super) fn cell_of(row: &Record, index: usize, trims: bool) -> &str {
-    let cell = row.cell(index);
-    if !trims {
-        return cell;
+/// The options that apply to every cell before its type does.
+pub(super) struct CellReader {
+    pub trims: bool,
+    /// The cells that count as empty.
+    pub nulls: Vec<String>,
+}
+
+impl CellReader {
+    pub fn read<'r>(&self, row: &'r Record, index: usize) -> &'r str {
+        let cell = if self.trims { trimmed(row.cell(index)) } else { row.cell(index) };
+        if self.nulls.iter().any(|null| null == cell.trim_ascii()) { "" } else { cell }
     }
+}
+
+fn trimmed(cell: &str) -> &str {
     // The parser does not recognize quotes after a space.
     let trimmed = cell.trim_ascii();
     let unquoted = trimmed.strip_prefix('"').and_then(|rest| rest.strip_suffix('"'));
@@ -31,7 +41,7 @@ pub(super) struct DocumentBuilder<'a> {
     pub fields: &'a [Field],
     pub columns: &'a mut [Column],
     pub row: &'a Record,
-    pub trims: bool,
+    pub cells: &'a CellReader,
     pub limits: Limits<'a>,
     pub out: Vec<u8>,
 }
@@ -39,7 +49,7 @@ pub(super) struct DocumentBuilder<'a> {
 impl DocumentBuilder<'_> {
     /// In a `bson` database the id has the type of its column.
     pub fn write_id(&mut self, column: usize) -> Result<(), RowError> {
-        let id = cell_of(self.row, column, self.trims);
+        let id = self.cells.read(self.row, column);
         if !id.is_empty() {
             self.make_room(id)?;
             self.out.extend_from_slice(b"\"_id\":");
@@ -79,7 +89,7 @@ impl DocumentBuilder<'_> {
             elements if field.is_array => self.write_array(elements)?,
             members => self.write_object(members)?,
         };
-        let cell = field.column.map_or("", |index| cell_of(self.row, index, self.trims));
+        let cell = field.column.map_or("", |index| self.cells.read(self.row, index));
         let Some(index) = field.column.filter(|_| !cell.is_empty()) else { return Ok(has_children) };
         if has_children {
             let (name, cell) = (shown(&self.columns[index].name), shown(cell));

@@ -228,6 +228,16 @@ impl Column {
     /// The cell as a JSON number.
     fn number<'c>(&self, cell: &'c str) -> Option<Cow<'c, str>> {
         let cell = cell.trim_ascii();
+        if let Some(number) = self.complete_number(cell) {
+            return Some(number);
+        }
+
+        // In other columns, earlier releases stored such cells as text.
+        let completed = cell::completed_number(cell).filter(|_| self.is_declared)?;
+        self.complete_number(&completed).map(|number| number.into_owned().into())
+    }
+
+    fn complete_number<'c>(&self, cell: &'c str) -> Option<Cow<'c, str>> {
         let has_decimal_point = matches!(self.notation, Notation::Json | Notation::Known(Decimal::Point));
         if cell::is_json_number(cell) && (has_decimal_point || !cell.contains('.')) {
             return Some(cell.into());
@@ -251,6 +261,7 @@ impl Column {
             _ if kind.is_number() && self.number(cell).is_none() && Shape::of(cell).is_number() => {
                 "a number in this column's notation: set decimal=point or decimal=comma"
             }
+            _ if kind.is_number() && Shape::of(cell) == Shape::Placeholder => "a number: null= names missing values",
             Type::Number => "a number",
             Type::Long => "an int64",
             Type::Double => "a double",

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use serde::Serialize;
 
-use super::builder::{DocumentBuilder, RowError, cell_of};
+use super::builder::{CellReader, DocumentBuilder, RowError};
 use super::cell::{Decimal, Shape};
 use super::columns::{Column, Type};
 use super::header::{self, Field, Names};
@@ -108,7 +108,7 @@ pub(in crate::formats) struct TableReader<'r> {
     decimal: Decimal,
     header_line: Option<u64>,
     is_typed: bool,
-    trims: bool,
+    cells: CellReader,
     columns: Vec<Column>,
     fields: Vec<Field>,
     order_column: Option<usize>,
@@ -153,6 +153,7 @@ impl<'r> TableReader<'r> {
             names.declare(&options.types)?;
         }
         let trims = options.trim.unwrap_or_else(|| !names.is_typed && header.as_ref().is_some_and(is_padded));
+        let cells = CellReader { trims, nulls: options.nulls.clone() };
         let is_unnamed = |index: &usize| !names.is_typed && names.names[*index].is_empty();
         let unnamed: Vec<usize> = (0..names.names.len()).filter(is_unnamed).collect();
         let full_width = (0..names.names.len()).rfind(|index| !is_unnamed(index)).map_or(0, |last| last + 1);
@@ -161,7 +162,7 @@ impl<'r> TableReader<'r> {
         let is_usable = |row: &&Record| row.is_text && (min_width..=names.names.len()).contains(&row.width());
         let usable: Vec<&Record> = sample.iter().flatten().filter(is_usable).collect();
         let Inferred { columns, decimal } =
-            choose_types(&mut names, (&usable, trims), (options, delimiter), &mut warnings, model)?;
+            choose_types(&mut names, (&usable, &cells), (options, delimiter), &mut warnings, model)?;
         // In a file of mongoexport, every dot separates fields.
         let nest = options.nest.or(columns.iter().any(|column| column.has_literals).then_some(true));
         let fields = header::fields(&names, nest, options.arrays.unwrap_or(options.detect))?;
@@ -181,7 +182,7 @@ impl<'r> TableReader<'r> {
             decimal,
             header_line: header.map(|header| header.line),
             is_typed: names.is_typed,
-            trims,
+            cells,
             columns,
             fields,
             order_column: names.order,
@@ -219,7 +220,7 @@ impl<'r> TableReader<'r> {
     fn needs_fresh_id(&self, row: &Record) -> bool {
         match self.id_source {
             IdSource::Own(_) | IdSource::Implicit(_) => false,
-            IdSource::Requested(index) => cell_of(row, index, self.trims).is_empty(),
+            IdSource::Requested(index) => self.cells.read(row, index).is_empty(),
             IdSource::Generated => true,
         }
     }
@@ -252,7 +253,7 @@ impl<'r> TableReader<'r> {
             fields: &self.fields,
             columns: &mut self.columns,
             row,
-            trims: self.trims,
+            cells: &self.cells,
             limits: self.limits,
             out: Vec::with_capacity(256),
         };
@@ -322,13 +323,13 @@ impl<'r> TableReader<'r> {
 /// Chooses the types of the `_id` and of the columns with literals, and leaves the others to [`infer`].
 fn choose_types(
     names: &mut Names,
-    (sample, trims): (&[&Record], bool),
+    (sample, reader): (&[&Record], &CellReader),
     (options, delimiter): (&ImportOptions, u8),
     warnings: &mut Vec<String>,
     model: ValueModel,
 ) -> Result<Inferred> {
     let is_detected: Vec<bool> = names.types.iter().map(|kind| options.detect && kind.is_none()).collect();
-    let cells = |index: usize| sample.iter().map(move |row| cell_of(row, index, trims));
+    let cells = |index: usize| sample.iter().map(move |row| reader.read(row, index));
     let is_object_id = |cell: &str| literal::object_id(cell).is_some();
     let has_literals = options.detect
         && names
@@ -351,7 +352,7 @@ fn choose_types(
     if has_literals {
         warnings.push(literal::TYPES_UNKNOWN.to_owned());
     }
-    let evidence = |row, index| Some(cell_of(row, index, trims)).filter(|cell| !is_literal(cell)).unwrap_or_default();
+    let evidence = |row, index| Some(reader.read(row, index)).filter(|cell| !is_literal(cell)).unwrap_or_default();
     let mut inferred = infer(names, sample, evidence, (options, delimiter), warnings, model)?;
     for (index, column) in inferred.columns.iter_mut().enumerate() {
         column.is_raw |= has_literals;

@@ -42,6 +42,36 @@ fn check(model: ValueModel, parameters: &str, cases: &[(&str, &str, &str)]) {
 }
 
 #[test]
+fn only_a_declared_column_reads_incomplete_numbers() {
+    for model in [Json, Bson] {
+        let declared = [
+            ("r\n.097\n-.5\n+2\n3.5\n4.", r#"{"r":0.097}{"r":-0.5}{"r":2}{"r":3.5}{"r":4.0}"#, ""),
+            ("a;r\nx;,5\ny;1,25", r#"{"a":"x","r":0.5}{"a":"y","r":1.25}"#, ""),
+            ("r\n.\n..5\n+-1\n.5.\n+", "", "is not a number"),
+        ];
+        check(model, "format=csv&types=r:number", &declared);
+
+        let undeclared = [
+            ("r\n.097\n-.5", r#"{"r":".097"}{"r":"-.5"}"#, "types= with number converts them"),
+            ("r\n.097\n1.5", r#"{"r":".097"}{"r":"1.5"}"#, "types= sets another type"),
+            ("r\n.com\n.org", r#"{"r":".com"}{"r":".org"}"#, ""),
+        ];
+        check(model, "format=csv", &undeclared);
+    }
+}
+
+#[test]
+fn named_missing_values_omit_their_fields() {
+    let file = "s,n\nNA,1\nna,-999\nx, NA";
+    for parameters in ["format=csv&null=NA,-999", "format=csv&null=NA,-999&types=n:number,s:string"] {
+        for model in [Json, Bson] {
+            check(model, parameters, &[(file, r#"{"n":1}{"s":"na"}{"s":"x"}"#, "")]);
+        }
+    }
+    check(Json, "format=csv&types=n:number", &[("n\nNA", "", "null= names missing values")]);
+}
+
+#[test]
 fn the_cells_of_mongoexport_keep_their_types() {
     for (cell, value) in [
         ("ObjectId(@)", r#"{"$oid":"@"}"#),

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::cursors;
 use crate::dialect::DatabaseCommand;
-use crate::document::type_loss;
+use crate::document::{DatabaseName, type_loss};
 use crate::error::Result;
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
 use crate::http::proxy::client as proxy;
-use crate::http::request::Request;
-use crate::http::request::required;
+use crate::http::request::{Request, not_one_of, required};
 use crate::http::request_bodies::{CommandRequest, ParseRequest};
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
@@ -27,7 +27,7 @@ use crate::service::update_spec::UpdateResult;
 use crate::sys::plural::count_of;
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/command", Access::Role(READ), Read, ["db", "batch_rows?", "tx?"], command, BodyKind::lenient::<CommandRequest>()),
+    route!(POST "/api/command", Access::Role(READ), Read, ["db", "batch_rows?", "columns?", "tx?"], command, BodyKind::lenient::<CommandRequest>()),
     route!(POST "/api/parse", Access::Role(READ), Read, ["db"], parse, BodyKind::strict::<ParseRequest>()),
 ];
 
@@ -42,6 +42,12 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = request.query.database()?;
     let CommandRequest { command, params } = request.json()?;
     let text = required(command, "command")?;
+    match request.query.get("columns") {
+        None => {}
+        Some("only") => return describe(app, request, db, text, params.0).boxed().await,
+        Some(other) => return Err(not_one_of("columns", other, "only")),
+    }
+
     let batch = cursors::batch_size(request)?;
     let (result, warnings) = match statements::run(&app.service, &request.context, db, text, params.0, batch).await? {
         Execution::Done { result, warnings } => (result, warnings),
@@ -59,6 +65,18 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
         }
     }?;
     Ok(with_warning(response, result.loses_types, &warnings))
+}
+
+async fn describe(
+    app: &App,
+    request: &Request,
+    db: DatabaseName,
+    text: String,
+    parameters: Vec<Box<RawValue>>,
+) -> Result<Response> {
+    let names = statements::column_names(&app.service, &request.context, db, text, parameters).await?;
+    let columns: Option<Vec<Value>> = names.map(|names| names.iter().map(|name| json!({ "name": name })).collect());
+    Response::json(&json!({ "columns": columns }))
 }
 
 async fn database_command(app: &App, request: &Request, command: &DatabaseCommand) -> Result<Response> {

@@ -26,7 +26,7 @@ use crate::service::import::{self, DryRun, ImportSpec, Mode, RowError};
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/export", Access::Role(READ), Read, ["db", "col", "format?", "filter?", "sort?", "fields?", "typed?", "raw?"], export),
-    route!(POST "/api/import", Access::Role(WRITE), Upload, ["db", "col", "format?", "mode?", "on_error?", "dry_run?", "encoding?", "records?", "delimiter?", "decimal?", "header?", "types?", "key?", "nest?", "arrays?", "trim?", "typed?", "raw?", "detect?"], import, BodyKind::Data),
+    route!(POST "/api/import", Access::Role(WRITE), Upload, ["db", "col", "format?", "mode?", "on_error?", "dry_run?", "encoding?", "records?", "delimiter?", "decimal?", "header?", "types?", "key?", "nest?", "arrays?", "null?", "trim?", "typed?", "raw?", "detect?"], import, BodyKind::Data),
 ];
 
 async fn export(app: &Arc<App>, request: &Request) -> Result<Response> {

@@ -27,6 +27,12 @@ pub enum Column<E = Expression> {
 }
 
 impl<E> Output<E> {
+    /// The names of the columns; `None` if they depend on the documents.
+    pub fn names(&self) -> Option<Vec<&str>> {
+        let Output::Columns(columns) = self else { return None };
+        columns.iter().map(|column| if let Column::Named(name, _) = column { Some(&name[..]) } else { None }).collect()
+    }
+
     pub fn values(&self) -> impl Iterator<Item = &E> {
         let columns = if let Output::Columns(columns) = self { &columns[..] } else { &[] };
         columns.iter().map(|(Column::Named(_, value) | Column::Members(value))| value)

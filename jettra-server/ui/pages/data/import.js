@@ -46,6 +46,7 @@ class Settings {
     header: h("input", { type: "text", id: "import-header", placeholder: "Detect, a line or none" }),
     key: h("input", { type: "text", id: "import-key", placeholder: "Detect, a name or none" }),
     arrays: choice("import-arrays", [DETECT, ["true", "Array elements"], ["false", "Field names"]]),
+    null: h("input", { type: "text", id: "import-null", placeholder: "Such as NA, or a list" }),
   };
   /** @type {Record<string, HTMLSelectElement | HTMLInputElement>} */
   json = {
@@ -62,7 +63,7 @@ class Settings {
   /** @type {HTMLElement} */
   table = h("div", { class: "data-import-settings", hidden: true }, field("Delimiter", this.csv.delimiter),
     field("Decimal separator", this.csv.decimal), field("Header", this.csv.header), field("Key column", this.csv.key),
-    field("Numbered columns", this.csv.arrays));
+    field("Numbered columns", this.csv.arrays), field("Missing values", this.csv.null));
 
   /**
    * Discards the settings of the previous file.

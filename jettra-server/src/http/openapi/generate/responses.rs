@@ -24,6 +24,17 @@ pub enum CommandResponse {
     Size(u64),
     Name(String),
     Flag(bool),
+    Columns {
+        /// The answer to `columns=only`. It is null if the columns depend on the documents.
+        columns: Option<Vec<ResultColumn>>,
+    },
+}
+
+/// A column of a statement's result.
+#[derive(JsonSchema)]
+pub struct ResultColumn {
+    /// The name of the column's field in each row.
+    name: String,
 }
 
 /// The cluster as one node sees it.

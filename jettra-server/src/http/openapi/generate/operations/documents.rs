@@ -4,7 +4,7 @@ use jettra_client::wire::{BatchWritten, BulkSaved, CountAnswer, PlanReport, Save
 use serde_json::{Value, json};
 
 use crate::http::openapi::generate::operation::{Content, Operation, operation};
-use crate::http::openapi::generate::parameters::{POSITION, TRANSACTION, VERSION, flag, name, text};
+use crate::http::openapi::generate::parameters::{POSITION, TRANSACTION, VERSION, choice, flag, name, text};
 use crate::http::openapi::generate::responses::{CommandResponse, Transaction};
 use crate::http::openapi::generate::schemas::{Document, Either, JsonObject};
 use crate::http::request_bodies::{BatchRequest, CommandRequest, ParseRequest, QueryRequest, RestoreVersionRequest};
@@ -89,6 +89,14 @@ pub fn queries() -> Vec<Operation> {
             .headers(&["X-Jettra-Rev", "X-Jettra-Cursor"]),
         operation("POST /api/command", "runCommand", "Run a SQL, JQL or mongosh statement")
             .describe("Changing documents needs the role `writereader`; changing indexes or dropping a collection needs `owner`.")
+            .parameter(
+                choice(
+                    "columns",
+                    &["only"],
+                    "With `only`, the statement is not run. The response is `{\"columns\": [{\"name\": …}, …]}` for the list of a \
+                     `SELECT` or `RETURNING`, and has `null` if the statement does not determine its columns.",
+                ),
+            )
             .body::<CommandRequest>(json!({"command": "SELECT name FROM users WHERE city = ?", "params": ["London"]}))
             .returns::<CommandResponse>(json!([{"name": "Ada"}]))
             .headers(&["X-Jettra-Rev", "X-Jettra-Cursor", "X-Jettra-Warning"]).idempotency_key(true)

@@ -57,6 +57,7 @@ pub fn transfers() -> Vec<Operation> {
             .parameter(flag("nest", true, "CSV: whether dots in column names create nested fields."))
             .parameter(text("records", "data.items", "JSON: the path of the array that contains the documents."))
             .parameter(flag("arrays", true, "CSV: whether columns such as `tags.0` and `tags.1` form an array."))
+            .parameter(text("null", "NA", "CSV: the cells that stand for a missing value, separated by commas."))
             .parameter(flag("trim", false, "CSV: whether spaces around cells are removed."))
             .parameter(flag("typed", false, "CSV: whether the header declares column types, as in a typed export."))
             .parameter(flag("raw", false, "CSV: keep the apostrophe of an escaped formula."))
