@@ -1,12 +1,12 @@
 //! Lists the result of a query: a page at a time for a person, and as a stream for a script.
 
 use std::collections::VecDeque;
-use std::io::{self, BufWriter, IsTerminal, Stdout};
+use std::io::{self, BufWriter, IsTerminal, Write};
 
 use jettra_client::{Document, RowStream};
 
 use crate::failure::Failure;
-use crate::output::{self, Format, Layout, Report, RowKind, RowStyle, RowWriter, pretty};
+use crate::output::{Format, Layout, Output, Report, RowKind, RowStyle, RowWriter, pretty};
 use crate::read_ahead::Source;
 use crate::text::counted;
 
@@ -20,10 +20,10 @@ const MAX_PAGE_BYTES: usize = 1 << 20;
 const SCRIPT_PAGE_ROWS: usize = 1000;
 const OUTPUT_BUFFER_BYTES: usize = 64 << 10;
 
-/// A writer to standard output. Without a format, a program gets NDJSON.
-pub fn stdout_writer(format: Option<Format>, style: RowStyle) -> RowWriter<BufWriter<Stdout>> {
+/// A writer of rows. Without a format, a program gets NDJSON.
+pub fn row_writer(output: &Output, format: Option<Format>, style: RowStyle) -> RowWriter<BufWriter<Output>> {
     let default = if io::stdout().is_terminal() { Format::Table } else { Format::Ndjson };
-    RowWriter::new(BufWriter::with_capacity(OUTPUT_BUFFER_BYTES, io::stdout()), format.unwrap_or(default), style)
+    RowWriter::new(BufWriter::with_capacity(OUTPUT_BUFFER_BYTES, output.clone()), format.unwrap_or(default), style)
 }
 
 /// The part of a result that has not been shown. Dropping it ends the query on the server.
@@ -92,13 +92,18 @@ impl Cursor {
 }
 
 /// Prints all rows in a layout for people.
-pub async fn print_pages(stream: RowStream, mut style: RowStyle, layout: Layout) -> Result<(), Failure> {
+pub async fn print_pages(
+    output: &Output,
+    stream: RowStream,
+    mut style: RowStyle,
+    layout: Layout,
+) -> Result<(), Failure> {
     let mut count = 0;
     let mut print = |page: Vec<String>| {
         let rows: Vec<&str> = page.iter().map(String::as_str).collect();
         adapt_style(&mut style, rows.iter().copied());
         count += rows.len() as u64;
-        output::print_line(&pretty::rows(&rows, style, layout, pretty::output_width()))
+        output.line(&pretty::rows(&rows, style, layout, pretty::output_width()))
     };
 
     let mut page = Vec::new();
@@ -117,20 +122,19 @@ pub async fn print_pages(stream: RowStream, mut style: RowStyle, layout: Layout)
     if !page.is_empty() {
         print(page)?;
     }
-    output::print_line(&format!("({})", counted(count, noun(style))))
+    output.line(&format!("({})", counted(count, noun(style))))
 }
 
-/// Prints all rows in a format for scripts.
-pub async fn print_stream(stream: RowStream, style: RowStyle, format: Option<Format>) -> Result<(), Failure> {
-    let mut writer = stdout_writer(format, style);
+/// Passes all rows to `writer`, and returns it for the caller to finish.
+pub async fn write_rows<W: Write>(mut writer: RowWriter<W>, stream: RowStream) -> Result<RowWriter<W>, Failure> {
     let write = |row: &[u8], must_flush: bool| {
         writer.push(as_text(row)?)?;
         if must_flush { writer.flush() } else { Ok(()) }
     };
 
-    let printed = Source::Rows(stream).for_each(write).await;
-    match printed {
-        Ok(()) => writer.finish(),
+    let written = Source::Rows(stream).for_each(write).await;
+    match written {
+        Ok(()) => Ok(writer),
         Err(failure) => writer.abort().and(Err(failure)),
     }
 }

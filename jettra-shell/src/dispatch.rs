@@ -1,11 +1,12 @@
 //! Runs the command that a statement names, and handles its failure inside a transaction.
 
-use jettra_client::nearest;
+use jettra_client::{ValueModel, nearest};
 
 use crate::commands::{self, Command};
 use crate::failure::Failure;
 use crate::output::{self, Report, pretty};
-use crate::parse::Statement;
+use crate::parameters::IdForm;
+use crate::parse::Word;
 use crate::shell::Shell;
 use crate::text;
 
@@ -22,34 +23,33 @@ impl Shell {
     ///
     /// # Errors
     /// What the command reports, or that there is no such command.
-    pub async fn run(&mut self, statement: &Statement) -> Result<Report, Failure> {
-        let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
-        let ambiguous_line = statement.iter().find_map(|word| word.ambiguous_line.as_deref());
-        if ambiguous_line.is_some() {
+    pub async fn run(&mut self, statement: &[Word]) -> Result<Report, Failure> {
+        if statement.iter().any(|word| word.ambiguous_line.is_some()) {
             self.previous.clear();
-        } else if commands::find(&words).is_none_or(|(command, _)| !NOT_REMEMBERED.contains(&command.name)) {
+        } else if commands::named_by(statement).is_none_or(|(command, _)| !NOT_REMEMBERED.contains(&command.name)) {
             // A confirmation covers one run.
-            let unconfirmed = words.strip_suffix(&["--yes"]).unwrap_or(&words);
-            self.previous = unconfirmed.iter().map(|word| (*word).to_owned()).collect();
+            self.previous = without_confirmation(statement).to_vec();
         }
-        self.run_words(words, ambiguous_line).await
+        self.run_unremembered(statement).await
     }
 
-    /// Runs the words of a statement, unless it has an ambiguous line.
+    /// Runs a statement that `repeat` will not see as the previous one.
     ///
     /// # Errors
     /// As [`Shell::run`].
-    pub async fn run_words(&mut self, mut words: Vec<&str>, ambiguous_line: Option<&str>) -> Result<Report, Failure> {
+    pub async fn run_unremembered(&mut self, typed: &[Word]) -> Result<Report, Failure> {
+        let statement = without_confirmation(typed);
         self.notes.clear();
-        self.is_confirmed = words.pop_if(|last| *last == "--yes").is_some() || self.source_depth > 0;
-        let found = commands::find(&words);
-        let name = found.map_or("", |(command, _)| command.name);
+        self.is_confirmed = statement.len() < typed.len() || self.source_depth > 0;
+
+        let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
+        let name = commands::find(&words).map_or("", |(command, _)| command.name);
         let was_in_transaction = self.transaction.is_some();
-        let result = match (ambiguous_line, found) {
-            (Some(line), _) => Err(ambiguous(line)),
-            (None, Some((command, arguments))) => self.run_command(command, arguments).await,
-            (None, None) => Err(Failure::Message(commands::unknown(&words))),
+        let result = match commands::recognize(statement) {
+            Ok((command, arguments)) => self.run_command(command, arguments).await,
+            Err(failure) => Err(failure),
         };
+
         let fails_transaction = match (&result, name) {
             // Otherwise the statements that were meant for the transaction would be written one by one.
             (Err(_), _) if !was_in_transaction => means_begin(name, &words),
@@ -68,7 +68,7 @@ impl Shell {
         result
     }
 
-    async fn run_command(&mut self, command: &Command, arguments: &[&str]) -> Result<Report, Failure> {
+    async fn run_command(&mut self, command: &Command, arguments: &[Word]) -> Result<Report, Failure> {
         let may_run = AFTER_FAILURE.contains(&command.name) || (self.is_interactive && command.name == "begin");
         if self.is_transaction_failed && !may_run {
             return Err(Failure::Message(
@@ -79,9 +79,18 @@ impl Shell {
             self.close_cursor().await;
         }
 
+        let bound = self.bind(command, arguments).await?;
+        let words = arguments;
+        let arguments: &[&str] = &bound.iter().map(String::as_str).collect::<Vec<_>>();
+
         let mut converted = Vec::new();
-        for position in 0..arguments.len() {
-            converted.push(commands::typed::convert(self, command, arguments, position).await?);
+        for (position, word) in words.iter().enumerate() {
+            let is_text = self.parameters.is_text(word);
+            converted.push(if is_text {
+                None
+            } else {
+                commands::typed::convert(self, command, arguments, position).await?
+            });
         }
         let arguments: Vec<&str> =
             converted.iter().zip(arguments).map(|(json, text)| json.as_deref().unwrap_or(text)).collect();
@@ -96,6 +105,20 @@ impl Shell {
         };
         Ok(Report::Message(text, serde_json::Value::Null))
     }
+
+    async fn bind(&self, command: &Command, arguments: &[Word]) -> Result<Vec<String>, Failure> {
+        let has_typed_id = self.parameters.has_id(command, arguments)
+            && self.outside().database(self.database()?).model().await? == Some(ValueModel::Bson);
+        self.parameters.bind_arguments(command, arguments, if has_typed_id { IdForm::Json } else { IdForm::Text })
+    }
+}
+
+/// A statement without its final `--yes`.
+pub fn without_confirmation(statement: &[Word]) -> &[Word] {
+    match statement {
+        [before @ .., last] if last.text == "--yes" => before,
+        _ => statement,
+    }
 }
 
 /// Whether a statement is `begin`, or a mistyped one.
@@ -105,12 +128,4 @@ fn means_begin(name: &str, words: &[&str]) -> bool {
     let is_mistyped = (resembles(0, "begin") && !words[0].starts_with(['l', 'L']))
         || (resembles(0, "start") && resembles(1, "transaction"));
     name == "begin" || (name.is_empty() && is_mistyped)
-}
-
-fn ambiguous(line: &str) -> Failure {
-    let line: String = line.chars().take(60).collect();
-    Failure::Message(format!(
-        "the line {line:?} could continue the query before it or be a command of its own, so neither was run; end the query with \
-         ';', or join the two lines"
-    ))
 }

@@ -3,6 +3,7 @@
 use std::io;
 
 use jettra_client::{Error, ErrorCode};
+use serde::Serialize;
 
 use crate::text::{self, caret};
 
@@ -23,6 +24,79 @@ pub enum Failure {
     Io(io::Error),
     /// One of the above, with the line of a text in which something is wrong and a caret under the place.
     Located(Box<Failure>, String),
+    /// The failure of a statement in a script.
+    InScript(Box<Failure>, Location),
+    /// A failure whose transaction was rolled back.
+    RolledBack(Box<Failure>),
+    /// A failure after `count` documents were stored, which `effect` describes.
+    Partial { cause: Box<Failure>, count: u64, effect: String },
+}
+
+/// The place of a statement in a script.
+#[derive(Debug, Clone, Serialize)]
+pub struct Location {
+    pub file: String,
+    pub line: u64,
+}
+
+/// The set of exit codes that a caller expects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ExitCodes {
+    Basic,
+    /// Those of `--script`.
+    Detailed,
+    /// The same, for a statement whose transaction can no longer commit.
+    DetailedInFailedTransaction,
+}
+
+/// The failures that a script can tell apart. Each value is an exit code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Class {
+    Other = 1,
+    Unreachable = 3,
+    Denied = 4,
+    NotFound = 5,
+    Conflict = 6,
+    /// The statement had no effect, and may succeed later.
+    NotApplied = 7,
+    UnknownOutcome = 8,
+}
+
+impl Class {
+    pub fn exit_code(self) -> u8 {
+        self as u8
+    }
+
+    fn of(error: &Error, is_rolled_back: bool) -> Class {
+        let (code, details) = match error {
+            _ if error.outcome_unknown() => {
+                return if is_rolled_back { Class::NotApplied } else { Class::UnknownOutcome };
+            }
+            Error::Connect { .. } => return Class::Unreachable,
+            Error::Timeout { .. } | Error::Disconnected { .. } => return Class::NotApplied,
+            Error::Server { code, details, .. } => (code, details),
+            _ => return Class::Other,
+        };
+
+        // An import and a bulk write keep their work up to the error.
+        let is_partial = details.get("count").is_some_and(|count| count != 0) || details.contains_key("result");
+        match code {
+            ErrorCode::Unauthorized | ErrorCode::Forbidden => Class::Denied,
+            // The node of the transaction has restarted.
+            ErrorCode::NotFound if details.contains_key("txID") => Class::NotApplied,
+            ErrorCode::NotFound => Class::NotFound,
+            ErrorCode::Conflict => Class::Conflict,
+            _ if is_partial && !is_rolled_back => Class::Other,
+            ErrorCode::Busy
+            | ErrorCode::NoLeader
+            | ErrorCode::NotLeader
+            | ErrorCode::Unavailable
+            | ErrorCode::Timeout
+            | ErrorCode::QuorumAtRisk
+            | ErrorCode::StorageFull => Class::NotApplied,
+            _ => Class::Other,
+        }
+    }
 }
 
 impl Failure {
@@ -49,19 +123,59 @@ impl Failure {
         Failure::Message(format!("unexpected end of input: {open} is not closed"))
     }
 
-    /// What the program's end tells of it.
-    pub fn exit_code(&self) -> u8 {
-        match self {
-            Failure::Client(Error::Connect { .. }) => 3,
-            Failure::Client(Error::Server { code: ErrorCode::Unauthorized | ErrorCode::Forbidden, .. }) => 4,
-            Failure::Located(failure, _) => failure.exit_code(),
-            _ => 1,
+    /// Adds the place of the statement, unless the failure has one.
+    #[must_use]
+    pub fn at(self, location: Option<Location>) -> Failure {
+        match location {
+            Some(location) if !matches!(self, Failure::InScript(..)) => Failure::InScript(Box::new(self), location),
+            _ => self,
+        }
+    }
+
+    /// This failure and those that it wraps, ending with the cause.
+    pub fn layers(&self) -> impl Iterator<Item = &Failure> {
+        std::iter::successors(Some(self), |failure| match failure {
+            Failure::Located(cause, _)
+            | Failure::InScript(cause, _)
+            | Failure::RolledBack(cause)
+            | Failure::Partial { cause, .. } => Some(&**cause),
+            _ => None,
+        })
+    }
+
+    pub fn cause(&self) -> &Failure {
+        self.layers().last().unwrap_or(self)
+    }
+
+    pub fn class(&self, codes: ExitCodes) -> Class {
+        let is_rolled_back = codes == ExitCodes::DetailedInFailedTransaction
+            || self.layers().any(|layer| matches!(layer, Failure::RolledBack(_)));
+        let is_partial = self.layers().any(|layer| matches!(layer, Failure::Partial { count: 1.., .. }));
+
+        let class = match (self.cause(), codes) {
+            (Failure::Client(Error::Connect { .. }), ExitCodes::Basic) => Class::Unreachable,
+            (Failure::Client(error), ExitCodes::Basic)
+                if matches!(error.code(), Some(ErrorCode::Unauthorized | ErrorCode::Forbidden)) =>
+            {
+                Class::Denied
+            }
+            (_, ExitCodes::Basic) => Class::Other,
+            (Failure::Client(error), _) => Class::of(error, is_rolled_back),
+            (Failure::NotFound(_), _) => Class::NotFound,
+            _ => Class::Other,
+        };
+
+        // These two classes promise that nothing was written.
+        if is_partial && codes != ExitCodes::Basic && matches!(class, Class::Unreachable | Class::NotApplied) {
+            Class::Other
+        } else {
+            class
         }
     }
 
     /// Whether the reader of the output went away, as `head` does when it has enough.
     pub fn is_hang_up(&self) -> bool {
-        matches!(self, Failure::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
+        matches!(self.cause(), Failure::Output(error) if error.kind() == io::ErrorKind::BrokenPipe)
     }
 }
 
@@ -78,7 +192,10 @@ impl std::fmt::Display for Failure {
             Failure::NotFound(said) | Failure::Message(said) => said.clone(),
             Failure::Output(error) => format!("cannot write the output: {error}"),
             Failure::Io(error) => error.to_string(),
-            Failure::Located(failure, _) => return failure.fmt(f),
+            Failure::Partial { cause, effect, .. } => format!("{cause} ({effect})"),
+            Failure::Located(cause, _) | Failure::InScript(cause, _) | Failure::RolledBack(cause) => {
+                return cause.fmt(f);
+            }
         };
         f.write_str(&text::without_credentials(&said))
     }

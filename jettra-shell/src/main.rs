@@ -9,9 +9,12 @@
 //! | `cli` | the command line |
 //! | `migrate` | `jettra-shell migrate`, with the Cargo feature `migrate` |
 //! | `bench` | `jettra-shell bench`, the load generator |
+//! | `lock` | `jettra-shell lock`, which runs a program under a lock |
 //! | `terminal`, `script` | the two sources of statements: an interactive terminal; arguments, files and pipes |
 //! | `repeat` | runs a statement at intervals |
 //! | `dispatch` | runs a statement, and tracks whether it fails a transaction |
+//! | `results` | prints the results and errors of a script |
+//! | `parameters` | binds the values of `--arg` and `--argjson` |
 //! | `parse` | splits input into statements and words |
 //! | `commands` | the command table, with one file per command: usage, help, completion and implementation |
 //! | `shell` | the session state: the client, the current database and the transaction |
@@ -20,6 +23,7 @@
 //! | `language` | the structure and the words of SQL and mongosh text, for completion and suggestions |
 //! | `config` | connection options and `config.toml` |
 //! | `output` | results as tables, JSON or CSV; errors, notes and progress |
+//! | `signals` | Ctrl-C and SIGTERM |
 //! | `failure` | the error type and its exit codes |
 //! | `text` | terminal-safe text, error carets, timestamps and file encodings |
 
@@ -33,32 +37,40 @@ mod cursor;
 mod dispatch;
 mod failure;
 mod language;
+mod lock;
 #[cfg(feature = "migrate")]
 mod migrate;
 mod output;
+mod parameters;
 mod parse;
 mod read_ahead;
 mod repeat;
+mod results;
 mod script;
 mod shell;
+mod signals;
 mod terminal;
 mod text;
 
 use std::io::Write;
 use std::process::ExitCode;
 
-use clap::{CommandFactory, FromArgMatches};
+use clap::error::ErrorKind;
+use clap::{ArgMatches, CommandFactory, FromArgMatches};
+use tokio::runtime::Runtime;
 
 use cli::{Cli, Task, hide_password};
-use failure::Failure;
-use script::first;
-use shell::Shell;
+use failure::{ExitCodes, Failure};
+use parameters::Parameters;
+use script::{Script, first};
+use shell::{Interruption, Shell};
+use signals::Signal;
 
 /// The exit code of a program whose reader went away, as shells count it: 128 and the number of SIGPIPE.
 const HUNG_UP: u8 = 141;
 
 fn main() -> ExitCode {
-    let matches = match Cli::command().try_get_matches() {
+    let matches = match cli::matches() {
         Ok(matches) => matches,
         Err(told) => return tell(&told),
     };
@@ -66,7 +78,7 @@ fn main() -> ExitCode {
         output::note(&hide_password::restart());
     }
     let cli = match Cli::from_arg_matches(&matches) {
-        Ok(cli) => cli.with_short_f_resolved(),
+        Ok(cli) => cli,
         Err(told) => return tell(&told),
     };
     if let Some(Task::Migrate(options)) = &cli.task
@@ -74,13 +86,18 @@ fn main() -> ExitCode {
     {
         output::note(&warning);
     }
+    let parameters = match cli.scripts.parameters() {
+        Ok(parameters) => parameters,
+        Err(message) => return tell(&Cli::command().error(ErrorKind::ValueValidation, message)),
+    };
+
     let format = cli.format();
-    match run(cli) {
+    match run(cli, &matches, parameters) {
         Ok(code) => code.into(),
         Err(failure) if failure.is_hang_up() => HUNG_UP.into(),
         Err(failure) => {
             output::print_error(&failure, format);
-            failure.exit_code().into()
+            failure.class(ExitCodes::Basic).exit_code().into()
         }
     }
 }
@@ -103,12 +120,16 @@ fn tell(told: &clap::Error) -> ExitCode {
 }
 
 /// The exit code.
-fn run(mut cli: Cli) -> Result<u8, Failure> {
+fn run(mut cli: Cli, matches: &ArgMatches, parameters: Parameters) -> Result<u8, Failure> {
     match cli.task.take() {
         Some(Task::Bench(options)) => {
             // One thread: the load is to take as little as it can from the nodes beside it.
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
             return runtime.block_on(bench::run(&options)).map(|succeeded| u8::from(!succeeded));
+        }
+        Some(Task::Lock(options)) => {
+            let settings = cli::settings(&options.connection, options.connection.url.as_deref())?;
+            return runtime()?.block_on(lock::run(&options, settings));
         }
         #[cfg(feature = "migrate")]
         Some(Task::Migrate(options)) => return migrate::run(&options.with_secret_files()?),
@@ -136,30 +157,59 @@ fn run(mut cli: Cli) -> Result<u8, Failure> {
         }
         None => {}
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+
+    let runtime = runtime()?;
     let mut shell = Shell::new(cli.settings()?)?;
-    if cli.command.is_empty() && cli.file.is_none() && terminal::at_terminal() {
-        return terminal::run(&runtime, shell, cli.url().is_some()).map(|()| 0);
+    shell.database.clone_from(&cli.db);
+    shell.parameters = parameters.into();
+
+    let mut scripts = cli.scripts.scripts(matches);
+    let is_interactive =
+        scripts.is_empty() && terminal::at_terminal() && !cli.scripts.script && !cli.scripts.is_atomic();
+    if scripts.is_empty() {
+        scripts.push(Script::StandardInput);
     }
-    runtime.block_on(async {
-        let code = run_scripts(&cli, &mut shell).await?;
-        Ok(first(code, script::end(&shell).await))
-    })
+    shell.reads_standard_input = scripts.iter().any(Script::reads_standard_input);
+
+    let context = runtime.enter();
+    let fatal: &[Signal] = if is_interactive { &[Signal::Terminate] } else { &[Signal::Terminate, Signal::Interrupt] };
+    for signal in fatal.iter().filter(|signal| !signal.is_ignored()) {
+        shell.signals.end_on(*signal)?;
+    }
+    drop(context);
+
+    let code = match is_interactive {
+        true => terminal::run(&runtime, shell, cli.url().is_some()).map(|()| 0),
+        false => runtime.block_on(run_scripts(&cli, &mut shell, &scripts)),
+    };
+
+    // A thread may still wait for input.
+    runtime.shutdown_background();
+    code
 }
 
-/// The commands of `-c`, then those of `-f`; with neither, those of the input.
-async fn run_scripts(cli: &Cli, shell: &mut Shell) -> Result<u8, Failure> {
-    let mut code = 0;
-    for commands in &cli.command {
-        code = first(code, script::run_text(shell, commands, cli.keep_going).await?);
-        if shell.finished || (code != 0 && !cli.keep_going) {
-            return Ok(code);
-        }
-    }
-    let next = match &cli.file {
-        Some(file) if file.as_os_str() != "-" => script::run_file(shell, file, cli.keep_going).await?,
-        None if !cli.command.is_empty() => 0,
-        _ => script::run(shell, std::io::stdin().lock(), cli.keep_going).await?,
+fn runtime() -> std::io::Result<Runtime> {
+    tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()
+}
+
+/// Returns the exit code, unless a signal ends the process.
+async fn run_scripts(cli: &Cli, shell: &mut Shell, scripts: &[Script]) -> Result<u8, Failure> {
+    let result = if cli.scripts.is_atomic() {
+        let fence = cli.scripts.fenced.then(lock::inherited_fence).transpose()?;
+        script::run_atomically(shell, scripts, fence.as_ref()).await.map(|()| 0)
+    } else {
+        script::run(shell, scripts, cli.scripts.keep_going).await
     };
-    Ok(first(code, next))
+
+    let code = match result {
+        Err(failure) if failure.is_hang_up() => HUNG_UP,
+        Err(failure) => shell.report(&failure),
+        Ok(code) => code,
+    };
+    let code = first(code, script::end(shell).await);
+
+    match shell.signals.received() {
+        Some(signal) if shell.interruption != Some(Interruption::EndOfWatch) => signal.end_process(),
+        _ => Ok(code),
+    }
 }

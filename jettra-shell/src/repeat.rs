@@ -5,17 +5,23 @@ use std::time::{Instant, SystemTime};
 
 use jettra_client::Error;
 
+use crate::dispatch::without_confirmation;
 use crate::failure::Failure;
 use crate::output::{self, Report};
+use crate::parse::Word;
 use crate::shell::{Repetition, Shell};
 use crate::text;
 
-/// Returns the exit code of the last run. Ctrl-C cancels the future at the prompt, and ends a script.
+/// Runs the statement that `typed`, a `repeat` command, names. Returns the exit code of the last run.
 ///
 /// # Errors
 /// If the statement fails in a way that waiting cannot fix.
-pub async fn run(shell: &mut Shell, repetition: &Repetition) -> Result<u8, Failure> {
-    let words: Vec<&str> = repetition.words.iter().map(String::as_str).collect();
+pub async fn run(shell: &mut Shell, typed: &[Word], repetition: &Repetition) -> Result<u8, Failure> {
+    let command = without_confirmation(typed);
+    let repeated = if repetition.length == 0 { &shell.previous } else { &command[command.len() - repetition.length..] };
+    let confirmation = &typed[command.len()..];
+    let statement = [repeated, confirmation].concat();
+
     let mut ticks = tokio::time::interval(repetition.interval);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
 
@@ -23,13 +29,13 @@ pub async fn run(shell: &mut Shell, repetition: &Repetition) -> Result<u8, Failu
     for _ in 0..repetition.count.unwrap_or(u64::MAX) {
         ticks.tick().await;
         let began = Instant::now();
-        let result = match shell.run_words(words.clone(), None).await {
+        let result = match shell.run_unremembered(&statement).await {
             Err(failure) if !is_transient(&failure) => return Err(failure),
             result => result,
         };
         debug_assert!(shell.request.is_none(), "commands that run other statements cannot be repeated");
 
-        code = result.as_ref().map_or_else(Failure::exit_code, Report::exit_code);
+        code = result.as_ref().map_or_else(|failure| shell.exit_code(failure), Report::exit_code);
         show(shell, repetition, &result)?;
         if shell.settings.timing {
             output::print_timing(began.elapsed());
@@ -40,8 +46,7 @@ pub async fn run(shell: &mut Shell, repetition: &Repetition) -> Result<u8, Failu
 
 /// Whether the statement may succeed later, such as after an election.
 fn is_transient(failure: &Failure) -> bool {
-    match failure {
-        Failure::Located(failure, _) => is_transient(failure),
+    match failure.cause() {
         Failure::Client(Error::Server { status: 400 | 401 | 403, .. } | Error::InvalidInput { .. }) => false,
         Failure::Client(_) | Failure::NotFound(_) => true,
         _ => false,
@@ -54,10 +59,10 @@ fn show(shell: &Shell, repetition: &Repetition, result: &Result<Report, Failure>
     let redraws = repetition.count.is_none() && std::io::stdout().is_terminal();
     let body = match result {
         Ok(report) if redraws => output::render(report, format)?,
-        Ok(report) => return output::print(report, format),
+        Ok(report) => return shell.print(report),
         Err(failure) if redraws => Some(format!("error: {}", text::plain(&failure.to_string()))),
         Err(failure) => {
-            output::print_error(failure, format);
+            shell.report(failure);
             None
         }
     };

@@ -2,13 +2,18 @@
 
 use std::io::IsTerminal;
 use std::path::PathBuf;
+use std::rc::Rc;
 use std::time::Duration;
 
 use jettra_client::{JettraClient, ReadOptions, RowStream, Tls, Transaction, ValueModel};
 
 use crate::cursor::{self, Cursor};
 use crate::failure::Failure;
-use crate::output::{Format, Header, Layout, Report, RowKind, RowStyle};
+use crate::output::{Format, Header, Layout, Output, Report, RowKind, RowStyle};
+use crate::parameters::Parameters;
+use crate::parse::Statement;
+use crate::results::Columns;
+use crate::signals::Signals;
 use crate::text;
 
 /// What the shell begins with.
@@ -28,6 +33,8 @@ pub struct Settings {
     pub format: Option<Format>,
     /// The layout that was requested by name. [`Shell::layout`] gives the effective one.
     pub layout: Option<Layout>,
+    /// Whether `--script` was given.
+    pub is_script: bool,
     /// Whether the terminal is to have colours.
     pub has_colors: bool,
     /// Whether to tell how long each command took.
@@ -48,12 +55,20 @@ pub enum Request {
 
 /// The arguments of `repeat`.
 pub struct Repetition {
-    /// The words of the statement.
-    pub words: Vec<String>,
+    /// The number of words of the statement, which follows the options. With none, the previous statement is repeated.
+    pub length: usize,
     /// The time from the start of one run to the start of the next.
     pub interval: Duration,
     /// The number of runs; `None` repeats until Ctrl-C.
     pub count: Option<u64>,
+}
+
+/// How a signal has ended a statement. No later statement of the script or line runs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Interruption {
+    /// Ctrl-C has ended a watch, which is a success if no statement follows.
+    EndOfWatch,
+    Cancellation,
 }
 
 /// The state between commands.
@@ -70,8 +85,12 @@ pub struct Shell {
     pub is_interactive: bool,
     /// Whether `--yes` stands behind the command that runs.
     pub is_confirmed: bool,
-    /// The transaction under way, and the client that is within none.
-    pub transaction: Option<(Transaction, JettraClient)>,
+    /// The transaction of `begin`.
+    pub transaction: Option<Transaction>,
+    /// While `client` belongs to a transaction, the client for other requests.
+    outside: Option<JettraClient>,
+    /// Whether a commit was sent, and its outcome is unknown.
+    pub is_commit_unresolved: bool,
     /// The last transaction, if its commit failed with a conflict. The next `begin` counts as its retry.
     pub conflicted: Option<Transaction>,
     /// Whether `begin` failed, or a statement of a script's transaction. Statements are skipped until `commit` or `rollback`.
@@ -89,7 +108,14 @@ pub struct Shell {
     /// The number of files that `source` is running.
     pub source_depth: usize,
     /// The words of the last statement, for `repeat`.
-    pub previous: Vec<String>,
+    pub previous: Statement,
+    pub parameters: Rc<Parameters>,
+    /// The destination of results.
+    pub output: Output,
+    /// Whether statements come from the standard input, so that no command may read it.
+    pub reads_standard_input: bool,
+    pub signals: Signals,
+    pub interruption: Option<Interruption>,
 }
 
 impl Shell {
@@ -100,7 +126,23 @@ impl Shell {
     pub fn new(mut settings: Settings) -> Result<Shell, Failure> {
         settings.url = full_urls(&settings.url);
         let client = client(&settings, settings.timeout)?;
-        Ok(Shell {
+        Ok(Shell::with_client(client, settings))
+    }
+
+    /// A session for one attempt at an atomic script. `client` belongs to its transaction.
+    pub fn for_attempt(&self, client: JettraClient) -> Shell {
+        Shell {
+            database: self.database.clone(),
+            outside: Some(self.client.clone()),
+            parameters: self.parameters.clone(),
+            output: Output::held(),
+            signals: self.signals.clone(),
+            ..Shell::with_client(client, self.settings.clone())
+        }
+    }
+
+    fn with_client(client: JettraClient, settings: Settings) -> Shell {
+        Shell {
             client,
             settings,
             database: None,
@@ -108,6 +150,8 @@ impl Shell {
             is_interactive: false,
             is_confirmed: false,
             transaction: None,
+            outside: None,
+            is_commit_unresolved: false,
             conflicted: None,
             is_transaction_failed: false,
             listed_collections: Default::default(),
@@ -117,7 +161,12 @@ impl Shell {
             wants_editor: false,
             source_depth: 0,
             previous: Vec::new(),
-        })
+            parameters: Rc::default(),
+            output: Output::default(),
+            reads_standard_input: false,
+            signals: Signals::default(),
+            interruption: None,
+        }
     }
 
     /// Whether a person typed the current statement.
@@ -143,7 +192,7 @@ impl Shell {
     ///
     /// # Errors
     /// If the result is broken off, or cannot be written.
-    pub async fn list(&mut self, rows: RowStream, kind: RowKind) -> Result<Report, Failure> {
+    pub async fn list(&mut self, rows: RowStream, kind: RowKind, columns: Columns<'_>) -> Result<Report, Failure> {
         // At the prompt, the format can change between pages.
         let is_typed = if self.is_at_prompt() { self.is_bson().await } else { self.shows_constructors().await };
         let style = RowStyle { kind, is_typed };
@@ -151,11 +200,15 @@ impl Shell {
             return self.show_page(Cursor::new(rows, style)).await;
         }
 
-        let printed = match self.layout() {
-            Some(layout) => cursor::print_pages(rows, style, layout).await,
-            None => cursor::print_stream(rows, style, self.settings.format).await,
-        };
-        printed.map(|()| Report::Nothing)
+        if let Some(layout) = self.layout() {
+            return cursor::print_pages(&self.output, rows, style, layout).await.map(|()| Report::Nothing);
+        }
+
+        let writer = cursor::write_rows(cursor::row_writer(&self.output, self.settings.format, style), rows).await?;
+        if writer.is_empty_csv() && self.prints_only_results() {
+            return self.empty_csv(columns).await;
+        }
+        writer.finish().map(|()| Report::Nothing)
     }
 
     /// Returns the next page of a result, and keeps the rest for `it`.
@@ -193,8 +246,9 @@ impl Shell {
     /// Goes on within a transaction.
     pub fn enter(&mut self, transaction: Transaction) {
         let within = transaction.client().clone();
-        let outside = std::mem::replace(&mut self.client, within);
-        self.transaction = Some((transaction, outside));
+        self.outside = Some(std::mem::replace(&mut self.client, within));
+        self.transaction = Some(transaction);
+        self.is_commit_unresolved = false;
         self.is_transaction_failed = false;
     }
 
@@ -213,9 +267,15 @@ impl Shell {
 
     /// Goes on within none.
     pub fn leave(&mut self) {
-        if let Some((_, outside)) = self.transaction.take() {
+        self.transaction = None;
+        if let Some(outside) = self.outside.take() {
             self.client = outside;
         }
+    }
+
+    /// Whether statements are part of a transaction: that of `begin`, or that of an atomic script.
+    pub fn is_in_transaction(&self) -> bool {
+        self.outside.is_some()
     }
 
     /// The transaction under way.
@@ -223,7 +283,7 @@ impl Shell {
     /// # Errors
     /// If there is none.
     pub fn transaction(&self) -> Result<Transaction, Failure> {
-        let transaction = self.transaction.as_ref().map(|(transaction, _)| transaction.clone());
+        let transaction = self.transaction.clone();
         transaction.ok_or_else(|| Failure::Message("no transaction is in progress; begin one with: begin".into()))
     }
 
@@ -234,7 +294,7 @@ impl Shell {
 
     /// The client for requests that are not part of a transaction.
     pub fn outside(&self) -> &JettraClient {
-        self.transaction.as_ref().map_or(&self.client, |(_, outside)| outside)
+        self.outside.as_ref().unwrap_or(&self.client)
     }
 
     /// Whether values are printed as mongosh text: a person reads the output, and the database has the `bson` model.

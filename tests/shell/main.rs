@@ -30,6 +30,7 @@ mod replay;
 mod report;
 mod routes;
 mod script;
+mod scripting;
 mod sql_names;
 mod sql_reports;
 mod statements;

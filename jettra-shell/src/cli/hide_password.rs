@@ -15,8 +15,8 @@ use crate::config::migration::{MigrateOptions, SOURCE_VARIABLE, TARGET_VARIABLE}
 const VARIABLE: &str = "JETTRA_PASSWORD";
 /// What holds a password, as clap knows it.
 const ARGUMENT: &str = "password";
-/// The short options of the program and of `bench` that take a value.
-const WITH_VALUE: [char; 4] = ['c', 'u', 'p', 'f'];
+/// The short options of the program and its subcommands that take a value.
+const WITH_VALUE: [char; 5] = ['c', 'u', 'p', 'f', 'w'];
 
 /// Whether a password stands among the arguments.
 pub fn is_on_command_line(matches: &ArgMatches) -> bool {
@@ -103,7 +103,11 @@ fn without_password(given: impl Iterator<Item = OsString>) -> (Vec<OsString>, Op
             kept.extend(given);
             break;
         }
-        if text == "--password" {
+        if text == "--arg" || text == "--argjson" {
+            // A name and a value, which may look like an option.
+            kept.push(argument);
+            kept.extend(given.by_ref().take(2));
+        } else if text == "--password" {
             password = given.next();
         } else if let Some(value) = text.strip_prefix("--password=") {
             password = Some(value.into());

@@ -1,18 +1,24 @@
 //! Command-line arguments.
 
 pub mod hide_password;
+mod scripts;
 
-use std::path::PathBuf;
+use std::ffi::OsString;
 use std::sync::LazyLock;
 use std::time::Duration;
 
-use clap::{Parser, Subcommand, ValueEnum};
+use clap::error::ErrorKind;
+use clap::{ArgMatches, CommandFactory, Parser, Subcommand};
 use jettra_client::wire::FEATURE_LEVEL;
 
+use scripts::ScriptOptions;
+
 use crate::bench::BenchOptions;
+use crate::commands::checked_name;
 use crate::config::migration::MigrateOptions;
-use crate::config::{Connections, DEFAULT_URL, Password, TlsFiles};
+use crate::config::{ConnectionOptions, Connections, DEFAULT_URL, TlsFiles};
 use crate::failure::Failure;
+use crate::lock::LockOptions;
 use crate::output::{Format, FormatName};
 use crate::shell::{Settings, credentials};
 
@@ -24,6 +30,11 @@ Exit codes (the first failure determines the code):
   2    invalid arguments
   3    no node is reachable
   4    authentication failed or permission denied
+  5    not found (with --script; otherwise 1)
+  6    conflict, duplicate key or lost lock (with --script)
+  7    not applied because of a temporary failure (with --script)
+  8    a write may or may not have been applied (with --script)
+  130  interrupted by Ctrl-C; 143 by SIGTERM
   141  the output pipe was closed";
 
 static VERSION: LazyLock<String> =
@@ -40,35 +51,12 @@ pub struct Cli {
     #[arg(value_name = "URL")]
     node: Option<String>,
 
-    /// Same as the URL argument
-    #[arg(long, value_name = "URL", env = "JETTRA_URL")]
-    url: Option<String>,
-
-    /// Run these commands, separated by ';', and exit; may be repeated
-    #[arg(short, long, value_name = "COMMANDS")]
-    pub command: Vec<String>,
-
-    /// Run the commands in this file, after any -c commands, and exit; '-' reads standard input
-    #[arg(long, value_name = "FILE")]
-    pub file: Option<PathBuf>,
-
-    /// Same as --file; same as --format if the value names a format and no such file exists
-    #[arg(short = 'f', value_name = "FILE", conflicts_with = "file")]
-    file_or_format: Option<PathBuf>,
-
-    /// User to log in as
-    #[arg(short, long, env = "JETTRA_USER")]
-    user: Option<String>,
-
     #[command(flatten)]
-    password: Password,
+    connection: ConnectionOptions,
 
-    #[command(flatten)]
-    tls: TlsFiles,
-
-    /// Use only the given URLs, and no address that the cluster advertises
-    #[arg(long)]
-    no_discovery: bool,
+    /// Database to use, as with the command `use`
+    #[arg(long, value_name = "NAME", value_parser = database)]
+    pub db: Option<String>,
 
     /// Output format [default: pretty at the prompt; otherwise table, or ndjson for documents if the output is not a terminal]
     #[arg(long, value_enum, overrides_with = "format")]
@@ -82,13 +70,8 @@ pub struct Cli {
     #[arg(long)]
     timing: bool,
 
-    /// Timeout of each command in seconds [default: 5; 30 for queries]
-    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
-    timeout: Option<f64>,
-
-    /// Continue a script after a command fails; the exit code still reports the failure
-    #[arg(short, long)]
-    pub keep_going: bool,
+    #[command(flatten)]
+    pub scripts: ScriptOptions,
 
     /// A subcommand to run instead of shell commands
     #[command(subcommand)]
@@ -118,6 +101,8 @@ pub enum Task {
         /// Copy only this database
         database: Option<String>,
     },
+    /// Run a program while holding a lock that all clients of the cluster share
+    Lock(Box<LockOptions>),
     /// Move the databases of a running MongoDB, or of another JettraDB cluster
     Migrate(Box<MigrateOptions>),
     /// Benchmark a cluster's write and read performance
@@ -125,68 +110,108 @@ pub enum Task {
 }
 
 impl Cli {
-    /// Resolves `-f`, which meant `--format` in the first release and `--file` in the second.
-    #[must_use]
-    pub fn with_short_f_resolved(mut self) -> Self {
-        let Some(path) = self.file_or_format.take() else { return self };
-        let is_file = path.metadata().is_ok_and(|found| !found.is_dir());
-        match path.to_str().and_then(|name| FormatName::from_str(name, false).ok()) {
-            Some(format) if !is_file => self.format = self.format.or(Some(format)),
-            _ => self.file = Some(path),
-        }
-        self
-    }
-
     /// Runs one command on a cluster.
     pub fn run(&mut self, url: String, command: String) {
-        (self.url, self.command) = (Some(url), vec![command]);
+        self.connection.url = Some(url);
+        self.scripts.command = vec![command];
     }
 
     /// How results and errors are printed.
     pub fn format(&self) -> Format {
         match &self.task {
             Some(Task::Bench(options)) => options.format,
-            _ => self.format.map(FormatName::format).unwrap_or_default(),
+            _ => self.format_name().map(FormatName::format).unwrap_or_default(),
         }
+    }
+
+    fn format_name(&self) -> Option<FormatName> {
+        self.format.or_else(|| self.scripts.short_format())
     }
 
     /// The node that was named, if one was.
     pub fn url(&self) -> Option<&str> {
-        self.node.as_deref().or(self.url.as_deref())
+        self.node.as_deref().or(self.connection.url.as_deref())
     }
 
-    /// What the shell begins with.
+    /// The settings that the shell begins with.
     ///
     /// # Errors
-    /// If there is a user but no password, and no terminal to ask for it.
+    /// As [`settings`].
     pub fn settings(&self) -> Result<Settings, Failure> {
-        let timeout = |default: f64| Duration::from_secs_f64(self.timeout.unwrap_or(default));
-        let known = Connections::read()?;
-        let named = known.find(self.url())?.cloned();
-        let url = named.as_ref().map(|named| named.url.as_str()).or(self.url()).unwrap_or(DEFAULT_URL).to_owned();
-        let named = named.unwrap_or_default();
-        // The password there is that of the user there.
-        let is_same = self.user.is_none() || self.user == named.user;
-        let password = self.password.given()?.or(named.password.filter(|_| is_same));
         Ok(Settings {
-            url,
-            credentials: credentials(self.user.as_deref().or(named.user.as_deref()), password)?,
-            tls: self.tls.clone().or(TlsFiles::new(named.cacert, named.cert, named.key)).read()?,
-            allows_discovery: !self.no_discovery,
-            discovery: named.discovery,
             timing: self.timing,
-            format: self.format.map(FormatName::format),
-            layout: self.format.and_then(FormatName::layout),
+            format: self.format_name().map(FormatName::format),
+            layout: self.format_name().and_then(FormatName::layout),
+            is_script: self.scripts.script,
             has_colors: !self.no_color && std::env::var_os("NO_COLOR").is_none_or(|set| set.is_empty()),
-            timeout: timeout(5.0),
-            query_timeout: timeout(30.0),
+            ..settings(&self.connection, self.url())?
         })
     }
 }
 
-fn seconds(text: &str) -> Result<f64, String> {
-    match text.parse::<f64>() {
-        Ok(seconds) if seconds > 0.0 && seconds <= 3600.0 => Ok(seconds),
-        _ => Err("expected a number of seconds greater than 0 and at most 3600".into()),
+/// The settings of a connection to `url`, with the default presentation.
+///
+/// # Errors
+/// If a file cannot be read, or if there is a user but no password, and no terminal to ask for it.
+pub fn settings(options: &ConnectionOptions, url: Option<&str>) -> Result<Settings, Failure> {
+    let timeout = |default: f64| Duration::from_secs_f64(options.timeout.unwrap_or(default));
+    let known = Connections::read()?;
+    let named = known.find(url)?.cloned();
+    let url = named.as_ref().map(|named| named.url.as_str()).or(url).unwrap_or(DEFAULT_URL).to_owned();
+    let named = named.unwrap_or_default();
+
+    // The connection's password belongs to its own user.
+    let is_same_user = options.user.is_none() || options.user == named.user;
+    let password = options.password.given()?.or(named.password.filter(|_| is_same_user));
+    Ok(Settings {
+        url,
+        credentials: credentials(options.user.as_deref().or(named.user.as_deref()), password)?,
+        tls: options.tls.clone().or(TlsFiles::new(named.cacert, named.cert, named.key)).read()?,
+        allows_discovery: !options.no_discovery,
+        discovery: named.discovery,
+        timing: false,
+        format: None,
+        layout: None,
+        is_script: false,
+        has_colors: false,
+        timeout: timeout(5.0),
+        query_timeout: timeout(30.0),
+    })
+}
+
+/// Parses the arguments of this process.
+///
+/// # Errors
+/// The help, the version, or a description of the invalid argument.
+pub fn matches() -> Result<ArgMatches, clap::Error> {
+    let mut arguments: Vec<OsString> = std::env::args_os().collect();
+    let error = match Cli::command().try_get_matches_from(&arguments) {
+        Err(error) if error.use_stderr() => error,
+        other => return other,
+    };
+
+    let Some(position) = arguments.iter().position(|argument| argument == "lock") else { return Err(error) };
+    if position > 1 && arguments[position..].iter().any(|argument| argument == "--") {
+        let message = "lock must be the first argument: jettra-shell lock [--url URL] [OPTIONS] NAME -- COMMAND";
+        return Err(Cli::command().error(ErrorKind::InvalidSubcommand, message));
     }
+
+    // Before the subcommand existed, `lock` could be the name of a connection or a host.
+    let is_connection = || Connections::read().is_ok_and(|known| matches!(known.find(Some("lock")), Ok(Some(_))));
+    if position == 1 && (arguments.len() > 2 || is_connection()) {
+        arguments[1] = "--url=lock".into();
+        let matches = Cli::command().try_get_matches_from(&arguments).ok();
+        let has_script =
+            |matches: &ArgMatches| ["command", "file", "file_or_format"].iter().any(|id| matches.contains_id(id));
+        if let Some(matches) =
+            matches.filter(|matches| !matches.contains_id("node") && (has_script(matches) || is_connection()))
+        {
+            return Ok(matches);
+        }
+    }
+    Err(error)
+}
+
+fn database(name: &str) -> Result<String, String> {
+    checked_name(name).map(str::to_owned).map_err(|failure| failure.to_string())
 }

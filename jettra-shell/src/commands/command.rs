@@ -62,6 +62,8 @@ pub enum Argument {
     Collection,
     /// A field of a collection's documents.
     Field,
+    /// The id of a document.
+    Id,
     /// The id of a member of the cluster.
     Node,
     /// The name of a command.

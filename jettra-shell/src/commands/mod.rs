@@ -16,14 +16,19 @@ mod session;
 pub mod typed;
 mod users;
 
-pub use command::{Argument, Command};
+pub use command::{Argument, Command, checked_name};
 pub use documents::id::constructor_len;
-pub use files::expand_home;
+pub use files::{expand_home, is_standard_input};
 pub use help::group_names;
 use jettra_client::nearest;
 pub use query::fields::sample_paths;
 
+use crate::failure::Failure;
+use crate::parse::Word;
 use crate::text;
+
+/// The usage of `find`, whose options `explain` shares.
+pub const FIND_USAGE: &str = query::find::COMMAND.usage;
 
 /// Every command, as `help` lists them.
 pub const TABLE: &[Command] = &[
@@ -81,6 +86,7 @@ pub const TABLE: &[Command] = &[
     activity::show_index_usage::COMMAND,
     activity::show_slow_queries::COMMAND,
     activity::show_contention::COMMAND,
+    activity::show_locks::COMMAND,
     activity::show_writers::COMMAND,
     activity::show_jobs::COMMAND,
     activity::show_operations::COMMAND,
@@ -139,6 +145,30 @@ pub fn find<'w, 's>(words: &'w [&'s str]) -> Option<(&'static Command, &'w [&'s 
     let named = TABLE.iter().flat_map(|command| command.names().map(move |name| (command, name)));
     let begun = named.filter_map(|(command, name)| Some((command, after(name, words)?)));
     begun.min_by_key(|(_, after)| after.len())
+}
+
+/// Like [`find`], for a parsed statement.
+pub fn named_by(statement: &[Word]) -> Option<(&'static Command, &[Word])> {
+    let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
+    let (command, arguments) = find(&words)?;
+    Some((command, &statement[words.len() - arguments.len()..]))
+}
+
+/// The command that a statement runs, and its arguments.
+///
+/// # Errors
+/// If there is no such command, or the statement has a line that could be a command of its own.
+pub fn recognize(statement: &[Word]) -> Result<(&'static Command, &[Word]), Failure> {
+    if let Some(line) = statement.iter().find_map(|word| word.ambiguous_line.as_deref()) {
+        let line: String = line.chars().take(60).collect();
+        return Err(Failure::Message(format!(
+            "the line {line:?} could continue the query before it or be a command of its own, so neither was run; end the query with \
+             ';', or join the two lines"
+        )));
+    }
+
+    let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
+    named_by(statement).ok_or_else(|| Failure::Message(unknown(&words)))
 }
 
 /// The words after a name, if words begin with it; the name's case does not matter.

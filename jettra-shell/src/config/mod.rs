@@ -6,4 +6,4 @@ mod options;
 pub mod secrets;
 
 pub use connections::{Connections, EXAMPLE};
-pub use options::{DEFAULT_URL, Password, TlsFiles};
+pub use options::{ConnectionOptions, DEFAULT_URL, Password, TlsFiles};

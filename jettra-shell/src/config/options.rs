@@ -1,4 +1,4 @@
-//! The connection options that the shell and `bench` share.
+//! The connection options that the shell and its subcommands share.
 
 use std::path::PathBuf;
 
@@ -11,6 +11,39 @@ use crate::failure::Failure;
 
 /// Where a node is when nothing else is said.
 pub const DEFAULT_URL: &str = "http://localhost:8080";
+
+/// The cluster, and how to connect to it.
+#[derive(Debug, Args)]
+pub struct ConnectionOptions {
+    /// Node URL, comma-separated list of URLs, or connection name
+    #[arg(long, value_name = "URL", env = "JETTRA_URL")]
+    pub url: Option<String>,
+
+    /// User to log in as
+    #[arg(short, long, env = "JETTRA_USER")]
+    pub user: Option<String>,
+
+    #[command(flatten)]
+    pub password: Password,
+
+    #[command(flatten)]
+    pub tls: TlsFiles,
+
+    /// Use only the given URLs, and no address that the cluster advertises
+    #[arg(long)]
+    pub no_discovery: bool,
+
+    /// Timeout of each command in seconds [default: 5; 30 for queries]
+    #[arg(long, value_name = "SECONDS", value_parser = seconds)]
+    pub timeout: Option<f64>,
+}
+
+fn seconds(text: &str) -> Result<f64, String> {
+    match text.parse::<f64>() {
+        Ok(seconds) if seconds > 0.0 && seconds <= 3600.0 => Ok(seconds),
+        _ => Err("expected a number of seconds greater than 0 and at most 3600".into()),
+    }
+}
 
 /// Whom to believe by https, and what to show.
 #[derive(Debug, Clone, Default, Args)]

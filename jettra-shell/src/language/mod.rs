@@ -4,6 +4,7 @@
 
 pub mod inspect;
 pub mod mongosh;
+pub mod projection;
 pub mod sql;
 pub mod vocabulary;
 

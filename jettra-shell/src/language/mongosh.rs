@@ -83,8 +83,10 @@ impl Role {
             (Facets, _) | (Options, "pipeline") => Stage,
             (Group, _) if key != "_id" => Accumulator,
             (Stage | Group | Accumulator | Output | Expression | Paths, _) | (Options, "let") => Expression,
-            (Options, "filter" | "query" | "validator" | "partialFilterExpression") => Filter,
-            (Options, "update") => Update,
+            (Options, "filter" | "query" | "q" | "arrayFilters" | "validator" | "partialFilterExpression") => Filter,
+            (Options, "update" | "u") => Update,
+            // `aggregate` also takes its stages as separate arguments.
+            (Options, _) if key.starts_with('$') => Stage.of_member(key),
             _ => Options,
         }
     }

@@ -56,6 +56,11 @@ pub fn write(out: &mut impl Write, rows: &Spool, format: Format) -> Result<(), F
     writer.flush().map_err(Failure::Output)
 }
 
+/// A header line, without its end.
+pub fn header(names: &[String], format: Format) -> String {
+    values(names.iter().map(|name| text_cell(name, format)).collect(), Vec::new())
+}
+
 /// Keeps the kind of an I/O error, since a closed pipe has its own exit code.
 fn failed(error: csv::Error) -> Failure {
     match error.kind() {

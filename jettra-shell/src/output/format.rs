@@ -16,6 +16,8 @@ pub enum Format {
     Csv,
     /// Like `csv`, but formulas and control characters are not escaped.
     CsvRaw,
+    #[value(skip)]
+    Value,
 }
 
 /// The column names of a table.
@@ -24,7 +26,11 @@ pub type Header = &'static [&'static str];
 impl Format {
     /// Selects `csv` for the CSV formats, whose column names scripts depend on, and `table` otherwise.
     pub fn header(self, table: Header, csv: Header) -> Header {
-        if matches!(self, Format::Csv | Format::CsvRaw) { csv } else { table }
+        if self.is_csv() { csv } else { table }
+    }
+
+    pub fn is_csv(self) -> bool {
+        matches!(self, Format::Csv | Format::CsvRaw)
     }
 }
 
@@ -52,6 +58,8 @@ pub enum FormatName {
     Csv,
     /// Like `csv`, but formulas and control characters are not escaped.
     CsvRaw,
+    /// Bare values without names or quotes, one row per line.
+    Value,
     /// The interactive default: tables that fit the terminal, and nested documents indented.
     Pretty,
     /// Like `pretty`, but every row is an indented document with complete values.
@@ -67,6 +75,7 @@ impl FormatName {
             FormatName::Ndjson => Format::Ndjson,
             FormatName::Csv => Format::Csv,
             FormatName::CsvRaw => Format::CsvRaw,
+            FormatName::Value => Format::Value,
         }
     }
 

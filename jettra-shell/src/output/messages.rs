@@ -4,35 +4,65 @@ use std::io::{self, IsTerminal, Write};
 use std::time::Duration;
 
 use jettra_client::Error;
-use serde_json::{Map, json};
+use serde_json::{Map, Value, json};
 
 use super::format::Format;
-use crate::failure::Failure;
+use crate::failure::{Class, ExitCodes, Failure, Location};
 use crate::text;
 
-/// Tells what failed, on the standard error.
+/// Prints an error with the codes that every caller knows.
 pub fn print_error(failure: &Failure, format: Format) {
-    let (failure, place) = match failure {
-        Failure::Located(failure, place) => (&**failure, format!("\n{place}")),
-        failure => (failure, String::new()),
-    };
-    let text = match format {
-        Format::Table | Format::Csv | Format::CsvRaw => format!("error: {}{place}", text::plain(&failure.to_string())),
-        Format::Json | Format::Ndjson => {
-            let (code, details) = match failure {
-                Failure::Client(Error::Server { code, details, .. }) => (code.as_str(), details.clone()),
-                Failure::Client(_) => ("client", Map::new()),
-                Failure::NotFound(_) => ("not_found", Map::new()),
-                _ => ("shell", Map::new()),
-            };
-            let mut error = json!({"code": code, "message": failure.to_string()});
-            if let Some(error) = error.as_object_mut() {
-                error.extend(details);
+    print_failure(failure, format, ExitCodes::Basic);
+}
+
+/// Prints an error: as a JSON object in the JSON formats, and otherwise as text.
+pub fn print_failure(failure: &Failure, format: Format, codes: ExitCodes) {
+    if matches!(format, Format::Json | Format::Ndjson) {
+        return print_progress(&json!({ "error": error_object(failure, codes) }).to_string());
+    }
+
+    let mut lines = Vec::new();
+    for layer in failure.layers() {
+        match layer {
+            Failure::Located(_, excerpt) => lines.push(excerpt.clone()),
+            Failure::InScript(_, Location { file, line }) => {
+                lines.push(format!("note: in {}, line {line}", text::plain(file)))
             }
-            json!({ "error": error }).to_string()
+            Failure::RolledBack(_) => {
+                lines.push("note: the transaction was rolled back, so nothing was written".into())
+            }
+            _ => {}
         }
+    }
+    lines.push(format!("error: {}", text::plain(&failure.to_string())));
+    lines.reverse();
+    print_progress(&lines.join("\n"));
+}
+
+fn error_object(failure: &Failure, codes: ExitCodes) -> Map<String, Value> {
+    let class = (codes != ExitCodes::Basic).then(|| failure.class(codes));
+    let code = match (failure.cause(), class) {
+        (_, Some(Class::UnknownOutcome)) => "outcome_unknown",
+        (Failure::Client(Error::Server { code, .. }), _) => code.as_str(),
+        (_, Some(Class::Unreachable)) => "unreachable",
+        (_, Some(Class::NotApplied)) => "not_applied",
+        (Failure::Client(_), _) => "client",
+        (Failure::NotFound(_), _) => "not_found",
+        _ => "shell",
     };
-    print_progress(&text);
+
+    let mut error = Map::new();
+    error.insert("code".into(), code.into());
+    error.insert("message".into(), failure.to_string().into());
+    for layer in failure.layers() {
+        match layer {
+            Failure::Client(Error::Server { details, .. }) => error.extend(details.clone()),
+            Failure::InScript(_, location) => drop(error.insert("script".into(), json!(location))),
+            Failure::Partial { count, .. } => drop(error.insert("count".into(), json!(count))),
+            _ => {}
+        }
+    }
+    error
 }
 
 /// Tells something beside the result, on the standard error.

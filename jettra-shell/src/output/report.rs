@@ -5,12 +5,16 @@ use std::io::{self, IsTerminal, Write};
 use jettra_client::Document;
 use serde_json::{Value, json};
 
+use super::bare;
 use super::csv::{text_cell, values};
+use super::destination::Output;
 use super::format::Format;
 use super::row_style::{RowKind, RowStyle};
 use super::table::table;
 use crate::failure::Failure;
 use crate::text;
+
+const DOCUMENTS: RowStyle = RowStyle { kind: RowKind::Documents, is_typed: false };
 
 /// The result of a command.
 #[derive(Debug)]
@@ -21,6 +25,10 @@ pub enum Report {
     ClearScreen,
     /// A sentence, and the same as JSON.
     Message(String, Value),
+    /// The same, of a change that the command has made.
+    Confirmation(String, Value),
+    /// The same, of a change to the session or its transaction.
+    SessionChange(String, Value),
     /// The same, of something that is wrong: a script takes it for a failure.
     Problem(String, Value),
     /// Rows under a header, and the same as JSON.
@@ -37,9 +45,9 @@ impl Report {
         u8::from(matches!(self, Report::Problem(..)))
     }
 
-    /// A sentence whose JSON is only a status.
+    /// A confirmation whose JSON is only a status.
     pub fn status(said: impl Into<String>, status: &str) -> Report {
-        Report::Message(said.into(), json!({"status": status}))
+        Report::Confirmation(said.into(), json!({"status": status}))
     }
 }
 
@@ -48,11 +56,19 @@ impl Report {
 /// # Errors
 /// [`Failure::Output`] if the output is closed, or full.
 pub fn print(report: &Report, format: Format) -> Result<(), Failure> {
+    print_to(&Output::default(), report, format)
+}
+
+/// Like [`print`], to any output.
+///
+/// # Errors
+/// As [`print`].
+pub fn print_to(output: &Output, report: &Report, format: Format) -> Result<(), Failure> {
     if matches!(report, Report::ClearScreen) {
         // Moves the cursor to the corner, and erases the screen and the scrollback.
         return writeln!(io::stdout(), "\x1b[H\x1b[2J\x1b[3J").map_err(Failure::Output);
     }
-    render(report, format)?.map_or(Ok(()), |text| print_line(&text))
+    render(report, format)?.map_or(Ok(()), |text| output.line(&text))
 }
 
 /// Prints a result over the one before; where nobody looks at it, behind that.
@@ -75,9 +91,7 @@ pub fn print_in_place(report: &Report, format: Format) -> Result<(), Failure> {
 /// # Errors
 /// [`Failure::Output`] if the output is closed, or full.
 pub fn print_line(line: &str) -> Result<(), Failure> {
-    let mut out = io::stdout().lock();
-    let line = if out.is_terminal() { &text::plain_lines(line) } else { line };
-    writeln!(out, "{line}").and_then(|()| out.flush()).map_err(Failure::Output)
+    Output::default().line(line)
 }
 
 /// When something was written; what a transaction holds has no revision yet.
@@ -85,32 +99,45 @@ pub fn written_at(rev: u64) -> String {
     if rev == 0 { "in the transaction".to_owned() } else { format!("at revision {rev}") }
 }
 
-/// A result as text; nothing where there is nothing to say.
+/// A result as text, or `None` if it has no line.
 pub fn render(report: &Report, format: Format) -> Result<Option<String>, Failure> {
-    Ok(Some(match (report, format) {
-        (Report::Nothing | Report::ClearScreen, _) => return Ok(None),
-        (Report::Page(text), _) => text.clone(),
-        (Report::Message(said, _) | Report::Problem(said, _), Format::Table) => said.clone(),
-        (Report::Message(_, json) | Report::Problem(_, json) | Report::Table { json, .. }, Format::Json)
-        | (Report::Message(_, json) | Report::Problem(_, json), Format::Ndjson) => text::compact(&json.to_string()),
-        (Report::Table { json, .. }, Format::Ndjson) => {
-            let values = json.as_array().map_or(std::slice::from_ref(json), Vec::as_slice);
-            return Ok(lines(values.iter().map(|value| text::compact(&value.to_string()))));
-        }
-        (Report::Message(said, _) | Report::Problem(said, _), Format::Csv | Format::CsvRaw) => said.clone(),
-        (Report::Table { header, rows, .. }, Format::Csv | Format::CsvRaw) => {
+    match report {
+        Report::Nothing | Report::ClearScreen => Ok(None),
+        Report::Page(text) => Ok(Some(text.clone())),
+        Report::Message(sentence, json)
+        | Report::Confirmation(sentence, json)
+        | Report::SessionChange(sentence, json)
+        | Report::Problem(sentence, json) => Ok(match format {
+            Format::Table | Format::Csv | Format::CsvRaw => Some(sentence.clone()),
+            Format::Json | Format::Ndjson => Some(text::compact(&json.to_string())),
+            Format::Value => lines(elements(json).iter().map(|value| bare::row(&value.to_string(), DOCUMENTS))),
+        }),
+        Report::Table { header, rows, json } => Ok(render_table(header, rows, json, format)),
+        Report::Document(document) => match format {
+            Format::Table => Ok(Some(text::indented(document.as_str()))),
+            Format::Json | Format::Ndjson => Ok(Some(text::compact(document.as_str()))),
+            Format::Csv | Format::CsvRaw | Format::Value => DOCUMENTS.render([document.as_str()], format).map(Some),
+        },
+    }
+}
+
+fn render_table(header: &[&str], rows: &[Vec<String>], json: &Value, format: Format) -> Option<String> {
+    match format {
+        Format::Table => Some(table(header, rows)),
+        Format::Json => Some(text::compact(&json.to_string())),
+        Format::Ndjson => lines(elements(json).iter().map(|value| text::compact(&value.to_string()))),
+        Format::Value => lines(rows.iter().map(|row| bare::cells(row.iter().cloned()))),
+        Format::Csv | Format::CsvRaw => {
             // These cells have no types, and a negative number is not a formula.
             let cell = |cell: &String| if cell.parse::<f64>().is_ok() { cell.clone() } else { text_cell(cell, format) };
             let rows = rows.iter().map(|row| row.iter().map(cell).collect()).collect();
-            values(header.iter().map(|name| (*name).to_owned()).collect(), rows)
+            Some(values(header.iter().map(|name| (*name).to_owned()).collect(), rows))
         }
-        (Report::Document(document), Format::Csv | Format::CsvRaw) => {
-            RowStyle { kind: RowKind::Documents, is_typed: false }.render([document.as_str()], format)?
-        }
-        (Report::Table { header, rows, .. }, Format::Table) => table(header, rows),
-        (Report::Document(document), Format::Table) => text::indented(document.as_str()),
-        (Report::Document(document), Format::Json | Format::Ndjson) => text::compact(document.as_str()),
-    }))
+    }
+}
+
+fn elements(json: &Value) -> &[Value] {
+    json.as_array().map_or(std::slice::from_ref(json), Vec::as_slice)
 }
 
 /// Nothing where there is no line.

@@ -5,7 +5,7 @@ use std::io::Write;
 use super::format::Format;
 use super::row_style::RowStyle;
 use super::spool::Spool;
-use super::{csv, rows};
+use super::{bare, csv, rows};
 use crate::failure::Failure;
 use crate::text;
 
@@ -30,12 +30,18 @@ impl<W: Write> RowWriter<W> {
         let written = match self.format {
             Format::Table | Format::Csv | Format::CsvRaw => return self.spool.push(row),
             Format::Ndjson => writeln!(self.out, "{}", text::compact(row)),
+            Format::Value => writeln!(self.out, "{}", bare::row(row, self.style)),
             Format::Json => {
                 let separator = if std::mem::replace(&mut self.is_array_open, true) { ',' } else { '[' };
                 write!(self.out, "{separator}{}", text::compact(row))
             }
         };
         written.map_err(Failure::Output)
+    }
+
+    /// Whether this is a CSV result without rows, whose header is therefore unknown.
+    pub fn is_empty_csv(&self) -> bool {
+        self.format.is_csv() && self.spool.count() == 0
     }
 
     /// Passes the rows written so far to the reader.
@@ -46,7 +52,7 @@ impl<W: Write> RowWriter<W> {
     /// Ends a complete result.
     pub fn finish(mut self) -> Result<(), Failure> {
         match self.format {
-            Format::Ndjson => {}
+            Format::Ndjson | Format::Value => {}
             Format::Json => rows::line(&mut self.out, if self.is_array_open { "]" } else { "[]" })?,
             Format::Csv | Format::CsvRaw => csv::write(&mut self.out, &self.spool, self.format)?,
             Format::Table => rows::write(&mut self.out, &self.spool, self.style)?,

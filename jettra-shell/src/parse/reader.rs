@@ -86,6 +86,9 @@ pub struct Reader {
     dropped: usize,
     /// Where the current statement starts in `buffer`.
     start: usize,
+    /// The number of line feeds in the input before `counted`, an offset in `buffer`.
+    line_feeds: u64,
+    counted: usize,
     scan: Option<Scan>,
     /// `repeat` and its options, if they precede the current statement.
     prefix: Statement,
@@ -102,6 +105,8 @@ enum Scan {
 impl Reader {
     /// Reads the next piece of the input.
     pub fn push(&mut self, piece: &str) {
+        self.count_lines();
+        self.counted = 0;
         self.buffer.drain(..self.start);
         self.dropped += std::mem::take(&mut self.start);
         let before = self.buffer.len();
@@ -120,6 +125,11 @@ impl Reader {
     /// The length of the statement that has not ended yet, in bytes.
     pub fn pending(&self) -> usize {
         self.buffer.len() - self.start
+    }
+
+    /// Whether any text of a further statement has been read.
+    pub fn has_started_statement(&self) -> bool {
+        !self.buffer[self.start..].trim().is_empty()
     }
 
     /// Ends the input.
@@ -210,9 +220,16 @@ impl Reader {
         self.start = end;
     }
 
+    fn count_lines(&mut self) {
+        self.line_feeds += self.buffer[self.counted..self.start].matches('\n').count() as u64;
+        self.counted = self.start;
+    }
+
     /// Converts offsets in the current statement to offsets in the input.
-    fn placed(&self, mut words: Statement) -> Statement {
+    fn placed(&mut self, mut words: Statement) -> Statement {
+        self.count_lines();
         for word in &mut words {
+            word.line = self.line_feeds + 1;
             word.start += self.dropped + self.start;
             word.end += self.dropped + self.start;
         }

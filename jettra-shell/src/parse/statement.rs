@@ -10,6 +10,8 @@ pub struct Word {
     pub text: String,
     /// In a query, a line that could also be a command of its own. Such a query must not run.
     pub ambiguous_line: Option<String>,
+    /// The line of the input in which its statement begins, from 1.
+    pub line: u64,
     /// Where it begins in the input, bytes.
     pub(super) start: usize,
     /// Where it ends.
@@ -33,7 +35,7 @@ pub enum Kind {
 
 impl Word {
     pub(super) fn new(text: String, (start, end): (usize, usize), kind: Kind) -> Word {
-        Word { text, ambiguous_line: None, start, end, kind }
+        Word { text, ambiguous_line: None, line: 1, start, end, kind }
     }
 
     /// Whether it is a text of a query language.

@@ -2,7 +2,6 @@
 
 use std::io::{self, IsTerminal, Write};
 use std::path::Path;
-use std::task::Poll;
 
 use rustyline::error::ReadlineError;
 use rustyline::history::DefaultHistory;
@@ -11,13 +10,12 @@ use tokio::runtime::Runtime;
 
 use super::helper::LineHelper;
 use super::history;
-use crate::commands;
 use crate::failure::Failure;
-use crate::language::inspect;
 use crate::output;
-use crate::parse::{self, Statement};
+use crate::parse;
 use crate::script;
 use crate::shell::Shell;
+use crate::signals::Signal;
 use crate::text;
 
 /// How many lines the history keeps.
@@ -47,10 +45,10 @@ pub fn run(runtime: &Runtime, mut shell: Shell, connect: bool) -> Result<(), Fai
     }
     greet();
     shell.is_interactive = true;
+    runtime.block_on(async { shell.signals.cancel_on_interrupt() })?;
     if connect {
-        for statement in &parse::read(&format!("connect '{}'", shell.settings.url)).statements {
-            step(runtime, &mut shell, statement)?;
-        }
+        let command = format!("connect '{}'", shell.settings.url);
+        line(runtime, &mut shell, &command)?;
     }
     let mut before = String::new();
     let mut asked = NodeStatus::default();
@@ -61,6 +59,7 @@ pub fn run(runtime: &Runtime, mut shell: Shell, connect: bool) -> Result<(), Fai
         }
 
         let input = if std::mem::take(&mut shell.wants_editor) {
+            let _cleanup = runtime.block_on(shell.signals.cleanup());
             match edited(&before) {
                 Ok(text) => Ok(text),
                 Err(failure) => {
@@ -92,8 +91,14 @@ pub fn run(runtime: &Runtime, mut shell: Shell, connect: bool) -> Result<(), Fai
             Err(error) => return Err(broken(error)),
         }
     }
-    runtime.block_on(shell.close_cursor());
+    runtime.block_on(leave(&mut shell));
     Ok(())
+}
+
+/// Ends the query and the transaction that the session has open on the node.
+async fn leave(shell: &mut Shell) {
+    shell.close_cursor().await;
+    script::end(shell).await;
 }
 
 /// Lets a person write in an editor, beginning with `text`: in a file that nobody else reads, and that goes.
@@ -131,7 +136,7 @@ fn forget_typed_ahead() {
 #[cfg(not(unix))]
 fn forget_typed_ahead() {}
 
-/// Runs the statements of a line, up to one that fails.
+/// Runs the statements of a line, until one fails or Ctrl-C is pressed.
 fn line(runtime: &Runtime, shell: &mut Shell, typed: &str) -> Result<(), Failure> {
     let read = parse::read(typed);
     // Only text from the editor can end like this.
@@ -139,58 +144,20 @@ fn line(runtime: &Runtime, shell: &mut Shell, typed: &str) -> Result<(), Failure
         output::print_error(&Failure::not_closed(open), shell.settings.format.unwrap_or_default());
         return Ok(());
     }
+
+    shell.signals.forget_interrupt();
     for statement in &read.statements {
-        if shell.finished || !step(runtime, shell, statement)? {
+        let code = runtime.block_on(script::step(shell, statement, None, false))?;
+        if shell.interruption.take().is_some() || shell.finished || code != 0 {
             break;
         }
     }
-    Ok(())
-}
 
-/// Runs one statement until it is done or Ctrl-C is pressed. Returns whether it succeeded.
-fn step(runtime: &Runtime, shell: &mut Shell, statement: &Statement) -> Result<bool, Failure> {
-    let format = shell.settings.format.unwrap_or_default();
-    let result = runtime.block_on(async {
-        let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
-        // Polled once before the command begins: from then on Ctrl-C ends the command and not the program.
-        if std::future::poll_fn(|context| Poll::Ready(interrupted.as_mut().poll(context).is_ready())).await {
-            return Err(Failure::Message("cancelled".into()));
-        }
-        tokio::select! {
-            // First, since a command may take Ctrl-C for its own end.
-            biased;
-            result = script::step(shell, statement, false) => result,
-            interrupted = &mut interrupted => {
-                interrupted?;
-                shell.close_cursor().await;
-                interruption(statement).map_or(Ok(0), |message| Err(Failure::Message(message.into())))
-            }
-        }
-    });
-
-    // A file that was cancelled has run only a part of its transaction.
-    let was_in_file = std::mem::take(&mut shell.source_depth) > 0;
-    shell.is_transaction_failed |= was_in_file && shell.transaction.is_some();
-    match result {
-        Ok(code) => Ok(code == 0),
-        Err(Failure::Output(error)) => Err(Failure::Output(error)),
-        Err(failure) => {
-            output::print_error(&failure, format);
-            Ok(false)
-        }
+    if shell.signals.received() == Some(Signal::Terminate) {
+        runtime.block_on(leave(shell));
+        Signal::Terminate.end_process();
     }
-}
-
-/// The error for a statement that Ctrl-C has ended; `None` if that is its normal end.
-fn interruption(statement: &Statement) -> Option<&'static str> {
-    let words: Vec<&str> = statement.iter().map(|word| word.text.as_str()).collect();
-    let (command, arguments) = commands::find(&words)?;
-    let is_query = match (command.name, arguments) {
-        ("repeat" | "watch" | "tail" | "show changes", _) | ("cluster status", ["--watch"]) => return None,
-        ("sql", [query]) => inspect::is_select(query) || inspect::methods(query).contains(&"find"),
-        (name, _) => matches!(name, "find" | "count" | "it" | "describe" | "explain" | "cluster report"),
-    };
-    Some(if is_query { "cancelled" } else { "cancelled; a write in progress may still have been applied" })
+    Ok(())
 }
 
 /// The node that the shell asks.

@@ -36,5 +36,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         made.bytes,
         made.file
     );
-    Ok(Report::Message(said, json!(made)))
+    Ok(Report::Confirmation(said, json!(made)))
 }

@@ -34,6 +34,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let part = format!("{path}.{file}.part");
     let tell = transferred("received", 0);
     let mut attempts = 0;
+
+    // After a signal, the partial file stays so that the next run can resume.
     let bytes = loop {
         let failed = |error| file_error(&part, &error);
         let mut out = File::options().create(true).append(true).open(&part).map_err(failed)?;
@@ -62,7 +64,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         }
     };
     std::fs::rename(&part, path).map_err(|error| file_error(path, &error))?;
-    Ok(Report::Message(
+    Ok(Report::Confirmation(
         format!("Wrote {} to {}", text::counted(bytes, "byte"), text::plain(path)),
         json!({"file": path, "bytes": bytes}),
     ))

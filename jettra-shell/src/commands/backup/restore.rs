@@ -81,7 +81,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         said += &format!("\n{} could not be restored:", counted(failed, "file"));
         done.errors.iter().for_each(|error| said += &format!("\n  {}", text::plain(error)));
     }
-    Ok(Report::Message(said, json!(done)))
+    Ok(Report::Confirmation(said, json!(done)))
 }
 
 /// The archive that the first argument names, unless it names a backup file.

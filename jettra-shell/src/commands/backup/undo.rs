@@ -57,7 +57,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let done = report.restored;
     let mut message = format!("Restored {} as {}", counted(done.documents, "document"), text::plain(&undo.name));
     done.errors.iter().for_each(|error| message += &format!("\n  skipped {}", text::plain(error)));
-    Ok(Report::Message(message, json!(done)))
+    Ok(Report::Confirmation(message, json!(done)))
 }
 
 #[cfg(test)]

@@ -26,5 +26,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Ok(plan);
     }
     let answer = shell.client.demote(node).await?;
-    Ok(Report::Message(format!("Demoted {}", text::plain(node)), json!(answer)))
+    Ok(Report::Confirmation(format!("Demoted {}", text::plain(node)), json!(answer)))
 }

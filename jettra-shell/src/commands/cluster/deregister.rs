@@ -29,5 +29,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let options = if force { MembershipOptions::new().force() } else { MembershipOptions::new() };
     let answer = shell.client.deregister_with(node, &options).await?;
     let said = format!("Deregistered {}", text::plain(node));
-    Ok(Report::Message(said, json!(answer)))
+    Ok(Report::Confirmation(said, json!(answer)))
 }

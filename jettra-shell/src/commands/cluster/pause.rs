@@ -26,5 +26,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Ok(plan);
     }
     let answer = shell.client.pause(node).await?;
-    Ok(Report::Message(format!("Paused {}", text::plain(node)), json!(answer)))
+    Ok(Report::Confirmation(format!("Paused {}", text::plain(node)), json!(answer)))
 }

@@ -33,5 +33,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         ),
         _ => format!("Promoted {}", text::plain(node)),
     };
-    Ok(Report::Message(said, json!(answer)))
+    Ok(Report::Confirmation(said, json!(answer)))
 }

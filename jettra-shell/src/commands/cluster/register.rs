@@ -64,12 +64,12 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         let what = format!("{} is joining", text::plain(node));
         let look = async || progress_of(client, node).await.ok()?.map(|seen| Progress::Fraction(seen.entries, seen.of));
         with_progress(what, caught_up, look).await?;
-        return Ok(Report::Message(format!("Registered {}", text::plain(node)), json!(answer)));
+        return Ok(Report::Confirmation(format!("Registered {}", text::plain(node)), json!(answer)));
     }
     let said = match answer.status.as_str() {
         "registered" => format!("Registered {}", text::plain(node)),
         "joining" => format!("{} is joining; check its progress with: cluster status", text::plain(node)),
         other => format!("{}: {}", text::plain(node), text::plain(other)),
     };
-    Ok(Report::Message(said, json!(answer)))
+    Ok(Report::Confirmation(said, json!(answer)))
 }

@@ -45,12 +45,12 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         "shellVersion": env!("CARGO_PKG_VERSION"),
         "nodes": nodes,
     });
-    save_bytes(format!("{file:#}\n").as_bytes(), &path)?;
+    save_bytes(format!("{file:#}\n").as_bytes(), &path, &shell.signals).await?;
 
     let mut lines: Vec<String> = nodes.iter().map(|node| text::plain(&outcome(node))).collect();
     lines.push(format!("Wrote {}\n{CONTENTS}", text::plain(&path)));
     let outcomes: Vec<Value> = nodes.iter().map(|node| json!({"node": node.node, "errors": node.errors})).collect();
-    Ok(Report::Message(lines.join("\n"), json!({"file": path, "nodes": outcomes})))
+    Ok(Report::Confirmation(lines.join("\n"), json!({"file": path, "nodes": outcomes})))
 }
 
 fn default_name(time: &str) -> String {

@@ -26,5 +26,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Ok(plan);
     }
     let answer = shell.client.resume(node).await?;
-    Ok(Report::Message(format!("Resumed {}", text::plain(node)), json!(answer)))
+    Ok(Report::Confirmation(format!("Resumed {}", text::plain(node)), json!(answer)))
 }

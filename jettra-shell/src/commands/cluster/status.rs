@@ -31,20 +31,13 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         ["--watch"] => {}
         _ => return Err(Failure::Usage(COMMAND.usage)),
     }
-    let mut interrupted = std::pin::pin!(tokio::signal::ctrl_c());
     let mut tick = tokio::time::interval(EVERY);
     loop {
-        tokio::select! {
-            interrupted = &mut interrupted => {
-                interrupted?;
-                return Ok(Report::Nothing);
-            }
-            _ = tick.tick() => {}
-        }
+        tick.tick().await;
         // What cannot be reached now may be in a moment: that is what one watches for.
         let seen =
             status(shell).await.unwrap_or_else(|failure| Report::status(format!("error: {failure}"), "unreachable"));
-        output::print_in_place(&seen, shell.settings.format.unwrap_or_default())?;
+        output::print_in_place(&seen, shell.result_format())?;
     }
 }
 

@@ -32,5 +32,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         "stopped_already" => format!("{} is already stopped", text::plain(node)),
         _ => format!("{} is shutting down", text::plain(node)),
     };
-    Ok(Report::Message(said, json!(answer)))
+    Ok(Report::Confirmation(said, json!(answer)))
 }

@@ -26,5 +26,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Ok(plan);
     }
     let answer = shell.client.transfer(node).await?;
-    Ok(Report::Message(format!("{} is now the leader", text::plain(&answer.leader_id)), json!(answer)))
+    Ok(Report::Confirmation(format!("{} is now the leader", text::plain(&answer.leader_id)), json!(answer)))
 }

@@ -27,5 +27,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let body = if is_list { format!(r#"{{"operations":{operations}}}"#) } else { operations.into_owned() };
     let done = shell.client.batch(body).await?;
     let said = format!("Applied {} at revision {}", counted(done.results.len() as u64, "operation"), done.rev);
-    Ok(Report::Message(said, json!(done)))
+    Ok(Report::Confirmation(said, json!(done)))
 }

@@ -11,7 +11,7 @@ pub const COMMAND: Command = Command {
     aliases: &[],
     usage: "delete <col> <id>",
     help: "delete a document (its previous versions remain in its history)",
-    arguments: &[Argument::Collection],
+    arguments: &[Argument::Collection, Argument::Id],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 

@@ -41,8 +41,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if path == "-" {
         return print(download).await.map(|()| Report::Nothing);
     }
-    let bytes = save_download(download, path).await?;
-    Ok(Report::Message(
+    let bytes = save_download(download, path, &shell.signals).await?;
+    Ok(Report::Confirmation(
         format!("Wrote {} to {}", text::counted(bytes, "byte"), text::plain(path)),
         json!({"file": path, "bytes": bytes}),
     ))

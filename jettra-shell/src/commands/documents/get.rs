@@ -13,7 +13,7 @@ pub const COMMAND: Command = Command {
     aliases: &[],
     usage: "get <col> <id>",
     help: "show a document; in a bson database the id may be a number, ObjectId('…') or Extended JSON",
-    arguments: &[Argument::Collection],
+    arguments: &[Argument::Collection, Argument::Id],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 

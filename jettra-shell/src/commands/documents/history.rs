@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     aliases: &[],
     usage: "history <col> <id>",
     help: "list the previous versions of a document, newest first",
-    arguments: &[Argument::Collection],
+    arguments: &[Argument::Collection, Argument::Id],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 

@@ -1,11 +1,15 @@
 //! `import <file> <col> [option=…]…`, `import --from-url <url> [db]`
 
+use std::fs::File;
+use std::path::Path;
+
 use jettra_client::import::{Detected, ImportReport};
 use serde_json::json;
 
 use super::import_from_url;
+use super::import_pipe::{self, Target};
 use crate::commands::command::{Argument, Command};
-use crate::commands::files::{expand_home, file_error, named, with_endings};
+use crate::commands::files::{expand_home, file_error, is_standard_input, named, with_endings};
 use crate::failure::Failure;
 use crate::output::progress::transferred;
 use crate::output::{Report, note, note_with_excerpt};
@@ -22,9 +26,9 @@ pub const COMMAND: Command = Command {
     aliases: &[],
     usage: "import <file> <col> [format=json|ndjson|csv|geojson] [mode=upsert|insert|merge] [on_error=stop|skip] \
             [dry_run=true] [encoding=…] [delimiter=…] [decimal=point|comma] [header=<line>|none] [types=a:number,…] \
-            [key=<column>|none] [arrays=true|false] [records=<path>], or import --from-url <url> [db]",
-    help: "import a local file into a collection (the extension gives the format, and other options are detected; \
-           dry_run=true shows a preview), or copy the databases of another JettraDB or JettraDBVM server",
+            [null=NA,…] [key=<column>|none] [arrays=true|false] [records=<path>], or import --from-url <url> [db]",
+    help: "import a local file, or standard input if the file is - (the extension gives the format, and other options \
+           are detected; dry_run=true shows a preview), or copy the databases of another JettraDB or JettraDBVM server",
     arguments: &[Argument::File, Argument::Collection],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -37,9 +41,9 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         _ => return Err(Failure::Usage(COMMAND.usage)),
     };
     let path = &*expand_home(path);
-    if path == "-" {
+    if is_standard_input(Path::new(path)) && shell.reads_standard_input {
         return Err(Failure::Message(
-            "import reads a file, not standard input; write ./- for a file of that name".into(),
+            "standard input carries the commands; pass them with -c or -f, or write ./- for a file of that name".into(),
         ));
     }
     let mut parameters = named(more, COMMAND.usage)?;
@@ -49,17 +53,41 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
             parameters.push(("format", format));
         }
     }
-    let parameters = with_endings(parameters, path)?;
-    let length = std::fs::metadata(path).map_err(|error| file_error(path, &error))?.len();
-    let progress = transferred("sent", length);
-    let done = shell.client.import_file_with_report(shell.database()?, collection, path, &parameters, progress).await?;
+    let done = send(shell, path, collection, parameters).await?;
     for error in &done.errors {
         let text = if error.text.is_empty() { String::new() } else { format!("\n  {}", text::plain(&error.text)) };
         note_with_excerpt(&format!("line {}: {}", error.line, text::plain(&error.message)), &text);
     }
     done.warnings.iter().for_each(|warning| note(warning));
-    let said = if done.status == "checked" { preview(&done) } else { summary(&done) };
-    Ok(Report::Message(said, json!(done)))
+    Ok(match done.status.as_str() {
+        "checked" => Report::Message(preview(&done), json!(done)),
+        _ => Report::Confirmation(summary(&done), json!(done)),
+    })
+}
+
+async fn send(
+    shell: &Shell,
+    path: &str,
+    collection: &str,
+    parameters: Vec<(&str, &str)>,
+) -> Result<ImportReport, Failure> {
+    let metadata = (path != "-").then(|| std::fs::metadata(path));
+    let is_pipe =
+        metadata.as_ref().is_none_or(|found| found.as_ref().is_ok_and(|found| !found.is_file() && !found.is_dir()));
+
+    // The first line of a pipe without an extension shows its format.
+    let is_nameless = is_pipe && Path::new(path).extension().is_none();
+    let parameters = if is_nameless { parameters } else { with_endings(parameters, path)? };
+    let metadata = metadata.transpose().map_err(|error| file_error(path, &error))?;
+    let target = Target { client: &shell.client, database: shell.database()?, collection, parameters: &parameters };
+
+    let Some(metadata) = metadata else { return import_pipe::run(target, || Ok(std::io::stdin())).await };
+    if is_pipe {
+        let path = path.to_owned();
+        return import_pipe::run(target, move || File::open(path)).await;
+    }
+    let progress = transferred("sent", metadata.len());
+    Ok(shell.client.import_file_with_report(target.database, collection, path, &parameters, progress).await?)
 }
 
 fn summary(done: &ImportReport) -> String {

@@ -59,13 +59,13 @@ pub async fn run(shell: &Shell, url: &str, only: Option<&str>) -> Result<Report,
         databases => databases?.into_iter().map(|database| database.name),
     };
     for database in databases.filter(|name| only.map_or(!name.starts_with('_'), |only| only == name)) {
-        shell.client.create_database(&database).await?;
-        copied.databases += 1;
-        let mut collections = there.list_collections(&database).await?;
-        collections.retain(|name| !OWN.contains(&name.as_str()));
-        collections.sort_by_key(|name| name == RULES);
-        for collection in &collections {
-            copy(shell, &there, (&database, collection), &mut copied).await?;
+        if let Err(cause) = copy_database(shell, &there, &database, &mut copied).await {
+            // Earlier releases printed only the cause.
+            if !shell.settings.is_script {
+                return Err(cause);
+            }
+            let effect = format!("{} had been copied", counted(copied.documents, "document"));
+            return Err(Failure::Partial { cause: Box::new(cause), count: copied.documents, effect });
         }
     }
     if let (Some(only), 0) = (only, copied.databases) {
@@ -82,7 +82,25 @@ pub async fn run(shell: &Shell, url: &str, only: Option<&str>) -> Result<Report,
         said += &format!("; {} could not be copied", counted(failed, "document"));
     }
     let json = json!({"databases": databases, "collections": collections, "documents": documents, "failed": failed});
-    Ok(if failed > 0 { Report::Problem(said, json) } else { Report::Message(said, json) })
+    Ok(if failed > 0 { Report::Problem(said, json) } else { Report::Confirmation(said, json) })
+}
+
+async fn copy_database(
+    shell: &Shell,
+    there: &JettraClient,
+    database: &str,
+    copied: &mut Copied,
+) -> Result<(), Failure> {
+    shell.client.create_database(database).await?;
+    copied.databases += 1;
+
+    let mut collections = there.list_collections(database).await?;
+    collections.retain(|name| !OWN.contains(&name.as_str()));
+    collections.sort_by_key(|name| name == RULES);
+    for collection in &collections {
+        copy(shell, there, (database, collection), copied).await?;
+    }
+    Ok(())
 }
 
 async fn copy(
@@ -105,7 +123,7 @@ async fn copy(
     let directory = tempfile::tempdir()?;
     let path = directory.path().join("documents.json");
     let path = path.to_string_lossy();
-    save_download(there.export(database, collection, &[("format", "json")]).await?, &path).await?;
+    save_download(there.export(database, collection, &[("format", "json")]).await?, &path, &shell.signals).await?;
     let length = std::fs::metadata(&*path)?.len();
     let how = [("format", "json"), ("on_error", "skip")];
     let done =

@@ -24,10 +24,10 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let document = relaxed::json(document);
     if document.starts_with('[') {
         let saved = shell.client.save_bulk(shell.database()?, collection, &*document).await?;
-        return Ok(Report::Message(format!("Saved {}", text::counted(saved.count, "document")), json!(saved)));
+        return Ok(Report::Confirmation(format!("Saved {}", text::counted(saved.count, "document")), json!(saved)));
     }
     let saved = shell.client.save_document(shell.database()?, collection, &*document).await?;
-    Ok(Report::Message(
+    Ok(Report::Confirmation(
         format!("Saved {} {}", super::id::shown(shell, &saved.id).await, written_at(saved.rev)),
         json!(saved),
     ))

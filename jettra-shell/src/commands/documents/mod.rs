@@ -8,6 +8,7 @@ pub mod history;
 pub mod id;
 pub mod import;
 mod import_from_url;
+mod import_pipe;
 pub mod insert;
 pub mod patch;
 pub mod revert;

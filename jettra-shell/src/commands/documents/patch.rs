@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     aliases: &[],
     usage: "patch <col> <id> <json>",
     help: "update fields of a document (JSON merge patch; null removes a field)",
-    arguments: &[Argument::Collection],
+    arguments: &[Argument::Collection, Argument::Id],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
@@ -23,5 +23,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let id = &super::id::resolve_in(shell, collection, id).await?;
     let rev = shell.client.patch(shell.database()?, collection, id, &*relaxed::json(document)).await?;
     let json = json!({"status": "ok", "rev": rev});
-    Ok(Report::Message(format!("Saved {} {}", super::id::shown(shell, id).await, written_at(rev)), json))
+    Ok(Report::Confirmation(format!("Saved {} {}", super::id::shown(shell, id).await, written_at(rev)), json))
 }

@@ -11,7 +11,7 @@ pub const COMMAND: Command = Command {
     aliases: &[],
     usage: "revert <col> <id> <version>",
     help: "restore a previous version of a document",
-    arguments: &[Argument::Collection],
+    arguments: &[Argument::Collection, Argument::Id],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 

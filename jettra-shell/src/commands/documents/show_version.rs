@@ -11,7 +11,7 @@ pub const COMMAND: Command = Command {
     aliases: &[],
     usage: "show version <col> <id> <version>",
     help: "show a previous version of a document",
-    arguments: &[Argument::Collection],
+    arguments: &[Argument::Collection, Argument::Id],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 

@@ -27,12 +27,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     };
     let (database, mut position) = (shell.database()?, None::<String>);
     let is_typed = shell.shows_constructors().await;
-    let mut interrupt = std::pin::pin!(tokio::signal::ctrl_c());
     loop {
-        let batch = tokio::select! {
-            interrupted = &mut interrupt => return Ok(interrupted.map(|()| Report::Nothing)?),
-            batch = shell.client.tail::<Document>(database, collection, filter.as_deref(), position.as_deref()) => batch?,
-        };
+        let batch = shell.client.tail::<Document>(database, collection, filter.as_deref(), position.as_deref()).await?;
         for document in &batch.documents {
             let json = text::compact(document.as_str());
             output::print_line(&match shell.layout() {

@@ -14,7 +14,7 @@ pub const COMMAND: Command = Command {
     aliases: &[],
     usage: "update <col> <id> <json>",
     help: "replace a document, or create it with this id",
-    arguments: &[Argument::Collection],
+    arguments: &[Argument::Collection, Argument::Id],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
@@ -23,5 +23,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let id = &super::id::resolve_in(shell, collection, id).await?;
     let rev = shell.client.update(shell.database()?, collection, id, &*relaxed::json(document)).await?;
     let json = json!({"status": "ok", "rev": rev});
-    Ok(Report::Message(format!("Saved {} {}", super::id::shown(shell, id).await, written_at(rev)), json))
+    Ok(Report::Confirmation(format!("Saved {} {}", super::id::shown(shell, id).await, written_at(rev)), json))
 }

@@ -45,7 +45,7 @@ async fn run_on_all(shell: &mut Shell, mut arguments: &[&str]) -> Result<Report,
         _ => return Err(Failure::Usage(ALL_DATABASES.usage)),
     }
 
-    let format = shell.settings.format.unwrap_or_default();
+    let format = shell.result_format();
     let with_namespace = |change: &Change| {
         let line = line(change, shell, false);
         if matches!(format, Format::Json | Format::Ndjson) {
@@ -70,16 +70,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 }
 
 async fn print_changes(mut watch: Watch, line: impl Fn(&Change) -> String) -> Result<Report, Failure> {
-    // One listener for all changes, or a Ctrl-C during the printing of one would be missed.
-    let mut interrupt = std::pin::pin!(tokio::signal::ctrl_c());
     loop {
-        tokio::select! {
-            interrupted = &mut interrupt => {
-                interrupted?;
-                return Ok(Report::Nothing);
-            }
-            change = watch.next() => output::print_line(&line(&change?))?,
-        }
+        output::print_line(&line(&watch.next().await?))?;
     }
 }
 
@@ -92,8 +84,8 @@ fn line(change: &Change, shell: &Shell, is_typed: bool) -> String {
         ChangeOp::RenameCollection => "rename_collection",
     };
     let to = change.renamed_to.as_ref();
-    match shell.settings.format.unwrap_or_default() {
-        Format::Table | Format::Csv | Format::CsvRaw => {
+    match shell.result_format() {
+        Format::Table | Format::Csv | Format::CsvRaw | Format::Value => {
             let what = change.id.as_deref().unwrap_or(&change.collection);
             let to = to.map(|to| format!("{}/{}", to.db, to.col));
             let laid_out =

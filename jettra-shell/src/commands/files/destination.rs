@@ -7,6 +7,8 @@ use std::path::{Path, PathBuf};
 
 use tempfile::NamedTempFile;
 
+use crate::signals::{Cleanup, Signals};
+
 /// Replaces a leading `~` with the home directory, as a Unix shell does.
 pub fn expand_home(path: &str) -> Cow<'_, str> {
     match (path.strip_prefix('~'), std::env::home_dir()) {
@@ -17,17 +19,22 @@ pub fn expand_home(path: &str) -> Cow<'_, str> {
     }
 }
 
+/// Whether a path is a name of the standard input.
+pub fn is_standard_input(path: &Path) -> bool {
+    ["-", "/dev/stdin", "/dev/fd/0", "/proc/self/fd/0"].iter().any(|name| path == Path::new(name))
+}
+
 /// The target of a download.
 pub(super) enum Destination {
     /// A device or a pipe, which cannot be replaced.
     Stream(File),
     /// A temporary file that replaces `path` when it is complete, and is removed otherwise.
-    Replacement { temporary: NamedTempFile, path: PathBuf },
+    Replacement { temporary: NamedTempFile, path: PathBuf, _cleanup: Cleanup },
 }
 
 impl Destination {
     /// Prepares to write `path`. An existing file keeps its permissions, and a symbolic link keeps pointing to it.
-    pub(super) fn create(path: &Path) -> io::Result<Destination> {
+    pub(super) async fn create(path: &Path, signals: &Signals) -> io::Result<Destination> {
         // Opening without truncation checks that the file may be written.
         let existing = match File::options().append(true).open(path) {
             Ok(file) if !file.metadata()?.is_file() => return Ok(Destination::Stream(file)),
@@ -47,11 +54,12 @@ impl Destination {
             // The umask applies, as for any new file.
             builder.permissions(std::os::unix::fs::PermissionsExt::from_mode(0o666));
         }
+        let cleanup = signals.cleanup().await;
         let temporary = builder.tempfile_in(path.parent().unwrap_or(&path)).map_err(|error| error.kind())?;
         if let Some(existing) = existing {
             copy_access(&existing, temporary.as_file())?;
         }
-        Ok(Destination::Replacement { temporary, path })
+        Ok(Destination::Replacement { temporary, path, _cleanup: cleanup })
     }
 
     pub(super) fn write_all(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -62,7 +70,7 @@ impl Destination {
     }
 
     pub(super) fn commit(self) -> io::Result<()> {
-        if let Destination::Replacement { temporary, path } = self {
+        if let Destination::Replacement { temporary, path, _cleanup } = self {
             temporary.as_file().sync_all()?;
             temporary.persist(path)?;
         }

@@ -8,12 +8,13 @@ use super::destination::Destination;
 use crate::failure::Failure;
 use crate::output::progress::transferred;
 use crate::read_ahead::Source;
+use crate::signals::Signals;
 use crate::text;
 
 /// Writes the download to a file, which is replaced only once the download is complete. Returns the number of bytes.
-pub async fn save_download(download: Download, path: &str) -> Result<u64, Failure> {
+pub async fn save_download(download: Download, path: &str, signals: &Signals) -> Result<u64, Failure> {
     let failed = |error| file_error(path, &error);
-    let mut destination = Destination::create(Path::new(path)).map_err(failed)?;
+    let mut destination = Destination::create(Path::new(path), signals).await.map_err(failed)?;
     let (mut bytes, progress) = (0, transferred("received", 0));
 
     // The path may name a pipe with a slow reader.
@@ -30,9 +31,9 @@ pub async fn save_download(download: Download, path: &str) -> Result<u64, Failur
 }
 
 /// Writes `bytes` to a file, which is replaced only once they are all written.
-pub fn save_bytes(bytes: &[u8], path: &str) -> Result<(), Failure> {
+pub async fn save_bytes(bytes: &[u8], path: &str, signals: &Signals) -> Result<(), Failure> {
     let failed = |error| file_error(path, &error);
-    let mut destination = Destination::create(Path::new(path)).map_err(failed)?;
+    let mut destination = Destination::create(Path::new(path), signals).await.map_err(failed)?;
     destination.write_all(bytes).map_err(failed)?;
     destination.commit().map_err(failed)
 }

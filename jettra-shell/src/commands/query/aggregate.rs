@@ -4,9 +4,10 @@ use super::arguments::collated;
 use crate::commands::command::{Argument, Command};
 use crate::commands::relaxed;
 use crate::failure::Failure;
-use crate::language::inspect;
 use crate::language::mongosh::{self, Role};
+use crate::language::{inspect, projection};
 use crate::output::{Report, RowKind};
+use crate::results::Columns;
 use crate::shell::Shell;
 
 /// Runs a pipeline.
@@ -28,5 +29,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     collections.push(collection.name().to_owned());
     shell.note_missing(&collections, rows.buffered().is_empty()).await;
     shell.advise_on_fields(&collections, || mongosh::fields(&pipeline, Role::Stage)).await;
-    shell.list(rows, RowKind::Pipeline).await
+    shell.list(rows, RowKind::Pipeline, Columns::Projected(projection::of_pipeline(&pipeline))).await
 }

@@ -34,6 +34,8 @@ pub struct Query<'a> {
     pub has_limit: bool,
     /// How many it passes over.
     pub offset: u64,
+    /// The projection as it was typed.
+    pub fields: Option<&'a str>,
 }
 
 impl<'a> Query<'a> {
@@ -45,6 +47,7 @@ impl<'a> Query<'a> {
         let (collection, mut words) = words.split_first().ok_or(Failure::Usage(usage))?;
         let mut options = QueryOptions::new();
         let (mut filter, mut has_limit, mut offset) = (String::new(), false, 0);
+        let mut fields = None;
         if let [first, rest @ ..] = words
             && first.starts_with('{')
         {
@@ -63,7 +66,10 @@ impl<'a> Query<'a> {
                     options.offset(offset)
                 }
                 "sort" => options.sort(relaxed::json(value)),
-                "fields" => options.fields(relaxed::json(value)),
+                "fields" => {
+                    fields = Some(*value);
+                    options.fields(relaxed::json(value))
+                }
                 "collation" => options.collation(relaxed::json(value)),
                 "hint" => options.hint(*value),
                 _ => return Err(Failure::Usage(usage)),
@@ -71,7 +77,7 @@ impl<'a> Query<'a> {
             words = rest;
         }
         if words.is_empty() {
-            Ok(Query { collection, filter, options, has_limit, offset })
+            Ok(Query { collection, filter, options, has_limit, offset, fields })
         } else {
             Err(Failure::Usage(usage))
         }

@@ -1,7 +1,7 @@
 //! `explain <col> [filter] […]`, `explain SELECT …`
 
-use jettra_client::CommandOutput;
 use jettra_client::wire::{Candidate, Explanation, PlanReport};
+use jettra_client::{CommandOutput, StatementOutput};
 use serde_json::{Value, json};
 
 use super::arguments::{OPTIONS, Query};
@@ -52,8 +52,12 @@ async fn of_text(shell: &Shell, database: &str, query: &str) -> Result<CommandOu
         "db" => format!("{}.explain()", inspect::without_trailing_comments(query)),
         _ => format!("EXPLAIN {query}"),
     };
-    let output = shell.client.command_with(database, &text, &[], &shell.reading()).await;
-    output.map_err(|error| Failure::in_text(error, &text))
+    let bound = shell.parameters.bind_query(&text)?;
+    let output = shell.client.stream_command_with(database, &bound.text, &bound.values, &shell.reading()).await;
+    match output.map_err(|error| bound.failure(error))? {
+        StatementOutput::Value(plan) => Ok(plan),
+        StatementOutput::Rows(_) => Err(Failure::Message("the statement returned rows instead of a plan".into())),
+    }
 }
 
 /// An explanation for people: the plan as a tree, figures, the indexes, what would help. `response` has the further

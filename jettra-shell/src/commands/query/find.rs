@@ -8,7 +8,9 @@ use crate::commands::command::{Argument, Command};
 use crate::cursor;
 use crate::failure::Failure;
 use crate::language::mongosh::{self, Role};
+use crate::language::projection;
 use crate::output::{self, Report, RowKind, RowStyle, Spool};
+use crate::results::Columns;
 use crate::shell::Shell;
 
 /// Lists documents.
@@ -17,7 +19,7 @@ pub const COMMAND: Command = Command {
     aliases: &[],
     usage: "find <col> [filter] [--sort S] [--fields F] [--limit N] [--offset N] [--hint INDEX] [--collation C] [--explain]",
     help: "list the documents that match a filter such as {born: {$lt: 1900}}; sorted by _id unless --sort is given \
-           (born:desc,name), and in a script limited to 100 unless --limit is given (0 means all)",
+           (born:desc,name), and in a script limited to 100 unless --limit or --script is given (0 means all)",
     arguments: &[Argument::Collection, Argument::OneOf(OPTIONS)],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
@@ -32,7 +34,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return explain::run(shell, &without_explain).await;
     }
 
-    let is_capped = !query.has_limit && !shell.is_at_prompt() && shell.layout().is_none();
+    let is_capped =
+        !query.has_limit && !shell.is_at_prompt() && shell.layout().is_none() && !shell.prints_only_results();
     let mut options = query.options.read(shell.reading());
     if !query.has_limit {
         // One more tells whether there are more.
@@ -49,7 +52,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if is_capped {
         return print_first(shell, found, query.offset).await.map(|()| Report::Nothing);
     }
-    shell.list(found, RowKind::Documents).await
+    shell.list(found, RowKind::Documents, Columns::Projected(query.fields.and_then(projection::of_fields))).await
 }
 
 /// Prints the first [`SHOWN`] documents, after a note if there are more.
@@ -65,7 +68,7 @@ async fn print_first(shell: &Shell, mut found: RowStream, offset: u64) -> Result
     }
 
     let style = RowStyle { kind: RowKind::Documents, is_typed: shell.shows_constructors().await };
-    let mut writer = cursor::stdout_writer(shell.settings.format, style);
+    let mut writer = cursor::row_writer(&shell.output, shell.settings.format, style);
     documents.for_each(|document| writer.push(document))?;
     writer.finish()
 }

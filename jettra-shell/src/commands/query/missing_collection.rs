@@ -47,7 +47,7 @@ impl Shell {
         if names.iter().all(is_known) {
             return notices;
         }
-        let client = self.transaction.as_ref().map_or(&self.client, |(_, outside)| outside);
+        let client = self.outside();
         let Ok(Ok(existing)) = tokio::time::timeout(TIMEOUT, client.list_collections(&database)).await else {
             return notices;
         };
@@ -57,7 +57,7 @@ impl Shell {
                 (Some(collection), _) => format!("; did you mean {collection:?}?"),
                 (None, Some(other)) => format!("; did you mean the database {other:?}?"),
                 // A collection that a transaction creates is not listed before the commit.
-                (None, None) if self.transaction.is_some() => continue,
+                (None, None) if self.is_in_transaction() => continue,
                 (None, None) => String::new(),
             };
             notices.push(format!("collection {name:?} does not exist in {database}{suggestion}"));

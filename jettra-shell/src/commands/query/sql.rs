@@ -10,7 +10,9 @@ use crate::commands::documents;
 use crate::commands::users::create_user::new_password;
 use crate::failure::Failure;
 use crate::language::{self, inspect};
-use crate::output::{Report, RowKind};
+use crate::output::{Format, Report, RowKind};
+use crate::parameters::BoundQuery;
+use crate::results::Columns;
 use crate::shell::Shell;
 use crate::text::{self, counted};
 
@@ -29,6 +31,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if query.is_empty() {
         return Err(Failure::Usage(COMMAND.usage));
     }
+    let mut bound = shell.parameters.bind_query(query)?;
+    let query = &bound.text.clone();
     let methods = inspect::methods(query);
     if methods.last() == Some(&"help") {
         return Ok(crate::commands::help::of_method(&inspect::receiver_name(query).unwrap_or_default()));
@@ -39,9 +43,9 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 
     let is_about_cluster = shell.database.is_none() && inspect::first_word(query) == "rs";
     let database = if is_about_cluster { "admin" } else { shell.database()? };
-    let (text, passwords) = with_prompted_passwords(query)?;
-    let output = shell.client.stream_command(database, &text, &passwords, &shell.reading()).await;
-    let output = output.map_err(|error| with_line_hint(Failure::in_text(error, query), query))?;
+    bind_prompted_passwords(&mut bound)?;
+    let output = shell.client.stream_command_with(database, &bound.text, &bound.values, &shell.reading()).await;
+    let output = output.map_err(|error| with_line_hint(bound.failure(error), query))?;
 
     let is_empty = match &output {
         StatementOutput::Rows(rows) => rows.buffered().is_empty(),
@@ -57,7 +61,9 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     shell.advise_on_fields(&collections, fields).await;
 
     let output = match output {
-        StatementOutput::Rows(rows) => return shell.list(rows, row_kind(query, &methods)).await,
+        StatementOutput::Rows(rows) => {
+            return shell.list(rows, row_kind(query, &methods), Columns::of_query(&bound)).await;
+        }
         StatementOutput::Value(value) => value,
     };
     // A projected document could pass for a summary.
@@ -68,7 +74,15 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     }
     if let Some(answer) = output.answer() {
         let json = if methods.contains(&"bulkWrite") { output.parse()? } else { json!(answer) };
-        return Ok(Report::Message(said(shell, &answer).await, json));
+        let sentence = said(shell, &answer).await;
+        let is_count = answer.count.is_some_and(|count| answer.message == count.to_string()) && answer.ids.is_empty();
+        return Ok(match is_count {
+            true if shell.prints_only_results() || shell.result_format() == Format::Value => {
+                Report::Message(sentence, json!({"count": answer.count}))
+            }
+            true => Report::Message(sentence, json),
+            false => Report::Confirmation(sentence, json),
+        });
     }
     if let Ok(explanation) = output.parse::<PlanReport>() {
         return Ok(explain::report(&explanation, &output.parse()?));
@@ -99,14 +113,13 @@ async fn said(shell: &Shell, answer: &CommandAnswer) -> String {
 }
 
 /// Asks for the value of each `passwordPrompt()`, and replaces the call with a parameter of the same length.
-fn with_prompted_passwords(query: &str) -> Result<(String, Vec<Value>), Failure> {
-    let mut text = query.to_owned();
-    let mut passwords = Vec::new();
-    for call in inspect::password_prompts(query) {
-        passwords.push(new_password("the user")?.into());
-        text.replace_range(call.clone(), &format!("?{}", " ".repeat(call.len() - 1)));
+fn bind_prompted_passwords(query: &mut BoundQuery<'_>) -> Result<(), Failure> {
+    for call in inspect::password_prompts(&query.text) {
+        let password = serde_json::value::to_raw_value(&new_password("the user")?).map_err(std::io::Error::other)?;
+        query.values.push(password);
+        query.text.replace_range(call.clone(), &format!("?{}", " ".repeat(call.len() - 1)));
     }
-    Ok((text, passwords))
+    Ok(())
 }
 
 fn row_kind(query: &str, methods: &[&str]) -> RowKind {

@@ -35,5 +35,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let row = |copy: RemainingCopy| vec![copy.kind, copy.node.unwrap_or_default(), copy.location, copy.removal];
     let rows: Vec<_> = purged.copies.iter().cloned().map(row).collect();
     let copies = table(&["Kind", "Node", "Location", "Removal"], &rows);
-    Ok(Report::Message(format!("Purged at revision {}. Copies may remain in:\n{copies}", purged.rev), json!(purged)))
+    Ok(Report::Confirmation(
+        format!("Purged at revision {}. Copies may remain in:\n{copies}", purged.rev),
+        json!(purged),
+    ))
 }

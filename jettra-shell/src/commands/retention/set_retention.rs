@@ -27,7 +27,10 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         [collection, limits @ ..] => (collection, parse(limits)?),
     };
     let retention = shell.client.set_retention(shell.database()?, collection, retention).await?;
-    Ok(Report::Message(format!("Retention of {}: {}", text::plain(collection), describe(retention)), json!(retention)))
+    Ok(Report::Confirmation(
+        format!("Retention of {}: {}", text::plain(collection), describe(retention)),
+        json!(retention),
+    ))
 }
 
 fn parse(limits: &[&str]) -> Result<Retention, Failure> {

@@ -90,7 +90,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         _ => format!("Created the index on {paths}"),
     };
     let effect = answer.message.as_ref().map(|message| format!("; {}", text::plain(message))).unwrap_or_default();
-    Ok(Report::Message(said + &effect, json!(answer)))
+    Ok(Report::Confirmation(said + &effect, json!(answer)))
 }
 
 fn seconds(text: &str) -> Result<Duration, Failure> {

@@ -59,8 +59,8 @@ async fn overview(shell: &Shell, database: &str) -> Option<Report> {
         let size = usage.map(|usage| HumanBytes(usage.document_bytes).to_string()).unwrap_or_default();
         rows.push(vec![info.name, info.kind, documents, size]);
     }
-    Some(Report::status(
+    Some(Report::Message(
         pretty::listing(&["Collection", "Type", "Documents", "Size"], &["Documents", "Size"], &rows),
-        "ok",
+        json!({"status": "ok"}),
     ))
 }

@@ -29,5 +29,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     };
     let rev = transaction.rev();
     shell.enter(transaction);
-    Ok(Report::Message(format!("Transaction begun at revision {rev}"), json!({"status": "begun", "rev": rev})))
+    Ok(Report::SessionChange(format!("Transaction begun at revision {rev}"), json!({"status": "begun", "rev": rev})))
 }

@@ -24,10 +24,16 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Err(Failure::Message("the transaction failed and was rolled back; nothing was written".into()));
     }
     let transaction = shell.transaction()?;
-    match transaction.commit().await {
+    shell.is_commit_unresolved = true;
+    let committed = transaction.commit().await;
+    shell.is_commit_unresolved = committed.as_ref().is_err_and(Error::outcome_unknown);
+    match committed {
         Ok(rev) => {
             shell.leave();
-            Ok(Report::Message(format!("Committed at revision {rev}"), json!({"status": "committed", "rev": rev})))
+            Ok(Report::SessionChange(
+                format!("Committed at revision {rev}"),
+                json!({"status": "committed", "rev": rev}),
+            ))
         }
         Err(error) => {
             // Where a node has decided, it is over; else it can be asked again.

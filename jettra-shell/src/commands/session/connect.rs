@@ -44,7 +44,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     settings.credentials = settings.credentials.filter(|_| !stranger);
     let found = shell::client(&settings, TIMEOUT)?.get_cluster().await;
     let said = format!("Connected to {}", settings.url);
-    let report = Report::Message(said, json!({"status": "connected", "url": settings.url}));
+    let report = Report::SessionChange(said, json!({"status": "connected", "url": settings.url}));
     match found {
         Ok(_) => {}
         // A node that says who may not, or not yet, is a node.
@@ -63,7 +63,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
              log in with: login <user>",
         );
     }
-    shell.transaction = None;
+    shell.leave();
     shell.client = shell::client(&settings, settings.timeout)?;
     shell.settings = settings;
     if shell.is_interactive {

@@ -1,21 +1,24 @@
-//! `format [pretty|table|expanded|json|ndjson|csv|csv-raw]`
+//! `format [pretty|table|expanded|json|ndjson|csv|csv-raw|value]`
 
 use clap::ValueEnum;
 use serde_json::json;
 
 use crate::commands::command::{Argument, Command};
 use crate::failure::Failure;
-use crate::output::{FormatName, Layout, Report};
+use crate::output::{Format, FormatName, Layout, Report};
 use crate::shell::Shell;
 
 /// Changes the output format.
 pub const COMMAND: Command = Command {
     name: "format",
     aliases: &[r"\x"],
-    usage: "format [pretty|table|expanded|json|ndjson|csv|csv-raw]",
+    usage: "format [pretty|table|expanded|json|ndjson|csv|csv-raw|value]",
     help: "show or change the output format; pretty chooses between a table and indented documents, and expanded \
            shows every value in full",
-    arguments: &[Argument::OneOf(&["pretty", "table", "expanded", "json", "ndjson", "csv", "csv-raw"]), Argument::Any],
+    arguments: &[
+        Argument::OneOf(&["pretty", "table", "expanded", "json", "ndjson", "csv", "csv-raw", "value"]),
+        Argument::Any,
+    ],
     run: |shell, arguments| Box::pin(run(shell, arguments)),
 };
 
@@ -31,11 +34,13 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
 }
 
 fn current(shell: &Shell) -> Report {
-    let format = shell.settings.format.unwrap_or_default().to_possible_value().unwrap_or_default();
+    let format = shell.settings.format.unwrap_or_default();
+    let listed = format.to_possible_value().unwrap_or_default();
     let name = match shell.layout() {
         Some(Layout::Automatic) => "pretty",
         Some(Layout::Expanded) => "expanded",
-        Some(Layout::Table) | None => format.get_name(),
+        _ if format == Format::Value => "value",
+        Some(Layout::Table) | None => listed.get_name(),
     };
     Report::Message(format!("The format is {name}. Change it with:\n{}", COMMAND.usage), json!({"format": name}))
 }

@@ -32,11 +32,11 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let settings = Settings { credentials: Some((user, password)), ..shell.settings.clone() };
     let client = shell::client(&settings, settings.timeout)?;
     let answer = client.login().await?;
-    shell.transaction = None;
+    shell.leave();
     shell.client = client;
     shell.settings = settings;
     let json = json!({"status": "logged in", "role": answer.role});
-    Ok(Report::Message(format!("{said} ({})", text::plain(&answer.role)), json))
+    Ok(Report::SessionChange(format!("{said} ({})", text::plain(&answer.role)), json))
 }
 
 async fn ask(user: &str) -> Result<String, Failure> {

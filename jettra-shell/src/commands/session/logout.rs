@@ -33,5 +33,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         Ok(()) | Err(jettra_client::Error::InvalidInput { .. }) => {}
         Err(e) => return Err(e.into()),
     }
-    Ok(Report::Message("Logged out".to_owned(), json!({"status": "logged out"})))
+    Ok(Report::SessionChange("Logged out".to_owned(), json!({"status": "logged out"})))
 }

@@ -19,7 +19,7 @@ pub const COMMAND: Command = Command {
 };
 
 async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
-    let mut repetition = Repetition { words: Vec::new(), interval: Duration::from_secs(1), count: None };
+    let mut repetition = Repetition { length: 0, interval: Duration::from_secs(1), count: None };
     let mut rest = arguments;
     while let [option, after @ ..] = rest
         && option.starts_with("--")
@@ -32,7 +32,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         rest = &after[1..];
     }
 
-    let previous: Vec<&str> = shell.previous.iter().map(String::as_str).collect();
+    let previous: Vec<&str> = shell.previous.iter().map(|word| word.text.as_str()).collect();
     let words = if rest.is_empty() { &previous } else { rest };
     if words.first().is_none_or(|word| word.starts_with(|c: char| c.is_ascii_digit())) {
         return Err(Failure::Usage(COMMAND.usage));
@@ -43,7 +43,7 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         return Err(Failure::Message(format!("{} cannot be repeated", command.name)));
     }
 
-    repetition.words = words.iter().copied().chain(shell.is_confirmed.then_some("--yes")).map(str::to_owned).collect();
+    repetition.length = rest.len();
     shell.request = Some(Request::Repeat(repetition));
     Ok(Report::Nothing)
 }

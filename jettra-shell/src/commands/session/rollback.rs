@@ -1,5 +1,7 @@
 //! `rollback`
 
+use serde_json::json;
+
 use crate::commands::command::{Command, exactly};
 use crate::failure::Failure;
 use crate::output::Report;
@@ -22,5 +24,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
         shell.leave();
         transaction.rollback().await?;
     }
-    Ok(Report::status("Rolled back", "rolledback"))
+    Ok(Report::SessionChange("Rolled back".into(), json!({"status": "rolledback"})))
 }

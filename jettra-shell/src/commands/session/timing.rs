@@ -30,5 +30,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     if !shell.is_interactive {
         return Ok(Report::Nothing);
     }
-    Ok(Report::Message(format!("Timing is {}", if is_on { "on" } else { "off" }), json!({"timing": is_on})))
+    Ok(Report::SessionChange(format!("Timing is {}", if is_on { "on" } else { "off" }), json!({"timing": is_on})))
 }

@@ -31,5 +31,5 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     {
         return Ok(Report::Nothing);
     }
-    Ok(Report::Message(format!("Using {}", text::plain(database)), json!({"status": "ok", "database": database})))
+    Ok(Report::SessionChange(format!("Using {}", text::plain(database)), json!({"status": "ok", "database": database})))
 }

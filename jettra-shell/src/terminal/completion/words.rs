@@ -94,7 +94,7 @@ fn offer_arguments(
     }
 
     match kind {
-        Argument::Any | Argument::Field | Argument::File => {}
+        Argument::Any | Argument::Id | Argument::Field | Argument::File => {}
         Argument::OneOf(words) => completion.offer(words.iter().filter(|word| !word.ends_with('=')), spaced),
         Argument::Command => {
             offer_command_names(completion, arguments);

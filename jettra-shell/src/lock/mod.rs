@@ -1,0 +1,208 @@
+//! `jettra-shell lock NAME -- COMMAND`: runs a program while this process holds a lock.
+
+#[cfg_attr(unix, path = "unix.rs")]
+#[cfg_attr(windows, path = "windows.rs")]
+mod program;
+
+use std::ffi::OsString;
+use std::io::ErrorKind;
+use std::time::Duration;
+
+use clap::Args;
+use jettra_client::{Lock, LockGuard};
+use tokio::time::Instant;
+
+use program::{Program, Relay};
+
+use crate::config::ConnectionOptions;
+use crate::failure::{Class, ExitCodes, Failure};
+use crate::output::{self, Format};
+use crate::script::Fence;
+use crate::shell::{self, Settings};
+
+const DATABASE_VARIABLE: &str = "JETTRA_LOCK_DB";
+const NAME_VARIABLE: &str = "JETTRA_LOCK_NAME";
+const TOKEN_VARIABLE: &str = "JETTRA_LOCK_TOKEN";
+
+/// `EX_TEMPFAIL` of `sysexits.h`.
+const NOT_ACQUIRED: u8 = 75;
+const LOST: u8 = 76;
+/// The codes of a POSIX shell.
+const NOT_EXECUTABLE: u8 = 126;
+const NO_SUCH_PROGRAM: u8 = 127;
+
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// A waiter outlasts an outage of the cluster for this long.
+const MAX_OUTAGE: Duration = Duration::from_secs(60);
+
+const AFTER_HELP: &str = "\
+The program gets JETTRA_LOCK_TOKEN, JETTRA_LOCK_NAME and JETTRA_LOCK_DB. Only writes that check the token are fenced,
+as those of jettra-shell --fenced are.
+
+Exit codes:
+  the program's code, or 128 plus the signal that ended it
+  1-4  as for jettra-shell, if the lock could not be requested
+  75   another process holds the lock, and the wait is over
+  76   the lock was lost, and the program was ended
+  126  the program could not be started
+  127  the program was not found";
+
+/// The arguments of `jettra-shell lock`.
+#[derive(Debug, Args)]
+#[command(after_help = AFTER_HELP)]
+pub struct LockOptions {
+    /// Name of the lock
+    name: String,
+
+    #[command(flatten)]
+    pub connection: ConnectionOptions,
+
+    /// Database that stores the lock
+    #[arg(long, default_value = "jettra")]
+    db: String,
+
+    /// Give up after this many seconds; 0 gives up at once if the holder is alive [default: no limit]
+    #[arg(short, long, value_name = "SECONDS", value_parser = |text: &str| seconds(text, 0.0))]
+    wait: Option<Duration>,
+
+    /// Seconds without a renewal after which another process may take the lock
+    #[arg(long, value_name = "SECONDS", default_value = "15", value_parser = |text: &str| seconds(text, 0.1))]
+    period: Duration,
+
+    /// Name under which `show locks` lists this process [default: the host name and the process id]
+    #[arg(long, value_name = "NAME")]
+    holder: Option<String>,
+
+    /// The program and its arguments
+    #[arg(last = true, required = true)]
+    command: Vec<OsString>,
+}
+
+fn seconds(text: &str, min: f64) -> Result<Duration, String> {
+    match text.parse::<f64>() {
+        Ok(seconds) if (min..=86_400.0).contains(&seconds) => Ok(Duration::from_secs_f64(seconds)),
+        _ => Err(format!("expected a number of seconds from {min} to 86400")),
+    }
+}
+
+/// The lock of the `jettra-shell lock` that has started this process.
+///
+/// # Errors
+/// If there is none.
+pub fn inherited_fence() -> Result<Fence, Failure> {
+    let variable = |name: &str| std::env::var(name).ok();
+    let fence = || {
+        let token = variable(TOKEN_VARIABLE)?.parse().ok()?;
+        Some(Fence { database: variable(DATABASE_VARIABLE)?, name: variable(NAME_VARIABLE)?, token })
+    };
+    fence().ok_or_else(|| {
+        Failure::Message(format!(
+            "--fenced needs {TOKEN_VARIABLE}, {NAME_VARIABLE} and {DATABASE_VARIABLE}; run this command under jettra-shell lock"
+        ))
+    })
+}
+
+/// Returns the exit code.
+///
+/// # Errors
+/// If the cluster cannot be asked for the lock.
+pub async fn run(options: &LockOptions, mut settings: Settings) -> Result<u8, Failure> {
+    settings.url = shell::full_urls(&settings.url);
+    let client = shell::client(&settings, settings.timeout)?;
+    let holder = options
+        .holder
+        .clone()
+        .unwrap_or_else(|| format!("{} pid {}", program::host_name().display(), std::process::id()));
+    let lock = client.database(&options.db).lock(&options.name).period(options.period).holder_name(holder);
+
+    let mut relay = Relay::new()?;
+    let guard = tokio::select! {
+        guard = acquire(&lock, options.wait) => guard?,
+        signal = relay.next() => return Ok(program::signal_code(signal)),
+    };
+    let Some(guard) = guard else {
+        let holder = lock.holder().await.ok().flatten().map_or_else(|| "another process".into(), |holder| holder.name);
+        print_error(format!("the lock {:?} is held by {holder}, so the program was not run", options.name));
+        return Ok(NOT_ACQUIRED);
+    };
+
+    let code = supervise(options, &guard, &mut relay).await;
+    if let Err(error) = guard.release().await {
+        output::note(&format!("cannot release the lock, which stays taken for its period: {error}"));
+    }
+    code
+}
+
+/// Returns `None` if the lock is still taken after `wait`.
+async fn acquire(lock: &Lock, wait: Option<Duration>) -> Result<Option<LockGuard>, Failure> {
+    let deadline = wait.map(|wait| Instant::now() + wait);
+
+    // The limit is for a holder that is alive. It never cuts the first request short.
+    let mut attempt = lock.try_acquire().await;
+    if matches!(attempt, Err(jettra_client::Error::Connect { .. })) {
+        return Ok(attempt?);
+    }
+
+    let mut outage = None;
+    loop {
+        let is_over = deadline.is_some_and(|deadline| deadline <= Instant::now());
+        match attempt.map_err(Failure::from) {
+            Ok(guard) if guard.is_some() || is_over => return Ok(guard),
+            Ok(_) => {}
+            Err(failure) => {
+                let class = failure.class(ExitCodes::Detailed);
+                let is_transient = matches!(class, Class::Unreachable | Class::NotApplied | Class::UnknownOutcome);
+                if is_over || !is_transient || outage.get_or_insert_with(Instant::now).elapsed() > MAX_OUTAGE {
+                    return Err(failure);
+                }
+                tokio::time::sleep(RETRY_PAUSE).await;
+            }
+        }
+
+        let started = Instant::now();
+        let limit = deadline.map_or(Duration::MAX, |deadline| deadline.saturating_duration_since(started));
+        attempt = tokio::time::timeout(limit, lock.acquire()).await.map_or(Ok(None), |guard| guard.map(Some));
+
+        // A long wait has had successful reads.
+        outage = outage.filter(|_| started.elapsed() < MAX_OUTAGE);
+    }
+}
+
+async fn supervise(options: &LockOptions, guard: &LockGuard, relay: &mut Relay) -> Result<u8, Failure> {
+    let token = guard.token().to_string();
+    let mut environment =
+        vec![(DATABASE_VARIABLE, &*options.db), (NAME_VARIABLE, &*options.name), (TOKEN_VARIABLE, &*token)];
+    environment.extend(options.connection.url.as_deref().map(|url| ("JETTRA_URL", url)));
+
+    let mut program = match Program::start(&options.command, &environment) {
+        Ok(program) => program,
+        Err(error) => {
+            print_error(format!("cannot run {:?}: {error}", options.command[0]));
+            return Ok(if error.kind() == ErrorKind::NotFound { NO_SUCH_PROGRAM } else { NOT_EXECUTABLE });
+        }
+    };
+
+    loop {
+        tokio::select! {
+            biased;
+            code = program.wait() => {
+                if guard.is_lost() {
+                    output::note("the lock may have been lost before the program ended");
+                }
+                return Ok(code?);
+            }
+            () = guard.lost() => break,
+            // The lock stays held until the program has reacted.
+            signal = relay.next() => program.forward(signal),
+        }
+    }
+
+    // The holder gives up a fifth of the period before a contender may take over.
+    program.terminate(options.period / 10).await;
+    print_error(format!("the lock {:?} was lost, so the program was ended", options.name));
+    Ok(LOST)
+}
+
+fn print_error(message: String) {
+    output::print_error(&Failure::Message(message), Format::Table);
+}

@@ -1,0 +1,106 @@
+use super::*;
+use crate::{commands, parse};
+
+/// The arguments of a command, or the text of a query, with `$t` as the text and `$j` as the JSON.
+fn bound(statement: &str, text: &str, json: &str) -> Result<String, String> {
+    let mut parameters = Parameters::default();
+    parameters.add_text("t", text)?;
+    parameters.add_json("j", json)?;
+
+    let input = parse::read(statement);
+    let (command, arguments) = commands::named_by(&input.statements[0]).unwrap();
+    let result = match command.name {
+        "sql" => parameters.bind_query(&arguments[0].text).map(|query| query.text),
+        _ => parameters.bind_arguments(command, arguments, IdForm::Json).map(|words| words.join(" ")),
+    };
+    result.map_err(|failure| failure.to_string())
+}
+
+#[test]
+fn a_text_with_a_dollar_is_quoted_only_in_expressions() {
+    for (statement, is_expression) in [
+        ("db.c.insertOne({a: $t, pipeline: [{$project: {b: 1}}]})", false),
+        ("db.c.insertOne({$expr: $t})", false),
+        ("db.c.find({a: {$in: [$t]}})", false),
+        ("db.c.find({$or: [{a: {let: {x: $t}}}]})", false),
+        ("db.c.find({$or: [{$expr: {$eq: ['$a', $t]}}]})", true),
+        ("db.c.find({}, {a: $t})", true),
+        ("db.c.find({}, {a: {$elemMatch: {b: $t}}})", false),
+        ("db.c.updateOne({}, {$set: {update: [$t]}})", false),
+        ("db.c.updateOne({}, [{$set: {a: $t}}])", true),
+        ("db.c.aggregate([{$match: {a: $t}}])", false),
+        ("db.c.aggregate([{$group: {_id: $t}}])", true),
+        ("db.c.aggregate([{$set: {a: {$literal: $t}}}])", false),
+        ("db.c.aggregate([{$lookup: {from: 'd', let: {x: $t}}}])", true),
+        ("db.c.bulkWrite([{insertOne: {document: {a: $t}}}])", false),
+        ("db.c.bulkWrite([{updateOne: {filter: {}, update: [{$set: {a: $t}}]}}])", true),
+        ("db.runCommand({update: 'c', updates: [{u: [{$set: {pwd: $t}}]}]})", true),
+        ("db.c.aggregate({$limit: 1}, {$project: {x: {$replaceAll: {replacement: $t}}}})", true),
+        ("db.c.aggregate([{$bucket: {default: $t}}])", false),
+        ("db.c.aggregate([{$geoNear: {query: {a: $t}}}])", false),
+        ("INSERT INTO c DOC {a: $t}", false),
+        ("AGGREGATE IN c PIPELINE [{$project: {a: $t}}]", true),
+        ("aggregate c [{$project: {a: $t}}]", true),
+        ("find c {a: $t}", false),
+        ("find c --fields {a: $t}", true),
+        ("export c f filter={$expr: $t}", true),
+        ("batch [{op: 'save', doc: {a: $t}}]", false),
+    ] {
+        let literal = if is_expression { r#"{"$literal":"$x"}"# } else { r#""$x""# };
+        let (_, after) = statement.split_once("$t").unwrap();
+        let expected = format!("{literal}{after}");
+        let result = bound(statement, "$x", "1").unwrap();
+        assert!(result.ends_with(&expected), "{statement}: {result}");
+        assert_eq!(result.contains(r#"{"$literal":"#), is_expression, "{statement}: {result}");
+    }
+}
+
+#[test]
+fn a_value_that_would_be_more_than_a_value_is_rejected() {
+    for (statement, text, reason) in [
+        ("insert c $t", r#"{"a":1}"#, "takes JSON here"),
+        ("find c $t", "{}", "takes JSON here"),
+        ("find c {} $t 1", "limit", "takes JSON here"),
+        ("export c f filter=$t", "{}", "takes JSON here"),
+        ("find c --sort $t", "a", "cannot name a field"),
+        ("explain c fields $t", "a", "cannot name a field"),
+        ("create index c $t", "a", "cannot name a field"),
+        ("db.c.distinct($t)", "a", "cannot name a field"),
+        ("db.c.updateOne({}, {$rename: {a: $t}})", "b", "cannot name a field"),
+        ("db.c.aggregate([{$unset: [$t]}])", "a", "cannot name a field"),
+        ("db.c.aggregate([{$set: {a: {$getField: {field: $t}}}}])", "a", "cannot name a field"),
+        ("db.c.find({a: {[$t]: null}})", "$ne", "cannot name a field"),
+        ("db.c.findAndModify({fields: {document: $t}})", "$x", "could be read as a field"),
+        ("db.runCommand({delete: 'c', deletes: [{q: {a: $j}}]})", "", "would be an operator"),
+        ("db.c.aggregate({$limit: 1}, {$match: {a: $j}})", "", "would be an operator"),
+        ("db.c.updateOne({}, {}, {arrayFilters: [{e: $j}]})", "", "would be an operator"),
+        ("set retention c $t", "default", "as an option"),
+        ("end token $t", "all", "as an option"),
+        ("export c $t.json", "a", "must be a whole word"),
+        ("cluster stop node2 $t", "--force", "as an option"),
+        ("purge history $t", "--all", "as an option"),
+        ("import $t c", "-", "as an option"),
+        ("import f c $t", "mode=merge", "as an option"),
+        ("explain $t", "DELETE FROM c", "as an option"),
+        ("db.c.deleteMany({a: $j})", "", "would be an operator"),
+        ("SELECT $t, ? FROM c", "", "has no value"),
+        ("get c $other", "", "is not defined"),
+    ] {
+        let result = bound(statement, text, r#"{"\u0024ne": null}"#);
+        assert!(result.as_ref().is_err_and(|message| message.contains(reason)), "{statement}: {result:?}");
+    }
+}
+
+#[test]
+fn only_an_unquoted_name_at_a_value_is_a_parameter() {
+    for (statement, expected) in [
+        ("SELECT '$t', a.$t, $t::text, $j + $t -- $other", "SELECT '$t', a.$t, $1::text, $2 + $1 -- $other"),
+        ("db.c.find({$t: '$t', a: /$t/, b: -$j})", "db.c.find({$t: '$t', a: /$t/, b: - -1.50})"),
+        ("get '$t' $t", r#"$t "--yes""#),
+        ("get c ObjectId($t)", r#"c ObjectId("--yes")"#),
+        ("find c --limit $j", "c --limit -1.50"),
+    ] {
+        assert_eq!(bound(statement, "--yes", "-1.50").as_deref(), Ok(expected));
+    }
+    assert_eq!(bound("find c $j", "", r#"{"a":{"$gt":1}}"#).as_deref(), Ok(r#"c {"a":{"$gt":1}}"#));
+}
