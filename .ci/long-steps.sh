@@ -2,7 +2,7 @@
 # The steps of .ci/long and their inputs. The step NAME:PART is the function step_NAME with the argument PART.
 
 fixed_steps=(dependencies rustdoc unattended injected-bugs:{simulation,power,faults} bench rolling-upgrade install artifacts
-    deployment released-tests:{system,shell,drivers} mongodb-applications application)
+    deployment released-tests:{system,shell,drivers} mongodb-applications application shell-soak)
 random_steps=(properties tree simulation determinism system-soak service-soak power-soak
     faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} bit-flips differential released openapi mongodb
     migrate)
@@ -69,6 +69,7 @@ step_properties() {
     export PROPTEST_THOROUGH=1
     cargo test --workspace --locked --lib --bins
     tests/run faults checks::
+    tests/run shell scripting::parameters::
 }
 
 step_tree() { cargo test --workspace --locked --lib -- --ignored --nocapture soak_tree_histories; }
@@ -78,6 +79,8 @@ step_determinism() { soak simulation campaign::determinism::soak_; }
 
 # One test at a time: some of them compare latencies.
 step_system_soak() { soak system --test-threads=1 soak_ --skip soak_released --skip soak_unattended; }
+
+step_shell_soak() { soak shell soak_; }
 
 step_service_soak() {
     build
