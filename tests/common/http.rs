@@ -18,7 +18,7 @@ impl Http {
     }
 
     /// The same for nodes whose certificates are of the authority `ca`.
-    pub fn believing(ca: &std::path::Path, limit: Duration) -> Self {
+    pub fn trusting(ca: &std::path::Path, limit: Duration) -> Self {
         let tls = jettra_client::Tls::default().authority(&std::fs::read(ca).unwrap()).unwrap();
         let client = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).timeout(limit);
         Http(client.tls_backend_preconfigured(tls.client_config().unwrap()).build().unwrap())

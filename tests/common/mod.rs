@@ -39,7 +39,7 @@ pub use cluster::{Cluster, LIMIT};
 pub use host::{SmallDisk, faketime, require_root};
 pub use http::{Answer, Http, send};
 pub use nginx::Nginx;
-pub use node::{Node, Whereabouts, free_ports, member_config, run_to_end, signal};
+pub use node::{Node, ProcessInfo, free_ports, member_config, run_to_end, signal};
 pub use programs::{Version, program, shell_program, supported_level};
 pub use routes::{Route, declared_routes};
 pub use shifted_clock::ShiftedClock;

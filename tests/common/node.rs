@@ -17,7 +17,7 @@ use super::wait::{SECOND, eventually};
 
 /// Where a node runs, or ran last: for whoever must find it while somebody else starts and ends it.
 #[derive(Debug, Default)]
-pub struct Whereabouts {
+pub struct ProcessInfo {
     pub pid: AtomicU32,
     /// Where it listens.
     pub port: AtomicU16,
@@ -45,7 +45,7 @@ pub struct Node {
     /// The `Authorization` header of requests to it.
     authorization: Option<String>,
     process: Option<Child>,
-    whereabouts: Arc<Whereabouts>,
+    process_info: Arc<ProcessInfo>,
     /// Whether it has ever answered: then its port is part of what others know of it.
     has_run: bool,
     http: Http,
@@ -73,13 +73,13 @@ impl Node {
             host: "localhost".to_owned(),
             authorization: None,
             process: None,
-            whereabouts: Arc::default(),
+            process_info: Arc::default(),
             has_run: false,
             http: Http::new(40 * SECOND),
             _own_dir: None,
         };
         let mut node = node;
-        node.believe();
+        node.trust_own_ca();
         node.write_config();
         node
     }
@@ -143,13 +143,13 @@ impl Node {
     pub fn configure(&mut self, key: &str, value: impl Into<Value>) {
         self.config[key] = value.into();
         self.write_config();
-        self.believe();
+        self.trust_own_ca();
     }
 
     /// Calls it with the authority that lies beside its certificate, where it has one.
-    fn believe(&mut self) {
+    fn trust_own_ca(&mut self) {
         if let Some(cert) = self.config["TlsCert"].as_str() {
-            self.http = Http::believing(&Path::new(cert).with_file_name("ca.pem"), 40 * SECOND);
+            self.http = Http::trusting(&Path::new(cert).with_file_name("ca.pem"), 40 * SECOND);
         }
     }
 
@@ -195,8 +195,8 @@ impl Node {
         self.process.as_ref().map(Child::id)
     }
 
-    pub fn whereabouts(&self) -> Arc<Whereabouts> {
-        self.whereabouts.clone()
+    pub fn process_info(&self) -> Arc<ProcessInfo> {
+        self.process_info.clone()
     }
 
     /// Sends this `Authorization` header with every request from now on.
@@ -239,8 +239,8 @@ impl Node {
             .stdout(self.open_log())
             .stderr(stderr);
         let process = command.spawn().unwrap();
-        self.whereabouts.port.store(self.port, Ordering::Relaxed);
-        self.whereabouts.pid.store(process.id(), Ordering::Relaxed);
+        self.process_info.port.store(self.port, Ordering::Relaxed);
+        self.process_info.pid.store(process.id(), Ordering::Relaxed);
         self.process = Some(process);
     }
 

@@ -13,7 +13,7 @@ use reqwest::Method;
 use serde_json::{Value, json};
 use tokio::sync::Mutex;
 
-use crate::common::{self, Answer, Http, LIMIT, Node, Whereabouts, eventually, send};
+use crate::common::{self, Answer, Http, LIMIT, Node, ProcessInfo, eventually, send};
 use crate::network::Network;
 use crate::transport::Connector;
 use crate::workload::directory::{Directory, Target};
@@ -58,7 +58,7 @@ pub struct Machine {
     pub node: Mutex<Node>,
     /// Where it keeps its log of what it does, and its data.
     dir: PathBuf,
-    whereabouts: Arc<Whereabouts>,
+    process_info: Arc<ProcessInfo>,
     /// For clients, and for other nodes.
     urls: RwLock<(String, String)>,
     mongo_address: Option<String>,
@@ -122,7 +122,7 @@ impl Machines {
                 place,
                 name,
                 dir: node.dir().to_owned(),
-                whereabouts: node.whereabouts(),
+                process_info: node.process_info(),
                 urls: RwLock::new((node.url(), node.peer_url())),
                 mongo_address: node.mongo_address(),
                 node: Mutex::new(node),
@@ -264,7 +264,7 @@ impl Machine {
 
     /// The id of the node's process, unless it has exited or is frozen.
     pub fn running_process(&self) -> Option<u32> {
-        let pid = self.whereabouts.pid.load(Ordering::Relaxed);
+        let pid = self.process_info.pid.load(Ordering::Relaxed);
         let stat = std::fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
         let (_, state) = stat.rsplit_once(") ")?;
         (!state.starts_with(['T', 'Z', 'X'])).then_some(pid)

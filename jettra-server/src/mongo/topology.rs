@@ -89,7 +89,7 @@ impl ReplicaSet {
     pub fn refresh(&self) -> Result<(i64, Topology)> {
         // The lock also orders concurrent calls, so that a later version is never an older observation.
         let (consensus, mut addresses) = (self.cluster.consensus()?, self.addresses.lock());
-        let (raft, members) = (consensus.picture(), consensus.state().members());
+        let (raft, members) = (consensus.raft_status(), consensus.state().members());
         addresses.retain(|id, _| members.iter().any(|member| member.raft_id == *id));
         addresses.entry(raft.id).or_insert_with(|| self.me.clone());
         let voters = raft.voters();
@@ -100,14 +100,14 @@ impl ReplicaSet {
             node: member.id,
         });
         let members: Vec<_> = members.collect();
-        let state = match raft.believed {
+        let state = match raft.live_leader {
             // Drivers forget every seed if a primary does not list itself.
             _ if members.iter().all(|member| member.raft_id != raft.id) => MemberState::Recovering,
             Some(leader) if leader == raft.id => MemberState::Primary,
             Some(_) if !self.cluster.routing.reads.is_current() => MemberState::Recovering,
             _ => MemberState::Secondary,
         };
-        let topology = Topology { term: raft.term, primary: raft.believed, state, members };
+        let topology = Topology { term: raft.term, primary: raft.live_leader, state, members };
         self.published.send_if_modified(|(version, last)| {
             let is_changed = *last != topology;
             (*version, *last) = (*version + i64::from(is_changed), topology);

@@ -218,7 +218,7 @@ impl Peers {
 
     /// Records that member `from` considers this node removed, unless that member's view is outdated.
     pub(super) fn weigh_removal(&self, from: u64, index: u64, lineage: Option<&Lineage>) {
-        if self.gatekeeper().is_none_or(|gatekeeper| gatekeeper.believes_removal(from, index, lineage)) {
+        if self.gatekeeper().is_none_or(|gatekeeper| gatekeeper.trusts_removal(from, index, lineage)) {
             self.note_removed(index);
         }
     }

@@ -157,7 +157,7 @@ pub trait Gatekeeper: Send + Sync {
     fn check_responder<'a>(self: Arc<Self>, url: &'a str, responder: &'a ResponderHello) -> BoxFuture<'a, Result<()>>;
 
     /// Whether to believe member `from` that this node was removed at or before `index`.
-    fn believes_removal(&self, from: u64, index: u64, lineage: Option<&Lineage>) -> bool;
+    fn trusts_removal(&self, from: u64, index: u64, lineage: Option<&Lineage>) -> bool;
 
     /// Reports that the log of the current `leader` contradicts an entry that this node has committed.
     fn note_diverged_leader(&self, leader: u64);

@@ -80,7 +80,7 @@ mod voting;
 mod wire;
 
 pub use backend::{Backend, SystemBackend};
-pub use consensus::{Committed, Consensus, NotLeader, Picture, Replication, Settings};
+pub use consensus::{Committed, Consensus, NotLeader, RaftStatus, Replication, Settings};
 pub use contact::Cause;
 pub use log::{LogStore, Member, Position, Survey, mark_is_whole, mark_path};
 pub use openraft::ServerState;

@@ -40,10 +40,12 @@ impl Consensus {
             return;
         }
 
-        let picture = self.picture();
-        let voters = picture.voters();
-        let Some(member) = picture.member(leader) else { return };
-        if picture.leader != Some(leader) || !voters.contains(&self.id()) || !has_exited(&self.peers, &member.url).await
+        let raft_status = self.raft_status();
+        let voters = raft_status.voters();
+        let Some(member) = raft_status.member(leader) else { return };
+        if raft_status.leader != Some(leader)
+            || !voters.contains(&self.id())
+            || !has_exited(&self.peers, &member.url).await
         {
             return;
         }
@@ -75,7 +77,7 @@ impl Consensus {
         let vote = self.log().vote();
 
         // The log shows a new vote at once; Raft's metrics show it only after the fsync.
-        while Instant::now() < until && self.log().vote() == vote && self.picture().leader == Some(leader) {
+        while Instant::now() < until && self.log().vote() == vote && self.raft_status().leader == Some(leader) {
             // A heartbeat acknowledged between this check and the campaign would give the leader a lease. One that is
             // acknowledged later cancels the campaign.
             let Some(given_up) = self.contact().give_up(leader, self.promised()) else { return };

@@ -42,7 +42,7 @@ pub async fn readiness(service: &Service) -> Vec<Check> {
         }
     };
     let is_current = cluster.routing.reads.confirm_current(&consensus, CATCH_UP_WAIT).await;
-    let status = consensus.picture();
+    let status = consensus.raft_status();
     let member = if status.member(consensus.id()).is_none() && !status.voters().is_empty() {
         Err("this node was removed from the cluster".to_owned())
     } else if status.state == ServerState::Shutdown {
@@ -57,23 +57,23 @@ pub async fn readiness(service: &Service) -> Vec<Check> {
     if service.auth.is_being_set() {
         add("administrator", true, Err("the configured password is not set yet".to_owned()));
     }
-    for check in fault_checks(cluster, consensus.id(), status.believed) {
+    for check in fault_checks(cluster, consensus.id(), status.live_leader) {
         add(check.name, check.is_required, check.result);
     }
     add("raft", true, status.halted.as_ref().map_or(Ok("running".to_owned()), |fault| Err(fault.to_string())));
-    let leader = match status.believed.and_then(|id| status.member(id)) {
+    let leader = match status.live_leader.and_then(|id| status.member(id)) {
         Some(leader) => Ok(format!("{} at {}", leader.name, leader.url)),
         None => Err(cluster.status.renderer.why_no_leader(&consensus).unwrap_or_else(|| "none is known".to_owned())),
     };
     add("leader", true, leader);
     if let Some(problem) = cluster.incompatible_members(&consensus) {
         // Without a leader this is the cause; with one, this node still serves requests.
-        add("version", status.believed.is_none(), Err(problem));
+        add("version", status.live_leader.is_none(), Err(problem));
     }
     let lag = status.committed.saturating_sub(consensus.applied_index());
     let applied = format!("index {} applied, {lag} behind", consensus.applied_index());
     // Without a leader the lag is unknown, and the check of the leader has failed.
-    let is_behind = !is_current && status.believed.is_some();
+    let is_behind = !is_current && status.live_leader.is_some();
     add("state", true, if is_behind { Err(format!("{applied}: catching up with the leader")) } else { Ok(applied) });
     checks
 }
@@ -153,9 +153,9 @@ pub async fn update_gauges(service: &Service) {
 
 fn update_raft_gauges(service: &Service) {
     if let Some(consensus) = service.cluster.running() {
-        let picture = consensus.picture();
+        let raft_status = consensus.raft_status();
         let number = |n: u64| n as f64;
-        metrics::gauge!("jettra_raft_term").set(number(picture.term));
+        metrics::gauge!("jettra_raft_term").set(number(raft_status.term));
         let (part, _) = consensus.standing();
         for (state, name) in [
             (ServerState::Leader, "leader"),
@@ -165,16 +165,16 @@ fn update_raft_gauges(service: &Service) {
         ] {
             metrics::gauge!("jettra_raft_state", "state" => name).set(f64::from(u8::from(part == state)));
         }
-        metrics::gauge!("jettra_raft_last_index").set(number(picture.last));
-        metrics::gauge!("jettra_raft_committed_index").set(number(picture.committed));
+        metrics::gauge!("jettra_raft_last_index").set(number(raft_status.last));
+        metrics::gauge!("jettra_raft_committed_index").set(number(raft_status.committed));
         metrics::gauge!("jettra_raft_applied_index").set(number(consensus.applied_index()));
-        metrics::gauge!("jettra_raft_durable_index").set(number(picture.snapshot));
+        metrics::gauge!("jettra_raft_durable_index").set(number(raft_status.snapshot));
         metrics::gauge!("jettra_log_first_index").set(number(consensus.log().bounds().0));
         metrics::gauge!("jettra_log_disk_bytes").set(number(consensus.log().disk_bytes()));
-        let matched = picture.matched.iter().filter_map(|(id, at)| Some((id, (*at)?)));
-        let name = |id: &u64| picture.member(*id).map_or_else(|| id.to_string(), |m| m.name.clone());
+        let matched = raft_status.matched.iter().filter_map(|(id, at)| Some((id, (*at)?)));
+        let name = |id: &u64| raft_status.member(*id).map_or_else(|| id.to_string(), |m| m.name.clone());
         let lags: BTreeMap<String, u64> =
-            matched.map(|(id, matched)| (name(id), picture.last.saturating_sub(matched))).collect();
+            matched.map(|(id, matched)| (name(id), raft_status.last.saturating_sub(matched))).collect();
         let mut shown = service.lag_gauges.lock();
         // A peer that is no longer reported must not keep its last value.
         let gone = shown.iter().filter(|peer| !lags.contains_key(*peer)).map(|peer| (peer, &0));

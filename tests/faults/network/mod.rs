@@ -68,7 +68,7 @@ impl Network {
                 node.run_at(&address, runner);
             }
             Carrier::Streams(proxies) => {
-                let port = proxies.open(place, node.whereabouts());
+                let port = proxies.open(place, node.process_info());
                 node.configure("AdvertiseUrl", format!("http://127.0.0.1:{port}"));
             }
         }

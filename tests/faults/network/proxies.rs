@@ -15,7 +15,7 @@ use tokio::task::AbortHandle;
 use super::caller::Caller;
 use super::links::Links;
 use super::stream::{Way, carry};
-use crate::common::{Whereabouts, free_ports};
+use crate::common::{ProcessInfo, free_ports};
 use crate::workload::seed::Seed;
 
 /// How often it is looked whether a node that did not listen does.
@@ -37,7 +37,7 @@ struct House {
 
 /// The way to the node at a place.
 struct Door {
-    node: Arc<Whereabouts>,
+    node: Arc<ProcessInfo>,
     open: AbortHandle,
 }
 
@@ -49,7 +49,7 @@ impl Proxies {
     }
 
     /// Opens a new door to the node at `place`, and gives its port. The one before is closed.
-    pub fn open(&self, place: usize, node: Arc<Whereabouts>) -> u16 {
+    pub fn open(&self, place: usize, node: Arc<ProcessInfo>) -> u16 {
         let port = free_ports(1);
         let runtime = self.runtime.as_ref().expect("it is not dropped");
         let open = runtime.spawn(self.house.clone().keep(place, node.clone(), port)).abort_handle();
@@ -71,7 +71,7 @@ impl Drop for Proxies {
 impl House {
     /// Keeps a door open while its node listens: whoever calls a dead one is refused. Only the first is let in still, for
     /// by that its death is noticed.
-    async fn keep(self, to: usize, node: Arc<Whereabouts>, port: u16) {
+    async fn keep(self, to: usize, node: Arc<ProcessInfo>, port: u16) {
         loop {
             tokio::time::sleep(LOOK).await;
             if self.links.refuses(to) || connect(&node).await.is_err() {
@@ -128,7 +128,7 @@ pub(super) async fn until(is_so: impl Fn() -> bool) {
 }
 
 /// Connects to the node itself.
-async fn connect(node: &Whereabouts) -> Result<TcpStream> {
+async fn connect(node: &ProcessInfo) -> Result<TcpStream> {
     let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, node.port.load(Ordering::Relaxed))).await?;
     stream.set_nodelay(true)?;
     Ok(stream)
@@ -146,7 +146,7 @@ mod tests {
     use super::*;
 
     /// A node that sends back whatever comes, and counts that.
-    fn echo(heard: &Arc<AtomicUsize>) -> Arc<Whereabouts> {
+    fn echo(heard: &Arc<AtomicUsize>) -> Arc<ProcessInfo> {
         let (listener, heard) = (TcpListener::bind("127.0.0.1:0").unwrap(), heard.clone());
         let port = listener.local_addr().unwrap().port();
         std::thread::spawn(move || {
@@ -160,7 +160,7 @@ mod tests {
                 });
             }
         });
-        Arc::new(Whereabouts { pid: 0.into(), port: port.into() })
+        Arc::new(ProcessInfo { pid: 0.into(), port: port.into() })
     }
 
     /// How long an answer takes.
@@ -188,7 +188,7 @@ mod tests {
         let (links, heard) = (Links::new(2), Arc::<AtomicUsize>::default());
         let proxies = Proxies::start(links.clone(), &Seed::new(1)).unwrap();
         // The node at 0 is this process, which connects to the one at 1.
-        let caller = Arc::new(Whereabouts { pid: std::process::id().into(), port: 0.into() });
+        let caller = Arc::new(ProcessInfo { pid: std::process::id().into(), port: 0.into() });
         proxies.open(0, caller.clone());
         let port = proxies.open(1, echo(&heard));
         let connects = || {

@@ -47,7 +47,7 @@ async fn the_client_works_through_nginx_and_survives_the_loss_of_its_node() {
     tokio::time::timeout(LIMIT, watch.next()).await.unwrap().unwrap();
 
     let url = format!("{}/jettra/api/doc?db=shop&col=c&id=a%2Fb%20c", proxy.origin);
-    let request = Http::believing(&proxy.ca, LIMIT).request(Method::GET, &url).header("Accept-Encoding", "gzip");
+    let request = Http::trusting(&proxy.ca, LIMIT).request(Method::GET, &url).header("Accept-Encoding", "gzip");
     let response = send(request.basic_auth("admin", Some(PASSWORD))).await.unwrap();
     assert!(response.header("etag").unwrap().starts_with('"'), "{response:?}");
 

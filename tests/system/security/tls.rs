@@ -58,7 +58,7 @@ async fn only_who_believes_the_authority_and_speaks_tls_is_served() {
         assert!(answer.error("bad_request")["message"].as_str().unwrap().contains("https://"), "{answer:?}");
     }
     let other = certificates(&dir.path().join("others")).await;
-    let stranger = Http::believing(&other.join("ca.pem"), LIMIT);
+    let stranger = Http::trusting(&other.join("ca.pem"), LIMIT);
     let refused = send(stranger.request(Method::GET, &cluster.nodes[0].url())).await.unwrap_err();
     assert!(refused.contains("UnknownIssuer"), "{refused}");
     let client =
@@ -95,7 +95,7 @@ async fn certificates_are_taken_up_while_the_node_runs_and_wrong_ones_change_not
     let certs = dir.path().join("certs");
     let folder = certificates(&certs).await;
     let node = Node::standalone(speaking(&folder)).await;
-    let fresh = || Http::believing(&folder.join("ca.pem"), 5 * SECOND);
+    let fresh = || Http::trusting(&folder.join("ca.pem"), 5 * SECOND);
     let asked = async |http: Http| send(http.request(Method::GET, &format!("{}/livez", node.url()))).await;
 
     let good = std::fs::read(folder.join("cert.pem")).unwrap();

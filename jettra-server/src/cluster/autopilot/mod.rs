@@ -37,7 +37,7 @@ use super::status::events::{EVENT_TIMEOUT, EventLog};
 use super::status::report::Reports;
 use crate::error::{Error, Result};
 use crate::feature;
-use crate::raft::{Consensus, Picture};
+use crate::raft::{Consensus, RaftStatus};
 use crate::state::NewEvent;
 
 /// How long a status request waits for the leader.
@@ -79,7 +79,7 @@ impl Autopilot {
     /// `unavailable` while the node is not a member.
     pub async fn status(&self) -> Result<AutopilotStatus> {
         let consensus = self.local.consensus()?;
-        if consensus.state().feature_level() >= feature::AUTOPILOT && consensus.picture().believed.is_some() {
+        if consensus.state().feature_level() >= feature::AUTOPILOT && consensus.raft_status().live_leader.is_some() {
             match self.preview(&Call::internal(STATUS_TIMEOUT), &AutopilotPreview::default()).await {
                 Ok(status) => return Ok(status),
                 Err(error) => tracing::debug!(%error, "the leader did not return the autopilot's status"),
@@ -148,7 +148,7 @@ impl Autopilot {
             return Err(Error::conflict(format!("the cluster has changed since the decision to {}", step.reason)));
         }
         tracing::info!(step = step.reason, "the autopilot takes a step");
-        self.perform(consensus, action, &observation.picture).await
+        self.perform(consensus, action, &observation.raft_status).await
     }
 
     async fn observe(&self, consensus: &Consensus) -> Observation {
@@ -163,7 +163,7 @@ impl Autopilot {
     }
 
     /// `basis` is the Raft status from which `action` was planned.
-    async fn perform(&self, consensus: &Consensus, action: Action, basis: &Picture) -> Result<()> {
+    async fn perform(&self, consensus: &Consensus, action: Action, basis: &RaftStatus) -> Result<()> {
         match action {
             Action::Transfer(target) => {
                 if hand_over(&self.local, consensus, target, Reason::Priority).await {
@@ -184,9 +184,9 @@ impl Autopilot {
 
 /// Waits until the member has stored every entry that the log has now. In an idle cluster, nothing else tests its disk.
 async fn wait_until_caught_up(consensus: &Consensus, id: u64) -> Result<()> {
-    let end = Some(consensus.picture().last);
+    let end = Some(consensus.raft_status().last);
     let caught_up = async {
-        while consensus.picture().matched.get(&id).copied().flatten() < end {
+        while consensus.raft_status().matched.get(&id).copied().flatten() < end {
             tokio::time::sleep(CATCH_UP_POLL).await;
         }
     };

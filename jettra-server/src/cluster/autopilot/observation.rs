@@ -18,7 +18,7 @@ use crate::cluster::status::report::{PeerReport, Report};
 use crate::cluster::status::view::{MemberState, MembershipView, observe};
 use crate::cluster::status::zones::zones;
 use crate::error::Result;
-use crate::raft::{Consensus, Picture, ServerState};
+use crate::raft::{Consensus, RaftStatus, ServerState};
 use crate::state::MemberDoc;
 
 /// A healthy member has responded within this time and two heartbeats.
@@ -26,7 +26,7 @@ const MAX_SILENCE: Duration = Duration::from_secs(1);
 
 /// The cluster as this node sees it at one moment.
 pub struct Observation {
-    pub picture: Picture,
+    pub raft_status: RaftStatus,
     policy: AutopilotPolicy,
     docs: Vec<MemberDoc>,
     view: MembershipView,
@@ -44,12 +44,12 @@ pub fn is_enabled(policy: &AutopilotPolicy, docs: &[MemberDoc]) -> bool {
 impl Observation {
     pub fn new(local: &LocalNode, consensus: &Consensus, reports: BTreeMap<u64, PeerReport>) -> Self {
         let max_silence = MAX_SILENCE + 2 * local.options().raft.heartbeat;
-        let (picture, docs, mut view) = observe(local, consensus);
-        if picture.state == ServerState::Leader {
+        let (raft_status, docs, mut view) = observe(local, consensus);
+        if raft_status.state == ServerState::Leader {
             view = MembershipView::gather(consensus, max_silence);
         }
         Observation {
-            picture,
+            raft_status,
             policy: consensus.state().settings().autopilot(),
             docs,
             view,
@@ -82,11 +82,11 @@ impl Observation {
         let mut input = Input {
             policy: self.policy,
             members: self.members().collect(),
-            is_changing: self.picture.is_joint() || !self.picture.is_membership_applied(),
+            is_changing: self.raft_status.is_joint() || !self.raft_status.is_membership_applied(),
             is_backing_off: self.is_backing_off,
             short_for: Duration::ZERO,
         };
-        timers.advance(&mut input, self.picture.term, Instant::now());
+        timers.advance(&mut input, self.raft_status.term, Instant::now());
 
         // A process can restart between two observations.
         for member in input.members.iter_mut().filter(|member| member.condition == Condition::Healthy) {
@@ -100,7 +100,7 @@ impl Observation {
     pub fn status(&self, steps: Vec<Step>) -> AutopilotStatus {
         let mut status = AutopilotStatus::default();
         status.policy = self.policy;
-        status.leader = self.view.member(self.picture.id).filter(|_| self.leads()).map(|own| own.id.clone());
+        status.leader = self.view.member(self.raft_status.id).filter(|_| self.leads()).map(|own| own.id.clone());
         status.members = self.members().map(member_status).collect();
         status.zones = zones(&self.view, &self.docs);
         status.steps = steps.into_iter().map(step_status).collect();
@@ -108,7 +108,7 @@ impl Observation {
     }
 
     fn leads(&self) -> bool {
-        self.picture.believed == Some(self.picture.id)
+        self.raft_status.live_leader == Some(self.raft_status.id)
     }
 
     fn members(&self) -> impl Iterator<Item = Member> {

@@ -98,12 +98,12 @@ impl Doctor {
     /// The leader's view, or this node's own where the leader is not in reach.
     pub async fn diagnosis(&self) -> Diagnosis {
         if let Some(consensus) = self.local.lifecycle.running() {
-            let picture = consensus.picture();
-            let leader = picture.believed.filter(|id| *id != consensus.id() && self.local.consensus().is_ok());
+            let raft_status = consensus.raft_status();
+            let leader = raft_status.live_leader.filter(|id| *id != consensus.id() && self.local.consensus().is_ok());
 
             // The leader may be unreachable, or run a version that ignores this node's fault.
             let leader = leader.filter(|_| !self.local.health.verdicts().is_impaired(consensus.id()));
-            if let Some((id, member)) = leader.and_then(|id| Some((id, picture.member(id)?))) {
+            if let Some((id, member)) = leader.and_then(|id| Some((id, raft_status.member(id)?))) {
                 let peer = self.local.peers.member(id, &member.url);
                 let (cluster, from) = (consensus.cluster().to_owned(), consensus.id());
                 let call = Envelope { cluster, from, to: id, body: json!({}) };
@@ -191,11 +191,11 @@ impl Doctor {
         let now_ms = input.now_ms;
         let start_of = |silence: Duration| now_ms.saturating_sub(millis(silence));
 
-        let (picture, docs, view) = observe(&self.local, consensus);
-        input.leads = picture.believed == Some(picture.id);
+        let (raft_status, docs, view) = observe(&self.local, consensus);
+        input.leads = raft_status.live_leader == Some(raft_status.id);
         input.leader = view.leader().map(|leader| leader.id.clone());
         if input.leader.is_none() {
-            input.leaderless_since = picture.quorum_silence.or(consensus.contact().silence()).map(start_of);
+            input.leaderless_since = raft_status.quorum_silence.or(consensus.contact().silence()).map(start_of);
         }
 
         let reports = self.reports.all(consensus, &docs).await;
@@ -224,8 +224,8 @@ impl Doctor {
                 other: hearing.other(doc.raft_id),
                 incompatible: hearing.is_incompatible(doc.raft_id),
                 clock_ahead_ms: peer.map_or(0, |peer| peer.clock_ahead_ms),
-                last: picture.last,
-                replication: consensus.replication(&picture, doc.raft_id),
+                last: raft_status.last,
+                replication: consensus.replication(&raft_status, doc.raft_id),
                 id: doc.id,
                 url: doc.url,
             });

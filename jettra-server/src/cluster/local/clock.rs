@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::node::LocalNode;
-use crate::raft::Picture;
+use crate::raft::RaftStatus;
 
 /// Clocks of machines that are looked after are never so far apart, in milliseconds.
 pub const MAX_SKEW_MS: u64 = 10_000;
@@ -93,17 +93,17 @@ impl ClusterClock {
     }
 
     /// What the other voters' clocks say now, by Raft id.
-    pub fn other_clocks(&self, picture: &Picture) -> Vec<(u64, u64)> {
-        let voters = picture.voters();
+    pub fn other_clocks(&self, raft_status: &RaftStatus) -> Vec<(u64, u64)> {
+        let voters = raft_status.voters();
         let told = self.local.peers.clocks.now();
-        told.into_iter().filter(|(id, _)| *id != picture.id && voters.contains(id)).collect()
+        told.into_iter().filter(|(id, _)| *id != raft_status.id && voters.contains(id)).collect()
     }
 
     /// Computes and caches the median of the voters' clocks, if a majority of them is known.
-    pub fn refresh(&self, picture: &Picture) -> Option<u64> {
+    pub fn refresh(&self, raft_status: &RaftStatus) -> Option<u64> {
         let own = self.local.environment.clock.now_ms();
-        let others: Vec<u64> = self.other_clocks(picture).into_iter().map(|(_, clock)| clock).collect();
-        let median = middle_of(own, &others, picture.voters().len());
+        let others: Vec<u64> = self.other_clocks(raft_status).into_iter().map(|(_, clock)| clock).collect();
+        let median = middle_of(own, &others, raft_status.voters().len());
         *self.readings.looked.lock() = median.map(|median| (median, Instant::now()));
 
         let ahead_ms = median.map_or(0.0, |median| own as f64 - median as f64);
@@ -115,7 +115,7 @@ impl ClusterClock {
     pub fn time_ms(&self) -> u64 {
         let clock = &self.local.environment.clock;
         let Some(consensus) = self.local.lifecycle.running() else { return clock.now_ms() };
-        let median = self.readings.middle().or_else(|| self.refresh(&consensus.picture()));
+        let median = self.readings.middle().or_else(|| self.refresh(&consensus.raft_status()));
 
         // Until a majority of the clocks is known, the newest command limits how far this clock can advance the time.
         let limit = || match consensus.state().time_ms() {

@@ -9,7 +9,7 @@ use super::disk_guard::{self, DiskGuard};
 use super::lifecycle::Stop;
 use super::node::LocalNode;
 use super::repair::record_corruption;
-use crate::raft::{Consensus, LogStore, Picture};
+use crate::raft::{Consensus, LogStore, RaftStatus};
 use crate::sys::fatal::FatalError;
 
 /// Bytes of the log behind which a durable point is made, at most: a node that died replays what came since the last
@@ -63,7 +63,7 @@ impl Maintenance {
         let mut tick = tokio::time::interval(Duration::from_secs(1));
         let mut stop = self.local.lifecycle.stopped();
 
-        let at_start = consensus.picture();
+        let at_start = consensus.raft_status();
         let mut last = LastCheckpoint {
             requested: Instant::now(),
             index: at_start.snapshot,
@@ -88,13 +88,13 @@ impl Maintenance {
 
             // The buffer could fill during the fsyncs below, and `apply` would then wait for a whole checkpoint.
             if consensus.state().is_filling() {
-                self.checkpoint_if_due(&consensus, &consensus.picture(), &mut last).await;
+                self.checkpoint_if_due(&consensus, &consensus.raft_status(), &mut last).await;
             }
 
             if let Err(why) = self.store_watermarks(&consensus).await {
                 return self.local.lifecycle.fail(why);
             }
-            let status = consensus.picture();
+            let status = consensus.raft_status();
             if let Some(fault) = status.halted.clone().or_else(|| consensus.log().fault()) {
                 return self.halt(&consensus, &fault).await;
             }
@@ -129,7 +129,7 @@ impl Maintenance {
     }
 
     /// Requests a checkpoint after enough writes or time. It shortens the replay after a crash, and allows a purge.
-    async fn checkpoint_if_due(&self, consensus: &Consensus, status: &Picture, last: &mut LastCheckpoint) {
+    async fn checkpoint_if_due(&self, consensus: &Consensus, status: &RaftStatus, last: &mut LastCheckpoint) {
         let options = self.local.options();
         let max_growth = POINT_BYTES.max(options.storage.buffer_bytes as u64 / 2).min(options.retain_bytes / 4);
         // The log's size would not do, because a purge can hide the writes of the same second.

@@ -242,12 +242,13 @@ impl SplitBrainGuard {
 
     /// Counts a claim, and returns whether the claims so far show that this cluster is a second one.
     fn is_conclusive(&self, consensus: &Consensus, member: u64, claim: &Claim) -> bool {
-        let picture = consensus.picture();
+        let raft_status = consensus.raft_status();
         // A node that is still replaying the log does not know the size of its cluster.
-        if picture.member(consensus.id()).is_none() || picture.last.max(consensus.applied_index()) >= RECOVERED {
+        if raft_status.member(consensus.id()).is_none() || raft_status.last.max(consensus.applied_index()) >= RECOVERED
+        {
             return false;
         }
-        let size = picture.voters().len() + picture.learners().len();
+        let size = raft_status.voters().len() + raft_status.learners().len();
         match creation_order(&claim.cluster, consensus.cluster()) {
             Some(Ordering::Less) => {}
             Some(_) => return false,
@@ -255,7 +256,7 @@ impl SplitBrainGuard {
         }
         let mut claims = self.on_members.lock();
         claims.insert(member, (claim.clone(), Instant::now()));
-        claims.retain(|id, (_, at)| picture.member(*id).is_some() && at.elapsed() < CLAIM_LIFETIME);
+        claims.retain(|id, (_, at)| raft_status.member(*id).is_some() && at.elapsed() < CLAIM_LIFETIME);
         member == FIRST_RAFT_ID
             || 2 * claims.values().filter(|(other, _)| other.cluster == claim.cluster).count() >= size
     }

@@ -29,7 +29,7 @@ const HEARD: Duration = Duration::from_secs(1);
 /// A voter is relied on only if it is not draining, has no fault, and has stored every entry that the log held when the
 /// assessment began. This includes the leader, which can commit entries without its own disk.
 pub async fn assess(local: &LocalNode, consensus: &Consensus, action: Action) -> Verdict {
-    let (started, log_end) = (Instant::now(), consensus.picture().last);
+    let (started, log_end) = (Instant::now(), consensus.raft_status().last);
     let draining = match action {
         Action::Add | Action::AddReplica | Action::Keep | Action::Promote(_) | Action::Resume(_) => Vec::new(),
         _ => draining_voters(local, consensus).await,
@@ -44,7 +44,7 @@ pub async fn assess(local: &LocalNode, consensus: &Consensus, action: Action) ->
     loop {
         let health = local.health.verdicts();
         let mut view = MembershipView::gather(consensus, local.options().inactive_after.min(SILENT));
-        let matched = consensus.picture().matched;
+        let matched = consensus.raft_status().matched;
         for member in &mut view.members {
             let condition = health.condition(member.raft_id);
             if draining.contains(&member.raft_id) {
@@ -93,8 +93,8 @@ async fn draining_voters(local: &LocalNode, consensus: &Consensus) -> Vec<u64> {
 
 /// Whether a learner has something of the log, is heard, and has no lag to speak of.
 pub fn is_ready(consensus: &Consensus, id: u64) -> bool {
-    let picture = consensus.picture();
-    heard_within(&picture, id, HEARD)
-        && lag(&picture, id).is_some_and(|lag| lag <= CAUGHT_UP)
-        && !is_behind(consensus, &picture, id)
+    let raft_status = consensus.raft_status();
+    heard_within(&raft_status, id, HEARD)
+        && lag(&raft_status, id).is_some_and(|lag| lag <= CAUGHT_UP)
+        && !is_behind(consensus, &raft_status, id)
 }

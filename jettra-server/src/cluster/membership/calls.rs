@@ -132,7 +132,7 @@ impl Dispatcher {
                     }
                 }
                 // What an earlier leader has committed counts here too. One that commits nothing changes no membership either.
-                consensus.wait_applied(consensus.picture().last, limit.min(SETTLES)).await;
+                consensus.wait_applied(consensus.raft_status().last, limit.min(SETTLES)).await;
             }
             check_forwarded_permission(&self.local, &consensus, who.by.as_ref(), limit).await?;
             // What stands in the way is said without a majority, too.

@@ -14,7 +14,7 @@ use crate::cluster::status::events::EventLog;
 use crate::document::NodeName;
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::raft::{Consensus, Picture, ServerState};
+use crate::raft::{Consensus, RaftStatus, ServerState};
 use crate::state::{Command, Op};
 
 /// The time limit for one change of the Raft membership.
@@ -120,10 +120,10 @@ impl Changes {
     }
 
     /// The nodes that were asked to stop and still respond. `known_for` gives the time since this leader has known a node.
-    pub fn stopping_now(&self, picture: &Picture, known_for: impl Fn(u64) -> Duration) -> Stopping {
+    pub fn stopping_now(&self, raft_status: &RaftStatus, known_for: impl Fn(u64) -> Duration) -> Stopping {
         // One that a new leader has not heard at all may still answer.
         let silent =
-            |id| picture.silence.get(&id).copied().flatten().unwrap_or_else(|| known_for(id)) >= self.gone_after();
+            |id| raft_status.silence.get(&id).copied().flatten().unwrap_or_else(|| known_for(id)) >= self.gone_after();
         let mut stopping = self.stopping.lock();
         stopping.retain(|id, until| Instant::now() < *until && !silent(*id));
         stopping.clone()
@@ -132,11 +132,11 @@ impl Changes {
 
 /// Finishes a change that is between its two steps. A demotion or a swap leaves a replica behind, a removal nothing.
 pub async fn finish_joint_change(consensus: &Consensus, limit: Duration) -> Result<()> {
-    let picture = consensus.picture();
-    if !picture.is_joint() || picture.state != ServerState::Leader {
+    let raft_status = consensus.raft_status();
+    if !raft_status.is_joint() || raft_status.state != ServerState::Leader {
         return Ok(());
     }
     let members = consensus.state().members();
     let is_replica = |id: &u64| members.iter().any(|doc| doc.raft_id == *id && doc.replica);
-    consensus.finish_change(picture.is_swap() || picture.leaving().iter().all(is_replica), limit).await
+    consensus.finish_change(raft_status.is_swap() || raft_status.leaving().iter().all(is_replica), limit).await
 }

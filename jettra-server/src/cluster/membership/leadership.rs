@@ -13,7 +13,7 @@ use crate::cluster::local::node::LocalNode;
 use crate::cluster::local::timeouts;
 use crate::cluster::status::view::MembershipView;
 use crate::error::{Error, Result};
-use crate::raft::{Consensus, NotLeader, Picture, ServerState};
+use crate::raft::{Consensus, NotLeader, RaftStatus, ServerState};
 use crate::state::MemberDoc;
 
 /// How long handing over may take.
@@ -37,7 +37,7 @@ async fn transfer_leadership_among(
     let mut failed = BTreeSet::new();
 
     loop {
-        let status = consensus.picture();
+        let status = consensus.raft_status();
         let left = deadline.saturating_duration_since(Instant::now());
         match status.state {
             // Writes stop during an attempt, so none starts that cannot be awaited.
@@ -125,11 +125,11 @@ pub async fn transfer_if_skewed(
     clock: &ClusterClock,
     local: &LocalNode,
     consensus: &Arc<Consensus>,
-    picture: &Picture,
+    raft_status: &RaftStatus,
 ) -> bool {
-    let Some(median) = clock.refresh(picture) else { return false };
+    let Some(median) = clock.refresh(raft_status) else { return false };
     let skew_ms = local.environment.clock.now_ms().abs_diff(median);
-    let others = clock.other_clocks(picture);
+    let others = clock.other_clocks(raft_status);
 
     // Two clocks that disagree do not show which one is wrong.
     if others.len() < 2 || skew_ms <= MAX_SKEW_MS {
@@ -144,10 +144,10 @@ pub async fn transfer_if_skewed(
 
 /// Who leads instead, where this node does not.
 pub fn not_leading(consensus: &Consensus) -> Option<NotLeader> {
-    let picture = consensus.picture();
-    if picture.state == ServerState::Leader {
+    let raft_status = consensus.raft_status();
+    if raft_status.state == ServerState::Leader {
         return None;
     }
-    let leader = picture.leader.filter(|id| *id != consensus.id());
-    Some(NotLeader { leader: leader.and_then(|id| Some((id, picture.member(id)?.clone()))) })
+    let leader = raft_status.leader.filter(|id| *id != consensus.id());
+    Some(NotLeader { leader: leader.and_then(|id| Some((id, raft_status.member(id)?.clone()))) })
 }

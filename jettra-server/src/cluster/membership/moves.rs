@@ -202,7 +202,7 @@ pub async fn follow_moves(
     }
     changes.writer.propose(Op::ClusterUpdateNode { nodes }).await?;
     for (doc, url) in moves {
-        if consensus.picture().member(doc.raft_id).is_none() {
+        if consensus.raft_status().member(doc.raft_id).is_none() {
             continue; // it is still joining, and goes on at its new place
         }
         let member = Member { name: doc.id, url, incarnation: doc.incarnation };

@@ -114,17 +114,18 @@ pub async fn stop_node(
 async fn confirm_majority_without(changes: &Changes, consensus: &Consensus, target: &MemberDoc) -> Result<()> {
     let deadline = Instant::now() + RECENT_CONTACT;
     loop {
-        let picture = consensus.picture();
-        let voters = picture.voters();
+        let raft_status = consensus.raft_status();
+        let voters = raft_status.voters();
         if !voters.contains(&target.raft_id) {
             return Ok(());
         }
-        if picture.state != ServerState::Leader {
+        if raft_status.state != ServerState::Leader {
             return Err(Error::no_leader("leadership was lost before the stop was sent: try again"));
         }
 
-        let stays =
-            |id: u64| id != target.raft_id && !changes.is_stopping(id) && heard_within(&picture, id, RECENT_CONTACT);
+        let stays = |id: u64| {
+            id != target.raft_id && !changes.is_stopping(id) && heard_within(&raft_status, id, RECENT_CONTACT)
+        };
         let after = Quorum::new(voters.len() as u64, voters.iter().filter(|id| stays(**id)).count() as u64);
         if after.holds() {
             return Ok(());
@@ -228,10 +229,10 @@ pub async fn transfer_to(
     assess(&changes.local, consensus, Action::Lead(doc.raft_id)).await.permit(false)?;
     changes.events.record_intent(principal, "transfer", &doc.id).await?;
 
-    let term = consensus.picture().term;
+    let term = consensus.raft_status().term;
     consensus.transfer(doc.raft_id, Duration::from_secs(5)).await;
 
-    let status = consensus.picture();
+    let status = consensus.raft_status();
     let failure = format!("{:?} did not take over in time: see GET /api/cluster for the current leader", doc.id);
     match status.leader {
         Some(leader) if leader == doc.raft_id => Ok(done()),

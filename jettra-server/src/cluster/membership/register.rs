@@ -240,7 +240,7 @@ pub async fn join_node(
         }
     }
     let member = Member { name: info.name.clone(), url: url.to_owned(), incarnation: info.incarnation };
-    match consensus.picture().member(raft_id) {
+    match consensus.raft_status().member(raft_id) {
         None => consensus.add_learner(raft_id, member, CHANGE_TIMEOUT).await?,
         Some(known) if known.url != url => consensus.set_member(raft_id, member, CHANGE_TIMEOUT).await?,
         Some(_) => {}
@@ -252,12 +252,12 @@ pub async fn join_node(
 /// up.
 pub async fn wait_until_joined(local: &LocalNode, consensus: &Consensus, member: &str, raft_id: u64) -> Result<()> {
     loop {
-        let picture = consensus.picture();
+        let raft_status = consensus.raft_status();
         let doc = local.find_member(member)?.filter(|doc| doc.raft_id == raft_id);
 
         // Raft uses a membership as soon as it is in the log. Only the document shows that it is committed.
         if let Some(doc) = &doc {
-            let votes = doc.voter == Some(true) && picture.voters().contains(&raft_id) && !picture.is_joint();
+            let votes = doc.voter == Some(true) && raft_status.voters().contains(&raft_id) && !raft_status.is_joint();
             if votes || (doc.replica && is_ready(consensus, raft_id)) {
                 return Ok(());
             }

@@ -62,7 +62,7 @@ pub async fn demote(
     if !doc.replica {
         set_replica(changes, &doc, true, "demote", principal).await?;
     }
-    if consensus.picture().voters().contains(&doc.raft_id) {
+    if consensus.raft_status().voters().contains(&doc.raft_id) {
         consensus.demote(doc.raft_id, limit).await?;
     }
     Ok(Ok(json!({"status": "demoted"})))

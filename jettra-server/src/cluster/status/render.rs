@@ -18,7 +18,7 @@ use crate::cluster::health::Fault;
 use crate::cluster::local::node::LocalNode;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
-use crate::raft::{Consensus, Envelope, Picture};
+use crate::raft::{Consensus, Envelope, RaftStatus};
 use crate::state::{CLUSTERNODES, MemberDoc};
 
 /// How long what the leader said of the members is shown before it is asked again.
@@ -26,7 +26,7 @@ const LEADER_FRESH: Duration = Duration::from_millis(500);
 
 /// The members as they are shown, and what that was computed from.
 struct Rendered {
-    picture: Picture,
+    raft_status: RaftStatus,
     docs: Vec<MemberDoc>,
     view: MembershipView,
     /// In the order of `docs`.
@@ -35,12 +35,12 @@ struct Rendered {
 
 impl Rendered {
     fn leader(&self) -> Option<&MemberDoc> {
-        self.docs.iter().find(|doc| Some(doc.raft_id) == self.picture.believed)
+        self.docs.iter().find(|doc| Some(doc.raft_id) == self.raft_status.live_leader)
     }
 
     /// This node's own part.
     fn role(&self) -> Role {
-        role(self.picture.state, self.picture.believed == Some(self.picture.id))
+        role(self.raft_status.state, self.raft_status.live_leader == Some(self.raft_status.id))
     }
 }
 
@@ -89,9 +89,9 @@ impl Renderer {
         if let Some(leader) = seen.leader() {
             (view.leader_id, view.leader_url) = (Some(leader.id.clone()), Some(leader.url.clone()));
         }
-        view.term = Some(seen.picture.term);
+        view.term = Some(seen.raft_status.term);
         view.applied_index = Some(consensus.applied_index());
-        view.commit_index = Some(seen.picture.committed.max(consensus.applied_index()));
+        view.commit_index = Some(seen.raft_status.committed.max(consensus.applied_index()));
         let quorum = seen.view.quorum();
         (view.failure_tolerance, view.quorum) = (Some(quorum.failure_tolerance), Some(quorum));
         view.nodes = seen.nodes;
@@ -131,11 +131,11 @@ impl Renderer {
         let own = self.local.name();
         let peers = || nodes.iter().filter(|node| node.id != own);
         let quorum = seen.view.quorum();
-        let is_replica = seen.view.member(seen.picture.id).is_some_and(|fact| fact.role == Role::Replica);
+        let is_replica = seen.view.member(seen.raft_status.id).is_some_and(|fact| fact.role == Role::Replica);
         Ok(FederatedView {
             leader_id: leader.0.clone(),
             raft_state: if is_replica { Role::Follower } else { seen.role() },
-            raft_term: seen.picture.term,
+            raft_term: seen.raft_status.term,
             raft_leader_id: leader.0,
             raft_leader_url: leader.1,
             raft_self_url: self.local.url().to_owned(),
@@ -145,7 +145,7 @@ impl Renderer {
             raft_peer_last_seen: peers().map(|node| (node.url.clone(), node.last_seen)).collect(),
             raft_quorum: quorum.majority,
             raft_active_peers: quorum.active,
-            is_federated_leader: seen.picture.believed == Some(seen.picture.id),
+            is_federated_leader: seen.raft_status.live_leader == Some(seen.raft_status.id),
             raft_self_id: own,
             nodes,
         })
@@ -161,9 +161,10 @@ impl Renderer {
 
     /// The members as they are shown. What only the leader knows of them it is asked for, where there is one.
     async fn render(&self, consensus: &Arc<Consensus>) -> Rendered {
-        let (picture, docs, view) = observe(&self.local, consensus);
-        let mut nodes: Vec<NodeView> = self.nodes(&picture, &docs, &view);
-        let leader = docs.iter().find(|doc| Some(doc.raft_id) == picture.believed && doc.raft_id != picture.id);
+        let (raft_status, docs, view) = observe(&self.local, consensus);
+        let mut nodes: Vec<NodeView> = self.nodes(&raft_status, &docs, &view);
+        let leader =
+            docs.iter().find(|doc| Some(doc.raft_id) == raft_status.live_leader && doc.raft_id != raft_status.id);
         let told = async {
             match leader {
                 Some(leader) => self.ask_nodes(consensus, leader).await,
@@ -177,7 +178,9 @@ impl Renderer {
                 node.lag_entries = known.lag_entries;
                 node.joining = known.joining;
                 // Of itself and of the leader this node knows best.
-                if node.role != Role::Leader && docs.iter().any(|doc| doc.id == node.id && doc.raft_id != picture.id) {
+                if node.role != Role::Leader
+                    && docs.iter().any(|doc| doc.id == node.id && doc.raft_id != raft_status.id)
+                {
                     node.last_contact_ms = known.last_contact_ms;
                 }
             }
@@ -185,25 +188,25 @@ impl Renderer {
         for (node, doc) in nodes.iter_mut().zip(&docs) {
             node.metrics = machines.get(&doc.raft_id).cloned();
         }
-        Rendered { picture, docs, view, nodes }
+        Rendered { raft_status, docs, view, nodes }
     }
 
-    fn nodes(&self, picture: &Picture, docs: &[MemberDoc], view: &MembershipView) -> Vec<NodeView> {
+    fn nodes(&self, raft_status: &RaftStatus, docs: &[MemberDoc], view: &MembershipView) -> Vec<NodeView> {
         let known = docs.iter().filter_map(|doc| Some((doc, view.member(doc.raft_id)?)));
-        known.map(|(doc, fact)| node(picture, doc, fact, self.local.peers.hearing.silence(doc.raft_id))).collect()
+        known.map(|(doc, fact)| node(raft_status, doc, fact, self.local.peers.hearing.silence(doc.raft_id))).collect()
     }
 
     /// Why nobody leads, as far as this node knows; nothing where somebody does.
     pub fn why_no_leader(&self, consensus: &Consensus) -> Option<String> {
-        let (picture, _, view) = observe(&self.local, consensus);
-        if picture.believed.is_some() {
+        let (raft_status, _, view) = observe(&self.local, consensus);
+        if raft_status.live_leader.is_some() {
             return None;
         }
         let quorum = view.quorum();
         let counted =
             format!("{} of {} voters are reachable and {} are needed", quorum.active, quorum.voters, quorum.majority);
         Some(match view.members.iter().find(|member| member.leads) {
-            Some(led) if led.raft_id == picture.id => format!("none: no majority follows this node: {counted}"),
+            Some(led) if led.raft_id == raft_status.id => format!("none: no majority follows this node: {counted}"),
             Some(led) => match consensus.contact().silence_of(led.raft_id) {
                 Some(silence) => {
                     let (id, url) = (&led.id, &led.url);
@@ -279,8 +282,8 @@ impl Renderer {
     /// # Errors
     /// `unavailable` while the node is no member.
     pub fn own_nodes(&self) -> Result<Vec<NodeView>> {
-        let (picture, docs, view) = observe(&self.local, self.local.consensus()?.as_ref());
-        Ok(self.nodes(&picture, &docs, &view))
+        let (raft_status, docs, view) = observe(&self.local, self.local.consensus()?.as_ref());
+        Ok(self.nodes(&raft_status, &docs, &view))
     }
 
     /// This node's live part in Raft, and the leader's name and URL where known.
@@ -293,20 +296,20 @@ impl Renderer {
 
 /// One member as `GET /api/cluster` shows it.
 pub fn node_view(local: &LocalNode, doc: &MemberDoc) -> Result<NodeView> {
-    let (picture, _, view) = observe(local, local.consensus()?.as_ref());
+    let (raft_status, _, view) = observe(local, local.consensus()?.as_ref());
     let fact = view.member(doc.raft_id);
     let fact = fact.ok_or_else(|| Error::conflict(format!("{:?} was removed during the request", doc.id)))?;
-    Ok(node(&picture, doc, fact, local.peers.hearing.silence(doc.raft_id)))
+    Ok(node(&raft_status, doc, fact, local.peers.hearing.silence(doc.raft_id)))
 }
 
 /// A member as it is shown; `heard` is the time since it was heard outside of Raft.
-fn node(picture: &Picture, doc: &MemberDoc, fact: &MemberState, heard: Option<Duration>) -> NodeView {
+fn node(raft_status: &RaftStatus, doc: &MemberDoc, fact: &MemberState, heard: Option<Duration>) -> NodeView {
     // One that no majority follows knows no more than the others.
-    let leads = picture.believed == Some(picture.id);
-    let matched = if doc.raft_id == picture.id {
-        Some(picture.last)
+    let leads = raft_status.live_leader == Some(raft_status.id);
+    let matched = if doc.raft_id == raft_status.id {
+        Some(raft_status.last)
     } else {
-        picture.matched.get(&doc.raft_id).copied().flatten()
+        raft_status.matched.get(&doc.raft_id).copied().flatten()
     };
     NodeView {
         doc_id: doc.id.clone(),
@@ -318,17 +321,17 @@ fn node(picture: &Picture, doc: &MemberDoc, fact: &MemberState, heard: Option<Du
         description: doc.description.clone(),
         matched_index: matched.filter(|_| leads),
         lag_entries: fact.lag.filter(|_| leads),
-        joining: leads.then(|| joining(picture, doc)).flatten(),
+        joining: leads.then(|| joining(raft_status, doc)).flatten(),
         last_contact_ms: fact.silence.or(heard).and_then(|s| u64::try_from(s.as_millis()).ok()),
         metrics: None,
     }
 }
 
 /// How far a member has come that does not vote yet.
-fn joining(picture: &Picture, doc: &MemberDoc) -> Option<JoinProgress> {
+fn joining(raft_status: &RaftStatus, doc: &MemberDoc) -> Option<JoinProgress> {
     if doc.voter == Some(true) || (doc.replica && doc.voter.is_some()) {
         return None;
     }
-    let entries = picture.matched.get(&doc.raft_id).copied().flatten().unwrap_or(0);
-    Some(JoinProgress { entries, of: picture.last })
+    let entries = raft_status.matched.get(&doc.raft_id).copied().flatten().unwrap_or(0);
+    Some(JoinProgress { entries, of: raft_status.last })
 }

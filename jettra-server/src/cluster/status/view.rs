@@ -11,7 +11,7 @@ use jettra_client::wire::{Quorum, Role, Status};
 
 use crate::cluster::local::node::LocalNode;
 use crate::peers::Hearing;
-use crate::raft::{Consensus, Picture, ServerState};
+use crate::raft::{Consensus, RaftStatus, ServerState};
 use crate::state::MemberDoc;
 
 /// A member that was INACTIVE is ACTIVE without a leader's word only if it was heard within so long: members are asked
@@ -110,22 +110,25 @@ impl LastContact {
 impl MembershipView {
     /// What a leader decides by: only whom it has heard itself, within `limit`, is active.
     pub fn gather(consensus: &Consensus, limit: Duration) -> Self {
-        let picture = consensus.picture();
+        let raft_status = consensus.raft_status();
         // One that has just been elected, or is about to lose it, decides as a leader all the same.
-        let leads = picture.state == ServerState::Leader;
-        let picture = Picture { believed: if leads { Some(picture.id) } else { picture.believed }, ..picture };
-        let mut view = Self::of(&picture, &consensus.state().members(), &LastContact::default(), limit);
+        let leads = raft_status.state == ServerState::Leader;
+        let raft_status = RaftStatus {
+            live_leader: if leads { Some(raft_status.id) } else { raft_status.live_leader },
+            ..raft_status
+        };
+        let mut view = Self::of(&raft_status, &consensus.state().members(), &LastContact::default(), limit);
         for member in &mut view.members {
-            member.unready = is_behind(consensus, &picture, member.raft_id).then_some(Unready::Behind);
+            member.unready = is_behind(consensus, &raft_status, member.raft_id).then_some(Unready::Behind);
         }
         view
     }
 
     /// From Raft's numbers, the members' documents and what is heard: who is silent for `limit` is INACTIVE.
-    pub fn of(picture: &Picture, docs: &[MemberDoc], heard: &LastContact, limit: Duration) -> Self {
-        let voters = picture.voters();
+    pub fn of(raft_status: &RaftStatus, docs: &[MemberDoc], heard: &LastContact, limit: Duration) -> Self {
+        let voters = raft_status.voters();
         let fact = |doc: &MemberDoc| {
-            let silence = silence(picture, doc.raft_id);
+            let silence = silence(raft_status, doc.raft_id);
             let known = silence.or_else(|| heard.silence.get(&doc.raft_id).copied());
             MemberState {
                 id: doc.id.clone(),
@@ -133,17 +136,17 @@ impl MembershipView {
                 url: doc.url.clone(),
                 voter: voters.contains(&doc.raft_id),
                 replica: doc.replica,
-                leads: picture.leader == Some(doc.raft_id),
-                role: role_of(picture, doc),
-                status: status(picture, doc, known, limit),
+                leads: raft_status.leader == Some(doc.raft_id),
+                role: role_of(raft_status, doc),
+                status: status(raft_status, doc, known, limit),
                 gone: doc.status == Status::Inactive,
                 paused: doc.paused,
                 silence,
-                lag: lag(picture, doc.raft_id),
+                lag: lag(raft_status, doc.raft_id),
                 unready: None,
             }
         };
-        MembershipView { members: docs.iter().map(fact).collect(), is_joint: picture.is_joint() }
+        MembershipView { members: docs.iter().map(fact).collect(), is_joint: raft_status.is_joint() }
     }
 
     /// The member with this Raft id.
@@ -169,21 +172,23 @@ impl MembershipView {
 
 /// Whether a member is heard. On the leader a document stays INACTIVE until the leader has written otherwise; on others
 /// the leader's documents count; without a leader only what is heard.
-fn status(picture: &Picture, doc: &MemberDoc, silence: Option<Duration>, limit: Duration) -> Status {
+fn status(raft_status: &RaftStatus, doc: &MemberDoc, silence: Option<Duration>, limit: Duration) -> Status {
     let heard_within = |limit| silence.is_some_and(|silence| silence < limit);
     // It is registered, and not in Raft's membership yet.
     let joins = doc.voter.is_none();
-    match picture.believed {
-        Some(leader) if leader == picture.id => {
-            if heard_within(limit) || joins || doc.raft_id == picture.id {
+    match raft_status.live_leader {
+        Some(leader) if leader == raft_status.id => {
+            if heard_within(limit) || joins || doc.raft_id == raft_status.id {
                 doc.status
             } else {
                 Status::Inactive
             }
         }
         Some(_) => doc.status,
-        None if doc.raft_id != picture.id && doc.status != Status::Inactive && !heard_within(limit) => Status::Inactive,
-        None if doc.status == Status::Inactive && doc.raft_id != picture.id && !heard_within(BACK.min(limit)) => {
+        None if doc.raft_id != raft_status.id && doc.status != Status::Inactive && !heard_within(limit) => {
+            Status::Inactive
+        }
+        None if doc.status == Status::Inactive && doc.raft_id != raft_status.id && !heard_within(BACK.min(limit)) => {
             Status::Inactive
         }
         None if doc.paused => Status::Paused,
@@ -192,15 +197,15 @@ fn status(picture: &Picture, doc: &MemberDoc, silence: Option<Duration>, limit: 
 }
 
 /// A member's part, as there is reason to believe.
-fn role_of(picture: &Picture, doc: &MemberDoc) -> Role {
-    if picture.believed == Some(doc.raft_id) {
+fn role_of(raft_status: &RaftStatus, doc: &MemberDoc) -> Role {
+    if raft_status.live_leader == Some(doc.raft_id) {
         Role::Leader
     } else if doc.voter == Some(false) && doc.replica {
         Role::Replica
     } else if doc.voter != Some(true) {
         Role::Learner
-    } else if doc.raft_id == picture.id {
-        role(picture.state, false)
+    } else if doc.raft_id == raft_status.id {
+        role(raft_status.state, false)
     } else {
         Role::Follower
     }
@@ -219,41 +224,41 @@ pub fn role(state: ServerState, leads: bool) -> Role {
 
 /// The time since this node last heard the member `id` in Raft: on the leader since its last answer, none before the
 /// first; elsewhere only of itself.
-fn silence(picture: &Picture, id: u64) -> Option<Duration> {
-    if id == picture.id {
+fn silence(raft_status: &RaftStatus, id: u64) -> Option<Duration> {
+    if id == raft_status.id {
         return Some(Duration::ZERO);
     }
-    picture.silence.get(&id).copied().flatten()
+    raft_status.silence.get(&id).copied().flatten()
 }
 
 /// How many entries a peer is behind, as the leader knows.
-pub fn lag(picture: &Picture, id: u64) -> Option<u64> {
-    if id == picture.id {
+pub fn lag(raft_status: &RaftStatus, id: u64) -> Option<u64> {
+    if id == raft_status.id {
         return Some(0);
     }
-    picture.matched.get(&id).copied().flatten().map(|matched| picture.last.saturating_sub(matched))
+    raft_status.matched.get(&id).copied().flatten().map(|matched| raft_status.last.saturating_sub(matched))
 }
 
 /// Whether the peer `id` is behind in time, however few entries it lacks.
-pub fn is_behind(consensus: &Consensus, picture: &Picture, id: u64) -> bool {
-    consensus.replication(picture, id).delay > MAX_DELAY
+pub fn is_behind(consensus: &Consensus, raft_status: &RaftStatus, id: u64) -> bool {
+    consensus.replication(raft_status, id).delay > MAX_DELAY
 }
 
 /// Whether the leader has heard the peer `id` within the last `limit`.
-pub fn heard_within(picture: &Picture, id: u64, limit: Duration) -> bool {
-    silence(picture, id).is_some_and(|s| s < limit)
+pub fn heard_within(raft_status: &RaftStatus, id: u64, limit: Duration) -> bool {
+    silence(raft_status, id).is_some_and(|s| s < limit)
 }
 
 /// The members as this node knows them by itself.
-pub fn observe(local: &LocalNode, consensus: &Consensus) -> (Picture, Vec<MemberDoc>, MembershipView) {
-    let (picture, docs) = (consensus.picture(), consensus.state().members());
+pub fn observe(local: &LocalNode, consensus: &Consensus) -> (RaftStatus, Vec<MemberDoc>, MembershipView) {
+    let (raft_status, docs) = (consensus.raft_status(), consensus.state().members());
     let view = MembershipView::of(
-        &picture,
+        &raft_status,
         &docs,
         &LastContact::of(&local.peers.hearing, &docs),
         local.options().inactive_after,
     );
-    (picture, docs, view)
+    (raft_status, docs, view)
 }
 
 #[cfg(test)]
@@ -264,13 +269,13 @@ mod tests {
 
     const LIMIT: Duration = Duration::from_secs(3);
 
-    fn picture(state: ServerState, leader: Option<u64>, believed: Option<u64>) -> Picture {
-        Picture {
+    fn raft_status(state: ServerState, leader: Option<u64>, live_leader: Option<u64>) -> RaftStatus {
+        RaftStatus {
             id: 1,
             state,
             term: 4,
             leader,
-            believed,
+            live_leader,
             quorum_silence: None,
             last: 9,
             committed: 9,
@@ -300,15 +305,15 @@ mod tests {
     }
 
     /// What is shown of a member whose document says `written` and that was heard `ago` milliseconds ago.
-    fn shown(picture: &Picture, raft_id: u64, written: Status, ago: u64) -> Status {
+    fn shown(raft_status: &RaftStatus, raft_id: u64, written: Status, ago: u64) -> Status {
         let heard = LastContact { silence: BTreeMap::from([(raft_id, Duration::from_millis(ago))]) };
-        MembershipView::of(picture, &[doc(raft_id, written)], &heard, LIMIT).members[0].status
+        MembershipView::of(raft_status, &[doc(raft_id, written)], &heard, LIMIT).members[0].status
     }
 
     #[test]
     fn who_is_heard_counts_where_nobody_leads() {
         use Status::{Active, Inactive, Paused};
-        let alone = picture(ServerState::Follower, Some(2), None);
+        let alone = raft_status(ServerState::Follower, Some(2), None);
         for (written, ago, status) in [
             (Active, 100, Active),
             (Active, 2_900, Active),
@@ -326,10 +331,10 @@ mod tests {
     #[test]
     fn a_leader_is_believed_and_goes_by_its_own_ears() {
         use Status::{Active, Inactive};
-        let follows = picture(ServerState::Follower, Some(2), Some(2));
+        let follows = raft_status(ServerState::Follower, Some(2), Some(2));
         assert_eq!(shown(&follows, 3, Active, 60_000), Active, "the leader hears it");
         assert_eq!(shown(&follows, 3, Inactive, 0), Inactive);
-        let leads = picture(ServerState::Leader, Some(1), Some(1));
+        let leads = raft_status(ServerState::Leader, Some(1), Some(1));
         assert_eq!(shown(&leads, 2, Active, 100), Active);
         assert_eq!(shown(&leads, 2, Active, 3_000), Inactive, "before it is written");
         assert_eq!(shown(&leads, 2, Inactive, 100), Inactive, "until it is written otherwise");
@@ -338,13 +343,13 @@ mod tests {
     #[test]
     fn one_that_no_majority_follows_leads_nobody() {
         let docs = [doc(1, Status::Active), doc(2, Status::Active)];
-        let roles = |picture: &Picture| {
-            let view = MembershipView::of(picture, &docs, &LastContact::default(), LIMIT);
+        let roles = |raft_status: &RaftStatus| {
+            let view = MembershipView::of(raft_status, &docs, &LastContact::default(), LIMIT);
             (view.leader().map(|leader| leader.raft_id), view.members[0].role)
         };
-        assert_eq!(roles(&picture(ServerState::Leader, Some(1), Some(1))), (Some(1), Role::Leader));
-        assert_eq!(roles(&picture(ServerState::Leader, Some(1), None)), (None, Role::Follower));
-        assert_eq!(roles(&picture(ServerState::Candidate, None, None)), (None, Role::Candidate));
-        assert_eq!(roles(&picture(ServerState::Follower, Some(2), None)), (None, Role::Follower));
+        assert_eq!(roles(&raft_status(ServerState::Leader, Some(1), Some(1))), (Some(1), Role::Leader));
+        assert_eq!(roles(&raft_status(ServerState::Leader, Some(1), None)), (None, Role::Follower));
+        assert_eq!(roles(&raft_status(ServerState::Candidate, None, None)), (None, Role::Candidate));
+        assert_eq!(roles(&raft_status(ServerState::Follower, Some(2), None)), (None, Role::Follower));
     }
 }

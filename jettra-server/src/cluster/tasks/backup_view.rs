@@ -43,7 +43,8 @@ impl BackupView {
         cx.reads.ready_to_read(&call, Consistency::Linearizable, None).await.ok()?;
 
         let view = BackupView::local(cx, consensus).await;
-        let is_member = consensus.picture().member(consensus.id()).is_some() && cx.local.peers.removed_at().is_none();
+        let is_member =
+            consensus.raft_status().member(consensus.id()).is_some() && cx.local.peers.removed_at().is_none();
         // The event log is empty only if it cannot be read.
         let is_consistent = !view.events.is_empty() && view.settings == consensus.state().settings();
         let is_same_place = view.settings.backup_to == self.settings.backup_to && view.timeline == self.timeline;

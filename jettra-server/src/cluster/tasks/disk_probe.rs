@@ -29,7 +29,7 @@ impl PeriodicTask for DiskProbe {
 
         // On a slow disk, a probe would delay the vote in an imminent election. That vote tests the disk too.
         let timeout = cx.local.options().raft.election_min;
-        let silence = consensus.picture().quorum_silence.or(consensus.contact().silence());
+        let silence = consensus.raft_status().quorum_silence.or(consensus.contact().silence());
         let is_election_near = silence.is_some_and(|silence| (timeout..4 * timeout).contains(&silence));
 
         if is_idle

@@ -46,8 +46,8 @@ impl PeriodicTask for Elections {
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         self.has_looked = true;
-        let picture = consensus.picture();
-        if picture.state != ServerState::Leader || self.told == Some(picture.term) {
+        let raft_status = consensus.raft_status();
+        if raft_status.state != ServerState::Leader || self.told == Some(raft_status.term) {
             return;
         }
 
@@ -57,15 +57,15 @@ impl PeriodicTask for Elections {
             return;
         }
 
-        let name = |id: u64| picture.member(id).map_or_else(|| format!("raft id {id}"), |m| m.name.clone());
-        let event = elected(&cx.local.name(), picture.term, consensus.contact().cause(), name);
-        if self.logged.replace(picture.term) != Some(picture.term) {
-            tracing::info!(term = picture.term, why = event.message, "elected");
+        let name = |id: u64| raft_status.member(id).map_or_else(|| format!("raft id {id}"), |m| m.name.clone());
+        let event = elected(&cx.local.name(), raft_status.term, consensus.contact().cause(), name);
+        if self.logged.replace(raft_status.term) != Some(raft_status.term) {
+            tracing::info!(term = raft_status.term, why = event.message, "elected");
         }
         // One who leads no more leaves it: the next leader has its own reason to tell.
         let call = Call { forward: false, ..Call::internal(EVENT_TIMEOUT) };
-        match cx.events.write(&call, format!("elected-{}", picture.term), &event).await {
-            Ok(()) => self.told = Some(picture.term),
+        match cx.events.write(&call, format!("elected-{}", raft_status.term), &event).await {
+            Ok(()) => self.told = Some(raft_status.term),
             Err(e) => tracing::debug!(error = %e, "failed to record the election in the cluster event log; retrying"),
         }
     }

@@ -30,12 +30,12 @@ impl PeriodicTask for FailureDetector {
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
-        let (picture, docs) = (consensus.picture(), consensus.state().members());
+        let (raft_status, docs) = (consensus.raft_status(), consensus.state().members());
         let hearing = &cx.local.peers.hearing;
         hearing.know(&docs.iter().map(|doc| doc.raft_id).collect::<Vec<_>>());
-        match picture.believed {
+        match raft_status.live_leader {
             // This node leads, so the members' answers to its appends tell who is there.
-            Some(leader) if leader == picture.id => {}
+            Some(leader) if leader == raft_status.id => {}
             Some(leader) => {
                 let word = docs.iter().filter(|doc| doc.status != Status::Inactive && doc.raft_id != leader);
                 word.for_each(|doc| hearing.note(doc.raft_id));

@@ -17,7 +17,7 @@ use crate::cluster::health::{
 use crate::cluster::membership::leadership::hand_over;
 use crate::cluster::membership::plan::why_not_lead;
 use crate::cluster::status::view::{MemberState, MembershipView, heard_within};
-use crate::raft::{Consensus, Picture};
+use crate::raft::{Consensus, RaftStatus};
 
 #[derive(Default)]
 pub(super) struct HealthMonitor {
@@ -42,13 +42,13 @@ impl PeriodicTask for HealthMonitor {
         }
 
         let health = &cx.local.health;
-        let picture = consensus.picture();
+        let raft_status = consensus.raft_status();
         let view = MembershipView::gather(consensus, cx.local.options().inactive_after);
-        let sample = self.sample(cx, consensus, &picture, &view);
+        let sample = self.sample(cx, consensus, &raft_status, &view);
         health.observer.lock().tick(&sample);
 
-        let verdicts = evaluate(&self.observations(cx, &picture, &view));
-        let is_stalled = verdicts.condition(picture.id) == Condition::Stalled;
+        let verdicts = evaluate(&self.observations(cx, &raft_status, &view));
+        let is_stalled = verdicts.condition(raft_status.id) == Condition::Stalled;
         self.has_led_while_stalled = is_stalled && (self.has_led_while_stalled || sample.leads_in.is_some());
 
         announce_changes(&health.verdicts().faults, &verdicts.faults);
@@ -60,18 +60,24 @@ impl PeriodicTask for HealthMonitor {
 }
 
 impl HealthMonitor {
-    fn sample(&mut self, cx: &TaskContext, consensus: &Consensus, picture: &Picture, view: &MembershipView) -> Sample {
+    fn sample(
+        &mut self,
+        cx: &TaskContext,
+        consensus: &Consensus,
+        raft_status: &RaftStatus,
+        view: &MembershipView,
+    ) -> Sample {
         let now = Instant::now();
         let cpu_time = cx.blocking().process_cpu_time();
         let (previous_at, previous_cpu_time) = self.previous.replace((now, cpu_time)).unwrap_or((now, cpu_time));
         let elapsed = now - previous_at;
 
-        let leads = picture.believed == Some(picture.id);
+        let leads = raft_status.live_leader == Some(raft_status.id);
         let responders = cx.local.peers.round_trips.take_responders();
         let peer = |id: u64| PeerSample {
             id,
-            is_probed: is_probed(&cx.local, picture, id),
-            has_responded: responders.contains(&id) || (leads && heard_within(picture, id, elapsed)),
+            is_probed: is_probed(&cx.local, raft_status, id),
+            has_responded: responders.contains(&id) || (leads && heard_within(raft_status, id, elapsed)),
             has_called: consensus.contact().silence_of(id).is_some_and(|silence| silence < elapsed),
         };
 
@@ -89,14 +95,20 @@ impl HealthMonitor {
             applied,
             applying,
             space: Space::of(cx.disk.free_bytes(), cx.disk.reserve()),
-            leads_in: leads.then_some(picture.term),
-            peers: view.members.iter().map(|member| member.raft_id).filter(|id| *id != picture.id).map(peer).collect(),
+            leads_in: leads.then_some(raft_status.term),
+            peers: view
+                .members
+                .iter()
+                .map(|member| member.raft_id)
+                .filter(|id| *id != raft_status.id)
+                .map(peer)
+                .collect(),
         }
     }
 
-    fn observations(&self, cx: &TaskContext, picture: &Picture, view: &MembershipView) -> Observations {
+    fn observations(&self, cx: &TaskContext, raft_status: &RaftStatus, view: &MembershipView) -> Observations {
         let observer = cx.local.health.observer.lock();
-        let vitals = |id: u64| if id == picture.id { Some(observer.own()) } else { observer.vitals_of(id) };
+        let vitals = |id: u64| if id == raft_status.id { Some(observer.own()) } else { observer.vitals_of(id) };
         let member = |state: &MemberState| Member {
             id: state.raft_id,
             name: state.id.clone(),
@@ -109,15 +121,15 @@ impl HealthMonitor {
 
         // A node that has just joined has not applied its own registration yet.
         let mut members: Vec<Member> = view.members.iter().map(member).collect();
-        if view.member(picture.id).is_none() {
+        if view.member(raft_status.id).is_none() {
             let vitals = Some(observer.own().clone());
-            members.push(Member { id: picture.id, name: cx.local.name(), vitals, ..Member::default() });
+            members.push(Member { id: raft_status.id, name: cx.local.name(), vitals, ..Member::default() });
         }
 
         Observations {
-            own_id: picture.id,
-            term: picture.term,
-            leader: picture.believed,
+            own_id: raft_status.id,
+            term: raft_status.term,
+            leader: raft_status.live_leader,
             has_led_while_stalled: self.has_led_while_stalled,
             failed_target: self.failed_target,
             limit_ms: stall_limit(cx.local.options().raft.election_max).as_millis() as u64,

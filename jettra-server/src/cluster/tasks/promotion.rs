@@ -19,7 +19,7 @@ use crate::cluster::membership::plan::Action;
 use crate::cluster::membership::register::join_node;
 use crate::error::{Error, Result};
 use crate::peers::Target;
-use crate::raft::{Consensus, Member, Picture};
+use crate::raft::{Consensus, Member, RaftStatus};
 use crate::sys::log_limiter::LogLimiter;
 
 /// Between two looks at learners.
@@ -78,8 +78,8 @@ impl PeriodicTask for Promotion {
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         self.advance(cx, consensus).await;
-        let picture = consensus.picture();
-        self.busy = picture.is_joint() || !joining(&picture, &replicas(consensus)).is_empty();
+        let raft_status = consensus.raft_status();
+        self.busy = raft_status.is_joint() || !joining(&raft_status, &replicas(consensus)).is_empty();
     }
 }
 
@@ -90,8 +90,8 @@ impl Promotion {
 
         // Raft allows one change at a time, so a joint configuration must end first. If the queue is taken, its holder
         // does that.
-        let picture = consensus.picture();
-        if picture.is_joint() {
+        let raft_status = consensus.raft_status();
+        if raft_status.is_joint() {
             let Some(_queue) = cx.changes.try_lock() else { return };
             if let Err(error) = finish_joint_change(consensus, LIMIT).await {
                 self.fail("failed to finish a membership change; retrying", error);
@@ -103,13 +103,13 @@ impl Promotion {
         let replicas = replicas(consensus);
         if self.looked.elapsed() >= LOOK {
             finish_registrations(cx, consensus).await;
-            for id in picture.voters().into_iter().filter(|id| replicas.contains(id)) {
+            for id in raft_status.voters().into_iter().filter(|id| replicas.contains(id)) {
                 finish_demotion(cx, consensus, id).await;
             }
             self.looked = Instant::now();
         }
 
-        self.promote_one(cx, consensus, &joining(&picture, &replicas)).await;
+        self.promote_one(cx, consensus, &joining(&raft_status, &replicas)).await;
     }
 
     /// Promotes the oldest of the `learners` that keeps up. A voter that lags would delay commits.
@@ -155,7 +155,7 @@ async fn finish_registrations(cx: &TaskContext, consensus: &Arc<Consensus>) {
         }
     }
     for doc in consensus.state().members() {
-        let listed = consensus.picture().member(doc.raft_id).map(|member| member.url.clone());
+        let listed = consensus.raft_status().member(doc.raft_id).map(|member| member.url.clone());
         // Who does not answer holds up nobody else.
         let me = doc.raft_id == consensus.id();
         let unfinished = !me && listed.as_ref() != Some(&doc.url) && (listed.is_some() || doc.voter.is_none());
@@ -184,13 +184,13 @@ async fn finish_registrations(cx: &TaskContext, consensus: &Arc<Consensus>) {
 /// Whether the member documents can be compared with the membership. A swap changes them only when it is applied, so until
 /// then they seem to ask for its reversal.
 fn is_settled(consensus: &Consensus) -> bool {
-    let picture = consensus.picture();
-    !picture.is_joint() && picture.is_membership_applied()
+    let raft_status = consensus.raft_status();
+    !raft_status.is_joint() && raft_status.is_membership_applied()
 }
 
 /// The learners that are to vote.
-fn joining(picture: &Picture, replicas: &[u64]) -> Vec<u64> {
-    picture.learners().into_iter().filter(|id| !replicas.contains(id)).collect()
+fn joining(raft_status: &RaftStatus, replicas: &[u64]) -> Vec<u64> {
+    raft_status.learners().into_iter().filter(|id| !replicas.contains(id)).collect()
 }
 
 /// The Raft ids of those that are to be read replicas.

@@ -15,7 +15,7 @@ use crate::cluster::status::report::fetch_report;
 use crate::cluster::status::view::heard_within;
 use crate::document::NodeName;
 use crate::limits;
-use crate::raft::{Cause, Consensus, Picture, ServerState};
+use crate::raft::{Cause, Consensus, RaftStatus, ServerState};
 use crate::state::{MemberDoc, NodeChange, Op};
 
 /// Between two looks.
@@ -40,20 +40,20 @@ impl PeriodicTask for Roles {
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         self.begun.get_or_insert_with(Instant::now);
-        let (picture, state) = (consensus.picture(), consensus.state());
+        let (raft_status, state) = (consensus.raft_status(), consensus.state());
         let docs = state.members();
         cx.local.peers.note_registered(docs.iter().map(|doc| (doc.raft_id, doc.url.clone())));
         let paused = docs.iter().any(|doc| doc.raft_id == consensus.id() && doc.paused);
         consensus.set_paused(paused);
         consensus.stand_if_only_choice().await;
         cx.local.record_feature_level(state.feature_level()).await;
-        if picture.state != ServerState::Leader {
+        if raft_status.state != ServerState::Leader {
             self.leads_in = None;
             return;
         }
-        if self.leads_in != Some(picture.term) {
-            tracing::info!(term = picture.term, "this node is the leader");
-            self.leads_in = Some(picture.term);
+        if self.leads_in != Some(raft_status.term) {
+            tracing::info!(term = raft_status.term, "this node is the leader");
+            self.leads_in = Some(raft_status.term);
             self.since.clear();
             // Whoever was asked to stop is heard until it has, also by the next leader; but nobody was before this node began.
             if self.begun.is_some_and(|begun| begun.elapsed() > limits::STOP) {
@@ -72,9 +72,9 @@ impl PeriodicTask for Roles {
         }
         note_phases(&mut self.since, &docs);
         let known_for = |id: u64| self.since.get(&id).map_or(Duration::ZERO, |(_, since)| since.elapsed());
-        let stopping = cx.changes.stopping_now(&picture, known_for);
+        let stopping = cx.changes.stopping_now(&raft_status, known_for);
         let mut nodes = updates(
-            &picture,
+            &raft_status,
             &docs,
             &self.since,
             &stopping,
@@ -117,7 +117,7 @@ async fn keeps_running(cx: &TaskContext, consensus: &Consensus, doc: &MemberDoc)
     // Either the process has just exited, or only its report is slow.
     let silence = cx.changes.gone_after();
     tokio::time::sleep(2 * silence).await;
-    heard_within(&consensus.picture(), doc.raft_id, silence)
+    heard_within(&consensus.raft_status(), doc.raft_id, silence)
 }
 
 /// Since when this leader knows each node, by Raft id: as one that is joining (false), as a member (true).
@@ -136,7 +136,7 @@ fn note_phases(since: &mut Since, docs: &[MemberDoc]) {
 
 /// What differs between the documents and what the leader sees.
 fn updates(
-    picture: &Picture,
+    raft_status: &RaftStatus,
     docs: &[MemberDoc],
     since: &Since,
     stopping: &Stopping,
@@ -145,10 +145,10 @@ fn updates(
 ) -> Vec<NodeChange> {
     let mut changed = Vec::new();
     for doc in docs {
-        let role = if doc.raft_id == picture.id { Role::Leader } else { Role::Follower };
-        let heard = match doc.raft_id == picture.id {
+        let role = if doc.raft_id == raft_status.id { Role::Leader } else { Role::Follower };
+        let heard = match doc.raft_id == raft_status.id {
             true => Some(Duration::ZERO),
-            false => picture.silence.get(&doc.raft_id).copied().flatten(),
+            false => raft_status.silence.get(&doc.raft_id).copied().flatten(),
         };
         let known_for = || since.get(&doc.raft_id).map_or(Duration::ZERO, |(_, since)| since.elapsed());
         let silence = heard.unwrap_or_else(known_for);

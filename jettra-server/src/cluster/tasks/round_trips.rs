@@ -17,7 +17,7 @@ use crate::cluster::health::{PortState, Probe, Space, Vitals};
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::status::report::fetch_report;
 use crate::peers::{Peer, PeerError};
-use crate::raft::{Consensus, Envelope, Picture, ServerState};
+use crate::raft::{Consensus, Envelope, RaftStatus, ServerState};
 
 /// Short enough that a first node without its data is called before it starts a second cluster: see `local::split_brain`.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -42,9 +42,9 @@ impl PeriodicTask for Probes {
         while self.calls.try_join_next().is_some() {}
 
         let local = &cx.local;
-        let picture = consensus.picture();
+        let raft_status = consensus.raft_status();
         let mut members = consensus.state().members();
-        members.retain(|doc| is_probed(local, &picture, doc.raft_id));
+        members.retain(|doc| is_probed(local, &raft_status, doc.raft_id));
         local.peers.round_trips.retain(|id| members.iter().any(|doc| doc.raft_id == id));
 
         for doc in members {
@@ -58,9 +58,9 @@ impl PeriodicTask for Probes {
 }
 
 /// Every member probes the other voters, and the leader probes all other members.
-pub(super) fn is_probed(local: &LocalNode, picture: &Picture, id: u64) -> bool {
-    let is_needed = picture.state == ServerState::Leader || picture.voters().contains(&id);
-    is_needed && id != picture.id && picture.member(id).is_some() && local.peers.removed_at().is_none()
+pub(super) fn is_probed(local: &LocalNode, raft_status: &RaftStatus, id: u64) -> bool {
+    let is_needed = raft_status.state == ServerState::Leader || raft_status.voters().contains(&id);
+    is_needed && id != raft_status.id && raft_status.member(id).is_some() && local.peers.removed_at().is_none()
 }
 
 async fn probe(local: Arc<LocalNode>, consensus: Arc<Consensus>, peer: Arc<Peer>) {

@@ -65,7 +65,7 @@ async fn repeat<T: PeriodicTask>(mut task: T, cx: Arc<TaskContext>, consensus: A
             _ = stopped.wait_for(|stop| *stop != Stop::Running) => break,
         }
         began = Some(Instant::now());
-        if T::LEADER_ONLY && consensus.picture().state != ServerState::Leader {
+        if T::LEADER_ONLY && consensus.raft_status().state != ServerState::Leader {
             task.reset();
         } else {
             task.run(&cx, &consensus).await;

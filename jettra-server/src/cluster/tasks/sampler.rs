@@ -14,7 +14,7 @@ use crate::cluster::membership::leadership::transfer_if_skewed;
 use crate::cluster::status::samples::Sample;
 use crate::cluster::status::traffic::{NodeTraffic, Percentiles, per_second};
 use crate::cluster::status::view::lag;
-use crate::raft::{Consensus, Envelope, Picture};
+use crate::raft::{Consensus, Envelope, RaftStatus};
 
 /// Between two samples.
 const EVERY: Duration = Duration::from_secs(2);
@@ -44,33 +44,33 @@ impl PeriodicTask for Sampler {
         let taken = consensus.commits().take();
         let passed = std::mem::replace(&mut self.last, Instant::now()).elapsed();
         let traffic = cx.samples.traffic.take(passed);
-        let picture = consensus.picture();
+        let raft_status = consensus.raft_status();
         // One that no majority follows leads nobody, and the plots show a gap.
-        if picture.believed == Some(picture.id) {
-            transfer_if_skewed(&cx.clock, &cx.local, consensus, &picture).await;
+        if raft_status.live_leader == Some(raft_status.id) {
+            transfer_if_skewed(&cx.clock, &cx.local, consensus, &raft_status).await;
 
-            cx.samples.traffic.report(picture.id, traffic);
+            cx.samples.traffic.report(raft_status.id, traffic);
             let members = consensus.state().members().into_iter();
             let sample = Sample {
                 time: cx.clock.time_ms().max(cx.samples.newest() + 1),
                 writes_per_second: per_second(taken.count, passed),
                 commit_ms: Percentiles::of(taken),
-                lag: lags(consensus, &picture),
+                lag: lags(consensus, &raft_status),
                 nodes: members.filter_map(|doc| Some((doc.id, cx.samples.traffic.of(doc.raft_id)?))).collect(),
             };
             cx.samples.keep(vec![sample]);
             return;
         }
-        cx.clock.refresh(&picture);
-        if let Some(fresh) = fetch_samples(cx, consensus, &picture, traffic).await {
+        cx.clock.refresh(&raft_status);
+        if let Some(fresh) = fetch_samples(cx, consensus, &raft_status, traffic).await {
             cx.samples.keep(fresh);
         }
     }
 }
 
-fn lags(consensus: &Consensus, picture: &Picture) -> BTreeMap<String, u64> {
-    let others = consensus.state().members().into_iter().filter(|doc| doc.raft_id != picture.id);
-    others.filter_map(|doc| Some((doc.id, lag(picture, doc.raft_id)?))).collect()
+fn lags(consensus: &Consensus, raft_status: &RaftStatus) -> BTreeMap<String, u64> {
+    let others = consensus.state().members().into_iter().filter(|doc| doc.raft_id != raft_status.id);
+    others.filter_map(|doc| Some((doc.id, lag(raft_status, doc.raft_id)?))).collect()
 }
 
 /// What the leader tells who asks for its samples.
@@ -87,11 +87,11 @@ pub struct SamplesResponse<S> {
 async fn fetch_samples(
     cx: &TaskContext,
     consensus: &Consensus,
-    picture: &Picture,
+    raft_status: &RaftStatus,
     traffic: NodeTraffic,
 ) -> Option<Vec<Sample>> {
-    let leader = picture.believed.filter(|id| *id != picture.id)?;
-    let peer = cx.local.peers.member(leader, &picture.member(leader)?.url);
+    let leader = raft_status.live_leader.filter(|id| *id != raft_status.id)?;
+    let peer = cx.local.peers.member(leader, &raft_status.member(leader)?.url);
     let call = Envelope {
         cluster: consensus.cluster().to_owned(),
         from: consensus.id(),

@@ -67,7 +67,7 @@ impl Consensus {
     /// This node accepts no more writes in its term. If `target` does not take over within an election timeout, this node
     /// campaigns for the next term.
     pub async fn transfer(&self, target: u64, limit: Duration) -> bool {
-        let term = self.picture().term;
+        let term = self.raft_status().term;
         tracing::info!(term, to = target, "transferring leadership");
         if let Err(e) = self.raft.trigger().transfer_leader(target).await {
             tracing::warn!(error = %e, target, "leadership transfer failed");
@@ -76,12 +76,12 @@ impl Consensus {
 
         let deadline = Instant::now() + limit;
         loop {
-            let picture = self.picture();
-            if picture.leader.is_some_and(|leader| leader != self.id) {
+            let raft_status = self.raft_status();
+            if raft_status.leader.is_some_and(|leader| leader != self.id) {
                 return true;
             }
 
-            let is_reelected = picture.state == ServerState::Leader && picture.term > term;
+            let is_reelected = raft_status.state == ServerState::Leader && raft_status.term > term;
             let left = deadline.saturating_duration_since(Instant::now());
             if is_reelected || left.is_zero() {
                 return false;

@@ -10,7 +10,7 @@ use openraft::{ChangeMembers, Precondition, RaftMetrics};
 use tokio::time::Instant;
 
 use super::Consensus;
-use super::picture::Picture;
+use super::raft_status::RaftStatus;
 use crate::error::{Error, Result};
 use crate::raft::log::Member;
 use crate::raft::types::TypeConfig;
@@ -62,7 +62,7 @@ impl Consensus {
     ///
     /// # Errors
     /// `conflict` if `basis` is outdated; otherwise as [`Consensus::propose`].
-    pub async fn replace_voters(&self, basis: &Picture, voters: BTreeSet<u64>, limit: Duration) -> Result<()> {
+    pub async fn replace_voters(&self, basis: &RaftStatus, voters: BTreeSet<u64>, limit: Duration) -> Result<()> {
         debug_assert!(!basis.is_joint(), "a joint configuration must end before the next change");
         let raft = self.raft.clone();
         let change = ChangeMembers::ReplaceAllVoters(voters);
@@ -88,10 +88,10 @@ impl Consensus {
     /// # Errors
     /// As [`Consensus::propose`].
     pub async fn remove(&self, id: u64, limit: Duration) -> Result<()> {
-        let picture = self.picture();
-        let change = if picture.voters().contains(&id) {
+        let raft_status = self.raft_status();
+        let change = if raft_status.voters().contains(&id) {
             ChangeMembers::RemoveVoters([id].into())
-        } else if picture.member(id).is_some() {
+        } else if raft_status.member(id).is_some() {
             ChangeMembers::RemoveNodes([id].into())
         } else {
             return Ok(());

@@ -5,14 +5,14 @@
 //! - `propose`: proposals and read indexes; `batcher`: proposals that share an append
 //! - `membership`: membership changes
 //! - `elections`: pausing and leadership transfer; `step_down`: a leader that was removed
-//! - `picture`: Raft's status, and whether the known leader is still in contact
+//! - `raft_status`: Raft's status, and whether the known leader is still in contact
 //! - `upkeep`: log retention
 
 mod batcher;
 mod elections;
 mod membership;
-mod picture;
 mod propose;
+mod raft_status;
 mod step_down;
 mod upkeep;
 
@@ -26,8 +26,8 @@ use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
 use self::batcher::Batcher;
-pub use self::picture::{Picture, Replication};
 pub use self::propose::{Committed, NotLeader};
+pub use self::raft_status::{RaftStatus, Replication};
 use self::upkeep::LogKeeper;
 use super::candidates::Candidates;
 use super::contact::Contact;
@@ -184,7 +184,7 @@ impl Consensus {
 
         // openraft starts with a full lease for the leader in the stored vote.
         if planted::has(Bug::VoteTooEarly)
-            && let Some(leader) = consensus.picture().leader
+            && let Some(leader) = consensus.raft_status().leader
         {
             consensus.end_promise(leader).await;
         }

@@ -115,7 +115,7 @@ impl Consensus {
     /// The round trip to the nearest majority, plus the time of an fsync. Unlike the time that writes take, it does
     /// not grow with the load.
     pub fn commit_latency(&self) -> Duration {
-        let voters = self.picture().voters();
+        let voters = self.raft_status().voters();
         let mut round_trips: Vec<Duration> = voters.iter().filter_map(|id| self.peers.round_trips.get(*id)).collect();
         round_trips.sort_unstable();
         round_trips.truncate(voters.len() / 2);
@@ -149,7 +149,7 @@ impl Consensus {
             Err(RaftError::APIError(LinearizableReadError::QuorumNotEnough(e))) => Err(Error::no_leader(format!(
                 "no majority confirmed the leader, only {} of {} voters: see GET /api/cluster, and try again",
                 e.got.len(),
-                self.picture().voters().len()
+                self.raft_status().voters().len()
             ))),
             Err(RaftError::Fatal(e)) => Err(halted(&self.fault(&e))),
         }

@@ -43,8 +43,9 @@ impl Removal {
         }
 
         // A transfer spares the cluster an election timeout. Triggers fail only if Raft has stopped.
-        let picture = consensus.picture();
-        let successor = picture.voters().into_iter().max_by_key(|id| picture.matched.get(id).copied().flatten());
+        let raft_status = consensus.raft_status();
+        let successor =
+            raft_status.voters().into_iter().max_by_key(|id| raft_status.matched.get(id).copied().flatten());
         if let Some(successor) = successor {
             consensus.raft.trigger().transfer_leader(successor).await.ok();
         }

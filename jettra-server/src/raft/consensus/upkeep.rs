@@ -8,7 +8,7 @@ use std::time::Duration;
 use openraft::ServerState;
 use tokio::sync::Semaphore;
 
-use super::{Consensus, Picture, Settings};
+use super::{Consensus, RaftStatus, Settings};
 use crate::feature;
 use crate::peers::Target;
 use crate::raft::log::LogStore;
@@ -56,17 +56,20 @@ impl Consensus {
     /// Purges the checkpointed entries that are no longer retained. `retain_bytes` is the base limit, and the disk has
     /// `spare_bytes` above its reserve. Called about once a second.
     pub async fn bound_log(&self, retain_bytes: u64, spare_bytes: u64) {
-        let picture = self.picture();
-        let is_leader = picture.state == ServerState::Leader;
-        self.followers.retain(|id| picture.member(id).is_some());
-        self.followers.sample(is_leader.then_some(picture.last));
+        let raft_status = self.raft_status();
+        let is_leader = raft_status.state == ServerState::Leader;
+        self.followers.retain(|id| raft_status.member(id).is_some());
+        self.followers.sample(is_leader.then_some(raft_status.last));
 
-        let retention = self.retention(&picture, retain_bytes, spare_bytes);
+        let retention = self.retention(&raft_status, retain_bytes, spare_bytes);
         self.keeper.alarm_bytes.store(retention.alarm_bytes(), Relaxed);
         self.transfers.set_urgency(retention.fill());
 
-        let floor =
-            if is_leader { self.leader_floor(&retention, &picture) } else { self.follower_floor(&retention, &picture) };
+        let floor = if is_leader {
+            self.leader_floor(&retention, &raft_status)
+        } else {
+            self.follower_floor(&retention, &raft_status)
+        };
         let upto = retention.purge_point(floor);
         // Raft stalls while the log waits for a file descriptor, so a purge can wait for the next call.
         if upto <= retention.log.first || self.environment().host.lacks_files() {
@@ -85,10 +88,11 @@ impl Consensus {
         self.log.disk_bytes().saturating_sub(self.keeper.chunk_bytes)
     }
 
-    fn retention(&self, picture: &Picture, retain_bytes: u64, spare_bytes: u64) -> Retention {
+    fn retention(&self, raft_status: &RaftStatus, retain_bytes: u64, spare_bytes: u64) -> Retention {
         let state = self.state();
         let (first, next) = self.log.bounds();
-        let log = Extent { first, entries: next - first, bytes: self.log.disk_bytes(), checkpoint: picture.snapshot };
+        let log =
+            Extent { first, entries: next - first, bytes: self.log.disk_bytes(), checkpoint: raft_status.snapshot };
         let base = Limit { entries: self.keeper.retain_entries, bytes: retain_bytes };
 
         // The store's size takes time per collection, and is irrelevant for a short log.
@@ -109,10 +113,10 @@ impl Consensus {
         }
     }
 
-    fn leader_floor(&self, retention: &Retention, picture: &Picture) -> u64 {
+    fn leader_floor(&self, retention: &Retention, raft_status: &RaftStatus) -> u64 {
         let inherited = self.keeper.inherited_floor.load(Relaxed).max(retention.erased);
-        let members = picture.matched.iter().map(|(id, matched)| {
-            let silence = matched.and(picture.silence.get(id).copied().flatten());
+        let members = raft_status.matched.iter().map(|(id, matched)| {
+            let silence = matched.and(raft_status.silence.get(id).copied().flatten());
             let is_responsive = silence.is_some_and(|silence| silence < MAX_SILENCE);
             MemberPosition { matched: matched.unwrap_or(inherited), is_responsive }
         });
@@ -122,12 +126,12 @@ impl Consensus {
         floor
     }
 
-    fn follower_floor(&self, retention: &Retention, picture: &Picture) -> u64 {
+    fn follower_floor(&self, retention: &Retention, raft_status: &RaftStatus) -> u64 {
         let unneeded = retention.log.purge_point(retention.base);
         let is_supported = self.state().feature_level() >= feature::CATCH_UP;
         let floor = if is_supported { retention.follow(self.log_floor()) } else { retention.floor([]) };
         if is_supported && floor < unneeded {
-            self.request_floor(picture);
+            self.request_floor(raft_status);
         }
 
         self.keeper.inherited_floor.store(floor.min(unneeded), Relaxed);
@@ -135,9 +139,9 @@ impl Consensus {
     }
 
     /// Asks the leader for its floor in the background. After a failure, the next decision asks again.
-    fn request_floor(&self, picture: &Picture) {
-        let Some(leader) = picture.believed.filter(|leader| *leader != self.id) else { return };
-        let Some(member) = picture.member(leader) else { return };
+    fn request_floor(&self, raft_status: &RaftStatus) {
+        let Some(leader) = raft_status.live_leader.filter(|leader| *leader != self.id) else { return };
+        let Some(member) = raft_status.member(leader) else { return };
         let Ok(permit) = self.keeper.request.clone().try_acquire_owned() else { return };
 
         let peer = self.peers.get(&Target { url: member.url.clone(), raft_id: leader });

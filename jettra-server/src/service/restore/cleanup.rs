@@ -39,7 +39,7 @@ pub async fn clean_up_periodically(service: Arc<Service>) {
         if wait.await.is_ok() {
             return;
         }
-        match service.cluster.consensus().ok().filter(|consensus| consensus.picture().leader.is_some()) {
+        match service.cluster.consensus().ok().filter(|consensus| consensus.raft_status().leader.is_some()) {
             Some(consensus) if is_led => clear_once(&service, &consensus).await,
             led => is_led = led.is_some(),
         }
@@ -48,7 +48,7 @@ pub async fn clean_up_periodically(service: Arc<Service>) {
 
 async fn clear_once(service: &Arc<Service>, consensus: &Consensus) {
     let (state, own) = (consensus.state(), consensus.id());
-    let is_leader = consensus.picture().leader == Some(own);
+    let is_leader = consensus.raft_status().leader == Some(own);
     let is_abandoned = |name: &str| match staging_name(name) {
         Some((node, suffix)) if node == own => !suffix.starts_with(&service.run_id),
         Some((node, _)) => is_leader && !state.has_member(node),

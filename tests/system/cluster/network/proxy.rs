@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::caller::Caller;
-use crate::common::{Cluster, Whereabouts, free_ports};
+use crate::common::{Cluster, ProcessInfo, free_ports};
 
 const CHUNK_BYTES: usize = 16 << 10;
 /// The chunks that one direction of a connection buffers.
@@ -39,7 +39,7 @@ impl Network {
     /// Puts a proxy in front of each node of `cluster`, which is not started yet.
     pub async fn around(cluster: &mut Cluster) -> Network {
         let links = Arc::new(Mutex::default());
-        let nodes: Vec<Arc<Whereabouts>> = cluster.nodes.iter().map(|node| node.whereabouts()).collect();
+        let nodes: Vec<Arc<ProcessInfo>> = cluster.nodes.iter().map(|node| node.process_info()).collect();
         let mut listeners = JoinSet::new();
         for (to, node) in cluster.nodes.iter_mut().enumerate() {
             let listener = TcpListener::bind(("127.0.0.1", free_ports(1))).await.unwrap();
@@ -74,7 +74,7 @@ impl Network {
     }
 }
 
-async fn forward(caller: TcpStream, to: usize, nodes: Vec<Arc<Whereabouts>>, links: Arc<Mutex<Links>>) -> Option<()> {
+async fn forward(caller: TcpStream, to: usize, nodes: Vec<Arc<ProcessInfo>>, links: Arc<Mutex<Links>>) -> Option<()> {
     let pids: Vec<(usize, u32)> = nodes.iter().map(|node| node.pid.load(Ordering::Relaxed)).enumerate().collect();
     let Caller::Node(from) = Caller::of(caller.peer_addr().ok()?, caller.local_addr().ok()?, &pids) else {
         return None;

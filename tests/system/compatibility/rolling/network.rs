@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 
 use crate::caller::Caller;
-use crate::common::{Cluster, Whereabouts, free_ports};
+use crate::common::{Cluster, ProcessInfo, free_ports};
 
 /// How a partition looks to the nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl Network {
     /// Gives each node, before its first start, the address of a proxy as its `AdvertiseUrl`.
     pub fn between(cluster: &mut Cluster) -> Network {
         Caller::is_told().unwrap();
-        let nodes: Arc<[Arc<Whereabouts>]> = cluster.nodes.iter().map(|node| node.whereabouts()).collect();
+        let nodes: Arc<[Arc<ProcessInfo>]> = cluster.nodes.iter().map(|node| node.process_info()).collect();
         let (isolated, mut proxies) = (watch::Sender::new(None), JoinSet::new());
         for (target, node) in cluster.nodes.iter_mut().enumerate() {
             let port = free_ports(1);
@@ -54,7 +54,7 @@ impl Network {
 
 #[derive(Clone)]
 struct Proxy {
-    nodes: Arc<[Arc<Whereabouts>]>,
+    nodes: Arc<[Arc<ProcessInfo>]>,
     target: usize,
     isolated: watch::Receiver<Isolated>,
 }

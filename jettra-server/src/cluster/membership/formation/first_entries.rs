@@ -38,7 +38,7 @@ pub async fn assign_identity(changes: Arc<Changes>) {
     while let Some(consensus) = changes.local.lifecycle.running()
         && consensus.state().cluster_id().is_none()
     {
-        if consensus.picture().state != ServerState::Leader {
+        if consensus.raft_status().state != ServerState::Leader {
             consensus.changed(RETRY).await;
             continue;
         }

@@ -132,7 +132,7 @@ impl Investigation {
     /// Whether the claimant looks like a copy of a member that is only restarting.
     fn should_wait_for_holder(&self, uptime: Duration) -> bool {
         let id = self.claimant.raft_id;
-        let voters = self.consensus.picture().voters();
+        let voters = self.consensus.raft_status().voters();
         let holders = self.incumbents.holders.lock();
 
         // A member that was restored on another machine lacks entries too. It must not wait if the majority needs it.

@@ -193,7 +193,7 @@ impl Gatekeeper for Incumbents {
         })
     }
 
-    fn believes_removal(&self, from: u64, index: u64, lineage: Option<&Lineage>) -> bool {
+    fn trusts_removal(&self, from: u64, index: u64, lineage: Option<&Lineage>) -> bool {
         // The next handshake repeats the report.
         let Some(consensus) = self.local.lifecycle.running() else { return false };
         if consensus.applied_index() >= index && consensus.state().has_member(consensus.id()) {
@@ -203,7 +203,7 @@ impl Gatekeeper for Incumbents {
         match lineage {
             Some(lineage) => lineage.latest_membership >= consensus.lineage().membership,
             // Without the sender's history, a leader that still replicates to this node is the better witness.
-            None => consensus.picture().believed.is_none_or(|leader| leader == from),
+            None => consensus.raft_status().live_leader.is_none_or(|leader| leader == from),
         }
     }
 

@@ -132,21 +132,21 @@ impl Incumbents {
         let mut applied_before = 0;
         while self.local.options().distributed {
             sleep(INTERVAL).await;
-            let picture = consensus.picture();
+            let raft_status = consensus.raft_status();
 
             let mut holders = self.holders.lock();
             holders.retain(|id| incoming::removed(consensus, id).is_none());
-            for (id, matched) in &picture.matched {
+            for (id, matched) in &raft_status.matched {
                 if let Some(matched) = matched {
                     holders.note_log_index(*id, *matched);
                 }
             }
 
             // The followers can commit an entry shortly before it is on the leader's own disk.
-            if let Some(leader) = picture.believed {
+            if let Some(leader) = raft_status.live_leader {
                 holders.note_log_index(leader, applied_before);
             }
-            applied_before = picture.applied;
+            applied_before = raft_status.applied;
         }
     }
 }

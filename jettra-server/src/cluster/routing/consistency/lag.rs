@@ -40,8 +40,8 @@ impl ReadBarrier {
     /// Fails unless this node is at most `max` entries behind. Waits at most `limit` for the leader.
     pub async fn check_lag(self: &Arc<Self>, consensus: &Consensus, max: u64, limit: Duration) -> Result<()> {
         // What this node has received is a lower bound, and needs no leader.
-        let picture = consensus.picture();
-        check(picture.last.max(picture.committed), consensus, max)?;
+        let raft_status = consensus.raft_status();
+        check(raft_status.last.max(raft_status.committed), consensus, max)?;
         let latest = *self.confirmation.latest.lock();
         let confirmed = match latest.filter(|(_, requested)| requested.elapsed() < MAX_AGE) {
             Some((index, requested)) => {
@@ -50,7 +50,7 @@ impl ReadBarrier {
                 }
                 Some(index)
             }
-            None if picture.believed.is_none() => None,
+            None if raft_status.live_leader.is_none() => None,
             None => {
                 let confirmed = tokio::time::timeout(limit.min(limits::LEADER_ROUND), self.read_index(true)).await;
                 confirmed.ok().and_then(Result::ok)

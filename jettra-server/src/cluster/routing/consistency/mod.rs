@@ -178,7 +178,8 @@ impl ReadBarrier {
             return;
         };
         let silence = consensus.contact().silence();
-        let led = consensus.picture().state == ServerState::Leader || silence.is_some_and(|silence| silence < HEARD);
+        let led =
+            consensus.raft_status().state == ServerState::Leader || silence.is_some_and(|silence| silence < HEARD);
         let since_start = self.local.lifecycle.open_for().unwrap_or(HEARD);
         let limit = if led { LED } else { HEARD.saturating_sub(since_start) };
         if limit.is_zero() {

@@ -43,9 +43,11 @@ impl ReadBarrier {
         if !self.confirm_current(consensus, BEHIND_AFTER).await {
             return;
         }
-        let picture = consensus.picture();
+        let raft_status = consensus.raft_status();
         // The leader is exempt, or one expensive command would take all nodes out of service.
-        if picture.believed != Some(picture.id) && !consensus.wait_applied(picture.committed, BEHIND_AFTER).await {
+        if raft_status.live_leader != Some(raft_status.id)
+            && !consensus.wait_applied(raft_status.committed, BEHIND_AFTER).await
+        {
             self.is_current.store(false, Ordering::Relaxed);
         }
     }

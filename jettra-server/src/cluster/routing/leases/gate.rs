@@ -165,7 +165,7 @@ impl Gate {
     /// A lease must outlast the way to its holder and back, and a repetition of the holder's last attempt.
     fn term(&self, consensus: &Consensus, attempt: Duration) -> Duration {
         let round_trips = &self.local.peers.round_trips;
-        let round_trip = consensus.picture().matched.keys().filter_map(|id| round_trips.get(*id)).max();
+        let round_trip = consensus.raft_status().matched.keys().filter_map(|id| round_trips.get(*id)).max();
         let latency = 4 * round_trip.unwrap_or_default() + 2 * consensus.log().fsyncs().p99;
         (MIN_TERM + latency + 2 * attempt.min(MAX_TERM)).min(MAX_TERM)
     }

@@ -19,7 +19,7 @@ const MIN_LEADER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Raft's status at one moment.
 #[derive(Debug, Clone)]
-pub struct Picture {
+pub struct RaftStatus {
     /// This node's Raft id.
     pub id: u64,
     /// Its Raft state.
@@ -28,8 +28,8 @@ pub struct Picture {
     pub term: u64,
     /// The leader's Raft id, where known. Raft remembers it for as long as nobody else is elected.
     pub leader: Option<u64>,
-    /// `leader`, if there was contact within [`Consensus::belief`].
-    pub believed: Option<u64>,
+    /// `leader`, if there was contact within [`Consensus::leader_timeout`].
+    pub live_leader: Option<u64>,
     /// On the leader: the time since a majority last acknowledged it.
     pub quorum_silence: Option<Duration>,
     /// Index of the last log entry.
@@ -59,7 +59,7 @@ pub struct Replication {
     pub reverted: Option<Duration>,
 }
 
-impl Picture {
+impl RaftStatus {
     /// The voters' Raft ids.
     pub fn voters(&self) -> Vec<u64> {
         self.membership.voter_ids().collect()
@@ -101,14 +101,14 @@ impl Picture {
 impl Consensus {
     /// How long a leader is still reported without contact with it, or with its majority: two election timeouts, and at least
     /// a second.
-    pub fn belief(&self) -> Duration {
+    pub fn leader_timeout(&self) -> Duration {
         MIN_LEADER_TIMEOUT.max(self.election_max * 2)
     }
 
     /// Whether `leader` is still in contact. Raft itself remembers a leader until another is elected.
-    fn is_believed(&self, leader: u64, quorum_silence: Option<Duration>) -> bool {
+    fn is_in_contact(&self, leader: u64, quorum_silence: Option<Duration>) -> bool {
         let silence = if leader == self.id { quorum_silence } else { self.contact.silence_of(leader) };
-        silence.is_some_and(|silence| silence < self.belief())
+        silence.is_some_and(|silence| silence < self.leader_timeout())
     }
 
     /// The fatal error of the log or the state, if any.
@@ -130,7 +130,7 @@ impl Consensus {
     }
 
     /// Waits until Raft's task has ended, and returns the fault if it panicked. A panic leaves the metrics unchanged, so
-    /// [`Picture::halted`] does not show it.
+    /// [`RaftStatus::halted`] does not show it.
     pub async fn wait_for_panic(&self) -> Option<FatalError> {
         let mut changes = self.role_changes.clone();
         while changes.changed().await.is_ok() {}
@@ -139,18 +139,18 @@ impl Consensus {
     }
 
     /// Raft's current status.
-    pub fn picture(&self) -> Picture {
+    pub fn raft_status(&self) -> RaftStatus {
         let m = self.raft.metrics().borrow_watched().clone();
         let quorum_silence =
             quorum_silence(self.id, m.state, &m.membership_config, m.last_quorum_acked.map(|at| at.elapsed()));
         let matched = m.replication.unwrap_or_default();
         let heard = m.heartbeat.unwrap_or_default();
-        Picture {
+        RaftStatus {
             id: self.id,
             state: m.state,
             term: m.current_term,
             leader: m.current_leader,
-            believed: m.current_leader.filter(|leader| self.is_believed(*leader, quorum_silence)),
+            live_leader: m.current_leader.filter(|leader| self.is_in_contact(*leader, quorum_silence)),
             quorum_silence,
             last: m.last_log_index.unwrap_or(0),
             committed: m.cluster_committed.map_or(0, |id| id.index),
@@ -175,9 +175,9 @@ impl Consensus {
         [self.followers.get(id).silence(), called].into_iter().flatten().fold(acknowledged, Duration::min)
     }
 
-    /// How well the member `id` follows this node, according to `picture`. The default unless this node leads.
-    pub fn replication(&self, picture: &Picture, id: u64) -> Replication {
-        match picture.matched.get(&id).filter(|_| id != self.id) {
+    /// How well the member `id` follows this node, according to `raft_status`. The default unless this node leads.
+    pub fn replication(&self, raft_status: &RaftStatus, id: u64) -> Replication {
+        match raft_status.matched.get(&id).filter(|_| id != self.id) {
             Some(matched) => {
                 Replication { delay: self.followers.delay(*matched), reverted: self.followers.get(id).reverted() }
             }
@@ -207,7 +207,7 @@ impl Consensus {
             _ => None,
         };
         let quorum_silence = quorum_silence(self.id, m.state, &m.membership_config, acked);
-        let leader = m.current_leader.filter(|leader| self.is_believed(*leader, quorum_silence));
+        let leader = m.current_leader.filter(|leader| self.is_in_contact(*leader, quorum_silence));
         let state = if m.state == ServerState::Leader && leader.is_none() { ServerState::Follower } else { m.state };
         let leader = leader.and_then(|id| m.membership_config.get_node(&id));
         (state, leader.map(|l| (l.name.clone(), l.url.clone())))
