@@ -3,6 +3,7 @@
 //! - Only a configured URL decides which cluster the client belongs to.
 //! - Every request names that cluster, and a node of another one rejects it.
 //! - Every new connection to an advertised URL passes an [`AddressCheck`] before it carries a request.
+//! - A connection that has reached another cluster or another program is closed, so that its name is resolved again.
 //! - The client changes its cluster if a configured URL has another one, and none still has the previous one.
 
 use std::sync::Arc;
@@ -40,11 +41,11 @@ impl Inner {
     pub(crate) fn route(&self, url: &str) -> Result<Route> {
         let mut targets = self.targets();
         let cluster = targets.cluster();
-        if targets.is_given(url) {
-            return Ok(Route { http: self.http.clone(), cluster });
-        }
+        let is_given = targets.is_given(url);
 
-        let http = targets.pool(url, || self.connector.checked_pool(self.connection_check(url)))?;
+        let http = targets.pool(url, Instant::now(), || {
+            if is_given { self.connector.pool() } else { self.connector.checked_pool(self.connection_check(url)) }
+        })?;
         Ok(Route { http, cluster })
     }
 
@@ -96,7 +97,7 @@ impl Inner {
             return true;
         }
         if !is_still_served {
-            targets.leave_cluster();
+            targets.leave_cluster(Instant::now());
             self.index.store(0, Ordering::Relaxed);
         }
         !is_still_served
@@ -203,7 +204,7 @@ impl Inner {
             }
             // An older node ignores the cluster in a request, so its replacement shows only here.
             if targets.cluster().is_some() {
-                targets.leave_cluster();
+                targets.leave_cluster(Instant::now());
                 self.index.store(0, Ordering::Relaxed);
             }
             targets.join_cluster(cluster.into());
@@ -247,7 +248,16 @@ impl Inner {
             limit,
             max_bytes,
         };
-        attempt(request, way).await
+        let attempted = attempt(request, way).await;
+        self.discard_if_misdirected(url, &attempted);
+        attempted
+    }
+
+    /// Closes the connections to `url` if an attempt has reached the wrong party there.
+    pub(crate) fn discard_if_misdirected(&self, url: &str, attempted: &std::result::Result<Answer, Attempt>) {
+        if matches!(attempted, Err(Attempt::Failed(failure, _)) if failure.is_misdirected()) {
+            self.targets().discard_pool(url);
+        }
     }
 }
 

@@ -171,6 +171,7 @@ impl<'a> Exchange<'a> {
             let unanswered = Unanswered { inner: self.inner, url: &url, sent: Instant::now() };
             let attempted = slot.run(pin!(self.attempt(way))).await;
             std::mem::forget(unanswered);
+            self.inner.discard_if_misdirected(&url, &attempted);
 
             let (failure, signs) = match attempted {
                 Ok(answer) => {

@@ -50,6 +50,11 @@ impl Failure {
     pub(crate) fn is_other_cluster(&self) -> bool {
         matches!(self, Failure::Refused(refusal) if refusal.details.contains_key("otherCluster"))
     }
+
+    /// Whether the response came from another cluster, or from a program that is not a node.
+    pub(crate) fn is_misdirected(&self) -> bool {
+        self.is_other_cluster() || matches!(self, Failure::Refused(refusal) if refusal.code == ErrorCode::Unknown)
+    }
 }
 
 /// A node's error answer.

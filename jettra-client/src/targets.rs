@@ -18,6 +18,10 @@ const MOST_LEARNED: usize = 32;
 const REST: Duration = Duration::from_secs(1);
 /// The same where it never answered and nobody has given its URL: others may reach it there, and this client cannot.
 const LONG_REST: Duration = Duration::from_secs(60);
+/// After a change of cluster, connections are replaced at this age, so that their names are resolved again.
+const RECONNECT_INTERVAL: Duration = Duration::from_secs(5);
+/// For how long. The change may have been caused by a stale DNS record, and that is corrected sooner.
+const RECONNECT_PERIOD: Duration = Duration::from_secs(600);
 
 /// The nodes known to one client.
 #[derive(Debug)]
@@ -30,6 +34,8 @@ pub(crate) struct Targets {
     discovered: Option<Instant>,
     /// `None` until a configured URL has named its cluster.
     cluster: Option<PinnedCluster>,
+    /// When the client last left a cluster.
+    left_at: Option<Instant>,
 }
 
 /// The cluster that requests are for.
@@ -51,13 +57,27 @@ struct Target {
     rests_until: Option<Instant>,
     /// When the first of the attempts was sent that were abandoned since its last response.
     unanswered_since: Option<Instant>,
-    /// The checked connections to an advertised URL, from its first use.
-    pool: Option<reqwest::Client>,
+    /// `None` until the first use.
+    connections: Option<Connections>,
+}
+
+#[derive(Debug)]
+struct Connections {
+    pool: reqwest::Client,
+    created: Instant,
 }
 
 impl Target {
     fn new(url: String, given: bool) -> Target {
-        Target { url, given, node: None, has_answered: false, rests_until: None, unanswered_since: None, pool: None }
+        Target {
+            url,
+            given,
+            node: None,
+            has_answered: false,
+            rests_until: None,
+            unanswered_since: None,
+            connections: None,
+        }
     }
 
     fn rests(&self, now: Instant) -> bool {
@@ -79,7 +99,7 @@ impl Targets {
         if list.is_empty() {
             return Err(Error::invalid("no URL was given; add the URL of any node, such as http://localhost:8080"));
         }
-        Ok(Targets { list, current: 0, leader: None, discovered: None, cluster: None })
+        Ok(Targets { list, current: 0, leader: None, discovered: None, cluster: None, left_at: None })
     }
 
     /// The id of the cluster that requests are for.
@@ -93,7 +113,8 @@ impl Targets {
     }
 
     /// Forgets the cluster, its advertised URLs and the connections to them.
-    pub(crate) fn leave_cluster(&mut self) {
+    pub(crate) fn leave_cluster(&mut self, now: Instant) {
+        self.left_at = Some(now);
         self.members(std::iter::empty());
         self.cluster = None;
         self.leader = None;
@@ -138,17 +159,30 @@ impl Targets {
         self.list.iter().filter(|target| target.given).map(|target| target.url.clone()).collect()
     }
 
-    /// The connections to an advertised URL.
+    /// The connections to `url`.
     pub(crate) fn pool(
         &mut self,
         url: &str,
+        now: Instant,
         create: impl FnOnce() -> Result<reqwest::Client>,
     ) -> Result<reqwest::Client> {
         // A cursor can outlive the entry of its node.
         let Some(at) = self.position(url) else { return create() };
-        match &mut self.list[at].pool {
-            Some(pool) => Ok(pool.clone()),
-            none => Ok(none.insert(create()?).clone()),
+
+        let has_just_left = self.left_at.is_some_and(|left| now.duration_since(left) < RECONNECT_PERIOD);
+        let connections = &mut self.list[at].connections;
+        connections.take_if(|open| has_just_left && now.duration_since(open.created) >= RECONNECT_INTERVAL);
+
+        match connections {
+            Some(open) => Ok(open.pool.clone()),
+            none => Ok(none.insert(Connections { pool: create()?, created: now }).pool.clone()),
+        }
+    }
+
+    /// Closes the connections to `url` as their requests end, so that the next request resolves its name again.
+    pub(crate) fn discard_pool(&mut self, url: &str) {
+        if let Some(at) = self.position(url) {
+            self.list[at].connections = None;
         }
     }
 

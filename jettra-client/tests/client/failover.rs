@@ -338,3 +338,28 @@ async fn what_makes_no_client_is_told_at_the_first_call() {
     let error = client.list_databases().await.unwrap_err();
     assert!(matches!(error, Error::InvalidInput { .. }), "{error:?}");
 }
+
+/// A name is resolved only for a new connection, so one to the wrong party must not be used again.
+#[tokio::test]
+async fn a_connection_to_another_cluster_or_program_is_not_reused() {
+    let other_cluster = r#"{"error":{"code":"conflict","message":"another cluster","otherCluster":true}}"#;
+    for (status, body) in [(409, other_cluster), (404, "<html>not found</html>")] {
+        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+        let client = JettraClient::builder().url(format!("http://{}", listener.local_addr().unwrap()));
+        let client = client.discover(false).deadline(Duration::from_secs(30)).build().unwrap();
+
+        // The first connection reaches the wrong party for as long as it is open, and the second one a node.
+        std::thread::spawn(move || {
+            for (stream, (status, body)) in listener.incoming().zip([(status, body), (200, r#"{"count":7}"#)]) {
+                let mut stream = stream.unwrap();
+                let lines = BufReader::new(stream.try_clone().unwrap()).lines().map_while(Result::ok);
+                for _ in lines.filter(String::is_empty) {
+                    write!(stream, "HTTP/1.1 {status} \r\ncontent-length: {}\r\n\r\n{body}", body.len()).unwrap();
+                }
+            }
+        });
+
+        client.count("shop", "users").await.ok();
+        assert_eq!(client.count("shop", "users").await.unwrap(), 7, "after {status}");
+    }
+}
