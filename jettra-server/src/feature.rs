@@ -21,12 +21,21 @@
 //! | 9 | session numbers at every step ([`SESSION_STEPS`]); value models in commands ([`CARRIED_MODELS`]); size limits in `apply` ([`SIZE_LIMITS`]); documents measured as BSON ([`BSON_SIZES`]); complete change events ([`BSON_EVENTS`]); DBRefs in updates ([`DBREF_UPDATES`]); distinct timestamps ([`DISTINCT_TIMESTAMPS`]); records of drops ([`DROP_RECORDS`]); collection options ([`COLLECTION_OPTIONS`]); the recovery window ([`HISTORY`]); SQL assignments in `modify` ([`SQL_MODIFY`]); the contents of indexes ([`INDEX_CONTENTS`]); updates that share an entry ([`SEQUENCES`]); relayed plans of counts and pipelines ([`EXPLAIN_RELAY`]); relayed claims ([`CLAIM_RELAY`]); operations and slow queries of other nodes ([`ACTIVITY`]); collations ([`COLLATIONS`]) |
 //! | 10 | chained archives ([`ARCHIVE_CHAIN`]); deltas in backups ([`BACKUP_DELTAS`]); restores beyond lowered limits ([`RESTORE_LIMITS`]); more history ([`EXTENDED_WINDOW`], [`INHERITED_HISTORY`], [`REVOKED_ACCESS`]); the scrub's interval ([`SCRUB_INTERVAL`]); validators that keep their level ([`VALIDATOR_LEVELS`]); corrected expressions and updates ([`TEXT_CONVERSIONS`], [`NUMERIC_FIELD_NAMES`], [`NUMERIC_FIELD_ORDER`], [`PATTERN_EXTENSIONS`], [`EXACT_SQL_MODIFY`]); more updates in `apply` ([`EXTENDED_MODIFY`]); commits with observed values and operators ([`OBSERVED_READS`]); leases ([`LEASES`]); unordered batches ([`UNORDERED_BATCHES`]); no charge for unchanged indexes ([`UNCHANGED_INDEXES`]); indexes over arrays ([`ELEMENT_KEYS`], [`MULTIKEY_PATHS`], [`DUPLICATE_ELEMENTS`]); larger patterns and loops ([`LARGE_PATTERNS`], [`LOOP_INVARIANTS`]); background jobs ([`SIZED_STEPS`], [`JOB_REPORTS`]); compressed snapshots ([`CATCH_UP`]); errors that name their limit ([`COUNT_LIMIT_ERRORS`]); access and audit ([`DATABASE_ROLES`], [`WINDOW_LOCK`], [`ATOMIC_AUDIT`]); encrypted backups ([`ENCRYPTED_BACKUPS`]); insertion order ([`INSERTION_ORDER`]); MongoDB's database names ([`BSON_DATABASE_NAMES`]); drivers' sessions ([`TRANSACTION_TAGS`], [`SESSION_KILLS`]); search and windows ([`VECTOR_INDEXES`], [`STORED_SHAPES`], [`STORED_REGIONS`], [`WINDOWS`]); more of MongoDB's operands and commands ([`UNUSUAL_OPERANDS`], [`VALIDATOR_TIME`], [`SIGNED_NAN`], [`INDIRECT_POSITIONS`], [`COLLECTION_COPIES`], [`UNIQUE_CONVERSION`], [`VIEW_SYNTAX`], [`SCHEMA_EVENTS`], [`MORE_ACTIVITY`]) |
 //! | 11 | the autopilot ([`AUTOPILOT`]); expiry by the time in its command ([`CLOCK_ERRORS`]); request hashes in sessions ([`SESSION_HASHES`]); definitions in read sets ([`DEFINITION_READS`]); collations without `normalization` ([`EQUAL_COLLATIONS`]); roles that outlast a drop ([`ROLES_AFTER_DROPS`]); inserts in slices ([`INSERT_SLICES`]); more indexes in `modify` ([`INDEX_WALKS`]); corrected operators and errors ([`DECIMAL_OPERANDS`], [`EXACT_DATE_SUMS`], [`RENAME_ERRORS`], [`MISSING_FIELD_POSITIONS`], [`ID_TYPE_ERRORS`]) |
+//! | 12 | leaderships with ids ([`LEADERSHIP_IDS`]); the quarantine of differing collections ([`QUARANTINE`]); the settings `manualMoves` and `autopilotRebalance` ([`MANUAL_MOVES`], [`REBALANCING`]) |
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 /// The highest level that this version supports.
 pub const LEVEL: u64 = 12;
 
+/// From this level on, the first entry of a term has a random id, and the state records it.
+pub const LEADERSHIP_IDS: u64 = 12;
+/// From this level on, a member's document lists the collections in which it differs from the majority.
+pub const QUARANTINE: u64 = 12;
+/// From this level on, there is the setting `manualMoves`.
+pub const MANUAL_MOVES: u64 = 12;
+/// From this level on, there is the setting `autopilotRebalance`, and an active voter that loses its vote to a spare becomes one.
+pub const REBALANCING: u64 = 12;
 /// From this level on, members have a placement, and there are the autopilot's settings and its status call.
 pub const AUTOPILOT: u64 = 11;
 /// From this level on, `apply` finds and changes a single document itself.

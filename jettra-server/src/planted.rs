@@ -213,6 +213,21 @@ mod chosen {
 
 pub use chosen::*;
 
+/// A hook for an injected bug. The code is correct without the hook, so a reader can skip it.
+///
+/// `inject!(Bug, name = value)` shadows a variable, and `inject!(Bug => action)` runs an action.
+macro_rules! inject {
+    ($bug:ident, $name:ident = $value:expr) => {
+        let $name = if $crate::planted::has($crate::planted::Bug::$bug) { $value } else { $name };
+    };
+    ($bug:ident => $action:expr) => {
+        if $crate::planted::has($crate::planted::Bug::$bug) {
+            $action;
+        }
+    };
+}
+pub(crate) use inject;
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -139,7 +139,7 @@ pub struct ZoneStatus {
 #[serde(rename_all = "camelCase")]
 #[non_exhaustive]
 pub struct AutopilotStep {
-    /// `transfer`, `replace`, `promote`, `demote` or `remove`; `none` if the autopilot cannot or must not act.
+    /// `transfer`, `replace`, `rebalance`, `promote`, `demote` or `remove`; `none` if the autopilot cannot or must not act.
     pub action: String,
     /// The member concerned, if the step is about one.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -205,21 +205,27 @@ impl Peer {
             return if is_sealed {
                 Ok(answer)
             } else {
-                Err(self.no_answer("the response is not encrypted".to_owned()))
+                Err(self.wrong_party("the response is not encrypted".to_owned()))
             };
         }
         let Ok(body) = serde_json::from_slice::<ErrorBody>(&answer) else {
-            return Err(self.no_answer(format!("HTTP status {status}")));
+            return Err(self.wrong_party(format!("HTTP status {status}")));
         };
         let error = Error::from(body);
         let was_let_in = !error.has_cause(Cause::PeerRefused);
         if !is_sealed && was_let_in && error.code() != ErrorCode::Busy {
-            return Err(self.no_answer(format!("unauthenticated error: {error}")));
+            return Err(self.wrong_party(format!("unauthenticated error: {error}")));
         }
         if is_sealed {
             self.note_removal(&error);
         }
         Err(if was_let_in { PeerError::Refused(error) } else { PeerError::NotLetIn(error) })
+    }
+
+    /// The error for a response that no member would send. Another server may have taken the peer's address.
+    fn wrong_party(&self, why: String) -> PeerError {
+        self.pool.discard_connections();
+        self.no_answer(why)
     }
 
     /// Records the removal that `error` reports, if it concerns this node and not the peer.

@@ -59,6 +59,8 @@ pub(super) struct Connection {
     /// Whether the peer has responded on it. Until then, a proxy may still be connecting.
     pub has_responded: bool,
     pub idle_since: Instant,
+    /// The number of times that its pool had discarded its connections when this one was opened.
+    pub generation: u64,
 }
 
 impl Endpoint {
@@ -134,7 +136,7 @@ impl Endpoint {
         let (sender, driver) = http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
         // The task ends when either side closes. The next request reports any error.
         task::spawn(driver.with_upgrades());
-        Ok(Connection { sender, near, far, tls, has_responded: false, idle_since: Instant::now() })
+        Ok(Connection { sender, near, far, tls, has_responded: false, idle_since: Instant::now(), generation: 0 })
     }
 
     /// Waits for the response to a request without effect, which shows that the connection has passed all proxies.

@@ -1,6 +1,6 @@
 //! Why a call to another node failed.
 
-use crate::error::{Error, Refusal};
+use crate::error::{Cause, Error, Refusal};
 
 /// Why a call to another node failed.
 #[derive(Debug, Clone, thiserror::Error)]
@@ -37,6 +37,15 @@ impl PeerError {
     pub(crate) fn is_from_other_cluster(&self) -> bool {
         let PeerError::NotLetIn(error) = self else { return false };
         matches!(error.refusal(), Some(Refusal::OtherCluster | Refusal::BadProof))
+    }
+
+    /// Whether a handshake that fails like this may have reached another server than the one that was meant.
+    pub(super) fn suggests_wrong_party(&self) -> bool {
+        match self {
+            PeerError::NotLetIn(error) => error.has_cause(Cause::PeerRefused),
+            PeerError::Refused(_) | PeerError::Unproved(_) => true,
+            PeerError::Unreachable { .. } | PeerError::NoAnswer { .. } => false,
+        }
     }
 
     /// The message for clients, without details of the authentication between nodes.

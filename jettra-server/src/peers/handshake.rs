@@ -113,6 +113,20 @@ impl Peer {
     /// Returns a new session and the peer's identity. A local process of the same user that has no secret gives only its
     /// identity.
     pub(super) async fn handshake(&self) -> Result<(Option<Arc<Session>>, NodeInfo), PeerError> {
+        let outcome = self.authenticate().await;
+
+        // Retries would keep the connection open, however long ago the name was corrected.
+        let is_wrong_party = match &outcome {
+            Ok((session, _)) => session.is_none() && self.target.raft_id != 0,
+            Err(error) => error.suggests_wrong_party(),
+        };
+        if is_wrong_party {
+            self.pool.discard_connections();
+        }
+        outcome
+    }
+
+    async fn authenticate(&self) -> Result<(Option<Arc<Session>>, NodeInfo), PeerError> {
         let gatekeeper = self.peers.gatekeeper();
         if let Some(gatekeeper) = &gatekeeper {
             gatekeeper.wait_for_self_check().await;
@@ -137,8 +151,14 @@ impl Peer {
         // The peer read its clock just before it responded.
         let clock_read = Instant::now() - round_trip.min(sent.elapsed()) / 2;
 
-        if let Some(gatekeeper) = gatekeeper {
-            gatekeeper.check_responder(&self.target.url, &responder).await.map_err(PeerError::NotLetIn)?;
+        if let Some(gatekeeper) = gatekeeper
+            && let Err(rejection) = gatekeeper.check_responder(&self.target.url, &responder).await
+        {
+            // A copy may have taken the member's former address.
+            if responder.info.url != self.target.url {
+                self.pool.discard_connections();
+            }
+            return Err(PeerError::NotLetIn(rejection));
         }
         if let Some(index) = removed {
             self.peers.weigh_removal(responder.info.raft_id.unwrap_or(0), index, responder.lineage());
@@ -157,10 +177,18 @@ impl Peer {
         debug_assert_eq!(self.target.raft_id, 0, "a probe expects no particular member");
         let caller = Caller { secrets: self.peers.caller().secrets, ..Caller::default() };
         let probe = async {
-            let (request, _) = self.exchange_nonces(&caller).await.ok().filter(|(_, has_secret)| *has_secret)?;
-            self.exchange_proofs(&caller, request).await.ok()
+            let (request, has_secret) = self.exchange_nonces(&caller).await?;
+            if !has_secret {
+                return Err(PeerError::Unproved(format!("{} has no cluster secret", self.target.url)));
+            }
+            Ok(self.exchange_proofs(&caller, request).await?.responder)
         };
-        Some(tokio::time::timeout(HANDSHAKE, probe).await.ok()??.responder)
+
+        let outcome = tokio::time::timeout(HANDSHAKE, probe).await.ok()?;
+        if outcome.as_ref().map_or_else(PeerError::suggests_wrong_party, |found| found.info.url != self.target.url) {
+            self.pool.discard_connections();
+        }
+        outcome.ok()
     }
 
     /// Returns the request for the second step, without proofs, and whether the peer has a secret. Each side contributes a

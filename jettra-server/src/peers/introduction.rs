@@ -43,6 +43,9 @@ pub struct Introduction {
 pub struct Lineage {
     /// The last applied entry.
     pub applied: EntryId,
+    /// The id of that entry's leadership, from feature level 12.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub leadership: Option<u64>,
     /// The index of the last log entry.
     pub last_index: u64,
     /// The index of the last committed membership.
@@ -53,6 +56,20 @@ pub struct Lineage {
     pub voters: BTreeMap<u64, String>,
     /// Whether the node leads a majority or is in contact with a leader.
     pub has_leader: bool,
+}
+
+impl Lineage {
+    pub fn tip(&self) -> Tip {
+        Tip { entry: self.applied, leadership: self.leadership }
+    }
+}
+
+/// The end of a history.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Tip {
+    pub entry: EntryId,
+    /// The id of the entry's leadership, if it has one.
+    pub leadership: Option<u64>,
 }
 
 /// The term and index of a log entry.
@@ -159,6 +176,6 @@ pub trait Gatekeeper: Send + Sync {
     /// Whether to believe member `from` that this node was removed at or before `index`.
     fn trusts_removal(&self, from: u64, index: u64, lineage: Option<&Lineage>) -> bool;
 
-    /// Reports that the log of the current `leader` contradicts an entry that this node has committed.
+    /// Reports that the log of the current `leader`, whose term has no id, contradicts an entry that this node has committed.
     fn note_diverged_leader(&self, leader: u64);
 }

@@ -58,7 +58,9 @@ pub use client::OwnLine;
 pub use directory::{Peer, Peers, Target};
 pub use failure::PeerError;
 pub use hearing::{Hearing, Other};
-pub(crate) use introduction::{CallerHello, EntryId, Gatekeeper, Introduction, Lineage, Rejection, ResponderHello};
+pub(crate) use introduction::{
+    CallerHello, EntryId, Gatekeeper, Introduction, Lineage, Rejection, ResponderHello, Tip,
+};
 pub use line::{Line, Receiver, Sender};
 pub use own_process::OwnProcess;
 pub use pace::Pace;

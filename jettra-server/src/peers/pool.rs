@@ -65,6 +65,8 @@ struct State {
     /// The running attempts, by ascending number.
     attempts: BTreeMap<u64, Attempt>,
     next_attempt: u64,
+    /// See [`Connection::generation`].
+    generation: u64,
     /// Whether attempts need no probe.
     is_fast: bool,
     /// The successful attempt that started last; `None` after a failure.
@@ -124,6 +126,10 @@ impl State {
 
     /// Gives a connection to the oldest waiting call, or keeps it.
     fn offer(&mut self, mut connection: Connection) {
+        if connection.generation != self.generation {
+            return;
+        }
+
         connection.idle_since = Instant::now();
         while let Some(call) = self.waiting.pop_front() {
             let Err(Ok(unwanted)) = call.send(Ok(connection)) else { return };
@@ -152,6 +158,14 @@ impl Pool {
     /// The time that new connections take, if they are repeatedly slow.
     pub fn slow_setup(&self) -> Option<Duration> {
         self.state.lock().measured.as_ref().filter(|last| last.is_confirmed && last.took >= SLOW).map(|last| last.took)
+    }
+
+    /// Closes the idle connections, and the others after their current call, because one has reached the wrong party. Each new
+    /// connection resolves the name again.
+    pub fn discard_connections(&self) {
+        let mut state = self.state.lock();
+        state.generation += 1;
+        state.idle.clear();
     }
 
     /// Sends a request, and returns the head of its response.
@@ -262,7 +276,8 @@ impl Pool {
             Ok(Ok(connection)) => {
                 state.measure(&attempt, needs_probe);
                 if let Some(connection) = connection {
-                    state.offer(connection);
+                    let generation = state.generation;
+                    state.offer(Connection { generation, ..connection });
                 }
                 if !state.waiting.is_empty() {
                     self.start_attempts(&mut state);

@@ -12,9 +12,10 @@ use parking_lot::Mutex;
 use tokio::time::Instant;
 
 use super::followers::Follower;
+use super::leaderships::Leaderships;
 use super::messages::AppendResponse;
 use super::types::TypeConfig;
-use super::wire::{Envelope, write_append};
+use super::wire::{CallWithHistory, Envelope, write_append};
 use crate::peers::{OwnLine, Peer, PeerError};
 
 /// Entries fail if no byte of them was written, and the follower answered nothing else, for this long.
@@ -31,19 +32,22 @@ const MAX_HEADER_BYTES: usize = 64;
 /// A connection to one follower, opened on first use.
 pub(super) struct AppendStream {
     watchdog: Watchdog,
+    leaderships: Arc<Leaderships>,
     open: Option<Box<Open>>,
 }
 
 struct Open {
     line: OwnLine,
     url: String,
+    /// The leader's term when it sent its history.
+    term: u64,
     /// The requests that are written and have no response yet.
     in_flight: usize,
 }
 
 impl AppendStream {
-    pub(super) fn new(follower: Arc<Follower>, timeout: Duration) -> Self {
-        AppendStream { watchdog: Watchdog { follower, timeout }, open: None }
+    pub(super) fn new(follower: Arc<Follower>, leaderships: Arc<Leaderships>, timeout: Duration) -> Self {
+        AppendStream { watchdog: Watchdog { follower, timeout }, leaderships, open: None }
     }
 
     /// Prepares for a request when the caller awaits no response.
@@ -60,15 +64,13 @@ impl AppendStream {
         request: &AppendEntriesRequest<TypeConfig>,
         bytes: usize,
     ) -> Result<(), PeerError> {
-        let open = self.open.take();
+        let term = request.vote.leader_id().term;
+        let open = self.open.take().filter(|open| open.term == term);
         peer.check_not_cut_off()?;
         let mut open = match open {
             Some(open) => open,
-            None => {
-                // Boxed, so that the handshake does not enlarge the future of every append.
-                let line = Box::pin(peer.connect("/raft/rpc/append", head)).await?;
-                Box::new(Open { line, url: peer.target().url.clone(), in_flight: 0 })
-            }
+            // Boxed, so that the handshake does not enlarge the future of every append.
+            None => Box::pin(Open::connect(peer, head, &self.leaderships, term)).await?,
         };
 
         let progress = Mutex::new(Instant::now());
@@ -103,6 +105,17 @@ impl AppendStream {
 }
 
 impl Open {
+    async fn connect(
+        peer: &Peer,
+        head: &Envelope<()>,
+        leaderships: &Leaderships,
+        term: u64,
+    ) -> Result<Box<Open>, PeerError> {
+        let history = leaderships.history_as_leader(term).await.map_err(|e| peer.broken(&e))?;
+        let line = peer.connect("/raft/rpc/append", &CallWithHistory::new(head, history)).await?;
+        Ok(Box::new(Open { line, url: peer.target().url.clone(), term, in_flight: 0 }))
+    }
+
     async fn read(&mut self) -> io::Result<AppendResponse> {
         debug_assert!(self.in_flight > 0, "a response needs a request");
         let closed = || io::Error::new(io::ErrorKind::UnexpectedEof, "the follower closed the connection");

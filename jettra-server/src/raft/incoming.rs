@@ -13,12 +13,15 @@ use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::appends;
 use super::consensus::Consensus;
+use super::history::History;
+use super::leaderships::entry_id;
+use super::lineage::Admission;
 use super::machine::SnapshotData;
 use super::messages::SnapshotResponse;
 use super::snapshot::{Head, Reader};
 use super::snapshot_receiver::{self, ImportError};
 use super::voting::{self, stopped};
-use super::wire::Envelope;
+use super::wire::{Envelope, read_history};
 use crate::error::{Error, Refusal, Result};
 use crate::peers::{Admitted, Line, not_let_in};
 use crate::sys::task;
@@ -71,6 +74,10 @@ fn accept<T: DeserializeOwned>(consensus: &Consensus, body: &[u8], proved: u64) 
     Ok(call.body)
 }
 
+fn history_in(call: &[u8]) -> Result<Option<History>> {
+    read_history(call).map_err(|e| unreadable(&e))
+}
+
 /// The error of a call that this version does not understand.
 pub fn unreadable(e: &serde_json::Error) -> Error {
     not_let_in("unreadable", Error::bad_request(format!("invalid RPC for this version: {e}")))
@@ -93,12 +100,13 @@ pub fn append<R: AsyncRead + Unpin + Send + 'static, W: AsyncWrite + Unpin + Sen
     line: impl Future<Output = Option<Line<R, W>>> + Send + 'static,
 ) -> Result<()> {
     accept::<()>(consensus, body, proved)?;
+    let history = history_in(body)?;
     let own = consensus.clone();
     task::spawn(async move {
         let Some(line) = line.await else { return };
         let members = own.clone();
         let may_go_on = move || admits() && removed(&members, proved).is_none();
-        appends::answer(own, line, proved, may_go_on).await;
+        appends::answer(own, line, proved, history, may_go_on).await;
     });
     Ok(())
 }
@@ -109,8 +117,8 @@ pub fn append<R: AsyncRead + Unpin + Send + 'static, W: AsyncWrite + Unpin + Sen
 /// `bad_request`, `conflict`, `unavailable`; `unsupported` for other calls.
 pub async fn call(consensus: &Consensus, name: &str, body: &Bytes, proved: u64) -> Result<Vec<u8>> {
     match name {
-        "pre-vote" => answer(&voting::pre_vote(consensus, accept(consensus, body, proved)?).await?),
-        "vote" => answer(&voting::vote(consensus, accept(consensus, body, proved)?).await?),
+        "pre-vote" => answer(&voting::pre_vote(consensus, accept(consensus, body, proved)?, history_in(body)?).await?),
+        "vote" => answer(&voting::vote(consensus, accept(consensus, body, proved)?, history_in(body)?).await?),
         "transfer" => answer(&voting::transfer(consensus, accept(consensus, body, proved)?).await?),
         "log-floor" => {
             accept::<()>(consensus, body, proved)?;
@@ -178,8 +186,22 @@ where
     let (fresh, state) = imported.map_err(|e| Error::bad_request(e.to_string()))?;
     consensus.contact().set_snapshot_error(None);
 
+    // openraft keeps the entries after the snapshot if it has the snapshot's last log id, whoever wrote them.
+    let last = head.meta.last_log_id.map(entry_id).unwrap_or_default();
+    let history = History { leaderships: state.leaderships().to_vec(), last };
+    let history = Some(history).filter(|history| !history.leaderships.is_empty());
+    let admission = consensus.admit_leader(head.vote, history.as_ref()).await;
+
     // openraft checks the vote again, and discards the snapshot if this node has committed as much meanwhile.
     let snapshot = Snapshot { meta: head.meta, snapshot: SnapshotData::Received { fresh, state } };
+    match admission {
+        Admission::Admitted | Admission::Deposed => {}
+        Admission::NeedsNewTerm(vote) => return answer(&SnapshotResponse { vote }),
+        Admission::Diverged => {
+            consensus.note_diverged(proved, true);
+            return Err(Error::conflict("the snapshot lacks entries that this node has committed"));
+        }
+    }
     let installed = consensus.raft().install_full_snapshot(head.vote, snapshot).await.map_err(stopped)?;
     answer(&SnapshotResponse { vote: installed.vote })
 }

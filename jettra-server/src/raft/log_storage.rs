@@ -3,23 +3,31 @@
 use std::fmt::Debug;
 use std::io;
 use std::ops::{Bound, RangeBounds};
+use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use openraft::storage::{IOFlushed, LogState, RaftLogStorage};
 use openraft::{OptionalSend, RaftLogReader};
 use tokio::sync::watch;
 
+use super::leaderships::Leaderships;
 use super::log::{Entry, LogId, LogStore, Vote};
 use super::types::TypeConfig;
 use super::{batch_limit, deferred};
 
-/// The log, for openraft, and the channel on which it publishes its commit index.
+/// The log, for openraft.
 #[derive(Clone)]
-pub struct LogStorage(pub LogStore, pub watch::Sender<u64>);
+pub struct LogStorage {
+    pub(super) log: LogStore,
+    /// Publishes the commit index.
+    pub(super) committed: watch::Sender<u64>,
+    /// The storage suite has none, because it applies entries that it never appended.
+    pub(super) leaderships: Option<Arc<Leaderships>>,
+}
 
 impl LogStorage {
     fn clamp(&self, range: &impl RangeBounds<u64>) -> (u64, u64) {
-        let (first, next) = self.0.bounds();
+        let (first, next) = self.log.bounds();
         let start = match range.start_bound() {
             Bound::Included(i) => *i,
             Bound::Excluded(i) => i + 1,
@@ -40,11 +48,11 @@ impl RaftLogReader<TypeConfig> for LogStorage {
         range: RB,
     ) -> io::Result<Vec<Entry>> {
         let (start, end) = self.clamp(&range);
-        self.0.read(start, end, usize::MAX).await
+        self.log.read(start, end, usize::MAX).await
     }
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> io::Result<Vec<Entry>> {
-        self.0.read(start, end, batch_limit::MAX_BYTES).await
+        self.log.read(start, end, batch_limit::MAX_BYTES).await
     }
 
     async fn entries_stream<RB>(&mut self, range: RB) -> impl Stream<Item = io::Result<Entry>> + OptionalSend
@@ -52,11 +60,11 @@ impl RaftLogReader<TypeConfig> for LogStorage {
         RB: RangeBounds<u64> + Clone + Debug + OptionalSend,
     {
         let (start, end) = self.clamp(&range);
-        let pieces = stream::unfold((self.clone(), start), move |(log, at)| async move {
+        let pieces = stream::unfold((self.log.clone(), start), move |(log, at)| async move {
             if at >= end {
                 return None;
             }
-            match log.0.read(at, end, deferred::READ_BYTES).await {
+            match log.read(at, end, deferred::READ_BYTES).await {
                 Ok(entries) if entries.is_empty() => None,
                 Ok(entries) => {
                     let next = at + entries.len() as u64;
@@ -71,7 +79,7 @@ impl RaftLogReader<TypeConfig> for LogStorage {
     }
 
     async fn read_vote(&mut self) -> io::Result<Option<Vote>> {
-        Ok(self.0.vote())
+        Ok(self.log.vote())
     }
 }
 
@@ -79,7 +87,7 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     type LogReader = Self;
 
     async fn get_log_state(&mut self) -> io::Result<LogState<TypeConfig>> {
-        let (last_purged_log_id, last_log_id) = self.0.ends();
+        let (last_purged_log_id, last_log_id) = self.log.ends();
         Ok(LogState { last_purged_log_id, last_log_id })
     }
 
@@ -88,23 +96,23 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> io::Result<()> {
-        self.0.drain().await?;
-        self.0.save_vote(*vote).await
+        self.log.drain().await?;
+        self.log.save_vote(*vote).await
     }
 
     async fn save_committed(&mut self, committed: Option<LogId>) -> io::Result<()> {
         let Some(committed) = committed else { return Ok(()) };
-        self.0.submit_committed(committed)?;
+        self.log.submit_committed(committed)?;
 
         // openraft reads these entries for `apply` next, so no truncation or append of them is still queued. The commit
         // index in its metrics does not promise that.
-        self.1.send_replace(committed.index);
+        self.committed.send_replace(committed.index);
         Ok(())
     }
 
     async fn read_committed(&mut self) -> io::Result<Option<LogId>> {
-        self.0.drain().await?;
-        Ok(self.0.committed())
+        self.log.drain().await?;
+        Ok(self.log.committed())
     }
 
     async fn append<I>(&mut self, entries: I, callback: IOFlushed<TypeConfig>) -> io::Result<()>
@@ -112,15 +120,25 @@ impl RaftLogStorage<TypeConfig> for LogStorage {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        self.0.submit_append(entries.into_iter().collect(), Box::new(|written| callback.io_completed(written))).await
+        let mut entries: Vec<Entry> = entries.into_iter().collect();
+        if let Some(leaderships) = &self.leaderships {
+            leaderships.admit(&mut entries)?;
+        }
+        self.log.submit_append(entries, Box::new(|written| callback.io_completed(written))).await
     }
 
     async fn truncate_after(&mut self, last: Option<LogId>) -> io::Result<()> {
-        self.0.drain().await?;
-        self.0.truncate_after(last).await
+        self.log.drain().await?;
+        if let Some(leaderships) = &self.leaderships {
+            leaderships.retain(|index| last.is_some_and(|last| index <= last.index));
+        }
+        self.log.truncate_after(last).await
     }
 
     async fn purge(&mut self, upto: LogId) -> io::Result<()> {
-        self.0.submit_purge(upto).await
+        if let Some(leaderships) = &self.leaderships {
+            leaderships.retain(|index| index > upto.index);
+        }
+        self.log.submit_purge(upto).await
     }
 }

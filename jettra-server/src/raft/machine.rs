@@ -20,9 +20,9 @@ use tokio::time::Instant;
 use super::log::{Entry, LogId, LogStore, Member, json};
 use super::store::{Fresh, StateStore};
 use super::types::{Reply, SnapshotMeta, StoredMembership, TypeConfig};
-use super::{deferred, prefetch};
+use super::{deferred, leaderships, prefetch};
 use crate::document::NodeName;
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::state::{Halt, Importer, LogEntry, MemberInfo, Outcome, Payload, Pin, State, UNMETERED_STEPS};
 use crate::sys::environment::Blocking;
 use crate::sys::supervise::panic_text;
@@ -38,9 +38,6 @@ const MAX_INLINE_BYTES: usize = 64 << 10;
 const MAX_INLINE_STEPS: u64 = UNMETERED_STEPS - 1;
 /// After this time, the entries applied so far become visible and get their responses before the batch continues.
 const MAX_RUN_TIME: Duration = Duration::from_millis(4);
-
-/// Entries that [`Bug::ApplyTwice`] applies once more.
-const REAPPLIED_ENTRIES: u64 = 16;
 
 /// The content of a snapshot.
 pub enum SnapshotData {
@@ -311,7 +308,9 @@ fn apply_with(
             position,
             payload: match &entry.payload {
                 EntryPayload::Blank => Payload::Blank,
-                EntryPayload::Normal(p) => Payload::Command(&p.0),
+                EntryPayload::Normal(content) => {
+                    leaderships::decode(&content.0).map_or(Payload::Command(&content.0), Payload::Leadership)
+                }
                 EntryPayload::Membership(m) => Payload::Membership { members: members(m), raw },
             },
         })
@@ -397,9 +396,9 @@ impl RaftSnapshotBuilder<TypeConfig> for Builder {
     async fn build_snapshot(&mut self) -> io::Result<SnapshotOf> {
         let state = self.state.clone();
         let store = self.store.clone();
-        let checkpoint = move || match planted::has(Bug::PurgePastDurable) {
-            true => Ok(None),
-            false => store.durable_point(&state),
+        let checkpoint = move || {
+            inject!(PurgePastDurable => return Ok(None));
+            store.durable_point(&state)
         };
         let written = self.store.environment().blocking.spawn_write(checkpoint).await.map_err(io::Error::other)?;
         written.map_err(|halt| self.store.ending(halt))?;
@@ -417,13 +416,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
     async fn applied_state(&mut self) -> io::Result<(Option<LogId>, StoredMembership)> {
         let applied = self.store.state().applied();
         let (stands, membership) = decode_position(&applied.position, applied.membership.as_deref())?;
-        if planted::has(Bug::ApplyTwice)
-            && let (Some(log), Some(stands)) = (&self.log, stands)
-        {
-            // Purged entries cannot be applied again.
-            let index = stands.index.saturating_sub(REAPPLIED_ENTRIES).max(log.bounds().0);
-            return Ok((log.id_at(index).await?.or(Some(stands)), membership));
-        }
+        inject!(ApplyTwice, stands = rewound(self.log.as_ref(), stands).await?);
         Ok((stands, membership))
     }
 
@@ -509,4 +502,10 @@ impl RaftStateMachine<TypeConfig> for Machine {
         let meta = meta_of_pin(&pin)?;
         Ok(Some(Snapshot { meta, snapshot: SnapshotData::View(Box::new((state, pin))) }))
     }
+}
+
+/// For the injected bug `apply-twice`: a position 16 entries before `applied`, as far as the log has them.
+async fn rewound(log: Option<&LogStore>, applied: Option<LogId>) -> io::Result<Option<LogId>> {
+    let Some((log, last)) = log.zip(applied) else { return Ok(applied) };
+    Ok(log.id_at(last.index.saturating_sub(16).max(log.bounds().0)).await?.or(applied))
 }

@@ -13,6 +13,7 @@
 //! - The state can be replaced, but the log and the vote cannot: a node that loses them needs a new Raft id.
 //! - A node does not vote while a lease that it granted may hold, even after a restart, unless that leader transfers
 //!   leadership or campaigns again.
+//! - A log never has entries of two leaders of one term, even after other nodes were rolled back.
 //!
 //! The algorithm is that of Ongaro's dissertation, *Consensus: Bridging Theory and Practice* (2014), with pre-vote, read
 //! indexes and leadership transfer. A membership change adds or removes one voter in one entry. Releases up to 0.4 use joint
@@ -34,7 +35,8 @@
 //! - `snapshot_producer`, `snapshot_sender`, `snapshot_receiver`: the stages of their transfer
 //! - `retention`: how much of the log is kept
 //! - [`fetch`]: replaces a corrupt or lost state
-//! - `voting`: a voter's side of elections
+//! - `leaderships`, `history`, `lineage`: the id of each term, the comparison of logs by these ids, and its use
+//! - `voting`: a voter's side of elections; `cold_start`: the first election after all nodes have started
 //! - `contact`, `candidates`, `succession`, `lease`: leader contact, tie-breaking, fast failover and read leases
 //! - [`offline`]: the log and the state of a stopped node; `fuzzed`: the parsers that `fuzz/` tests
 
@@ -44,6 +46,7 @@ mod apply_backlog;
 pub mod backend;
 mod batch_limit;
 mod candidates;
+mod cold_start;
 mod consensus;
 mod contact;
 mod deferred;
@@ -51,7 +54,9 @@ pub mod fetch;
 mod followers;
 #[cfg(any(test, feature = "fuzzing"))]
 pub mod fuzzed;
+mod history;
 pub mod incoming;
+mod leaderships;
 mod lease;
 mod lineage;
 mod log;
@@ -82,6 +87,7 @@ mod wire;
 pub use backend::{Backend, SystemBackend};
 pub use consensus::{Committed, Consensus, NotLeader, RaftStatus, Replication, Settings};
 pub use contact::Cause;
+pub use history::History;
 pub use log::{LogStore, Member, Position, Survey, mark_is_whole, mark_path};
 pub use openraft::ServerState;
 pub use retention::LogGrowth;

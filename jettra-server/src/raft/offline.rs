@@ -6,7 +6,7 @@ use std::path::Path;
 use bytes::Bytes;
 use openraft::{EntryPayload, Membership};
 
-use super::log::{LogId, LogStore, Member, Position, Vote, ends_and, entries_from, json};
+use super::log::{LogId, LogStore, Member, Position, Vote, ends_and, entries_from, is_leadership, json};
 use super::machine::{apply_entries, log_id, members, position};
 use super::types::StoredMembership;
 use crate::state::State;
@@ -50,7 +50,7 @@ pub fn replay(state: &State, dir: &Path) -> Result<u64, String> {
 pub fn read_commands(dir: &Path, commands: &mut BTreeMap<u64, Bytes>) -> Result<(), String> {
     for (index, entry) in entries_from(dir, 0).map_err(|e| format!("{} cannot be read: {e}", dir.display()))? {
         match entry.payload {
-            EntryPayload::Normal(command) => commands.insert(index, command.0),
+            EntryPayload::Normal(command) if !is_leadership(&command.0) => commands.insert(index, command.0),
             _ => commands.remove(&index),
         };
     }

@@ -102,7 +102,7 @@ fn entry(term: u64, index: u64, size: usize) -> Entry {
 }
 
 fn open(dir: &std::path::Path) -> LogStorage {
-    LogStorage(LogStore::open(dir).unwrap(), tokio::sync::watch::Sender::new(0))
+    LogStorage { log: LogStore::open(dir).unwrap(), committed: tokio::sync::watch::Sender::new(0), leaderships: None }
 }
 
 async fn append(log: &mut LogStorage, entries: Vec<Entry>) {
@@ -121,12 +121,12 @@ async fn a_log_comes_back_as_it_was() {
     log.truncate_after(Some(LogId::new_term_index(1, 39))).await.unwrap();
     append(&mut log, (40..45).map(|i| entry(2, i, 100)).collect()).await;
     log.purge(LogId::new_term_index(1, 9)).await.unwrap();
-    log.0.drain().await.unwrap();
-    log.0.write_mark().unwrap();
+    log.log.drain().await.unwrap();
+    log.log.write_mark().unwrap();
     drop(log);
 
     let mut log = open(&path);
-    assert_eq!(log.0.bounds(), (10, 45));
+    assert_eq!(log.log.bounds(), (10, 45));
     assert_eq!(log.read_vote().await.unwrap(), Some(Vote::new_committed(2, 1)));
     let read = log.try_get_log_entries(38..42).await.unwrap();
     assert_eq!(read, [entry(1, 38, 100), entry(1, 39, 100), entry(2, 40, 100), entry(2, 41, 100)]);
@@ -174,11 +174,11 @@ async fn chunks_that_have_their_names_before_the_one_before_them_has_its_end_are
         let path = dir.path().join("log");
         let mut log = open(&path);
         append(&mut log, vec![entry(1, 0, 100)]).await;
-        log.0.write_mark().unwrap();
+        log.log.write_mark().unwrap();
         let synced = last_chunk(&path).metadata().unwrap().len();
         append(&mut log, vec![filling(1), filling(2)]).await;
         if is_acknowledged {
-            log.0.write_mark().unwrap();
+            log.log.write_mark().unwrap();
         }
         drop(log);
         let chunks = chunks(&path);
@@ -199,11 +199,11 @@ async fn a_gap_between_chunks_is_damage_unless_all_before_it_was_purged() {
         let path = dir.path().join("log");
         let mut log = open(&path);
         append(&mut log, vec![filling(0), filling(1), entry(1, 2, 100)]).await;
-        log.0.write_mark().unwrap();
+        log.log.write_mark().unwrap();
         let before = chunks(&path);
         let first = std::fs::read(&before[0]).unwrap();
-        log.0.drain().await.unwrap();
-        log.0.purge(LogId::new_term_index(1, purged)).await.unwrap();
+        log.log.drain().await.unwrap();
+        log.log.purge(LogId::new_term_index(1, purged)).await.unwrap();
         drop(log);
         // Of two removals only the second one has reached the disk.
         std::fs::write(&before[0], first).unwrap();
@@ -220,7 +220,7 @@ async fn a_torn_tail_that_nobody_was_told_of_is_cut_off() {
     let path = dir.path().join("log");
     let mut log = open(&path);
     append(&mut log, (0..10).map(|i| entry(1, i, 100)).collect()).await;
-    log.0.write_mark().unwrap();
+    log.log.write_mark().unwrap();
     append(&mut log, vec![entry(1, 10, 100)]).await;
     drop(log);
     let chunk = std::fs::OpenOptions::new().write(true).open(last_chunk(&path)).unwrap();
@@ -234,7 +234,7 @@ async fn an_unfinished_write_of_which_any_sectors_are_missing_is_cut_off() {
     let path = dir.path().join("log");
     let mut log = open(&path);
     append(&mut log, (0..3).map(|i| entry(1, i, 100)).collect()).await;
-    log.0.write_mark().unwrap();
+    log.log.write_mark().unwrap();
     let synced = last_chunk(&path).metadata().unwrap().len() as usize;
     append(&mut log, vec![entry(1, 3, 3000), entry(1, 4, 10), entry(1, 5, 3000)]).await;
     drop(log);
@@ -266,7 +266,7 @@ async fn damage_to_acknowledged_entries_stops_the_node_and_changes_nothing() {
     let path = dir.path().join("log");
     let mut log = open(&path);
     append(&mut log, (0..10).map(|i| entry(1, i, 100)).collect()).await;
-    log.0.write_mark().unwrap();
+    log.log.write_mark().unwrap();
     drop(log);
     let chunk = last_chunk(&path);
     let whole = std::fs::read(&chunk).unwrap();
@@ -292,7 +292,7 @@ async fn a_writer_that_dies_ends_all_who_wait_for_it_and_the_log() {
     let dir = tempfile::tempdir().unwrap();
     let mut log = open(&dir.path().join("log"));
     append(&mut log, vec![entry(1, 0, 100)]).await;
-    log.0.die();
+    log.log.die();
     let mut waiting = Vec::new();
     for index in 1..20 {
         let (tx, rx) = TypeConfig::oneshot();
@@ -308,7 +308,7 @@ async fn a_writer_that_dies_ends_all_who_wait_for_it_and_the_log() {
     let told =
         tokio::time::timeout(std::time::Duration::from_secs(20), log.save_vote(&Vote::new_committed(2, 1))).await;
     assert!(told.expect("nobody waits for ever").is_err());
-    assert!(log.0.fault().is_some(), "which ends the node");
+    assert!(log.log.fault().is_some(), "which ends the node");
 }
 
 #[tokio::test]
@@ -337,7 +337,7 @@ async fn a_large_committed_range_is_not_held_in_memory_and_loses_no_command() {
     let mut loader = Loader::default();
     let mut completed = Vec::new();
     for entry in streamed {
-        completed.push(loader.complete(entry, &log.0).await.unwrap());
+        completed.push(loader.complete(entry, &log.log).await.unwrap());
     }
     assert!(completed == entries);
 }

@@ -14,7 +14,7 @@ use parking_lot::RwLock;
 use tokio::sync::{Mutex, watch};
 
 use super::log::{Entry, LogStore, content_bytes};
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::state::{Footprint, Op, ReadSet};
 use crate::sys::environment::Blocking;
 use crate::sys::task;
@@ -106,7 +106,7 @@ impl Unapplied {
         }
 
         // Beyond its own commit index, this node may lack entries or have those of a deposed leader.
-        let upto = if planted::has(Bug::ReadPastCommit) { upto.min(self.committed()) } else { upto };
+        inject!(ReadPastCommit, upto = upto.min(self.committed()));
         let mut committed = self.committed.clone();
         if committed.wait_for(|index| *index >= upto).await.is_err() {
             return Verdict::WaitFor(upto);

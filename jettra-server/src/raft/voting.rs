@@ -1,13 +1,19 @@
 //! A voter's side of elections and leadership transfers.
 //!
-//! openraft compares terms and logs. This module adds the promises of `succession` and the tie-breaking of `candidates`.
+//! openraft compares terms and logs. This module adds the promises of `succession`, the tie-breaking of `candidates` and the
+//! comparison of `history`.
 
 use super::consensus::Consensus;
+use super::history::History;
 use super::messages::{TransferRequest, TransferResponse, VoteRequest, VoteResponse};
 use crate::error::{Error, Result};
 
 /// Decides whether this node would vote for a candidate. Changes neither its term nor its vote.
-pub(super) async fn pre_vote(consensus: &Consensus, request: VoteRequest) -> Result<VoteResponse> {
+pub(super) async fn pre_vote(
+    consensus: &Consensus,
+    request: VoteRequest,
+    history: Option<History>,
+) -> Result<VoteResponse> {
     // A pre-vote is never part of a transfer.
     let request = request.for_voter(None);
     let Some(response) = consensus.unless_promised(consensus.raft().pre_vote(request.clone())).await else {
@@ -20,6 +26,8 @@ pub(super) async fn pre_vote(consensus: &Consensus, request: VoteRequest) -> Res
         consensus.contact().refused_one_behind();
     }
 
+    response.vote_granted &= !consensus.is_excluded_by(history.as_ref());
+
     // Supporting a second, worse candidate would split the vote.
     response.vote_granted &= !consensus.candidates().must_wait(&request, consensus.contact().silence());
     if response.vote_granted {
@@ -29,7 +37,16 @@ pub(super) async fn pre_vote(consensus: &Consensus, request: VoteRequest) -> Res
 }
 
 /// Grants or denies a vote. A granted vote is on disk when this returns.
-pub(super) async fn vote(consensus: &Consensus, request: VoteRequest) -> Result<VoteResponse> {
+pub(super) async fn vote(
+    consensus: &Consensus,
+    request: VoteRequest,
+    history: Option<History>,
+) -> Result<VoteResponse> {
+    // A longer log proves nothing if it belongs to another history.
+    if consensus.is_excluded_by(history.as_ref()) {
+        return denial(consensus);
+    }
+
     let leader = consensus.log().vote().filter(|vote| vote.is_committed());
     let request = request.for_voter(leader);
 
@@ -66,7 +83,7 @@ pub(super) async fn transfer(consensus: &Consensus, request: TransferRequest) ->
     Ok(response.map_err(Into::into))
 }
 
-/// Denies a vote while the leader's lease may hold. Unlike an error, this tells the candidate the term and the log's end.
+/// Denies a vote without asking openraft. Unlike an error, this tells the candidate the term and the log's end.
 fn denial(consensus: &Consensus) -> Result<VoteResponse> {
     let Some(vote) = consensus.log().vote() else {
         return Err(Error::unavailable("this node is in contact with a leader but has not stored its term yet"));

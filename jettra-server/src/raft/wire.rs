@@ -16,6 +16,7 @@ use openraft::EntryPayload;
 use openraft::raft::AppendEntriesRequest;
 use serde::{Deserialize, Serialize};
 
+use super::history::History;
 use super::log::{Entry, LogId, Proposal, Vote, json};
 use super::types::TypeConfig;
 
@@ -30,6 +31,31 @@ pub struct Envelope<T> {
     pub to: u64,
     /// The call's own content.
     pub body: T,
+}
+
+/// A leader's or a candidate's call, with the history of its log. Earlier releases ignore the additional field.
+#[derive(Serialize)]
+pub(super) struct CallWithHistory<'a, T> {
+    #[serde(flatten)]
+    call: &'a Envelope<T>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    history: Option<History>,
+}
+
+impl<'a, T> CallWithHistory<'a, T> {
+    /// A history without ids is omitted, because Raft's own messages show its terms.
+    pub fn new(call: &'a Envelope<T>, history: History) -> Self {
+        CallWithHistory { call, history: Some(history).filter(|history| !history.leaderships.is_empty()) }
+    }
+}
+
+/// The history in a [`CallWithHistory`].
+pub(super) fn read_history(call: &[u8]) -> serde_json::Result<Option<History>> {
+    #[derive(Deserialize)]
+    struct Call {
+        history: Option<History>,
+    }
+    Ok(serde_json::from_slice::<Call>(call)?.history)
 }
 
 const BLANK: u8 = 0;

@@ -58,6 +58,11 @@ pub const SETTINGS: &[(&str, &str)] = &[
     ("autopilotReplaceAfterMs", "Time for which a voter is inactive before the autopilot replaces it"),
     ("autopilotRemoveAfterMs", "Further time before the autopilot removes the replaced member"),
     ("autopilotStableMs", "Time for which a member is healthy before the autopilot gives it leadership or a vote"),
+    (
+        "autopilotRebalance",
+        "1 lets the autopilot [restore the spread](../operate/autopilot.md#restore-the-spread) of the voters over the zones",
+    ),
+    ("manualMoves", "1 makes a member's [move to a new URL](../operate/recovery.md#moves) wait for an operator"),
 ];
 
 /// A valid value for every setting.
@@ -78,6 +83,8 @@ pub fn all_settings() -> Map<String, Value> {
         backup_recipients: "set".to_owned(),
         scram_verifiers: 1,
         autopilot_voters: Some(3),
+        autopilot_rebalance: 1,
+        manual_moves: 1,
         ..Settings::default()
     };
     all.with_window().with_scrub_interval().with_autopilot().to_map()

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use super::access::{ADMINISTER, BACKUP, CHANGE_SCHEMA, Grant, INSPECT, LIST_BACKUPS, RESTORE};
 use super::context::Context;
+use super::quarantine::Extent;
 use super::restore::{self, ArchiveChoice, Origin, RestoreOptions, Restored};
 use super::shared::{Service, internal};
 use super::stream::{Output, Sink, StreamError};
@@ -39,6 +40,7 @@ pub async fn create(service: &Service, context: &Context, db: Option<DatabaseNam
     }
     let cluster = &service.cluster;
     cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
+    service.check_sound(Extent::Unknown)?;
     let consensus = cluster.consensus()?;
     let state = consensus.state();
     if let Some(db) = &db

@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use super::activity::subject::Subject;
 use super::context::{Context, Namespace};
+use super::quarantine::Extent;
 use super::query::view::{self, Scope};
 use super::relay::{self, Operation, RelayedDocument};
 use super::response_budget::{BudgetPermit, MAX_WAIT, SMALL_RESPONSE_BYTES};
@@ -124,6 +125,10 @@ pub(super) async fn apply(service: &Service, context: &Context, op: Op) -> Resul
         return owner.call(service, context, Operation::write(op)?).await;
     }
     if let Some(entered) = transactions::enter(service, context).await? {
+        for write in writes {
+            service.check_sound(Extent::Collection(&write.db, write.col.as_str()))?;
+        }
+
         // No index is created for new rules here, because it would outlive a rollback.
         rules::check_new(service, writes)?;
         let may_read = writes.iter().all(|write| context.principal.can(access::READ, write.db.as_str()));
@@ -206,6 +211,7 @@ pub(super) async fn get_stored(
         return Ok(Lookup { index, document });
     }
     if let Some(entered) = transactions::enter(service, context).await? {
+        service.check_quarantine(context, Extent::Collection(&db, col.as_str()))?;
         let index = entered.pin.index().unwrap_or(0);
         let found = service.blocking(move || entered.session().document(&(db, col), id.as_str())).await?;
         return Ok(Lookup { index, document: found.map(|(rev, body)| StoredDocument { rev, body, permit: None }) });
@@ -213,6 +219,7 @@ pub(super) async fn get_stored(
 
     let reach = |at: &Pin| ReadSet::of_document(at, &db, &col, &id);
     let mut index = service.wait_for_documents(context, Some(&reach)).await?;
+    service.check_quarantine(context, Extent::Collection(&db, col.as_str()))?;
     let overlay = service.cluster.status.renderer.overlay(&db, &col)?.remove(id.as_str());
     let mut document = read_within_budget(service, context, move |state| state.get(&db, &col, &id)).await?;
     if let Some(document) = &mut document {
@@ -235,6 +242,7 @@ pub async fn versions(
     access::check_read(&context.principal, &db)?;
     service.check_name(context, &db, &col).await?;
     let index = service.wait_until_readable(context).await?;
+    service.check_quarantine(context, Extent::Collection(&db, col.as_str()))?;
     let versions = service.read_state(move |state| state.versions(&db, &col, &id)).await?;
     service.check_models(context)?;
     Ok((versions, index))
@@ -251,6 +259,7 @@ pub async fn version(
     access::check_read(&context.principal, &db)?;
     service.check_name(context, &db, &col).await?;
     let index = service.wait_until_readable(context).await?;
+    service.check_quarantine(context, Extent::Collection(&db, col.as_str()))?;
     let read = move |state: &State| state.version(&db, &col, &id, version);
     let document = read_within_budget(service, context, read).await?;
     Ok(Lookup { index, document: document.map(|document| StoredDocument { rev: version.rev, ..document }) })

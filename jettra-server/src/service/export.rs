@@ -51,7 +51,7 @@ pub async fn export(
     let subject = Subject::Scan("export", scan.clone());
     let plan = Plan::find(scan, projection);
     let (send_warning, warning) = std::sync::mpsc::channel();
-    let scope = Scope { is_full_scan: true, ..Scope::parsed_in(model, (db, col)) };
+    let scope = Scope { is_full_scan: true, is_one_collection: true, ..Scope::parsed_in(model, (db, col)) };
     let file = view::stream(service, context, scope, subject, move |sink, view| {
         let mut text = Vec::new();
         if let Some(table) = &mut table {

@@ -178,7 +178,7 @@ pub const METRICS: &[Metric] = &[
     Metric { name: "jettra_stall_seconds", kind: Kind::Gauge,
         help: "Time for which this node's pending fsync (disk) or apply has made no progress, by kind." },
     Metric { name: "jettra_handovers_total", kind: Kind::Counter,
-        help: "Attempts to transfer leadership because of a fault or a priority, by reason." },
+        help: "Attempts to transfer leadership because of a fault, a priority, an unreached member or a quarantine, by reason." },
     Metric { name: "jettra_doctor_findings", kind: Kind::Gauge,
         help: "On the leader, the number of problems that the doctor reports." },
     Metric { name: "jettra_tls_expiry_timestamp_seconds", kind: Kind::Gauge,

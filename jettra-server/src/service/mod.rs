@@ -61,6 +61,7 @@ mod modify_command;
 pub mod options;
 pub mod output;
 pub mod parsing;
+mod quarantine;
 pub mod queries;
 pub mod query;
 mod query_pool;

@@ -3,6 +3,7 @@
 use super::context::{Context, Namespace};
 use super::execute::{Delivery, Outcome, execute};
 use super::parsing::ParseCost;
+use super::quarantine::Extent;
 use super::query::rows::{QueryResult, ReadPosition};
 use super::query::sources;
 use super::query::spec::{CountSpec, FindSpec, parse_filter};
@@ -67,6 +68,7 @@ pub async fn count(
         service.check_name(context, &db, &col).await?;
         let reach = |at: &Pin| sources::resolve(at, &db, vec![col.as_str().to_owned()]);
         let index = service.wait_for_documents(context, Some(&reach)).await?;
+        service.check_quarantine(context, Extent::Collection(&db, col.as_str()))?;
         let position = Some(ReadPosition { index, rev: None });
         if service.cluster.state()?.check_stored(&db, &col).is_ok() {
             return Ok(QueryResult { value: service.cluster.state()?.count(&db, &col), position, next: None });

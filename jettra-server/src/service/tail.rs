@@ -110,7 +110,8 @@ impl Tail {
             // Waiting for documents does not count against the limit on work.
             let work_deadline = context.work_deadline.map(|deadline| deadline + started.elapsed());
             let context = Context { work_deadline, ..context.clone() }.renewed(service);
-            let scope = Scope::parsed_in(scan.filter.model(), self.namespace.clone());
+            let scope =
+                Scope { is_one_collection: true, ..Scope::parsed_in(scan.filter.model(), self.namespace.clone()) };
             let subject = Subject::Scan("find", scan.clone());
             let scan = scan.clone();
             let query = view::compute(service, &context, scope, subject, move |view, _| read(view, scan, after));

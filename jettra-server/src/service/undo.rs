@@ -6,6 +6,7 @@ use jettra_client::wire::{PastPoint, Undo};
 
 use super::access::{self, ADMINISTER, CHANGE_SCHEMA, CREATE_DATABASE, INSERT};
 use super::context::Context;
+use super::quarantine::Extent;
 use super::restore::{self, RestoreOptions, Restored, parse_point_in_time};
 use super::shared::Service;
 use crate::auth::Principal;
@@ -41,6 +42,7 @@ pub async fn undo(
         point(&request.at, now.present_ms()).or_else(|_| point(&request.at, now.cluster_ms.max(now.clock_ms)))?;
 
     service.cluster.ready_to_read(&context.call, Consistency::Linearizable, None).await?;
+    service.check_sound(Extent::Unknown)?;
     if service.was_applied(context).await? {
         return Ok(None);
     }

@@ -16,6 +16,7 @@ use super::activity::subject::Subject;
 use super::activity::tracker::Tracked;
 use super::contention::statements::Retries;
 use super::context::{Context, Namespace};
+use super::quarantine::Extent;
 use super::shared::Service;
 use super::transactional_update::Statement;
 use super::update_spec::{PendingPart, UpdateResult, UpdateSpec};
@@ -106,6 +107,7 @@ async fn read_and_propose(
     spec: Arc<UpdateSpec>,
     operation: &Arc<Tracked>,
 ) -> Result<UpdateResult> {
+    service.check_sound(Extent::Collection(&db, col.as_str()))?;
     if let Some(entered) = operation.switch.unless_killed(pin!(transactions::enter(service, context))).await? {
         return run_in_transaction(service, context, entered.session(), (db, col), spec, operation).await;
     }

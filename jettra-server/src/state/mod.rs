@@ -77,7 +77,7 @@ pub use command::{DeferredUpdate, Definition, Head, ObservedQuery, ObservedValue
 pub use feed::{Scope, Subscription, Unread};
 pub use footprint::{Footprint, ReadSet};
 pub use machine::State;
-pub use model::system::CLUSTERNODES_NAME as CLUSTERNODES;
+pub use model::system::{CATALOG, CLUSTERNODES_NAME as CLUSTERNODES};
 pub use model::{ALL_DATABASES, Authorization, BuiltInRole, Permission, RoleGrant, Roles};
 pub use model::{
     Answer, Audit, BACKUP_CONTINUOUS, BACKUP_EVERY, BACKUP_KEEP, BACKUP_REMOVE_UPLOADED, BACKUP_TO, Change, Changed,
@@ -87,7 +87,7 @@ pub use model::{
 };
 pub use model::{AuditEvent, AuditKind, CatalogVersion, Fingerprint, InsertPosition, NEW_TIMELINE};
 pub use model::{ClockErrors, ClockReading, Neighbours, RestorePoint};
-pub use model::{Placement, PlacementUpdate};
+pub use model::{Leadership, Placement, PlacementUpdate};
 pub use pins::Pin;
 pub use prefetch::Prefetch;
 pub use read::{

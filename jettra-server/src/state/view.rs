@@ -8,8 +8,8 @@ use bytes::Bytes;
 
 use super::model::{
     AllRules, CLOCK_DOC, CLUSTER_DOC, Catalog, Change, Changed, ClockDoc, ClockErrors, ClusterDoc, ClusterIdentity,
-    Envelope, FEATURE_DOC, FeatureDoc, Halt, META_APPLIED, MemberDoc, Meta, Policies, RULES, RetentionRule,
-    SETTINGS_DOC, Settings, SettingsDoc, Stats, StatsMap, User, UserDoc, parse_id, system,
+    Envelope, FEATURE_DOC, FeatureDoc, Halt, Leadership, LeadershipDoc, META_APPLIED, MemberDoc, Meta, Policies, RULES,
+    RetentionRule, SETTINGS_DOC, Settings, SettingsDoc, Stats, StatsMap, User, UserDoc, parse_id, system,
 };
 use crate::document::rule::{RuleCache, Rules};
 use crate::feature;
@@ -31,6 +31,8 @@ pub(super) struct Core {
     pub settings: Arc<Settings>,
     pub policies: Arc<Policies>,
     pub members: Arc<BTreeMap<String, MemberDoc>>,
+    /// Oldest first.
+    pub leaderships: Arc<Vec<Leadership>>,
     pub users: Arc<BTreeMap<String, User>>,
     pub cluster: Option<Arc<ClusterIdentity>>,
     pub clock_errors: Arc<ClockErrors>,
@@ -102,6 +104,10 @@ impl Core {
             let (id, _, body) = doc?;
             members.insert(id, system::parse(&body, "a member's document")?);
         }
+        let mut leaderships = Vec::new();
+        for doc in live_docs(store, system::LEADERSHIPS) {
+            leaderships.push(system::parse::<LeadershipDoc>(&doc?.2, "the record of a leadership")?.leadership);
+        }
         let mut users = BTreeMap::new();
         for doc in live_docs(store, system::USERS) {
             let (id, rev, body) = doc?;
@@ -118,6 +124,7 @@ impl Core {
             settings: Arc::default(),
             policies: Arc::new(policies),
             members: Arc::new(members),
+            leaderships: Arc::new(leaderships),
             users: Arc::new(users),
             cluster: None,
             clock_errors: Arc::default(),

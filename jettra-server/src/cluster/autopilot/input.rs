@@ -9,6 +9,8 @@ use crate::state::Placement;
 #[derive(Debug, Clone)]
 pub struct Input {
     pub policy: AutopilotPolicy,
+    /// The setting `autopilotRebalance`.
+    pub rebalances: bool,
     /// Sorted by name, so that ties are always broken alike.
     pub members: Vec<Member>,
     /// Whether a membership change has begun and is not completely applied.
@@ -23,9 +25,11 @@ pub struct Input {
 pub enum Condition {
     /// It responds, has caught up and makes progress.
     Healthy,
-    /// Neither healthy nor dead.
+    /// Like `Healthy`, but its disk is nearly full. It still stores entries, and gets no new role.
+    Full,
+    /// In none of the other conditions.
     Impaired,
-    /// It is recorded as inactive, and does not respond.
+    /// It is recorded as inactive, and no member reaches it or it cannot store entries.
     Dead,
 }
 
@@ -46,13 +50,19 @@ pub struct Member {
     pub may_lead: bool,
     /// Whether it has recently reported a time with which it would keep leadership.
     pub has_correct_clock: bool,
+    /// Whether any member has just had contact with it.
+    pub is_running: bool,
+    /// Whether it runs, and its link with the leader is broken.
+    pub is_cut_off: bool,
+    /// Whether it would be connected to every running member as the leader.
+    pub reaches_everyone: bool,
 }
 
 impl Input {
-    /// The votes, of which only the healthy ones count as active.
+    /// The votes, of which only those that store entries count as active.
     pub fn quorum(&self) -> Quorum {
         let voters = self.members.iter().filter(|member| member.is_voter);
-        let healthy = voters.clone().filter(|member| member.condition == Condition::Healthy);
+        let healthy = voters.clone().filter(|member| matches!(member.condition, Condition::Healthy | Condition::Full));
         Quorum::new(voters.count() as u64, healthy.count() as u64)
     }
 

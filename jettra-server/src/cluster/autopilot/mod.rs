@@ -1,4 +1,4 @@
-//! The autopilot returns leadership to preferred members and replaces dead voters. Like `hashicorp/raft-autopilot`, it
+//! The autopilot returns leadership to preferred members, replaces dead voters and spreads the votes over zones. Like `hashicorp/raft-autopilot`, it
 //! observes, plans in a pure function, and takes at most one step at a time.
 //!
 //! - `input`, `planner`: the observed facts, and the steps that follow from them
@@ -138,7 +138,11 @@ impl Autopilot {
         let event = NewEvent::autopilot(action.name(), &step.node.unwrap_or_default(), &step.reason);
         let call = Call { forward: false, ..Call::internal(EVENT_TIMEOUT) };
         self.events.write(&call, self.events.new_key(), &event).await?;
-        if let Action::Transfer(id) | Action::Promote(id) | Action::Replace { spare: id, .. } = action {
+        let successor = match action {
+            Action::Transfer(id) | Action::Reconnect(id) => Some(id),
+            _ => action.promoted(),
+        };
+        if let Some(id) = successor {
             wait_until_caught_up(consensus, id).await?;
         }
 
@@ -165,15 +169,16 @@ impl Autopilot {
     /// `basis` is the Raft status from which `action` was planned.
     async fn perform(&self, consensus: &Consensus, action: Action, basis: &RaftStatus) -> Result<()> {
         match action {
-            Action::Transfer(target) => {
-                if hand_over(&self.local, consensus, target, Reason::Priority).await {
+            Action::Transfer(target) | Action::Reconnect(target) => {
+                let reason = if action == Action::Transfer(target) { Reason::Priority } else { Reason::Reach };
+                if hand_over(&self.local, consensus, target, reason).await {
                     return Ok(());
                 }
                 Err(Error::timeout("the preferred member did not take over leadership"))
             }
             // Applying the membership deletes the member's document.
             Action::Remove(id) => consensus.remove(id, CHANGE_TIMEOUT).await,
-            Action::Replace { .. } | Action::Promote(_) | Action::Demote(_) => {
+            Action::Replace { .. } | Action::Rebalance { .. } | Action::Promote(_) | Action::Demote(_) => {
                 let staying = basis.voters().into_iter().filter(|id| Some(*id) != action.demoted());
                 let voters: BTreeSet<u64> = staying.chain(action.promoted()).collect();
                 consensus.replace_voters(basis, voters, CHANGE_TIMEOUT).await

@@ -19,7 +19,7 @@ use crate::cluster::status::view::{MemberState, MembershipView, observe};
 use crate::cluster::status::zones::zones;
 use crate::error::Result;
 use crate::raft::{Consensus, RaftStatus, ServerState};
-use crate::state::MemberDoc;
+use crate::state::{MemberDoc, Settings};
 
 /// A healthy member has responded within this time and two heartbeats.
 const MAX_SILENCE: Duration = Duration::from_secs(1);
@@ -27,7 +27,7 @@ const MAX_SILENCE: Duration = Duration::from_secs(1);
 /// The cluster as this node sees it at one moment.
 pub struct Observation {
     pub raft_status: RaftStatus,
-    policy: AutopilotPolicy,
+    settings: Arc<Settings>,
     docs: Vec<MemberDoc>,
     view: MembershipView,
     reports: BTreeMap<u64, PeerReport>,
@@ -50,7 +50,7 @@ impl Observation {
         }
         Observation {
             raft_status,
-            policy: consensus.state().settings().autopilot(),
+            settings: consensus.state().settings(),
             docs,
             view,
             reports,
@@ -62,7 +62,7 @@ impl Observation {
 
     /// Makes the observation look as if `preview` had been stored.
     pub fn assume(&mut self, consensus: &Consensus, preview: &AutopilotPreview) -> Result<()> {
-        self.policy = consensus.state().settings().with(&preview.settings)?.autopilot();
+        self.settings = Arc::new(consensus.state().settings().with(&preview.settings)?);
         for doc in &mut self.docs {
             if let Some(update) = preview.placements.get(&doc.id) {
                 doc.placement.update(update);
@@ -74,13 +74,14 @@ impl Observation {
     /// The planner's input; `None` if the autopilot is off or this node does not lead a majority.
     pub fn input(&self, timers: &mut Timers) -> Option<Input> {
         // To a leader that is partitioned itself, all others look dead. That time must not count against them.
-        if !self.leads() || !is_enabled(&self.policy, &self.docs) {
+        if !self.leads() || !is_enabled(&self.settings.autopilot(), &self.docs) {
             timers.restart();
             return None;
         }
 
         let mut input = Input {
-            policy: self.policy,
+            policy: self.settings.autopilot(),
+            rebalances: self.settings.autopilot_rebalance != 0,
             members: self.members().collect(),
             is_changing: self.raft_status.is_joint() || !self.raft_status.is_membership_applied(),
             is_backing_off: self.is_backing_off,
@@ -99,7 +100,7 @@ impl Observation {
 
     pub fn status(&self, steps: Vec<Step>) -> AutopilotStatus {
         let mut status = AutopilotStatus::default();
-        status.policy = self.policy;
+        status.policy = self.settings.autopilot();
         status.leader = self.view.member(self.raft_status.id).filter(|_| self.leads()).map(|own| own.id.clone());
         status.members = self.members().map(member_status).collect();
         status.zones = zones(&self.view, &self.docs);
@@ -129,11 +130,18 @@ impl Observation {
             unchanged_for: Duration::ZERO,
             may_lead: self.verdicts.may_lead(doc.raft_id),
             has_correct_clock: skew_ms.is_some_and(|skew_ms| skew_ms <= MAX_SKEW_MS / 2),
+            is_running: self.verdicts.is_responding(doc.raft_id)
+                || self.verdicts.condition(doc.raft_id) != health::Condition::Unreachable,
+            is_cut_off: self.verdicts.is_cut_off(doc.raft_id),
+            reaches_everyone: self.verdicts.reaches_everyone(doc.raft_id),
         }
     }
 
     fn condition(&self, state: &MemberState) -> Condition {
-        if state.gone && state.silence.is_none_or(|silence| silence >= self.max_silence) {
+        // If another member reaches it, the fault may be the leader's.
+        let health = self.verdicts.condition(state.raft_id);
+        let may_work = self.verdicts.is_responding(state.raft_id) && health != health::Condition::Stalled;
+        if state.gone && state.silence.is_none_or(|silence| silence >= self.max_silence) && !may_work {
             return Condition::Dead;
         }
 
@@ -141,11 +149,13 @@ impl Observation {
         let replicates = state.lag.is_some() || !self.leads();
         let raft = self.report(state.raft_id).and_then(|report| report.raft.as_ref());
         let is_draining = raft.is_some_and(|raft| raft.is_draining);
-        let has_fault = self.verdicts.condition(state.raft_id) != health::Condition::Healthy;
-        if state.active() && !has_fault && state.unready.is_none() && replicates && !is_draining {
-            Condition::Healthy
-        } else {
-            Condition::Impaired
+        let keeps_up = state.active() && state.unready.is_none() && replicates && !is_draining;
+        match health {
+            // A vote would make its wrong data count in the comparison of digests.
+            _ if state.is_quarantined && !state.voter => Condition::Impaired,
+            health::Condition::Healthy if keeps_up => Condition::Healthy,
+            health::Condition::Full if keeps_up => Condition::Full,
+            _ => Condition::Impaired,
         }
     }
 

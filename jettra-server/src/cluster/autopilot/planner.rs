@@ -4,12 +4,22 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use super::input::{Condition, Input, Member};
+use crate::cluster::status::zones::{Seat, better_spread};
 
 /// Members are named by Raft id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Action {
     Transfer(u64),
-    Replace { dead: u64, spare: u64 },
+    /// A transfer to a voter that reaches a member which the leader does not.
+    Reconnect(u64),
+    Replace {
+        dead: u64,
+        spare: u64,
+    },
+    Rebalance {
+        voter: u64,
+        spare: u64,
+    },
     Promote(u64),
     Demote(u64),
     Remove(u64),
@@ -19,7 +29,8 @@ impl Action {
     /// The name in the API and the event log.
     pub fn name(self) -> &'static str {
         match self {
-            Action::Transfer(_) => "transfer",
+            Action::Transfer(_) | Action::Reconnect(_) => "transfer",
+            Action::Rebalance { .. } => "rebalance",
             Action::Replace { .. } => "replace",
             Action::Promote(_) => "promote",
             Action::Demote(_) => "demote",
@@ -30,7 +41,7 @@ impl Action {
     /// The member that gains a vote.
     pub fn promoted(self) -> Option<u64> {
         match self {
-            Action::Replace { spare, .. } | Action::Promote(spare) => Some(spare),
+            Action::Replace { spare, .. } | Action::Rebalance { spare, .. } | Action::Promote(spare) => Some(spare),
             _ => None,
         }
     }
@@ -38,7 +49,9 @@ impl Action {
     /// The member that loses its vote.
     pub fn demoted(self) -> Option<u64> {
         match self {
-            Action::Replace { dead, .. } | Action::Demote(dead) => Some(dead),
+            Action::Replace { dead: voter, .. } | Action::Rebalance { voter, .. } | Action::Demote(voter) => {
+                Some(voter)
+            }
             _ => None,
         }
     }
@@ -76,8 +89,9 @@ pub fn plan(input: &Input) -> Vec<Step> {
     if input.policy.voters > 0 {
         steps.extend(voter_changes(input));
         steps.extend(input.members.iter().filter_map(|member| removal(input, member)));
+        steps.extend(rebalancing(input));
     }
-    steps.extend(transfer(input));
+    steps.extend(reconnection(input).or_else(|| transfer(input)));
     steps
 }
 
@@ -151,10 +165,72 @@ fn removal(input: &Input, member: &Member) -> Option<Step> {
         return Some(exemption(member));
     }
 
+    if member.is_running {
+        return Some(Step::blocked(
+            Some(member),
+            format!("{} has lost its vote, but stays because it runs", member.name),
+        ));
+    }
+
     let due_in = Duration::from_millis(input.policy.remove_after_ms).saturating_sub(member.unchanged_for);
     let seconds = member.unchanged_for.as_secs();
     let reason = format!("remove {}, because it has lost its vote and stayed inactive for {seconds} s", member.name);
     Some(Step::new(Action::Remove(member.raft_id), member, due_in, reason))
+}
+
+/// Gives a spare the vote of a running voter in a more crowded zone.
+fn rebalancing(input: &Input) -> Option<Step> {
+    let mut voters = input.members.iter().filter(|member| member.is_voter);
+    if !input.rebalances || input.is_short() || !voters.all(|voter| is_candidate(voter) && !voter.is_replica) {
+        return None;
+    }
+
+    let seat = |member: &Member| Seat {
+        raft_id: member.raft_id,
+        placement: member.placement.clone(),
+        is_leader: member.is_leader,
+        is_voter: member.is_voter,
+        is_available: is_candidate(member) && member.reaches_everyone,
+    };
+    let (voter, spare) = better_spread(&input.members.iter().map(seat).collect::<Vec<_>>())?;
+    let voter = &input.members[voter];
+    let spare = &input.members[spare];
+
+    // A preferred member takes over first, and then keeps its vote as the leader.
+    if input.members.iter().any(|leader| leader.is_leader && leader.placement.priority < voter.placement.priority) {
+        return None;
+    }
+
+    // During the swap, the majority may depend on any of these members.
+    let involved = input.members.iter().filter(|member| member.is_voter).chain([spare]);
+    let stable_for = involved.map(|member| member.unchanged_for).min()?;
+    let due_in = Duration::from_millis(input.policy.stable_ms).saturating_sub(stable_for);
+
+    let reason =
+        format!("give the vote of {} to {}, to spread the voters over the zones", voter.name, describe_spare(spare));
+    Some(Step::new(Action::Rebalance { voter: voter.raft_id, spare: spare.raft_id }, voter, due_in, reason))
+}
+
+/// Moves leadership to a voter that reaches a member which the leader does not. That outranks the priorities.
+fn reconnection(input: &Input) -> Option<Step> {
+    let cut_off = input.members.iter().find(|member| member.is_cut_off)?;
+    let is_hub = |member: &&Member| member.reaches_everyone && !member.is_replica && can_take_over(member);
+    let mut hubs: Vec<&Member> = input.members.iter().filter(is_hub).collect();
+    hubs.sort_by_key(|member| Reverse(member.placement.priority));
+    let (target, due_in) = first_stable(input, &hubs, Duration::ZERO)?;
+
+    let cause = format!("it reaches {}, and the leader does not", cut_off.name);
+    if input.is_backing_off {
+        let reason = format!("{} should lead, because {cause}, but the last transfer is too recent", target.name);
+        return Some(Step::blocked(Some(target), reason));
+    }
+    let reason = format!("transfer leadership to {}, because {cause}", target.name);
+    Some(Step::new(Action::Reconnect(target.raft_id), target, due_in, reason))
+}
+
+/// A leader with a wrong clock would pass leadership on again.
+fn can_take_over(member: &Member) -> bool {
+    is_candidate(member) && member.may_lead && member.has_correct_clock
 }
 
 fn exemption(member: &Member) -> Step {
@@ -170,8 +246,7 @@ fn transfer(input: &Input) -> Option<Step> {
     preferred.sort_by_key(|member| Reverse(member.placement.priority));
     let first = *preferred.first()?;
 
-    // A leader with a wrong clock would pass leadership on again.
-    preferred.retain(|member| is_candidate(member) && member.may_lead && member.has_correct_clock);
+    preferred.retain(|member| can_take_over(member));
     let Some((target, due_in)) = first_stable(input, &preferred, Duration::ZERO) else {
         let reason = format!("{} has a higher priority than the leader, but is paused or not healthy", first.name);
         return Some(Step::blocked(Some(first), reason));

@@ -15,7 +15,7 @@ fn cluster(members: &[&str]) -> Input {
     let mut policy = AutopilotPolicy::default();
     policy.voters = 3;
     let members = members.iter().zip(1..).map(|(words, id)| member(id, words)).collect();
-    Input { policy, members, is_changing: false, is_backing_off: false, short_for: Duration::ZERO }
+    Input { policy, rebalances: false, members, is_changing: false, is_backing_off: false, short_for: Duration::ZERO }
 }
 
 /// Without other `words`, the member has been healthy for a day.
@@ -40,11 +40,15 @@ fn member(raft_id: u64, words: &str) -> Member {
         condition: match (has("dead"), has("impaired")) {
             (true, _) => Condition::Dead,
             (_, true) => Condition::Impaired,
+            _ if has("low-disk") => Condition::Full,
             _ => Condition::Healthy,
         },
         unchanged_for: Duration::from_secs(number("for=").unwrap_or(86_400).into()),
         may_lead: !has("full"),
         has_correct_clock: !has("skewed"),
+        is_running: !has("dead") || has("running"),
+        is_cut_off: has("cut-off"),
+        reaches_everyone: has("hub") || (has("spare") && !has("isolated")),
     }
 }
 
@@ -159,4 +163,36 @@ fn a_timer_restarts_with_the_term_the_condition_and_the_role() {
     assert_eq!(observe("replaced dead", 2, 50), 0);
     assert_eq!(observe("replaced dead", 2, 55), 5);
     assert_eq!(observe("replaced dead", 2, 70), 0, "after a gap");
+}
+
+#[test]
+fn a_nearly_full_voter_counts_for_the_majority_of_a_replacement() {
+    assert_eq!(actions(&["voter", "voter low-disk", "voter dead", "spare"]), [(swap(3, 4), 0)]);
+    assert_eq!(actions(&["voter", "voter", "voter dead", "spare low-disk"]), []);
+}
+
+#[test]
+fn a_member_that_runs_is_not_removed_and_gets_a_leader_that_reaches_it() {
+    assert_eq!(actions(&["voter", "voter", "voter", "replaced dead running"]), []);
+    assert_eq!(actions(&["voter priority=9", "voter hub", "voter impaired cut-off"]), [(Action::Reconnect(2), 0)]);
+    assert_eq!(actions(&["voter", "voter", "voter impaired cut-off"]), []);
+}
+
+#[test]
+fn votes_move_to_emptier_zones_only_with_the_setting_and_at_no_zones_cost() {
+    let rebalanced = |members: &[&str]| planned(&Input { rebalances: true, ..cluster(members) });
+    let crowded = ["voter zone=a", "voter zone=b", "spare zone=c for=10", "voter zone=a"];
+    assert_eq!(actions(&crowded), []);
+    assert_eq!(rebalanced(&crowded), [(Action::Rebalance { voter: 4, spare: 3 }, 20)]);
+
+    for members in [
+        &["voter zone=a", "voter zone=b", "voter zone=c", "spare zone=d"][..],
+        &["voter zone=a", "voter zone=a", "voter zone=b", "spare zone=b"],
+        &["voter zone=a", "voter zone=a", "voter zone=b", "spare zone=c isolated"],
+        &["voter zone=a", "voter zone=a", "voter zone=a", "voter zone=b", "spare zone=b"],
+        &["voter zone=a", "voter zone=a", "voter zone=b impaired", "spare zone=c"],
+        &["voter zone=a", "voter zone=a", "voter zone=b", "spare zone=c impaired", "replica zone=c", "spare"],
+    ] {
+        assert_eq!(rebalanced(members), [], "{members:?}");
+    }
 }

@@ -26,6 +26,8 @@ struct Phase {
     is_voter: bool,
     is_exempt: bool,
     may_lead: bool,
+    /// The period before a removal counts only while nobody has contact.
+    is_gone: bool,
 }
 
 impl Timers {
@@ -44,6 +46,7 @@ impl Timers {
                 is_voter: member.is_voter,
                 is_exempt: member.is_exempt(),
                 may_lead: member.may_lead,
+                is_gone: member.placement.replaced && !member.is_running,
             };
             let since = match previous.get(&member.raft_id) {
                 Some((known, since)) if *known == phase => *since,

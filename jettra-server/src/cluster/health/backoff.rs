@@ -19,6 +19,10 @@ pub enum Reason {
     Fault(FaultKind),
     /// The operator prefers another node.
     Priority,
+    /// Another voter reaches a member that this one does not.
+    Reach,
+    /// This node's data differs from that of the majority.
+    Quarantine,
 }
 
 impl Reason {
@@ -26,7 +30,14 @@ impl Reason {
         match self {
             Reason::Fault(kind) => kind.as_str(),
             Reason::Priority => "priority",
+            Reason::Reach => "reach",
+            Reason::Quarantine => "quarantine",
         }
+    }
+
+    /// Whether requests fail until another node leads.
+    pub fn is_urgent(self) -> bool {
+        matches!(self, Reason::Fault(_) | Reason::Quarantine)
     }
 }
 
@@ -44,7 +55,7 @@ struct Pause {
 
 impl Backoff {
     pub fn allows(&self, reason: Reason, now: Instant) -> bool {
-        let pause = if reason == Reason::Priority { self.priority } else { self.fault };
+        let pause = if reason.is_urgent() { self.fault } else { self.priority };
         pause.is_none_or(|pause| now >= pause.end)
     }
 
@@ -52,7 +63,7 @@ impl Backoff {
         self.priority = Some(next_pause(self.priority, FIRST_PRIORITY_PAUSE, now));
 
         // A preference must never prolong an outage.
-        if reason != Reason::Priority {
+        if reason.is_urgent() {
             self.fault = Some(next_pause(self.fault, FIRST_FAULT_PAUSE, now));
         }
     }

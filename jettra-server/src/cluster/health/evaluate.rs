@@ -1,5 +1,7 @@
 //! The pure function from observations to verdicts and at most one handover.
 
+use std::collections::BTreeSet;
+
 use super::observations::{Member, Observations};
 use super::stall::CLEARLY_FASTER;
 use super::verdicts::{Condition, Fault, FaultKind, Handover, Verdicts};
@@ -14,6 +16,7 @@ pub fn evaluate(observed: &Observations) -> Verdicts {
     let mut verdicts = Verdicts { own_id: observed.own_id, leader: observed.leader, ..Verdicts::default() };
     for (member, vitals) in observed.reachable() {
         verdicts.reachable.insert(member.id);
+        verdicts.responding.extend(&vitals.reaches);
         verdicts.faults.extend(faults_of(observed, member, vitals));
     }
     verdicts.faults.sort_by_key(|fault| (fault.kind, fault.id));
@@ -32,9 +35,21 @@ pub fn evaluate(observed: &Observations) -> Verdicts {
             serving.all(|other| !observed.is_failing(other, *id) && !observed.is_failing(*id, other))
         };
         verdicts.successors = sound.into_iter().map(|(member, _)| member.id).filter(cuts_off_nobody).collect();
+        verdicts.hubs = hubs(observed, &verdicts);
         verdicts.handover = verdicts.faults.iter().find_map(|fault| handover_for(observed, &verdicts, fault));
     }
     verdicts
+}
+
+fn hubs(observed: &Observations, verdicts: &Verdicts) -> BTreeSet<u64> {
+    let is_hub = |(hub, vitals): &(&Member, &Vitals)| {
+        let is_linked = |other: &Member| {
+            let is_cut_off = other.id != hub.id && verdicts.is_cut_off(other.id);
+            !observed.is_failing(other.id, hub.id) && (!is_cut_off || vitals.reaches.contains(&other.id))
+        };
+        vitals.failing.is_empty() && observed.members.iter().all(is_linked)
+    };
+    observed.reachable().filter(is_hub).map(|(hub, _)| hub.id).collect()
 }
 
 fn faults_of(observed: &Observations, member: &Member, vitals: &Vitals) -> Vec<Fault> {

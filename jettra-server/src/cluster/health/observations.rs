@@ -35,7 +35,7 @@ pub struct Member {
     /// Its `NodeID`.
     pub name: String,
     pub is_voter: bool,
-    /// Whether it is neither paused nor inactive.
+    /// Whether it is neither paused, inactive nor quarantined.
     pub is_electable: bool,
     /// On the leader, whether it could take over immediately.
     pub is_caught_up: bool,

@@ -111,6 +111,10 @@ pub struct Verdicts {
     pub(super) leader: Option<u64>,
     pub(super) reachable: BTreeSet<u64>,
     pub(super) successors: BTreeSet<u64>,
+    /// The members that have just responded to this node or to another member.
+    pub(super) responding: BTreeSet<u64>,
+    /// The members without a failing link that reach every member whose link with the leader is broken.
+    pub(super) hubs: BTreeSet<u64>,
 }
 
 impl Verdicts {
@@ -136,6 +140,21 @@ impl Verdicts {
     /// Whether this node leads, and the member `id` would be a sound leader once it has caught up.
     pub fn may_lead(&self, id: u64) -> bool {
         self.successors.contains(&id)
+    }
+
+    /// Whether any member reaches the member `id`.
+    pub fn is_responding(&self, id: u64) -> bool {
+        self.responding.contains(&id)
+    }
+
+    /// Whether a member reaches the member `id`, whose link with the leader is broken.
+    pub fn is_cut_off(&self, id: u64) -> bool {
+        self.is_responding(id) && self.broken_leader_link(id).is_some()
+    }
+
+    /// Whether the member `id` would be connected to every running member as the leader.
+    pub fn reaches_everyone(&self, id: u64) -> bool {
+        self.hubs.contains(&id)
     }
 
     /// The fault that keeps this node from syncing or applying its log.

@@ -30,6 +30,7 @@ pub mod incident;
 mod json_file;
 pub mod lifecycle;
 pub mod maintenance;
+pub mod moves;
 pub mod node;
 pub mod node_url;
 pub mod options;

@@ -10,6 +10,7 @@ use super::data_dir::DataDir;
 use super::founding::PromiseStore;
 use super::identity_store::IdentityStore;
 use super::lifecycle::Lifecycle;
+use super::moves::Moves;
 use super::node_url::normalize_url;
 use super::options::Options;
 use super::split_brain::SplitBrainGuard;
@@ -37,6 +38,7 @@ pub struct LocalNode {
     pub promise: PromiseStore,
     pub split_brain: SplitBrainGuard,
     pub copies: Sightings,
+    pub moves: Moves,
     pub lifecycle: Opaque<Lifecycle>,
     pub health: Health,
     pub scheduler: Arc<Scheduler>,
@@ -60,6 +62,7 @@ impl LocalNode {
             promise: PromiseStore::load(&data_dir, &identity.get())?,
             split_brain: SplitBrainGuard::load(&data_dir, &identity.get())?,
             copies: Sightings::default(),
+            moves: Moves::default(),
             lifecycle: Opaque::new(Lifecycle::new(data_dir.path.clone())),
             health: Health::default(),
             scheduler: Scheduler::new(&environment),

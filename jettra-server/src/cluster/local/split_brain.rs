@@ -2,7 +2,7 @@
 //!
 //! A node with `Bootstrap: true` that has lost its disk creates a second cluster if it reaches no member of the original. Those
 //! members keep calling its URL, and authenticate with the cluster secret or, if none is configured, as processes of the same
-//! user on this machine. Such a call is a *claim*.
+//! user on this machine. Such a call is a *claim*, provided that this node is configured with that URL.
 //!
 //! - An empty node listens for [`LISTENS`] before it creates a cluster, and creates none if it is claimed.
 //! - A cluster is fenced if an older one claims its first node or at least half of its members. Other claims concern nodes that
@@ -22,6 +22,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::cluster_id::creation_order;
 use super::data_dir::DataDir;
@@ -83,7 +84,9 @@ pub fn copy_remedies(data_dir: &str) -> String {
     format!(
         "stop this node. To keep its data as an independent cluster, run jettra-server clone {dir}. To rejoin, move \
          the directory aside and start with \"Bootstrap\": false and the members as Peers; at a new URL, also \
-         choose a new NodeID. If you meant to move the member, stop the original and copy its directory again"
+         choose a new NodeID. If the other voters are no majority without this node, as in a cluster of two, first stop \
+         one of them and run jettra-server recover on its directory. If you meant to move the member, stop the original, \
+         remove {dir} and copy the original's directory again"
     )
 }
 
@@ -134,6 +137,8 @@ pub struct SplitBrainGuard {
     on_members: Mutex<BTreeMap<u64, (Claim, Instant)>>,
     fence: Arc<OnceLock<Claim>>,
     copy_fence: OnceLock<String>,
+    /// Canceled by either fence.
+    fenced: CancellationToken,
 }
 
 impl SplitBrainGuard {
@@ -154,7 +159,13 @@ impl SplitBrainGuard {
         if let Some(reason) = &copy {
             log_copy_fence(reason, &data_dir.path.display().to_string());
         }
+
+        let fenced = CancellationToken::new();
+        if claim.is_some() || copy.is_some() {
+            fenced.cancel();
+        }
         Ok(SplitBrainGuard {
+            fenced,
             data_dir: data_dir.clone(),
             on_empty_node: watch::Sender::new(None),
             on_members: Mutex::default(),
@@ -173,11 +184,21 @@ impl SplitBrainGuard {
         self.copy_fence.get().map(String::as_str)
     }
 
+    /// Runs `work`, unless this node is fenced before it ends.
+    pub async fn unless_fenced<T>(&self, work: impl Future<Output = T>) -> Option<T> {
+        tokio::select! {
+            biased;
+            () = self.fenced.cancelled() => None,
+            output = work => Some(output),
+        }
+    }
+
     /// Fences this node immediately, and stores the fence in the background. The logged remedies name `full_data_dir`.
     pub fn fence_copy(&self, cluster: &str, reason: String, full_data_dir: &str) {
         if self.copy_fence.set(reason.clone()).is_err() {
             return;
         }
+        self.fenced.cancel();
         log_copy_fence(&reason, full_data_dir);
 
         let stored = StoredFence { cluster_id: cluster.to_owned(), claim: self.fence().cloned(), copy: Some(reason) };
@@ -221,6 +242,7 @@ impl SplitBrainGuard {
 
         // Of several concurrent claims, only the one that initializes the fence writes the file.
         let fence = self.fence.clone();
+        let fenced = self.fenced.clone();
         let claim = notice.claim;
         let stored = StoredFence { cluster_id: consensus.cluster().to_owned(), claim: Some(claim.clone()), copy: None };
         let fencing = self.data_dir.write(move |dir, environment| {
@@ -233,6 +255,7 @@ impl SplitBrainGuard {
                 );
                 claim
             });
+            fenced.cancel();
             Ok(())
         });
         if let Err(error) = fencing.await {

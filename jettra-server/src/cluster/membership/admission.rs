@@ -39,7 +39,11 @@ impl Admission {
         let conflict = |reason, message: String| Err(not_let_in(reason, Error::conflict(message)));
         let membership = self.local.identity.get().membership;
         let is_other = membership.as_ref().is_none_or(|own| own.cluster_id != request.cluster);
-        if is_other && request.to != 0 && self.check_own_url(&request.url, local).await.is_ok() {
+        if is_other
+            && request.to != 0
+            && self.is_configured(&request.url)
+            && self.check_own_url(&request.url, local).await.is_ok()
+        {
             self.note_claim(request).await;
         }
         match &membership {
@@ -70,7 +74,11 @@ impl Admission {
     /// Records the claim if an authenticated caller takes this node for a member of another cluster.
     pub async fn note_claim(&self, request: &ProveRequest) {
         let local = &self.local;
-        if request.cluster.is_empty() || request.to == 0 || !local.options().distributed {
+        if request.cluster.is_empty()
+            || request.to == 0
+            || !local.options().distributed
+            || !self.is_configured(&request.url)
+        {
             return;
         }
         let claim = Claim { cluster: request.cluster.clone(), raft_id: request.to, url: request.url.clone() };
@@ -80,6 +88,20 @@ impl Admission {
         } else if !local.identity.is_member() && local.promise.of_cluster(&claim.cluster).is_none() {
             local.split_brain.note_claim_on_empty_node(claim);
         }
+    }
+
+    /// Whether this node's configuration names the host of `url`. A name that merely resolves to this machine may be outdated,
+    /// and must not lead to a fence.
+    fn is_configured(&self, url: &str) -> bool {
+        let Some(dialled) = url::Url::parse(url).ok() else { return false };
+        let host = dialled.host_str().unwrap_or_default();
+        let own = url::Url::parse(self.local.url()).ok();
+        is_loopback(host) || own.iter().chain(&self.allowed_hosts()).any(|name| name.host_str() == Some(host))
+    }
+
+    fn allowed_hosts(&self) -> Vec<url::Url> {
+        let names = self.local.options().allowed_hosts.iter();
+        names.filter_map(|name| url::Url::parse(&format!("http://{name}")).ok()).collect()
     }
 
     /// Whether a caller that has proved the secret reached this node under this host, beside its configured ones.
@@ -105,8 +127,7 @@ impl Admission {
         let (Some(host), Some(port)) = (dialled.host_str(), dialled.port_or_known_default()) else {
             return Err(refused());
         };
-        let allowed: Vec<url::Url> =
-            options.allowed_hosts.iter().filter_map(|name| url::Url::parse(&format!("http://{name}")).ok()).collect();
+        let allowed = self.allowed_hosts();
         let port_is_ours = port == options.port
             || Some(port) == own.port_or_known_default()
             || allowed.iter().any(|name| name.port() == Some(port));
@@ -115,12 +136,11 @@ impl Admission {
         }
         let bare = host.trim_matches(['[', ']']);
         let address = bare.parse::<IpAddr>().ok().map(|ip| ip.to_canonical());
-        if address.is_some_and(|ip| ip.is_loopback()) || bare == "localhost" || bare.ends_with(".localhost") {
+        if is_loopback(host) {
             // Another machine's loopback leads here only through something that stands between.
             return if local.ip().to_canonical().is_loopback() { Ok(()) } else { Err(refused()) };
         }
-        let is_configured = std::iter::once(&own).chain(&allowed).any(|name| name.host_str() == Some(host));
-        let is_ours = is_configured
+        let is_ours = self.is_configured(url)
             || match address {
                 Some(ip) => is_of_this_machine(ip, local, &*self.local.environment.network),
                 None => self.is_name_of_this_machine(url, bare, local).await,
@@ -152,6 +172,11 @@ impl Admission {
         }
         reached.push(host.to_ascii_lowercase());
     }
+}
+
+fn is_loopback(host: &str) -> bool {
+    let address = host.trim_matches(['[', ']']).parse::<IpAddr>();
+    address.is_ok_and(|ip| ip.to_canonical().is_loopback()) || host == "localhost" || host.ends_with(".localhost")
 }
 
 /// Whether `ip` is an address of this machine, which has accepted a connection at `local`.

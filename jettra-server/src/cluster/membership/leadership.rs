@@ -41,7 +41,7 @@ async fn transfer_leadership_among(
         let left = deadline.saturating_duration_since(Instant::now());
         match status.state {
             // Writes stop during an attempt, so none starts that cannot be awaited.
-            ServerState::Leader if left.is_zero() || status.voters().len() < 2 => return false,
+            ServerState::Leader if left.is_zero() || status.voters() == [consensus.id()] => return false,
             ServerState::Leader => {
                 // A voter that has failed to take over may be unable to call the others, so they get their turn first.
                 let view = MembershipView::gather(consensus, local.options().inactive_after);
@@ -78,7 +78,7 @@ pub async fn hand_over(local: &LocalNode, consensus: &Consensus, target: u64, re
     if !local.health.may_hand_over(reason) {
         return false;
     }
-    if reason == Reason::Priority && !becomes_eligible(local, consensus, target).await {
+    if !reason.is_urgent() && !becomes_eligible(local, consensus, target).await {
         return false;
     }
 

@@ -244,6 +244,7 @@ mod tests {
             raft_id,
             incarnation: "i".into(),
             placement: crate::state::Placement::default(),
+            quarantine: std::collections::BTreeSet::new(),
         }
     }
 

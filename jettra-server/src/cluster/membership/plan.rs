@@ -245,6 +245,7 @@ fn after(view: &MembershipView, action: Action) -> MembershipView {
             silence: None,
             lag: None,
             unready: None,
+            is_quarantined: false,
         }),
         Action::Keep | Action::AddReplica | Action::Lead(_) => {}
         Action::Promote(id) => member(&mut then.members, id, &|m| m.voter = true),
@@ -265,6 +266,9 @@ pub fn why_not_lead(member: &MemberState) -> Option<&'static str> {
     if member.paused {
         return Some("is paused");
     }
+    if member.is_quarantined {
+        return Some("has data that differs from that of the majority");
+    }
     if !member.active() || member.silence.is_none_or(|s| s >= HEARD) {
         return Some("is unreachable");
     }
@@ -277,6 +281,9 @@ pub fn why_not_lead(member: &MemberState) -> Option<&'static str> {
 /// What would let a member lead that now may not.
 fn next_to_lead(target: &MemberState, url: &str) -> String {
     let MemberState { id, url: at, .. } = target;
+    if target.is_quarantined {
+        return format!("repair {id} as the doctor advises: curl {url}/api/cluster/doctor");
+    }
     if !target.voter && target.replica {
         return format!(
             "promote {id}, then transfer leadership: curl -X POST {url}/api/cluster/promote -d \
@@ -338,6 +345,7 @@ mod tests {
             silence: Some(if *active { Duration::ZERO } else { Duration::from_secs(12) }),
             lag: Some(0),
             unready: None,
+            is_quarantined: false,
         });
         MembershipView { members: members.collect(), is_joint: false }
     }

@@ -95,6 +95,10 @@ pub async fn plan_register(
     if url == local.url() {
         return Ok(verdict);
     }
+    // The registration itself would approve the move, without which the node gets no session.
+    if local.moves.waiting().contains_key(&url) {
+        return Ok(assess(local, consensus, Action::Keep).await);
+    }
     match identify_joiner(local, consensus, &url).await {
         Err(e) => Ok(verdict.refused(&e)),
         Ok(info) if info.raft_id.is_some() => match moved_role_conflict(local, &info, voter)? {
@@ -121,6 +125,10 @@ pub async fn register(
         // A call that is repeated after the leader's death may find that the node has joined and leads.
         return Ok(json!({"status": "registered", "node": member_view(&changes.local, &changes.local.name())?}));
     }
+    if principal != NODE_PRINCIPAL {
+        changes.local.moves.approve(&url, principal);
+    }
+
     let (node, at, principal) = (changes.clone(), url.clone(), principal.to_owned());
     let joining = async move {
         // Only its steps are queued: a node that takes long to catch up holds up nobody.

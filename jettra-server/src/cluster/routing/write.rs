@@ -27,7 +27,7 @@ use crate::cluster::local::write_throttle::MIN_DELAYED_BYTES;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::raft::{Committed, Consensus};
 use crate::state::{Answer, Command, Head, Models, Op, RequestKey};
 use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
@@ -213,9 +213,7 @@ impl Writer {
         let attempts = AtomicU64::new(0);
         let work = || {
             let attempt = attempts.fetch_add(1, Ordering::Relaxed);
-            if attempt > 0 && planted::has(Bug::ForwardAnew) {
-                return forwarded_command(&encode_with_new_key(command, attempt));
-            }
+            inject!(ForwardAnew => if attempt > 0 { return forwarded_command(&encode_with_new_key(command, attempt)) });
             forwarded_command(raw)
         };
         match self.forwarder.at_leader(call, repeatable, here, work).await? {

@@ -78,6 +78,8 @@ pub struct MemberState {
     pub gone: bool,
     /// Whether it may not be elected.
     pub paused: bool,
+    /// Whether some of its data differs from that of a majority.
+    pub is_quarantined: bool,
     /// The time since it was last heard, where known.
     pub silence: Option<Duration>,
     /// Entries that it is behind, where known.
@@ -141,6 +143,7 @@ impl MembershipView {
                 status: status(raft_status, doc, known, limit),
                 gone: doc.status == Status::Inactive,
                 paused: doc.paused,
+                is_quarantined: !doc.quarantine.is_empty(),
                 silence,
                 lag: lag(raft_status, doc.raft_id),
                 unready: None,
@@ -301,6 +304,7 @@ mod tests {
             raft_id,
             incarnation: "i".into(),
             placement: crate::state::Placement::default(),
+            quarantine: std::collections::BTreeSet::new(),
         }
     }
 

@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
@@ -93,9 +94,17 @@ impl PeriodicTask for Archiver {
         self.is_stopping = true;
         self.follow(consensus, &consensus.state().settings());
 
-        match contain(self.upload_rest(cx, consensus)).await.flatten() {
-            Ok(()) => tracing::info!(revision = consensus.state().applied().rev, "all writes are archived"),
-            Err(error) => tracing::warn!(error, "the last writes may not be archived; the next start tries again"),
+        // A node that stops before it has looked for its original may be a copy.
+        let gatekeeper = cx.local.peers.gatekeeper();
+        if gatekeeper.is_none_or(|gatekeeper| gatekeeper.wait_for_self_check().now_or_never().is_some()) {
+            let upload = cx.local.split_brain.unless_fenced(contain(self.upload_rest(cx, consensus)));
+            match upload.await.map(Result::flatten) {
+                Some(Ok(())) => tracing::info!(revision = consensus.state().applied().rev, "all writes are archived"),
+                Some(Err(error)) => {
+                    tracing::warn!(error, "the last writes may not be archived; the next start tries again");
+                }
+                None => {}
+            }
         }
         last_upload.ended.cancel();
     }
@@ -212,6 +221,11 @@ impl Archiver {
 
     /// Uploads at most one segment, if it is this node's turn. Returns whether more records are waiting.
     async fn upload(&mut self, cx: &TaskContext, consensus: &Consensus, archive: &Archive) -> Result<bool, String> {
+        // Its records may be wrong. Another member takes over when the head stalls.
+        if consensus.state().quarantine_of(consensus.id()).is_some() {
+            return Ok(false);
+        }
+
         let after = self.archived();
         let stalled = self.stalled_for(after, consensus.state().applied().rev);
         let is_leader = consensus.standing().0 == ServerState::Leader && !self.is_stopping;

@@ -40,7 +40,7 @@ impl PeriodicTask for CopyAlarm {
         let mut copies = cx.reports.copies();
         copies.dedup_by(|one, other| one.name == other.name);
         let names: BTreeSet<String> = copies.iter().map(|copy| copy.name.clone()).collect();
-        if self.open.as_ref() == Some(&names) || cx.local.check_not_fenced().is_err() {
+        if self.open.as_ref() == Some(&names) {
             return;
         }
 

@@ -1,5 +1,5 @@
 //! Whether all members hold the same. A command `digest_check` makes each node keep its digests as they are at that one
-//! entry; the leader then asks for them and compares. A difference is an alarm.
+//! entry; the leader then asks for them and compares. A difference is an alarm, and a second one leads to a `quarantine`.
 //!
 //! The leader proposes one every few minutes, and each node one after its start.
 
@@ -12,12 +12,14 @@ use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::context::TaskContext;
+use super::quarantine::{Suspects, yield_leadership};
 use super::runner::{Due, PeriodicTask};
 use crate::cluster::local::node::LocalNode;
 use crate::cluster::routing::call::Call;
 use crate::cluster::status::alarms::{AlarmKey, DIGEST_MISMATCH, concerns, open_alarms};
 use crate::cluster::status::events::recent_events;
 use crate::error::Result;
+use crate::feature;
 use crate::raft::{Consensus, Envelope, ServerState};
 use crate::state::{
     CheckedCollection, CollectionId, Command, Difference, DigestCheck, MemberDoc, NewEvent, Op, compare,
@@ -29,6 +31,8 @@ const EVERY: Duration = Duration::from_secs(1);
 const ASK: Duration = Duration::from_secs(2);
 /// A member that has not come so far is asked again for so long.
 const PATIENCE: Duration = Duration::from_secs(60);
+/// The pause before the check that confirms a difference.
+const CONFIRMATION: Duration = Duration::from_secs(2);
 /// How long proposing may take.
 const LIMIT: Duration = Duration::from_secs(5);
 /// Alarms that one check raises at most; the log names the rest.
@@ -86,6 +90,7 @@ pub(super) struct Comparison {
     has_started: bool,
     /// Whose alarms may be open, as this leader knows.
     present: BTreeSet<String>,
+    suspects: Suspects,
 }
 
 impl Default for Comparison {
@@ -97,6 +102,7 @@ impl Default for Comparison {
             shown: BTreeSet::new(),
             has_started: false,
             present: BTreeSet::new(),
+            suspects: Suspects::default(),
         }
     }
 }
@@ -123,7 +129,8 @@ impl PeriodicTask for Comparison {
         if members.len() < 2 {
             // There is nothing to compare with.
             show(&mut self.shown, BTreeSet::new());
-            return;
+            let own: Vec<_> = members.iter().map(|doc| (doc.id.clone(), Vec::new())).collect();
+            return update_quarantine(cx, consensus, &mut self.suspects, &own).await;
         }
         if !self.has_started {
             self.has_started = cx.reads.catch_up_once(LIMIT).await.is_ok() && propose(cx, true).await;
@@ -132,25 +139,30 @@ impl PeriodicTask for Comparison {
             // What this node knew as the leader is the next leader's to tell.
             show(&mut self.shown, BTreeSet::new());
             self.round = None;
+            self.suspects = Suspects::default();
             (self.compared, self.last_check) = (0, Instant::now());
             return;
+        }
+        yield_leadership(cx, consensus, &members).await;
+
+        let mut interval = Duration::from_millis(state.settings().digest_check_ms);
+        if self.suspects.are_pending(&members) {
+            interval = interval.min(CONFIRMATION);
         }
         let newest = state.digest_checks().pop();
         if let Some(check) = newest.filter(|check| check.index > self.compared) {
             if let Some(before) = self.round.take() {
-                judge(cx, consensus, before, &mut self.shown).await;
+                judge(cx, consensus, before, &mut self.shown, &mut self.suspects).await;
             }
             (self.compared, self.last_check) = (check.index, Instant::now());
             self.round = Some(Round { check, began: Instant::now(), held: BTreeMap::new() });
-        } else if self.last_check.elapsed() >= Duration::from_millis(state.settings().digest_check_ms)
-            && self.round.is_none()
-        {
+        } else if self.last_check.elapsed() >= interval && self.round.is_none() {
             propose(cx, false).await;
         }
         if let Some(mut asking) = self.round.take() {
             let all = ask(cx, consensus, &members, &mut asking).await;
             if all || asking.began.elapsed() >= PATIENCE {
-                judge(cx, consensus, asking, &mut self.shown).await;
+                judge(cx, consensus, asking, &mut self.shown, &mut self.suspects).await;
             } else {
                 self.round = Some(asking);
             }
@@ -210,7 +222,13 @@ async fn ask(cx: &TaskContext, consensus: &Arc<Consensus>, members: &[MemberDoc]
 }
 
 /// Raises alarms for what differs, and ends those of what does not any more.
-async fn judge(cx: &TaskContext, consensus: &Arc<Consensus>, round: Round, shown: &mut BTreeSet<(String, String)>) {
+async fn judge(
+    cx: &TaskContext,
+    consensus: &Arc<Consensus>,
+    round: Round,
+    shown: &mut BTreeSet<(String, String)>,
+    suspects: &mut Suspects,
+) {
     let ours = round.check.collections();
     let mut replicas = vec![(cx.local.name(), ours.clone())];
     let mut unknown = 0_usize;
@@ -240,6 +258,8 @@ async fn judge(cx: &TaskContext, consensus: &Arc<Consensus>, round: Round, shown
         tracing::error!(node, collection, index = round.check.index, "a member's data differs from that of the others");
     }
     show(shown, differs);
+    update_quarantine(cx, consensus, suspects, &replicas).await;
+
     let compared: BTreeSet<String> = replicas.into_iter().map(|(name, _)| name).collect();
     let members = state.members().into_iter().filter(|doc| doc.voter.is_some());
     let present: BTreeSet<String> = members.map(|doc| doc.id).collect();
@@ -248,6 +268,25 @@ async fn judge(cx: &TaskContext, consensus: &Arc<Consensus>, round: Round, shown
     open.retain(|key, _| concerns(key, &present));
     for event in gone.into_iter().chain(events(&open, &compared, &found, &names, round.check.index)) {
         cx.events.record(event).await;
+    }
+}
+
+async fn update_quarantine(
+    cx: &TaskContext,
+    consensus: &Consensus,
+    suspects: &mut Suspects,
+    replicas: &[(String, Vec<CheckedCollection>)],
+) {
+    let state = consensus.state();
+    if state.feature_level() < feature::QUARANTINE || consensus.check_leading().is_err() {
+        return;
+    }
+
+    let nodes = suspects.judge(&state.members(), replicas);
+    if !nodes.is_empty()
+        && let Err(error) = cx.writer.propose(Op::ClusterUpdateNode { nodes }).await
+    {
+        tracing::warn!(%error, "failed to change the quarantine of a member; the next comparison tries again");
     }
 }
 

@@ -15,6 +15,7 @@ pub(super) struct HealthCheck;
 
 impl PeriodicTask for HealthCheck {
     const NAME: &'static str = "the doctor";
+    const RUNS_WHEN_FENCED: bool = true;
 
     fn due(&self) -> Due {
         Due::Every(EVERY)

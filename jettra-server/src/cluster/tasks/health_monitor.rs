@@ -31,6 +31,7 @@ pub(super) struct HealthMonitor {
 
 impl PeriodicTask for HealthMonitor {
     const NAME: &'static str = "the health monitor";
+    const RUNS_WHEN_FENCED: bool = true;
 
     fn due(&self) -> Due {
         Due::Every(TICK)
@@ -74,9 +75,10 @@ impl HealthMonitor {
 
         let leads = raft_status.live_leader == Some(raft_status.id);
         let responders = cx.local.peers.round_trips.take_responders();
+        let docs = consensus.state().members();
         let peer = |id: u64| PeerSample {
             id,
-            is_probed: is_probed(&cx.local, raft_status, id),
+            is_probed: docs.iter().any(|doc| doc.raft_id == id && is_probed(&cx.local, raft_status, doc)),
             has_responded: responders.contains(&id) || (leads && heard_within(raft_status, id, elapsed)),
             has_called: consensus.contact().silence_of(id).is_some_and(|silence| silence < elapsed),
         };
@@ -113,7 +115,7 @@ impl HealthMonitor {
             id: state.raft_id,
             name: state.id.clone(),
             is_voter: state.voter,
-            is_electable: state.active() && !state.paused,
+            is_electable: state.active() && !state.paused && !state.is_quarantined,
             is_caught_up: why_not_lead(state).is_none(),
             lag: state.lag.unwrap_or(u64::MAX),
             vitals: vitals(state.raft_id).cloned(),

@@ -4,7 +4,7 @@
 //! - `promotion`: promotes learners that have caught up, and finishes changes that another leader left incomplete
 //! - `autopilot`: takes the autopilot's steps, and records this node's zone
 //! - `elections`: records each election in the event log
-//! - `digests`: compares the members' data; `scrub`: verifies the data on this node's disk
+//! - `digests`: compares the members' data; `quarantine`: acts on a difference; `scrub`: verifies the data on this node's disk
 //! - `repairs`: reports repaired corruption in the event log
 //! - `sampler`: collects throughput, latency and lag
 //! - `indexes`: advances index builds; `expiry`: deletes expired documents; `vectors`: fills the vector cache
@@ -55,6 +55,7 @@ pub mod missing_backups;
 mod other_clusters;
 mod progress;
 mod promotion;
+mod quarantine;
 mod repairs;
 mod roles;
 mod round_trips;
@@ -71,7 +72,7 @@ use std::sync::Arc;
 use self::context::TaskContext;
 use crate::raft::Consensus;
 
-/// Starts all periodic tasks. They end when the node stops.
+/// Starts all periodic tasks. They end when the node stops, and those that write end when it is fenced.
 pub fn start(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>) {
     runner::spawn(cx, consensus, roles::Roles::default());
     runner::spawn(cx, consensus, failure_detector::FailureDetector);

@@ -23,6 +23,7 @@ pub(super) struct ForeignPeers;
 
 impl PeriodicTask for ForeignPeers {
     const NAME: &'static str = "the search for other clusters";
+    const RUNS_WHEN_FENCED: bool = true;
 
     fn due(&self) -> Due {
         Due::Every(PROBE_INTERVAL)
@@ -54,6 +55,7 @@ pub(super) struct ClaimRelay;
 
 impl PeriodicTask for ClaimRelay {
     const NAME: &'static str = "the relay of claims";
+    const RUNS_WHEN_FENCED: bool = true;
 
     fn due(&self) -> Due {
         Due::After(RELAY_INTERVAL)

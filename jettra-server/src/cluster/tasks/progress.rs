@@ -11,6 +11,7 @@ pub(super) struct ProgressCheck;
 
 impl PeriodicTask for ProgressCheck {
     const NAME: &'static str = "the task that checks this node's replication progress";
+    const RUNS_WHEN_FENCED: bool = true;
 
     fn due(&self) -> Due {
         Due::Change(Duration::from_millis(250))

@@ -67,7 +67,10 @@ impl PeriodicTask for Roles {
                 cx.changes.note_stopping(previous);
             }
         }
-        if paused && transfer_leadership(&cx.local, consensus, EVERY).await {
+        // A voter can be elected before it learns that its demotion is committed.
+        let is_demoted = docs.iter().any(|doc| doc.raft_id == consensus.id() && doc.voter == Some(false))
+            && !raft_status.voters().contains(&consensus.id());
+        if (paused || is_demoted) && transfer_leadership(&cx.local, consensus, EVERY).await {
             return;
         }
         note_phases(&mut self.since, &docs);

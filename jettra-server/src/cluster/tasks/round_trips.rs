@@ -18,6 +18,7 @@ use crate::cluster::local::node::LocalNode;
 use crate::cluster::status::report::fetch_report;
 use crate::peers::{Peer, PeerError};
 use crate::raft::{Consensus, Envelope, RaftStatus, ServerState};
+use crate::state::MemberDoc;
 
 /// Short enough that a first node without its data is called before it starts a second cluster: see `local::split_brain`.
 const INTERVAL: Duration = Duration::from_millis(500);
@@ -33,6 +34,7 @@ pub(super) struct Probes {
 
 impl PeriodicTask for Probes {
     const NAME: &'static str = "the round-trip probe";
+    const RUNS_WHEN_FENCED: bool = true;
 
     fn due(&self) -> Due {
         Due::Every(INTERVAL)
@@ -44,7 +46,7 @@ impl PeriodicTask for Probes {
         let local = &cx.local;
         let raft_status = consensus.raft_status();
         let mut members = consensus.state().members();
-        members.retain(|doc| is_probed(local, &raft_status, doc.raft_id));
+        members.retain(|doc| is_probed(local, &raft_status, doc));
         local.peers.round_trips.retain(|id| members.iter().any(|doc| doc.raft_id == id));
 
         for doc in members {
@@ -57,9 +59,11 @@ impl PeriodicTask for Probes {
     }
 }
 
-/// Every member probes the other voters, and the leader probes all other members.
-pub(super) fn is_probed(local: &LocalNode, raft_status: &RaftStatus, id: u64) -> bool {
-    let is_needed = raft_status.state == ServerState::Leader || raft_status.voters().contains(&id);
+/// The leader probes all other members. The others probe the voters, and the members that the autopilot is about to remove.
+pub(super) fn is_probed(local: &LocalNode, raft_status: &RaftStatus, doc: &MemberDoc) -> bool {
+    let id = doc.raft_id;
+    let is_needed =
+        raft_status.state == ServerState::Leader || raft_status.voters().contains(&id) || doc.placement.replaced;
     is_needed && id != raft_status.id && raft_status.member(id).is_some() && local.peers.removed_at().is_none()
 }
 

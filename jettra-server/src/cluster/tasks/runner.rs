@@ -15,6 +15,8 @@ pub(super) trait PeriodicTask: Send + 'static {
     const NAME: &'static str;
     /// Whether only the leader runs it. Other nodes call [`Self::reset`] instead.
     const LEADER_ONLY: bool = false;
+    /// Whether it continues on a fenced node. Such a task must write nothing: no entry, file or backup.
+    const RUNS_WHEN_FENCED: bool = false;
 
     /// When to run next. Called before each run, including the first.
     fn due(&self) -> Due;
@@ -25,7 +27,7 @@ pub(super) trait PeriodicTask: Send + 'static {
     /// Discards state that is valid only on the leader.
     fn reset(&mut self) {}
 
-    /// Runs once after the last run, when the node stops.
+    /// Runs once after the last run, when the node stops. It runs on a fenced node too.
     fn finish(&mut self, _cx: &TaskContext, _consensus: &Arc<Consensus>) -> impl Future<Output = ()> + Send {
         async {}
     }
@@ -44,11 +46,30 @@ pub(super) enum Due {
 
 /// Starts a task. If it panics, the node stops.
 pub(super) fn spawn<T: PeriodicTask>(cx: &Arc<TaskContext>, consensus: &Arc<Consensus>, task: T) {
-    cx.local.supervise(T::NAME, repeat(task, cx.clone(), consensus.clone()));
+    cx.local.supervise(T::NAME, run_to_end(task, cx.clone(), consensus.clone()));
+}
+
+/// Runs a task until the node stops.
+async fn run_to_end<T: PeriodicTask>(mut task: T, cx: Arc<TaskContext>, consensus: Arc<Consensus>) {
+    if T::RUNS_WHEN_FENCED {
+        repeat(&mut task, &cx, &consensus).await;
+    } else {
+        // A node at a new URL may be a copy, which is fenced as soon as it has looked for its original.
+        let checked = async {
+            if let Some(gatekeeper) = cx.local.peers.gatekeeper() {
+                cx.local.lifecycle.unless_stopped(gatekeeper.wait_for_self_check()).await;
+            }
+            repeat(&mut task, &cx, &consensus).await;
+        };
+        cx.local.split_brain.unless_fenced(checked).await;
+    }
+
+    cx.local.lifecycle.stopped().wait_for(|stop| *stop != Stop::Running).await.map(drop).ok();
+    task.finish(&cx, &consensus).await;
 }
 
 /// Repeats a task until the node stops.
-async fn repeat<T: PeriodicTask>(mut task: T, cx: Arc<TaskContext>, consensus: Arc<Consensus>) {
+async fn repeat<T: PeriodicTask>(task: &mut T, cx: &TaskContext, consensus: &Arc<Consensus>) {
     let mut stopped = cx.local.lifecycle.stopped();
     let mut began: Option<Instant> = None;
     loop {
@@ -62,14 +83,13 @@ async fn repeat<T: PeriodicTask>(mut task: T, cx: Arc<TaskContext>, consensus: A
         };
         tokio::select! {
             () = due => {}
-            _ = stopped.wait_for(|stop| *stop != Stop::Running) => break,
+            _ = stopped.wait_for(|stop| *stop != Stop::Running) => return,
         }
         began = Some(Instant::now());
         if T::LEADER_ONLY && consensus.raft_status().state != ServerState::Leader {
             task.reset();
         } else {
-            task.run(&cx, &consensus).await;
+            task.run(cx, consensus).await;
         }
     }
-    task.finish(&cx, &consensus).await;
 }

@@ -35,6 +35,7 @@ impl Default for Sampler {
 
 impl PeriodicTask for Sampler {
     const NAME: &'static str = "the sampler";
+    const RUNS_WHEN_FENCED: bool = true;
 
     fn due(&self) -> Due {
         Due::Every(EVERY)

@@ -125,6 +125,7 @@ pub(super) fn keep(settings: &Settings) -> usize {
 pub(super) fn maker(view: &MembershipView) -> Option<u64> {
     let leader = view.leader()?.raft_id;
     let others = view.members.iter().filter(|one| one.raft_id != leader && one.active() && (one.voter || one.replica));
+    let others = others.filter(|one| !one.is_quarantined);
     Some(others.min_by_key(|one| (one.voter, one.raft_id)).map_or(leader, |one| one.raft_id))
 }
 

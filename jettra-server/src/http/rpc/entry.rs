@@ -189,9 +189,11 @@ async fn answer_call(
     }
 }
 
-/// A session ends with its member.
+/// A session ends with its member, and when the two histories turn out to differ.
 fn end_if_removed(app: &App, from: u64) -> Result<()> {
-    app.service.cluster.incumbents.note_call(from);
+    if app.service.cluster.incumbents.note_call(from).is_none() && from != 0 {
+        return Err(refused(Refused::UnknownSession));
+    }
     let Some(consensus) = app.service.cluster.running() else { return Ok(()) };
     match incoming::removed(&consensus, from) {
         Some(index) => {

@@ -111,6 +111,9 @@ pub(super) async fn follow_role(consensus: Weak<Consensus>, changes: watch::Send
         } else {
             let Some(consensus) = consensus.upgrade() else { return };
             consensus.configure_elections();
+            if current.state.is_leader() {
+                consensus.cold_start.end();
+            }
             if let Some(removal) = Removal::of(&current) {
                 task::spawn(removal.step_down(Arc::downgrade(&consensus), consensus.election_min));
             }

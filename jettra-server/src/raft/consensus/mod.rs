@@ -30,8 +30,10 @@ pub use self::propose::{Committed, NotLeader};
 pub use self::raft_status::{RaftStatus, Replication};
 use self::upkeep::LogKeeper;
 use super::candidates::Candidates;
+use super::cold_start::ColdStart;
 use super::contact::Contact;
 use super::followers::Followers;
+use super::leaderships::Leaderships;
 use super::lease::lease;
 use super::log::{LogStore, Member};
 use super::log_storage::LogStorage;
@@ -44,7 +46,7 @@ use super::transfers::Transfers;
 use super::types::{Runtime, TypeConfig};
 use super::unapplied::Unapplied;
 use crate::peers::Peers;
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::state::State;
 use crate::sys::environment::Environment;
 use crate::sys::fatal::{FatalError, Kind};
@@ -96,6 +98,10 @@ pub struct Consensus {
     pub(super) peers: Opaque<Arc<Peers>>,
     followers: Arc<Followers>,
     candidates: Arc<Candidates>,
+    pub(super) cold_start: Arc<ColdStart>,
+    pub(super) leaderships: Arc<Leaderships>,
+    /// Held while this node's log is compared with a leader's, and truncated.
+    pub(super) comparison: tokio::sync::Mutex<()>,
     /// The end of any promise to a leader that this node made before it started.
     promised_until: Instant,
     /// The snapshots that this node is sending.
@@ -126,14 +132,20 @@ impl Consensus {
         peers: Arc<Peers>,
         scheduler: Arc<Scheduler>,
     ) -> std::result::Result<Arc<Self>, FatalError> {
-        let may_have_promised = !log.is_pristine() && !planted::has(Bug::VoteTooEarly);
-        let promised = if may_have_promised { settings.election_max } else { Duration::ZERO };
+        let promised = if log.is_pristine() { Duration::ZERO } else { settings.election_max };
+        inject!(VoteTooEarly, promised = Duration::ZERO);
 
         let transfers = Transfers::new(scheduler);
         let followers = Arc::new(Followers::default());
         let candidates = Arc::new(Candidates::new(settings.election_min));
         let quorum_loss = Arc::new(QuorumLoss::new(settings.election_max));
+        let cold_start = Arc::new(ColdStart::new(settings.election_max));
+        let leaderships = Leaderships::load(id, &log, &store).await;
+        let leaderships =
+            leaderships.map_err(|e| log.unread().unwrap_or_else(|| FatalError::new(Kind::Damage, e.to_string())))?;
         let network = Network {
+            cold_start: cold_start.clone(),
+            leaderships: leaderships.clone(),
             quorum_loss: quorum_loss.clone(),
             log: log.clone(),
             peers: peers.clone(),
@@ -173,6 +185,9 @@ impl Consensus {
             peers: Opaque::new(peers),
             followers,
             candidates,
+            cold_start,
+            leaderships,
+            comparison: tokio::sync::Mutex::default(),
             heartbeat: settings.heartbeat,
             election_min: settings.election_min,
             election_max: settings.election_max,
@@ -182,12 +197,7 @@ impl Consensus {
         });
         task::spawn(elections::follow_role(Arc::downgrade(&consensus), role_sender));
 
-        // openraft starts with a full lease for the leader in the stored vote.
-        if planted::has(Bug::VoteTooEarly)
-            && let Some(leader) = consensus.raft_status().leader
-        {
-            consensus.end_promise(leader).await;
-        }
+        inject!(VoteTooEarly => consensus.end_promise(consensus.raft_status().leader.unwrap_or(0)).await);
         Ok(consensus)
     }
 
@@ -319,7 +329,8 @@ async fn start_raft(
 
     let machine = Machine::new(store.clone(), Some(log.clone()), applied);
     let phase = machine.start();
-    let starting = Raft::new(network.id, Arc::new(config), network, LogStorage(log.clone(), committed), machine);
+    let storage = LogStorage { log: log.clone(), committed, leaderships: Some(network.leaderships.clone()) };
+    let starting = Raft::new(network.id, Arc::new(config), network, storage, machine);
     let raft = Runtime::scope(seed, starting).await.map_err(|e| fault(e.to_string()))?;
     *phase.lock() = Start::Over;
 

@@ -25,6 +25,14 @@ pub type Content = EntryPayload<Proposal, Membership>;
 /// The members, and which of them vote.
 pub type Membership = openraft::Membership<u64, Member>;
 
+/// The first entry of a term starts with this text from feature level 12: see `raft::leaderships`. No command has this `op`.
+pub const LEADERSHIP_PREFIX: &[u8] = br#"{"op":"lead","leadership":"#;
+
+/// Whether an entry's content identifies a leadership, and so is not a command.
+pub fn is_leadership(content: &[u8]) -> bool {
+    content.starts_with(LEADERSHIP_PREFIX)
+}
+
 /// A command as a JSON object, carried as bytes from the request to the log, the wire and the state.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Proposal(pub Bytes);

@@ -10,6 +10,7 @@ mod entry;
 mod files;
 mod fsyncs;
 mod group;
+mod injected;
 pub(super) mod json;
 mod library;
 mod mark;
@@ -38,7 +39,7 @@ pub(super) use self::codec::content_bytes;
 #[cfg(any(test, feature = "fuzzing"))]
 pub(super) use self::codec::{StoredLogId, StoredPayload, StoredVote};
 pub use self::entry::{Entry, LogId, Member, Vote};
-pub(super) use self::entry::{LeaderId, Proposal};
+pub(super) use self::entry::{LEADERSHIP_PREFIX, LeaderId, Proposal, is_leadership};
 pub(super) use self::files::FileWalBackend;
 pub use self::fsyncs::FsyncTimes;
 use self::fsyncs::Fsyncs;
@@ -53,7 +54,7 @@ pub use self::survey::{Position, Survey};
 pub(super) use self::survey::{ends_and, entries_from};
 use self::sync_counts::SyncCounts;
 pub use self::wal::{SyncDriver, SyncWaiters, Wal, WalBackend, WalRecord, WalState};
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::sys::blocking::off_runtime;
 use crate::sys::environment::Environment;
 use crate::sys::fatal::FatalError;
@@ -342,10 +343,7 @@ impl LogStore {
     /// # Errors
     /// I/O errors, which end the log.
     pub(super) async fn save_vote(&self, vote: Vote) -> io::Result<()> {
-        if planted::has(Bug::ForgetAVote) {
-            self.shared.summary.lock().vote = Some(vote);
-            return Ok(());
-        }
+        inject!(ForgetAVote => return self.keep_vote_in_memory(vote));
         self.write_synced(WalRecord::Vote(vote)).await
     }
 
@@ -387,10 +385,7 @@ impl LogStore {
     fn sync_entries(&self, last: LogId, done: Done, asked: Instant) -> io::Result<()> {
         let epoch = self.shared.durable.borrow().epoch;
         let waiting = Waiting { done, last, epoch, asked };
-        if planted::has(Bug::AcknowledgeBeforeFlush) {
-            group::tell(vec![waiting], &self.shared, &Ok(()));
-            return Ok(());
-        }
+        inject!(AcknowledgeBeforeFlush => return self.acknowledge_at_once(waiting));
         self.shared.note(self.shared.writer.lock().commit(waiting, &Arc::downgrade(&self.shared)))
     }
 

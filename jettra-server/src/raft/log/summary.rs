@@ -2,7 +2,7 @@
 
 use super::entry::{LogId, Vote};
 use super::wal::Wal;
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 
 /// Covers the records whose size is not tracked: votes and truncations.
 const CHUNK_MARGIN_BYTES: u64 = 4 << 10;
@@ -35,9 +35,8 @@ impl Summary {
         self.purged = self.purged.max(state.purged);
         self.last = self.last.max(state.last);
         self.committed = state.committed;
-        if !planted::has(Bug::ForgetAVote) {
-            self.vote = state.vote;
-        }
+        inject!(ForgetAVote, state = super::WalState { vote: self.vote, ..state });
+        self.vote = state.vote;
 
         let disk_bytes = log.disk_bytes();
         self.written_bytes += disk_bytes.saturating_sub(self.disk_bytes);

@@ -9,6 +9,7 @@ use openraft::EntryPayload;
 use raft_log::{RaftLogAction, WALRecord};
 
 use super::check::{self, End};
+use super::entry::is_leadership;
 use super::entry::{Entry, LogId};
 use super::mark::{self, Reading};
 
@@ -69,7 +70,9 @@ impl Survey {
             match record {
                 WALRecord::Action(RaftLogAction::Append(id, payload)) => {
                     last = Some(id.0);
-                    if let (true, EntryPayload::Normal(command)) = (with_commands, payload.0) {
+                    if let (true, EntryPayload::Normal(command)) = (with_commands, payload.0)
+                        && !is_leadership(&command.0)
+                    {
                         uncommitted.insert(id.0.index, command.0);
                     }
                 }

@@ -28,15 +28,16 @@ pub(super) use self::quorum_loss::QuorumLoss;
 use super::append_stream::{AppendStream, ENTRIES_TIMEOUT, HEARTBEAT_TIMEOUT};
 use super::batch_limit::BatchLimit;
 use super::candidates::Candidates;
+use super::cold_start::ColdStart;
 use super::followers::{Follower, Followers};
+use super::leaderships::Leaderships;
 use super::log::{LeaderId, LogId, LogStore, Member, Vote};
 use super::machine::{SnapshotData, SnapshotOf};
 use super::messages::{self, AppendResponse};
 use super::snapshot;
 use super::snapshot_sender::SnapshotSender;
 use super::types::TypeConfig;
-use super::wire::Envelope;
-use crate::error::Refusal;
+use super::wire::{CallWithHistory, Envelope};
 use crate::peers::{Peer, PeerError, Peers, Target};
 
 type RpcError = RPCError<TypeConfig>;
@@ -57,6 +58,8 @@ pub(super) struct Network {
     pub id: u64,
     pub followers: Arc<Followers>,
     pub candidates: Arc<Candidates>,
+    pub cold_start: Arc<ColdStart>,
+    pub leaderships: Arc<Leaderships>,
     pub snapshots: SnapshotSender,
     pub log: LogStore,
     pub quorum_loss: Arc<QuorumLoss>,
@@ -81,7 +84,7 @@ impl Network {
             network: self.clone(),
             peer: self.peers.get(&Target { url: node.url.clone(), raft_id: target }),
             head: Envelope { cluster: self.cluster.clone(), from: self.id, to: target, body: () },
-            stream: Mutex::new(AppendStream::new(follower.clone(), append_timeout)),
+            stream: Mutex::new(AppendStream::new(follower.clone(), self.leaderships.clone(), append_timeout)),
             follower,
             batch_limit: BatchLimit::default(),
             reported: None,
@@ -132,8 +135,16 @@ impl Connection {
         Envelope { cluster: self.head.cluster.clone(), from: self.head.from, to: self.head.to, body }
     }
 
-    async fn call<T: DeserializeOwned>(&self, path: &str, body: impl Serialize, ttl: Duration) -> Result<T, RpcError> {
-        let call = self.envelope(body);
+    async fn request_vote(
+        &self,
+        path: &str,
+        request: messages::VoteRequest,
+        ttl: Duration,
+    ) -> Result<messages::VoteResponse, RpcError> {
+        self.call(path, CallWithHistory::new(&self.envelope(request), self.network.leaderships.history()), ttl).await
+    }
+
+    async fn call<T: DeserializeOwned>(&self, path: &str, call: impl Serialize, ttl: Duration) -> Result<T, RpcError> {
         let peer = self.peer();
         peer.call_json(path, &call, ttl).await.map_err(|e| self.failed(&peer, e))
     }
@@ -221,9 +232,8 @@ impl Connection {
 fn rpc_error(e: PeerError) -> RpcError {
     let retries_now = match &e {
         PeerError::Refused(refused) => refused.code() != ErrorCode::Unavailable,
-        PeerError::NotLetIn(refused) => refused.refusal() == Some(Refusal::OtherTarget),
         PeerError::NoAnswer { .. } => true,
-        PeerError::Unreachable { .. } | PeerError::Unproved(_) => false,
+        PeerError::Unreachable { .. } | PeerError::NotLetIn(_) | PeerError::Unproved(_) => false,
     };
     if retries_now { RPCError::Network(NetworkError::new(&e)) } else { RPCError::Unreachable(Unreachable::new(&e)) }
 }
@@ -253,7 +263,10 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
-        if self.heartbeats_since.is_some_and(|since| self.network.quorum_loss.pauses_heartbeats(since.elapsed())) {
+        if self
+            .heartbeats_since
+            .is_some_and(|since| self.network.quorum_loss.pauses_heartbeats(since.elapsed(), &self.network.peers))
+        {
             let cause = std::io::Error::other("heartbeats are paused, because this leader has no majority");
             let error: RpcError = RPCError::Unreachable(Unreachable::new(&cause));
             return Box::pin(std::future::ready(Err(error)));
@@ -268,7 +281,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
     ) -> Result<VoteResponse<TypeConfig>, RpcError> {
         let request = messages::VoteRequest::from(rpc);
         let timeout = VOTE_TIMEOUT_FACTOR * option.hard_ttl();
-        let response: messages::VoteResponse = self.call("/raft/rpc/vote", request, timeout).await?;
+        let response = self.request_vote("/raft/rpc/vote", request, timeout).await?;
 
         self.follower.note_log_end(*request.vote.leader_id(), response.last_log_id);
         Ok(response.into())
@@ -282,8 +295,8 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         self.network.candidates.note_pre_vote(&rpc);
 
         let request = messages::VoteRequest::from(rpc);
-        let response: messages::VoteResponse = self.call("/raft/rpc/pre-vote", request, option.hard_ttl()).await?;
-        Ok(response.into())
+        let pre_vote = self.request_vote("/raft/rpc/pre-vote", request, option.hard_ttl());
+        Ok(self.network.cold_start.review(request.last_log_id, pre_vote).await?.into())
     }
 
     async fn transfer_leader(
@@ -291,7 +304,7 @@ impl RaftNetworkV2<TypeConfig> for Connection {
         req: TransferLeaderRequest<TypeConfig>,
         option: RPCOption,
     ) -> Result<TransferLeaderResponse<TypeConfig>, RpcError> {
-        let request = messages::TransferRequest::from(req);
+        let request = self.envelope(messages::TransferRequest::from(req));
         let response: messages::TransferResponse = self.call("/raft/rpc/transfer", request, option.hard_ttl()).await?;
         Ok(response.map_err(Into::into))
     }
@@ -307,6 +320,13 @@ impl RaftNetworkV2<TypeConfig> for Connection {
             let e = std::io::Error::other("only a pinned view can be sent");
             return Err(StreamingError::Unreachable(Unreachable::new(&e)));
         };
+        // With a second copy, the wrong data could become the majority's.
+        if self.network.snapshots.store.state().quarantine_of(self.network.id).is_some() {
+            let e =
+                std::io::Error::other("this leader's data differs from that of the majority, so it sends no snapshot");
+            return Err(StreamingError::Unreachable(Unreachable::new(&e)));
+        }
+
         let peer = self.peer();
         let last = snapshot.meta.last_log_id;
         let head = self.envelope(snapshot::Head::new(vote, snapshot.meta, self.network.snapshots.size().await));

@@ -4,6 +4,7 @@
 //! openraft's `quorum_loss_probe_interval` also pauses entries and aborts snapshots. A short overload would then cost an
 //! election, and restart every snapshot transfer.
 
+use std::collections::BTreeSet;
 use std::sync::OnceLock;
 use std::time::Duration;
 
@@ -11,6 +12,7 @@ use openraft::alias::WatchReceiverOf;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::{Instant as _, RaftMetrics};
 
+use crate::peers::Peers;
 use crate::raft::types::TypeConfig;
 
 type Metrics = WatchReceiverOf<TypeConfig, RaftMetrics<TypeConfig>>;
@@ -34,7 +36,7 @@ impl QuorumLoss {
     }
 
     /// Whether to withhold a heartbeat now. `waited` counts as the silence if no majority has responded in this term.
-    pub fn pauses_heartbeats(&self, waited: Duration) -> bool {
+    pub fn pauses_heartbeats(&self, waited: Duration, peers: &Peers) -> bool {
         let Some(receiver) = self.metrics.get() else { return false };
         let metrics = receiver.borrow_watched();
         let is_only_voter =
@@ -43,9 +45,17 @@ impl QuorumLoss {
             return false;
         }
 
+        // After a stall, the last acknowledgement is old although the majority is back. Its answers to probes show that, and
+        // earn the heartbeats another timeout. They earn no more, because a voter whose disk hangs answers probes too.
+        let is_responsive =
+            |voter: &&u64| **voter == metrics.id || peers.round_trips.has_answered_within(**voter, self.election_max);
+        let has_majority = |voters: &BTreeSet<u64>| 2 * voters.iter().filter(is_responsive).count() > voters.len();
+        let is_majority_back = metrics.membership_config.get_joint_config().iter().all(has_majority);
+        let tolerance = if is_majority_back { 2 * self.election_max } else { self.election_max };
+
         // Pauses alternate with equally long periods in which the leader tries to regain its majority.
         let silence = metrics.last_quorum_acked.map_or(waited, |at| at.elapsed());
-        let Some(lost_for) = silence.checked_sub(self.election_max) else { return false };
+        let Some(lost_for) = silence.checked_sub(tolerance) else { return false };
         let period = lost_for.as_nanos() / (PAUSE_TIMEOUTS * self.election_max).as_nanos();
         period.is_multiple_of(2)
     }

@@ -39,7 +39,8 @@ pub async fn describe(
 
     let (db, col) = namespace.clone();
     let subject = Subject::Collection("describe", col.clone());
-    let sampling = view::compute(service, context, Scope::new(namespace.clone()), subject, move |view, executor| {
+    let scope = Scope { is_one_collection: true, ..Scope::new(namespace.clone()) };
+    let sampling = view::compute(service, context, scope, subject, move |view, executor| {
         let source = view.database.source(col.as_str());
         if !source.exists() {
             return Err(Error::not_found(format!("database {db} has no collection {col}")));

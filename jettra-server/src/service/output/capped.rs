@@ -16,6 +16,7 @@ use crate::query::source::{Items, Source};
 use crate::query::{Budget, Cursor, Pinned, find};
 use crate::service::activity::subject::Subject;
 use crate::service::context::{Context, Namespace};
+use crate::service::quarantine::Extent;
 use crate::service::query::view::{self, Scope};
 use crate::service::shared::Service;
 use crate::state::{CollectionAction, CollectionView, Op};
@@ -43,6 +44,7 @@ pub async fn convert(
     let mut writer = Writer::new(service, context, namespace.clone(), model)?;
     // Documents may be older than the validator.
     writer.call.bypasses_validation = true;
+    service.check_sound(Extent::Collection(&namespace.0, namespace.1.as_str()))?;
     let scope = Scope { is_full_scan: true, is_inspection: true, ..Scope::parsed_in(model, namespace) };
     let converted = view::compute(service, context, scope, Subject::Other("command"), move |_, executor| {
         let (state, _) = writer.snapshot()?;

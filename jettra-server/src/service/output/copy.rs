@@ -10,6 +10,7 @@ use crate::query::Budget;
 use crate::service::access;
 use crate::service::activity::subject::Subject;
 use crate::service::context::{Context, Namespace};
+use crate::service::quarantine::Extent;
 use crate::service::query::view::{self, Scope};
 use crate::service::shared::Service;
 use crate::state::{CollectionAction, Op};
@@ -44,6 +45,7 @@ pub async fn run(
     }
 
     service.wait_until_readable(context).await?;
+    service.check_sound(Extent::Collection(db, name.as_str()))?;
     if service.cluster.state()?.feature_level() < feature::COLLECTION_COPIES {
         let level = feature::COLLECTION_COPIES;
         let message = format!("copying a collection needs feature level {level}: run cluster upgrade");

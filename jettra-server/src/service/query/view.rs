@@ -26,6 +26,7 @@ use crate::service::access::{self, Grant};
 use crate::service::activity::subject::Subject;
 use crate::service::activity::tracker::Tracked;
 use crate::service::context::{Context, Namespace};
+use crate::service::quarantine::Extent;
 use crate::service::quotas::QuotaPermit;
 use crate::service::shared::{Service, internal};
 use crate::service::snapshots::{NEWEST, Snapshots};
@@ -53,6 +54,8 @@ pub struct Scope {
     pub is_full_scan: bool,
     /// Whether the result reveals nothing of the documents, so that the user need not be allowed to read them.
     pub is_inspection: bool,
+    /// Whether the query reads only the collection or view of `namespace`.
+    pub is_one_collection: bool,
     /// The value model in which the query was parsed, if that matters.
     pub model: Option<ValueModel>,
     /// The revision and the budget of a suspended query that continues.
@@ -69,6 +72,7 @@ impl Scope {
             at: None,
             is_full_scan: false,
             is_inspection: false,
+            is_one_collection: false,
             model: None,
             resumed: None,
             sources: None,
@@ -239,11 +243,26 @@ pub struct Admitted<'a> {
 
 impl<'a> Admitted<'a> {
     async fn wait(service: &'a Service, context: &Context, scope: Scope, operation: Arc<Tracked>) -> Result<Self> {
-        let Scope { namespace, at, is_full_scan, model, resumed, sources, .. } = scope;
+        let Scope { namespace, at, is_full_scan, model, resumed, sources, is_inspection, is_one_collection } = scope;
         let session = transactions::enter(service, context).await?.map(Entered::session);
         let has_snapshot = session.is_some() || resumed.is_some();
-        let reflected =
-            if has_snapshot { 0 } else { wait_for_revision(service, context, &namespace.0, at, sources).await? };
+        let reflected = if has_snapshot {
+            0
+        } else {
+            wait_for_revision(service, context, &namespace.0, at, sources.as_deref()).await?
+        };
+
+        // A cursor cannot move to another node, and was checked when it was opened.
+        if resumed.is_none() && !is_inspection {
+            let extent = match &sources {
+                Some(names) => Extent::Collections(&namespace.0, names),
+                None if is_one_collection || namespace.0.is_system() => {
+                    Extent::Collection(&namespace.0, namespace.1.as_str())
+                }
+                None => Extent::Unknown,
+            };
+            service.check_quarantine(context, extent)?;
+        }
 
         let state = service.cluster.state()?;
         let deadline = query_deadline(context, is_full_scan);
@@ -367,10 +386,10 @@ async fn wait_for_revision(
     context: &Context,
     db: &DatabaseName,
     at: Option<u64>,
-    names: Option<Vec<String>>,
+    names: Option<&[String]>,
 ) -> Result<u64> {
     if let (None, Some(names)) = (at, names) {
-        let reach = |at: &Pin| sources::resolve(at, db, names.clone());
+        let reach = |at: &Pin| sources::resolve(at, db, names.to_vec());
         return service.wait_for_documents(context, Some(&reach)).await;
     }
     service.wait_until_readable(context).await?;

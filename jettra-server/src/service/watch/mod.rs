@@ -37,6 +37,7 @@ use super::stream::ChunkStream;
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
+use crate::service::quarantine::Extent;
 use crate::state::State;
 use crate::sys::environment::Environment;
 use crate::sys::log_limiter::LogLimiter;
@@ -100,6 +101,8 @@ impl Watches {
         })?;
         let quota = service.quotas.watchers.try_acquire(&context.principal, 1)?;
         let index = service.wait_until_readable(context).await?;
+        let extent = namespace.map_or(Extent::Unknown, |(db, col)| Extent::Collection(db, col.as_str()));
+        service.check_quarantine(context, extent)?;
         if let Some((db, col)) = namespace {
             service.cluster.state()?.check_stored(db, col)?;
         }

@@ -1,6 +1,7 @@
 //! Maintains `_clusternodes`. The set of members follows the Raft membership; commands set their role, status and
 //! description.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jettra_client::wire::{Role, Status};
@@ -35,18 +36,22 @@ pub(in crate::state) fn only_members(stage: &mut Stage<'_>, members: &[MemberInf
         Arc::make_mut(&mut stage.core.members).remove(&id);
     }
     follow(stage, members)?;
-    // A recovery may start from a read replica, which then becomes a voter.
-    let is_voter = |doc: &&MemberDoc| doc.replica && doc.voter == Some(true);
-    let voters: Vec<MemberDoc> = stage.core.members.values().filter(is_voter).cloned().collect();
-    let freed = voters.into_iter().try_for_each(|doc| put(stage, MemberDoc { replica: false, ..doc }).map(drop));
-    freed.map_err(halted)
+
+    // A recovery may start from a read replica, or from a member that was paused or quarantined. It is now the only voter.
+    let voters: Vec<MemberDoc> = stage.core.members.values().filter(|doc| doc.voter == Some(true)).cloned().collect();
+    for doc in voters {
+        let status = if doc.status == Status::Paused { Status::Active } else { doc.status };
+        let doc = MemberDoc { replica: false, paused: false, status, quarantine: BTreeSet::new(), ..doc };
+        put(stage, doc).map_err(halted)?;
+    }
+    Ok(())
 }
 
 fn follow_members(stage: &mut Stage<'_>, members: &[MemberInfo]) -> Result<(), AnswerOrHalt> {
     for member in members {
         let doc = match stage.core.members.get(member.name.as_str()) {
             Some(doc) if doc.raft_id == member.raft_id => {
-                placement::with_vote(MemberDoc::clone(doc), member.voter, &stage.core.settings)
+                placement::with_vote(MemberDoc::clone(doc), member.voter, &stage.core)
             }
             // Another node has since registered under this name and takes precedence.
             Some(_) => continue,
@@ -62,6 +67,7 @@ fn follow_members(stage: &mut Stage<'_>, members: &[MemberInfo]) -> Result<(), A
                 raft_id: member.raft_id,
                 incarnation: member.incarnation.clone(),
                 placement: Placement::default(),
+                quarantine: BTreeSet::new(),
             },
         };
         put(stage, doc)?;
@@ -115,6 +121,7 @@ pub(super) fn register(
             raft_id: stage.rev,
             incarnation: incarnation.to_owned(),
             placement: Placement::default(),
+            quarantine: BTreeSet::new(),
         },
     };
     let raft_id = doc.raft_id;
@@ -159,6 +166,9 @@ pub(super) fn update(stage: &mut Stage<'_>, nodes: &[NodeChange]) -> Result<Answ
         }
         if let Some(description) = &change.description {
             doc.description = Some(description.clone()).filter(|text| !text.is_empty());
+        }
+        if let Some(quarantine) = &change.quarantine {
+            doc.quarantine.clone_from(quarantine);
         }
         if let Some(update) = &change.placement {
             placement::update(stage, &mut doc, update)?;

@@ -18,6 +18,7 @@ mod index_bulk;
 mod index_changes;
 mod indexes;
 mod journal;
+pub(super) mod leaderships;
 mod membership;
 mod modify;
 mod namespaces;
@@ -61,11 +62,12 @@ pub const UNMETERED_STEPS: u64 = 1 << 21;
 /// Applies the entry that the stage has begun; the caller commits what it stages.
 pub(super) fn entry(stage: &mut Stage<'_>, index: u64, payload: &Payload<'_>) -> Result<Outcome, Halt> {
     Ok(match payload {
-        Payload::Blank => {
-            #[cfg(feature = "planted-bugs")]
-            if crate::planted::has(crate::planted::Bug::ForgetARequest) {
-                stage.meta.forgotten_before = stage.rev;
+        Payload::Blank | Payload::Leadership(_) => {
+            if let Payload::Leadership(leadership) = payload {
+                leaderships::begin(stage, *leadership)?;
             }
+            #[cfg(feature = "planted-bugs")]
+            crate::planted::inject!(ForgetARequest => stage.meta.forgotten_before = stage.rev);
             Outcome::of(stage.rev, Ok(Answer::None))
         }
         Payload::Command(bytes) => command(stage, index, bytes)?,

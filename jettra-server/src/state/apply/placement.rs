@@ -7,18 +7,24 @@ use jettra_client::wire::{EventKind, Status};
 use serde_json::json;
 
 use super::journal;
-use crate::state::model::{AnswerOrHalt, MemberDoc, NewEvent, PlacementUpdate, Settings};
+use crate::feature;
+use crate::state::model::{AnswerOrHalt, MemberDoc, NewEvent, PlacementUpdate};
 use crate::state::stage::Stage;
+use crate::state::view::Core;
 
 /// Records that the Raft membership makes the member a voter or a learner.
-pub(super) fn with_vote(mut doc: MemberDoc, is_voter: bool, settings: &Settings) -> MemberDoc {
+pub(super) fn with_vote(mut doc: MemberDoc, is_voter: bool, core: &Core) -> MemberDoc {
     match (doc.voter, is_voter) {
         (Some(false), true) if doc.placement.spare => doc.replica = false,
         // An operator's demotion marks the replica first. The policy's value does not matter here, because it may
         // have been turned off since the swap began.
-        (Some(true), false) if !doc.replica && settings.autopilot_voters.is_some() => {
+        (Some(true), false) if !doc.replica && core.settings.autopilot_voters.is_some() => {
             doc.replica = true;
-            doc.placement.replaced = true;
+            if doc.status != Status::Inactive && core.feature_level >= feature::REBALANCING {
+                doc.placement.spare = true;
+            } else {
+                doc.placement.replaced = true;
+            }
         }
         _ => {}
     }

@@ -362,6 +362,7 @@ fn node_change(record: &Record<'_>) -> Result<NodeChange> {
         description: record.optional_text("description")?,
         replica: record.find("replica").map(|_| record.value("replica")).transpose()?,
         placement: record.find("placement").map(|_| record.value("placement")).transpose()?,
+        quarantine: record.find("quarantine").map(|_| record.value("quarantine")).transpose()?,
     })
 }
 

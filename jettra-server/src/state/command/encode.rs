@@ -432,6 +432,9 @@ fn node_change(change: &NodeChange, object: &mut Object<'_>) {
     if let Some(placement) = &change.placement {
         object.value("placement", placement);
     }
+    if let Some(quarantine) = &change.quarantine {
+        object.value("quarantine", quarantine);
+    }
 }
 
 fn push_json(out: &mut Vec<u8>, value: &impl Serialize) {

@@ -227,8 +227,13 @@ fn of_history(action: &HistoryOp) -> u64 {
 }
 
 fn of_node_change(change: &NodeChange) -> u64 {
-    let NodeChange { id: _, role: _, status: _, paused: _, url: _, description: _, replica, placement } = change;
-    needed_if(replica.is_some(), feature::REPLICAS).max(needed_if(placement.is_some(), feature::AUTOPILOT))
+    let NodeChange { id: _, role: _, status: _, paused: _, url: _, description: _, replica, placement, quarantine } =
+        change;
+    highest([
+        needed_if(replica.is_some(), feature::REPLICAS),
+        needed_if(placement.is_some(), feature::AUTOPILOT),
+        needed_if(quarantine.is_some(), feature::QUARANTINE),
+    ])
 }
 
 fn of_user(user: &NewUser) -> u64 {
@@ -256,6 +261,8 @@ fn of_setting(name: &str, value: &serde_json::Value) -> u64 {
         "autopilotVoters" | "autopilotReplaceAfterMs" | "autopilotRemoveAfterMs" | "autopilotStableMs" => {
             feature::AUTOPILOT
         }
+        "autopilotRebalance" => feature::REBALANCING,
+        "manualMoves" => feature::MANUAL_MOVES,
         // The compiler cannot check names. At the highest level, no older member can receive a forgotten setting.
         _ => feature::LEVEL,
     }

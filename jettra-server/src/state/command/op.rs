@@ -1,5 +1,6 @@
 //! The operations that a log entry can contain, and their arguments.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jettra_client::wire::{Role, Status};
@@ -315,6 +316,8 @@ pub struct NodeChange {
     /// Whether it is to be a read replica.
     pub replica: Option<bool>,
     pub placement: Option<PlacementUpdate>,
+    /// Replaces the collections that the member must not serve.
+    pub quarantine: Option<BTreeSet<CollectionId>>,
 }
 
 impl NodeChange {
@@ -329,6 +332,7 @@ impl NodeChange {
             description: None,
             replica: None,
             placement: None,
+            quarantine: None,
         }
     }
 }

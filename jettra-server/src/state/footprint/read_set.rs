@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::command::{Footprint, Target, hash_id};
 use crate::document::{CollectionName, DatabaseName, DocumentId};
 use crate::planted::{self, Bug};
-use crate::state::model::Catalog;
+use crate::state::model::{Catalog, system};
 use crate::state::pins::Pin;
 use crate::storage::keys::CollectionId;
 
@@ -54,6 +54,17 @@ impl ReadSet {
             || entry.builds.is_some_and(|collection| self.uses_indexes_of(collection))
             || (entry.expires && self.has_ttl() && !planted::has(Bug::ReadPastExpiry))
             || entry.targets.iter().any(|target| self.overlaps(target) || (entry.may_insert && self.may_create(target)))
+    }
+
+    /// Whether the read may use one of these collections or indexes. Every read uses the catalog.
+    pub fn uses_any(&self, ids: &BTreeSet<CollectionId>) -> bool {
+        let is_used = |collection: CollectionId| {
+            let order = self.catalog.options(collection).and_then(|options| options.order());
+            ids.contains(&collection)
+                || order.is_some_and(|order| ids.contains(&order))
+                || self.catalog.indexes(collection).iter().any(|index| ids.contains(&index.id))
+        };
+        ids.contains(&system::CATALOG) || self.stored().any(is_used)
     }
 
     /// The error or the warning about a missing database may name the other ones.

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+use super::leadership::Leadership;
 use crate::document::NodeName;
 
 /// An entry of the Raft log.
@@ -18,6 +19,8 @@ pub struct LogEntry<'a> {
 pub enum Payload<'a> {
     /// The empty entry with which a leader starts its term.
     Blank,
+    /// Takes the place of a blank entry from [`crate::feature::LEADERSHIP_IDS`] on.
+    Leadership(Leadership),
     /// A command, as [`Command::encode`](crate::state::Command::encode) writes it.
     Command(&'a Bytes),
     /// A Raft membership.

@@ -1,9 +1,12 @@
 //! The stored record of a cluster member.
 
+use std::collections::BTreeSet;
+
 use jettra_client::wire::{Role, Status};
 use serde::{Deserialize, Serialize};
 
 use super::placement::Placement;
+use crate::storage::keys::CollectionId;
 
 /// A document of `_clusternodes`. The order of the fields is part of the stored format.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -34,4 +37,7 @@ pub struct MemberDoc {
     pub incarnation: String,
     #[serde(default, skip_serializing_if = "Placement::is_empty")]
     pub placement: Placement,
+    /// The collections and indexes in which the member differs from a majority of the voters. The catalog stands for all.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub quarantine: BTreeSet<CollectionId>,
 }

@@ -116,6 +116,12 @@ pub struct Settings {
     /// How long a member is healthy before it receives leadership or a vote, if it was set.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub autopilot_stable_ms: Option<u64>,
+    /// 1 if the autopilot swaps running voters with spares to spread the votes over the zones.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub autopilot_rebalance: u64,
+    /// 1 if a member at a new URL is accepted only after an operator has named that URL.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub manual_moves: u64,
 }
 
 /// Newer settings are omitted until they are set, so that the stored bytes stay the same at older feature levels.
@@ -163,6 +169,8 @@ impl Default for Settings {
             autopilot_replace_after_ms: None,
             autopilot_remove_after_ms: None,
             autopilot_stable_ms: None,
+            autopilot_rebalance: 0,
+            manual_moves: 0,
         }
     }
 }
@@ -202,6 +210,8 @@ const BOUNDS: &[(&str, u64, u64)] = &[
     (Settings::AUTOPILOT_REPLACE_AFTER, 1_000, 365 * DAY_MS),
     (Settings::AUTOPILOT_REMOVE_AFTER, 1_000, 365 * DAY_MS),
     (Settings::AUTOPILOT_STABLE, 1_000, DAY_MS),
+    ("autopilotRebalance", 0, 1),
+    ("manualMoves", 0, 1),
 ];
 
 /// The setting that came with [`crate::feature::SCRAM`].
@@ -422,6 +432,8 @@ mod tests {
             backup_backlog_bytes: 1,
             backup_remove_uploaded: 1,
             scram_verifiers: 1,
+            autopilot_rebalance: 1,
+            manual_moves: 1,
             ..Settings::default().with_window().with_scrub_interval().with_autopilot()
         }
         .to_map();

@@ -47,9 +47,11 @@ pub const AUDIT_LOGINS: CollectionId = CollectionId(17);
 pub const AUDIT_EXPORTS: CollectionId = CollectionId(18);
 /// The audit entries that precede membership changes, oldest first. [`AUDIT`] has only final outcomes.
 pub const AUDIT_INTENTS: CollectionId = CollectionId(19);
+/// The recent leaderships, oldest first.
+pub const LEADERSHIPS: CollectionId = CollectionId(20);
 
 /// Every collection of the system.
-pub const ALL: [CollectionId; 19] = [
+pub const ALL: [CollectionId; 20] = [
     CLUSTERNODES,
     CATALOG,
     USERS,
@@ -69,6 +71,7 @@ pub const ALL: [CollectionId; 19] = [
     AUDIT_LOGINS,
     AUDIT_EXPORTS,
     AUDIT_INTENTS,
+    LEADERSHIPS,
 ];
 
 /// The name of [`CLUSTERNODES`].
@@ -110,6 +113,7 @@ pub fn name_of(collection: CollectionId) -> &'static str {
         AUDIT_LOGINS => "_auditlogins",
         AUDIT_EXPORTS => "_auditexports",
         AUDIT_INTENTS => "_auditintents",
+        LEADERSHIPS => "_leaderships",
         _ => "_unknown",
     }
 }

@@ -1,6 +1,6 @@
 //! Reads the current catalog, members, users and settings.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use jettra_client::wire::DatabaseInfo;
@@ -13,11 +13,11 @@ use crate::state::apply::{check_caller, outcome_of};
 use crate::state::command::{By, RequestKey};
 use crate::state::machine::State;
 use crate::state::model::{
-    CatalogVersion, ClusterIdentity, Database, Envelope, Halt, MemberDoc, Outcome, RESTORING, RULES, SETTINGS_DOC,
-    Settings, Staging, StagingContents, User, staging_name, system,
+    CatalogVersion, ClusterIdentity, Database, Envelope, Halt, Leadership, MemberDoc, Outcome, RESTORING, RULES,
+    SETTINGS_DOC, Settings, Staging, StagingContents, User, staging_name, system,
 };
 use crate::state::pins::Pin;
-use crate::storage::keys;
+use crate::storage::keys::{self, CollectionId};
 
 impl State {
     /// All databases by name, `_system` included.
@@ -109,6 +109,18 @@ impl State {
 
     pub fn has_member(&self, raft_id: u64) -> bool {
         self.view().core.members.values().any(|member| member.raft_id == raft_id)
+    }
+
+    /// The collections that the member `raft_id` must not serve, if there are any.
+    pub(crate) fn quarantine_of(&self, raft_id: u64) -> Option<BTreeSet<CollectionId>> {
+        let view = self.view();
+        let member = view.core.members.values().find(|member| member.raft_id == raft_id)?;
+        (!member.quarantine.is_empty()).then(|| member.quarantine.clone())
+    }
+
+    /// The recent leaderships, oldest first.
+    pub(crate) fn leaderships(&self) -> Arc<Vec<Leadership>> {
+        self.view().core.leaderships.clone()
     }
 
     /// All users by name. Every change creates a new `Arc`, so a holder can compare pointers.

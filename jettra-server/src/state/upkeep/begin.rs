@@ -89,6 +89,7 @@ impl State {
             stage.meta.changes_floor = stage.rev;
             stage.meta.chain = Chain::default();
             apply::only_members(stage, members)?;
+            apply::leaderships::retain_last(stage, 0)?;
             stage.meta.membership = Some(Bytes::copy_from_slice(membership));
             let doc = ClusterDoc {
                 id: CLUSTER_DOC.to_owned(),

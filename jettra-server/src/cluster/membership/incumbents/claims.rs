@@ -3,11 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
 use futures_util::future::join_all;
+use futures_util::stream::FuturesUnordered;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::registry::{Incumbents, Verdict, registered_url};
+use super::rules::{authority, is_at};
 use crate::peers::{Introduction, Lineage, Rejection, ResponderHello};
 use crate::raft::Consensus;
 use crate::sys::task;
@@ -68,17 +71,23 @@ impl Investigation {
 
         let registered = registered_url(&self.consensus, *id);
         let (incumbent, follows_copy) = if registered.as_ref() == Some(url) {
-            (timeout(RESTART_WAIT, self.find_incumbent(registered)).await.ok().flatten(), false)
+            (timeout(RESTART_WAIT, self.find_incumbent(registered.clone())).await.ok().flatten(), false)
         } else {
-            tokio::join!(self.find_incumbent(registered), self.follows_copy())
+            tokio::join!(self.find_incumbent(registered.clone()), self.follows_copy())
         };
 
         if let Some((url, incumbent)) = incumbent
             && incumbent.info.instance != *instance
         {
+            if !is_at(&incumbent.info.url, &url) {
+                return Err(Rejection::Undecided);
+            }
             let has_leader = incumbent.lineage().is_some_and(|lineage| lineage.has_leader);
             return Err(Rejection::Duplicate { url, has_leader });
         }
+
+        let has_moved = registered.is_some_and(|registered| authority(&registered) != authority(url));
+        let may_move = !has_moved || holder().as_ref() == Some(instance) || self.may_move().await;
         let holder_now = holder();
         if holder_now.as_ref() == Some(instance) {
             return Ok(());
@@ -89,8 +98,45 @@ impl Investigation {
         if follows_copy || holder_now != holder_before || self.should_wait_for_holder(uptime) {
             return Err(Rejection::Undecided);
         }
+        if !may_move {
+            self.incumbents.local.moves.note_waiting(&self.claimant.name, url);
+            return Err(Rejection::Undecided);
+        }
         self.incumbents.accept(*id, instance, false);
         Ok(())
+    }
+
+    /// Whether the claimant may take the member's place at its new URL. A copy of a stopped node looks the same, and its original
+    /// may be about to start.
+    async fn may_move(&self) -> bool {
+        let Introduction { raft_id: id, url, .. } = &self.claimant;
+        let local = &self.incumbents.local;
+        let is_named_by_operator = local.moves.is_approved(url) || local.options().peers.contains(url);
+        let was_accepted = local.peers.moved_to(*id).as_ref() == Some(url);
+
+        let observed = self.incumbents.running_since.get().map_or(Duration::ZERO, Instant::elapsed);
+        let is_automatic = self.consensus.state().settings().manual_moves == 0;
+        let is_gone = is_automatic && self.incumbents.holders.lock().is_gone(*id, observed);
+
+        is_named_by_operator || was_accepted || is_gone || self.is_vouched_for().await
+    }
+
+    /// Whether another member has accepted the move already. This node may have been down at that time.
+    async fn is_vouched_for(&self) -> bool {
+        let Introduction { raft_id: id, url, .. } = &self.claimant;
+        let own_membership = self.consensus.lineage().membership;
+        let mut members = self.consensus.state().members();
+        members.retain(|member| member.raft_id != *id && member.raft_id != self.consensus.id());
+
+        let mut probes: FuturesUnordered<_> =
+            members.iter().map(|member| self.incumbents.find_incumbent(member.raft_id, &member.url)).collect();
+        while let Some(found) = probes.next().await {
+            let lineage = found.as_ref().and_then(ResponderHello::lineage);
+            if lineage.is_some_and(|other| other.membership >= own_membership && other.voters.get(id) == Some(url)) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Probes the registered URL, and accepts the process there even if the caller has stopped waiting.
@@ -100,7 +146,9 @@ impl Investigation {
         let id = self.claimant.raft_id;
         let probe = task::spawn(async move {
             let incumbent = incumbents.find_incumbent(id, &url).await?;
-            incumbents.accept(id, &incumbent.info.instance, true);
+            if is_at(&incumbent.info.url, &url) {
+                incumbents.accept(id, &incumbent.info.instance, true);
+            }
             Some((url, incumbent))
         });
         probe.await.ok().flatten()

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::claims::Investigation;
 use super::registry::{Incumbents, Verdict, registered_url};
-use super::rules::{Objection, have_diverged, is_later_member, is_rolled_back_sole_voter};
+use super::rules::{Objection, have_diverged, is_at, is_later_member, is_rolled_back_sole_voter};
 use crate::error::{Error, Result};
 use crate::peers::{Gatekeeper, Introduction, Lineage, ProveRequest, Rejection, ResponderHello};
 use crate::raft::Consensus;
@@ -81,6 +81,9 @@ impl Incumbents {
         if !matches!(verdict, Ok(()) | Err(Rejection::Undecided)) {
             self.local.copies.note(peer);
         }
+        if verdict != Err(Rejection::Undecided) {
+            self.local.moves.end_waiting(&peer.url);
+        }
         verdict
     }
 
@@ -101,7 +104,7 @@ impl Incumbents {
             }
             return Err(Rejection::Undecided);
         }
-        if have_diverged(&own, lineage) {
+        if have_diverged(&consensus.committed_history(), &own, lineage) {
             tracing::debug!(node = peer.name, ?own, other = ?lineage, "the committed histories differ");
             return Err(Rejection::Diverged);
         }
@@ -109,11 +112,13 @@ impl Incumbents {
         if contact == Contact::Incumbent {
             self.accept(peer.raft_id, &peer.instance, true);
         }
-        if self.holders.lock().instance(peer.raft_id) == Some(peer.instance.as_str()) {
-            return Ok(());
+        let is_holder = self.holders.lock().instance(peer.raft_id) == Some(peer.instance.as_str());
+        if !is_holder {
+            let incumbents = self.clone();
+            Investigation { incumbents, consensus, claimant: peer.clone(), lineage: lineage.clone() }.verdict().await?;
         }
-        let incumbents = self.clone();
-        Investigation { incumbents, consensus, claimant: peer.clone(), lineage: lineage.clone() }.verdict().await
+        self.holders.lock().set_unconfirmed(peer.raft_id, Some(lineage.tip()));
+        Ok(())
     }
 
     /// A rolled-back sole member commits its own new URL. That entry must not make its membership look newer than the cluster's.
@@ -131,9 +136,12 @@ impl Incumbents {
         let peer = responder.introduction.as_ref().filter(|peer| self.is_same_cluster(peer));
         let (Some(consensus), Some(peer)) = (self.local.lifecycle.running(), peer) else { return own_verdict };
 
-        let is_incumbent = registered_url(&consensus, peer.raft_id).as_deref() == Some(url);
+        let is_incumbent = registered_url(&consensus, peer.raft_id).as_deref() == Some(url) && is_at(&peer.url, url);
         let verdict = self.check(peer, if is_incumbent { Contact::Incumbent } else { Contact::Other }).await;
-        if is_incumbent && let Some(rejection) = &responder.rejection {
+
+        // Only the side with the later term can see that the histories differ, and that may be this one.
+        let divergence = Some(&Rejection::Diverged).filter(|_| verdict == Err(Rejection::Diverged));
+        if is_incumbent && let Some(rejection) = divergence.or(responder.rejection.as_ref()) {
             self.weigh_objection(&consensus, peer, rejection);
         }
         own_verdict.and(verdict)
@@ -158,7 +166,8 @@ impl Incumbents {
             objections.len()
         };
 
-        let objection = Objection { rejection, own: &own, objector, knows_former_url, objecting_voters };
+        let is_replaced = objector.voters.get(&consensus.id()).is_some_and(|url| url != self.local.url());
+        let objection = Objection { rejection, own: &own, objector, knows_former_url, is_replaced, objecting_voters };
         if objection.is_conclusive() {
             self.fence(consensus, reason);
         }

@@ -5,8 +5,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::peers::Tip;
+
 /// A claimant that looks like a copy waits until the holder has been silent for this long, because the holder may be restarting.
 const RESTART_GRACE: Duration = Duration::from_secs(20);
+/// Any other claimant at a new URL waits this long, because a copy of a stopped node looks like a move.
+const MOVE_GRACE: Duration = Duration::from_secs(10);
 /// A call may arrive this long after its sender has exited.
 const MAX_CALL_DELAY: Duration = Duration::from_secs(1);
 /// Voters call each other several times within this period.
@@ -24,6 +28,8 @@ struct Holder {
     last_call: Option<Instant>,
     /// An index that its log is known to have reached.
     log_index: u64,
+    /// The end of its committed history at its last handshake, while that is ahead of this node's.
+    unconfirmed: Option<Tip>,
 }
 
 /// The holders by Raft id.
@@ -70,6 +76,16 @@ impl Holders {
         }
     }
 
+    pub fn unconfirmed(&self, id: u64) -> Option<Tip> {
+        self.0.get(&id)?.unconfirmed
+    }
+
+    pub fn set_unconfirmed(&mut self, id: u64, tip: Option<Tip>) {
+        if let Some(holder) = self.0.get_mut(&id) {
+            holder.unconfirmed = tip;
+        }
+    }
+
     pub fn note_log_index(&mut self, id: u64, index: u64) {
         if let Some(holder) = self.0.get_mut(&id) {
             holder.log_index = index;
@@ -82,6 +98,12 @@ impl Holders {
 
     pub fn has_called_recently(&self, id: u64) -> bool {
         self.silence(id).is_some_and(|silence| silence < RECENT)
+    }
+
+    /// Whether this node has itself observed that the holder of `id` is gone. It has listened for `observed`. A holder that has
+    /// not called in that time may be starting together with this node.
+    pub fn is_gone(&self, id: u64, observed: Duration) -> bool {
+        self.silence(id).map_or(observed >= RESTART_GRACE, |silence| silence >= MOVE_GRACE)
     }
 
     /// Whether a claimant with this `uptime` has run at the same time as a holder that may still return.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 use super::gate::copy_of;
 use super::registry::{Incumbents, registered_url};
@@ -25,6 +25,7 @@ impl Incumbents {
     /// Publishes Raft and starts the checks. Earlier sessions end, because this node had no history to compare then.
     pub fn start(self: &Arc<Self>, consensus: &Arc<Consensus>) {
         self.sessions.close_all();
+        self.running_since.get_or_init(Instant::now);
         self.local.lifecycle.set_running(consensus);
         self.may_call.send_replace(self.abandoned_url(consensus).is_none());
 

@@ -1,7 +1,7 @@
 //! The state that the checks share, and their common steps: probing a URL, accepting a process and fencing this node.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -20,6 +20,8 @@ pub struct Incumbents {
     pub(super) local: Arc<LocalNode>,
     pub(super) sessions: Arc<Sessions>,
     pub(super) started: Instant,
+    /// Since when this node can observe the other members.
+    pub(super) running_since: OnceLock<Instant>,
     pub(super) holders: Mutex<Holders>,
     /// The investigations in progress, by the claimant's instance.
     pub(super) investigations: Mutex<BTreeMap<String, watch::Receiver<Option<Verdict>>>>,
@@ -42,6 +44,7 @@ impl Incumbents {
             local: local.clone(),
             sessions: sessions.clone(),
             started: Instant::now(),
+            running_since: OnceLock::new(),
             holders: Mutex::default(),
             investigations: Mutex::default(),
             objections: Mutex::default(),
@@ -51,11 +54,24 @@ impl Incumbents {
         })
     }
 
-    /// Records a call from member `id`. Returns a number that changes when another process takes over that id, or `None` if
-    /// this node is fenced. A stream must end when the result changes.
+    /// Records a call from member `id`. Returns a number that changes when another process takes over that id, or `None` if the
+    /// session has ended. A stream must end when the result changes.
     pub fn note_call(&self, id: u64) -> Option<u64> {
-        self.local.peers.hearing.note(id);
         let mut holders = self.holders.lock();
+
+        // A handshake cannot judge a history that is ahead of this node's, so the check is repeated until this node catches up.
+        if let Some(tip) = holders.unconfirmed(id)
+            && let Some(consensus) = self.local.lifecycle.running()
+        {
+            let own = consensus.committed_history();
+            if own.excludes(tip) {
+                self.sessions.close(id);
+                return None;
+            }
+            holders.set_unconfirmed(id, Some(tip).filter(|tip| tip.entry.index > own.last.index));
+        }
+
+        self.local.peers.hearing.note(id);
         holders.note_call(id);
         (!self.is_fenced()).then(|| holders.tenure(id))
     }

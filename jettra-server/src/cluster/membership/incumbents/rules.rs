@@ -1,15 +1,35 @@
 //! Compares the histories of two nodes of one cluster.
 
 use crate::peers::{Lineage, Rejection};
+use crate::raft::History;
 
-/// Whether the committed histories differ. It is never true of a node that is merely behind, however old either summary is.
-pub fn have_diverged(one: &Lineage, other: &Lineage) -> bool {
+/// The host and port of `url`. A member that only turns TLS on or off still occupies its address.
+pub fn authority(url: &str) -> &str {
+    url.split_once("://").map_or(url, |(_, authority)| authority)
+}
+
+/// Whether a node that has responded at the URL `dialled` really is there. A stale DNS record can lead to any node, so a name
+/// counts only if the node has `advertised` it.
+pub fn is_at(advertised: &str, dialled: &str) -> bool {
+    let needs_dns = |url: url::Url| url.domain().is_some_and(|name| name != "localhost");
+    authority(advertised) == authority(dialled) || !url::Url::parse(dialled).is_ok_and(needs_dns)
+}
+
+/// Whether the committed history of `other` differs from this node's, which `history` and `own` describe. It is never true of
+/// a node that is merely behind, however old either summary is.
+pub fn have_diverged(history: &History, own: &Lineage, other: &Lineage) -> bool {
+    let has_ids = own.leadership.is_some() && other.leadership.is_some();
+    history.excludes(other.tip()) || (!has_ids && differ_without_ids(own, other))
+}
+
+/// The weaker comparison for terms below feature level 12, whose numbers can coincide.
+fn differ_without_ids(one: &Lineage, other: &Lineage) -> bool {
     let has_skipped =
         |node: &Lineage, membership: u64| node.latest_membership < membership && membership <= node.applied.index;
     one.applied.contradicts(other.applied) || has_skipped(one, other.membership) || has_skipped(other, one.membership)
 }
 
-/// Whether node `own_id` believes that it is the only voter, although it has since added others. Nothing commits without the
+/// Whether node `own_id` takes itself for the only voter, although it has since added others. Nothing commits without the
 /// only voter, so it cannot be merely behind. `own` must be the more recent summary.
 pub fn is_rolled_back_sole_voter(own_id: u64, own: &Lineage, peer: &Lineage) -> bool {
     let is_sole_voter = |node: &Lineage| node.voters.keys().eq([&own_id]);
@@ -33,6 +53,8 @@ pub struct Objection<'a> {
     pub objector: &'a Lineage,
     /// Whether the objector has this node's id at the URL that this node has left.
     pub knows_former_url: bool,
+    /// Whether the objector has this node's id at another URL than this node's.
+    pub is_replaced: bool,
     /// The voters that have recently objected, including this objector.
     pub objecting_voters: usize,
 }
@@ -40,7 +62,7 @@ pub struct Objection<'a> {
 impl Objection<'_> {
     /// Whether this node must fence itself. A single objector may be outdated, or may itself follow a copy.
     pub fn is_conclusive(&self) -> bool {
-        let is_outvoted = 2 * self.objecting_voters > self.own.voters.len();
+        let is_outvoted = 2 * self.objecting_voters > self.own.voters.len() || self.is_abandoned();
         match self.rejection {
             Rejection::Duplicate { has_leader, .. } => {
                 let is_superseded = !self.own.has_leader && self.objector.membership >= self.own.membership;
@@ -54,6 +76,16 @@ impl Objection<'_> {
             Rejection::Fenced | Rejection::Undecided => false,
         }
     }
+
+    /// Whether a working cluster has committed the moves of a majority of this node's voters, including this node. Those
+    /// machines can elect a leader, and the rest are too few to outvote them.
+    fn is_abandoned(&self) -> bool {
+        let has_moved = |(id, url): &(&u64, &String)| self.objector.voters.get(id).is_some_and(|now| now != *url);
+        self.is_replaced
+            && self.objector.has_leader
+            && self.objector.membership > self.own.membership
+            && 2 * self.own.voters.iter().filter(has_moved).count() > self.own.voters.len()
+    }
 }
 
 #[cfg(test)]
@@ -64,6 +96,7 @@ mod tests {
     fn lineage(term: u64, index: u64, membership: u64, voters: &[u64]) -> Lineage {
         Lineage {
             applied: EntryId { term, index },
+            leadership: None,
             last_index: index,
             membership,
             latest_membership: membership,
@@ -87,8 +120,8 @@ mod tests {
             (3, 200, 90, true),
         ] {
             let other = lineage(term, index, membership, &[]);
-            assert_eq!(have_diverged(&own, &other), expected, "{other:?}");
-            assert_eq!(have_diverged(&other, &own), expected, "{other:?}");
+            assert_eq!(differ_without_ids(&own, &other), expected, "{other:?}");
+            assert_eq!(differ_without_ids(&other, &own), expected, "{other:?}");
         }
     }
 
@@ -107,8 +140,14 @@ mod tests {
         let own = lineage(1, 30, 20, &[1, 5, 9]);
         let objector = lineage(9, 900, 800, &[1, 5, 9]);
         for rejection in [&Rejection::Diverged, &Rejection::Duplicate { url: String::new(), has_leader: true }] {
-            let one =
-                Objection { rejection, own: &own, objector: &objector, knows_former_url: false, objecting_voters: 1 };
+            let one = Objection {
+                rejection,
+                own: &own,
+                objector: &objector,
+                knows_former_url: false,
+                is_replaced: false,
+                objecting_voters: 1,
+            };
             assert!(!one.is_conclusive());
             assert!(Objection { objecting_voters: 2, ..one }.is_conclusive());
             assert!(Objection { knows_former_url: true, ..one }.is_conclusive());

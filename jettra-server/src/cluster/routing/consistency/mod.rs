@@ -26,7 +26,7 @@ use super::permission::check_permission;
 use crate::cluster::local::node::LocalNode;
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::raft::{Consensus, ServerState};
 
 /// How new an answer must be.
@@ -99,7 +99,8 @@ impl ReadBarrier {
         reach: Option<Reach<'_>>,
     ) -> Result<u64> {
         let consensus = self.local.consensus()?;
-        if let Some(min) = min_index.filter(|_| !planted::has(Bug::MinIndexEarly))
+        inject!(MinIndexEarly, min_index = None);
+        if let Some(min) = min_index
             && !consensus.wait_applied(min, call.left()).await
         {
             return Err(Error::timeout(format!(
@@ -109,8 +110,8 @@ impl ReadBarrier {
             .with("appliedIndex", consensus.applied_index()));
         }
 
+        inject!(ReadWithoutIndex, consistency = Consistency::Local { max_lag: None });
         let read_index = match consistency {
-            Consistency::Linearizable if planted::has(Bug::ReadWithoutIndex) => None,
             Consistency::Linearizable => Some(self.catch_up_within(call, &consensus, false, reach).await?),
             Consistency::Lease => Some(self.catch_up_within(call, &consensus, true, reach).await?),
             Consistency::Local { max_lag } => {
@@ -129,12 +130,8 @@ impl ReadBarrier {
         // The state can be ahead of the applied index, which is published after each batch.
         let state = consensus.state();
         let applied = consensus.applied_index().max(state.index_of(state.applied().rev));
-        debug_assert!(
-            min_index.is_none_or(|min| applied >= min)
-                || planted::has(Bug::MinIndexEarly)
-                || planted::has(Bug::ApplyTwice)
-        );
-        Ok(if planted::has(Bug::ReportAppliedIndex) { applied } else { applied.max(read_index.unwrap_or(0)) })
+        inject!(ReportAppliedIndex, read_index = None);
+        Ok(applied.max(read_index.unwrap_or(0)))
     }
 
     /// Makes sure that this node's state has been as new as the leader's once since it joined: before,

@@ -9,7 +9,7 @@ use std::time::Duration;
 use futures_util::FutureExt as _;
 
 use crate::cluster::routing::call::Call;
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::raft::{Consensus, Verdict};
 use crate::state::{Pin, ReadSet};
 
@@ -59,10 +59,9 @@ async fn wait_for_conflicts(consensus: &Consensus, call: &Call, index: u64, reac
             Verdict::Unaffected { time_ms } => {
                 // Responses report the cluster time of `index`, and tokens expire by it.
                 let state = consensus.state();
-                if !planted::has(Bug::ForgetSkippedTime) {
-                    state.record_second(state.rev_of(index), time_ms.max(newest.time_ms()) / 1000);
-                }
                 metrics::counter!("jettra_reads_ahead_of_apply_total").increment(1);
+                inject!(ForgetSkippedTime => return Some(()));
+                state.record_second(state.rev_of(index), time_ms.max(newest.time_ms()) / 1000);
                 return Some(());
             }
         };

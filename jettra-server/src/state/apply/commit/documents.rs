@@ -7,6 +7,7 @@ use crate::document::steps::Shape;
 use crate::document::{Value, ValueModel};
 use crate::error::Error;
 use crate::feature;
+use crate::planted::inject;
 use crate::state::apply::charge_read;
 use crate::state::command::Reads;
 use crate::state::model::{AnswerOrHalt, Envelope, id_text, named_at, system};
@@ -18,6 +19,7 @@ const MAX_REPORTED: usize = 16;
 const DIGEST_SCANS: u64 = 4;
 
 pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), AnswerOrHalt> {
+    inject!(SkipWhatWasRead => return Ok(()));
     let mut changed = Vec::new();
     let result = reads.iter().try_for_each(|read| {
         check_revisions(stage, read, &mut changed)?;

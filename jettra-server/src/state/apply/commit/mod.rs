@@ -17,7 +17,6 @@ mod phantoms;
 mod queries;
 
 pub(super) use self::changes::visit_changes_since;
-use crate::planted::{self, Bug};
 use crate::state::command::{Reads, Write};
 use crate::state::model::{Answer, AnswerOrHalt};
 use crate::state::stage::Stage;
@@ -29,12 +28,8 @@ pub(super) fn commit(
     reads: &[Reads],
     writes: &[Write],
 ) -> Result<Answer, AnswerOrHalt> {
-    if !planted::has(Bug::SkipWhatWasRead) {
-        documents::check(stage, since, reads)?;
-    }
-    if !planted::has(Bug::SkipRanges) {
-        phantoms::check(stage, since, reads)?;
-    }
+    documents::check(stage, since, reads)?;
+    phantoms::check(stage, since, reads)?;
     definitions::check(stage, reads)?;
 
     merge::write(stage, since, writes)?;

@@ -11,6 +11,7 @@ use super::{collection, has_changed};
 use crate::document::ValueModel;
 use crate::document::steps::Shape;
 use crate::feature;
+use crate::planted::inject;
 use crate::state::apply::charge_read;
 use crate::state::command::{Ranges, Reads};
 use crate::state::model::{AnswerOrHalt, Change, made_at};
@@ -18,6 +19,7 @@ use crate::state::stage::Stage;
 use crate::storage::keys::CollectionId;
 
 pub(super) fn check(stage: &Stage<'_>, since: u64, reads: &[Reads]) -> Result<(), AnswerOrHalt> {
+    inject!(SkipRanges => return Ok(()));
     for read in reads {
         no_new_arrays(stage, since, read)?;
         same_count(stage, read)?;
