@@ -3,19 +3,20 @@
 use std::path::Path;
 use std::process::Command;
 
+use futures_util::future::join_all;
 use serde_json::json;
 
-use crate::common::{Cluster, LIMIT, Node, eventually, member_config, run_to_end};
+use crate::common::{Cluster, LIMIT, Node, SECOND, eventually, member_config, run_to_end};
 
-fn copy_directory(from: &Path, to: &Path) {
+pub fn copy_directory(from: &Path, to: &Path) {
     assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
 }
 
-fn document(id: &str) -> String {
+pub fn document(id: &str) -> String {
     format!("/api/doc?db=shop&col=orders&id={id}&timeout=3")
 }
 
-async fn write(node: &Node, id: &str) {
+pub async fn write(node: &Node, id: &str) {
     eventually(LIMIT, "a write succeeds", async || node.try_put(&document(id), "{}").await?.success()).await;
 }
 
@@ -27,19 +28,26 @@ async fn responds_with(node: &Node, path: &str, text: &str) {
     .await;
 }
 
-async fn is_fenced(node: &Node) {
+pub async fn is_fenced(node: &Node) {
     responds_with(node, "/api/cluster/doctor", "is fenced").await;
     assert_eq!(node.get("/readyz").await.status, 503);
     let error = node.put(&document("staged"), "{}").await.error("unavailable");
     assert!(error.to_string().contains("jettra-server clone"), "{error}");
 }
 
-async fn is_unharmed(nodes: &[Node]) {
+pub async fn is_unharmed(nodes: &[Node]) {
     for node in nodes {
         write(node, "later").await;
         node.get(&document("kept")).await.ok();
         assert_eq!(node.get(&document("staged")).await.status, 404);
     }
+}
+
+/// An unstarted node in `root`, with another port and a copy of the directory of the stopped `original`.
+pub fn node_on_copy(root: &Path, original: &Node) -> Node {
+    let copy = Node::new(root, &original.id, member_config(&original.id, false));
+    copy_directory(&original.dir().join("data"), &copy.dir().join("data"));
+    copy
 }
 
 /// Unstarted nodes on copies of all directories, with only each other as `Peers`.
@@ -66,7 +74,7 @@ async fn a_copied_cluster_is_fenced_until_it_is_cloned() {
     cluster.nodes[0].put("/api/backup/schedule", json!({ "every": "1h", "continuous": true })).await.ok();
 
     let mut copies = copy_of(&mut cluster).await;
-    futures_util::future::join_all(copies.nodes.iter_mut().map(Node::start)).await;
+    join_all(copies.nodes.iter_mut().map(Node::start)).await;
     for copy in &copies.nodes {
         is_fenced(copy).await;
         for path in ["/api/cluster/doctor", "/api/cluster/events"] {
@@ -129,4 +137,101 @@ async fn a_rolled_back_founder_is_fenced_and_the_majority_continues() {
     is_fenced(founder).await;
     is_unharmed(others).await;
     responds_with(&others[0], "/api/cluster/doctor", "rolled-back state of the data directory of node1").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_history_of_a_reverted_majority_never_mixes_with_that_of_the_third_node() {
+    let mut cluster = Cluster::start(3).await;
+    write(&cluster.nodes[0], "kept").await;
+    cluster.settled().await;
+    cluster.nodes.iter_mut().for_each(Node::kill);
+    for node in &cluster.nodes[..2] {
+        copy_directory(&node.dir().join("data"), &node.dir().join("snapshot"));
+    }
+
+    join_all(cluster.nodes.iter_mut().map(Node::start)).await;
+    for _ in 0..60 {
+        write(&cluster.nodes[2], "staged").await;
+    }
+    cluster.nodes[2].stop_gracefully().await;
+    cluster.nodes.iter_mut().for_each(Node::kill);
+
+    let (third, reverted) = cluster.nodes.split_last_mut().unwrap();
+    for node in reverted.iter_mut() {
+        node.wipe();
+        std::fs::rename(node.dir().join("snapshot"), node.dir().join("data")).unwrap();
+    }
+    join_all(reverted.iter_mut().map(Node::start)).await;
+    for number in 0..20 {
+        if number == 10 {
+            third.start().await;
+        }
+        write(&reverted[0], &format!("new-{number}")).await;
+    }
+    is_fenced(third).await;
+
+    for position in 0..2 {
+        reverted[position].restart().await;
+        is_unharmed(reverted).await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cold_copies_do_not_displace_originals_that_start_one_by_one() {
+    let mut cluster = Cluster::start(3).await;
+    write(&cluster.nodes[0], "kept").await;
+    cluster.nodes.iter_mut().for_each(Node::kill);
+
+    let staging = tempfile::tempdir().unwrap();
+    let mut copies: Vec<Node> = cluster.nodes.iter().map(|node| node_on_copy(staging.path(), node)).collect();
+    let urls: Vec<String> = copies.iter().map(Node::url).collect();
+    copies.iter_mut().for_each(|copy| copy.configure("Peers", urls.clone()));
+
+    let start_originals = async {
+        for node in &mut cluster.nodes {
+            node.start().await;
+            tokio::time::sleep(5 * SECOND).await;
+        }
+    };
+    let use_copies = async {
+        join_all(copies.iter_mut().map(Node::start)).await;
+        copies[1].put(&document("staged"), "{}").await;
+    };
+    tokio::join!(start_originals, use_copies);
+
+    drop(copies);
+    cluster.settled().await;
+    is_unharmed(&cluster.nodes).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_old_machines_of_a_moved_majority_are_fenced_although_they_have_a_leader() {
+    let mut cluster = Cluster::start(3).await;
+    write(&cluster.nodes[0], "kept").await;
+    cluster.nodes[..2].iter_mut().for_each(Node::kill);
+
+    let new_machines = tempfile::tempdir().unwrap();
+    let moved: Vec<Node> = cluster.nodes[..2].iter().map(|node| node_on_copy(new_machines.path(), node)).collect();
+    let mut old: Vec<Node> = cluster.nodes.splice(..2, moved).collect();
+    let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
+    for node in &mut cluster.nodes {
+        node.configure("Peers", urls.clone());
+        node.restart().await;
+    }
+    for node in &cluster.nodes {
+        for url in &urls {
+            responds_with(node, "/api/query?db=_system&col=_clusternodes", url).await;
+        }
+    }
+    cluster.settled().await;
+
+    cluster.nodes.iter().for_each(Node::pause);
+    join_all(old.iter_mut().map(Node::start)).await;
+    write(&old[0], "staged").await;
+    cluster.nodes.iter().for_each(Node::resume);
+
+    for node in &old {
+        is_fenced(node).await;
+    }
+    is_unharmed(&cluster.nodes).await;
 }

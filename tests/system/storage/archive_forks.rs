@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::archive_recovery::{Site, insert};
 use super::continuous::{URL, archived};
-use crate::common::{Cluster, LIMIT, Node, eventually};
+use crate::common::{Cluster, LIMIT, Node, SECOND, eventually};
 
 /// A node on a copy of the data directory of `original`, which is stopped.
 pub fn copy_of(site: &Site, original: &Node, name: &str) -> Node {
@@ -134,4 +134,37 @@ async fn a_rolled_back_cluster_moves_to_one_timeline_and_the_abandoned_one_can_b
         if findings.contains("backup") { Err(findings) } else { Ok(()) }
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_fenced_copy_uploads_nothing() {
+    let site = Site::new().await;
+    let mut original = site.archiving_node().await;
+    original.configure("distributed", true);
+    original.stop_gracefully().await;
+
+    // The copy has a backlog, which it would upload at its start and at its stop.
+    original.set_env("AWS_ACCESS_KEY_ID", "unknown");
+    original.start().await;
+    insert(&original, 3).await;
+    original.kill();
+    let mut copy = copy_of(&site, &original, "copy");
+    copy.configure("distributed", true);
+    original.start().await;
+    let before = site.bucket.files();
+
+    copy.start().await;
+    eventually(LIMIT, "the copy is fenced", async || {
+        let findings = copy.try_get("/api/cluster/doctor").await?.body;
+        if findings.contains("is fenced") { Ok(()) } else { Err(findings) }
+    })
+    .await;
+    tokio::time::sleep(5 * SECOND).await;
+    copy.stop_gracefully().await;
+    assert_eq!(site.bucket.files(), before);
+
+    site.bucket.admit(&mut original);
+    original.restart().await;
+    archived(&original, insert(&original, 2).await).await;
+    assert_eq!(site.restore(&[URL]).await, Ok(5));
 }
