@@ -91,6 +91,8 @@ impl Run {
 async fn drive(world: &World, plan: Vec<Fault>, length: Duration) {
     let enter = |phase: &str| world.trace().record(None, "phase", phase);
     let injector = Injector::new(world, plan);
+    world.ledger().start();
+    tokio::task::spawn_local(safety::forbid_fences(world.clone()));
     form(world, &injector).await;
 
     // Safety must hold under any faults, so these need not leave a majority.
@@ -117,6 +119,10 @@ async fn drive(world: &World, plan: Vec<Fault>, length: Duration) {
     enter("safety checks");
     background.heal().await;
     liveness::with_stable_leader(world, 0, safety::check(world, history)).await;
+
+    enter("finale");
+    world.ledger().stop();
+    injector.start(Phase::Finale).finish().await;
 }
 
 async fn form(world: &World, injector: &Injector) {

@@ -42,3 +42,28 @@ fn a_hung_disk_is_reported() {
 fn a_leader_that_accepts_no_connections_is_replaced() {
     survives("lasting-inbound-firewall", 2, 2);
 }
+
+#[test]
+fn swapped_addresses_heal_with_their_names() {
+    survives("swapped-addresses", 1, 8);
+}
+
+#[test]
+fn a_neighbour_with_the_same_secret_fences_nobody() {
+    survives("neighbour-cluster", 1, 8);
+}
+
+#[test]
+fn a_reverted_majority_keeps_one_history() {
+    survives("reverted-majority", 2, 1);
+}
+
+#[test]
+fn cold_copies_displace_no_original() {
+    survives("cold-copies", 1, 1);
+}
+
+#[test]
+fn returned_machines_are_fenced() {
+    survives("returned-machines", 1, 1);
+}

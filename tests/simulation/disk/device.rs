@@ -138,6 +138,11 @@ impl Handle {
         &self.device.rng
     }
 
+    /// The machine, unless its history is not the cluster's.
+    pub fn member(&self) -> Option<&Hardware> {
+        Some(&self.device.hardware).filter(|hardware| !hardware.trace.is_diverged(hardware.id))
+    }
+
     /// Adds an event to the trace. Faults can be aimed at it.
     pub fn record(&self, kind: &'static str, detail: impl Display) {
         let hardware = &self.device.hardware;

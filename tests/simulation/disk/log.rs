@@ -23,7 +23,8 @@ impl WalBackend for Handle {
         let mut volume = self.update()?;
         volume.sync(dir)?;
         let file = log_file(&mut volume, inode);
-        file.sync(file.end());
+        let end = file.end();
+        sync_file(self, file, end);
         if let Some(vote) = file.durable.state.vote {
             self.record("vote-recovered", vote);
         }
@@ -55,10 +56,29 @@ struct OpenLog {
     open_chunk_bytes: u64,
 }
 
+impl OpenLog {
+    fn check_commit(&self, indexes: Range<u64>) {
+        let Some(member) = self.writer.handle.member() else { return };
+        let entries = self.content.entries.range(indexes).map(|(_, entry)| entry);
+        if let Err(violation) = member.ledger.check_commit(entries) {
+            member.trace.fail(violation.check, format!("{}: {}", member.name, violation.message));
+        }
+    }
+}
+
+/// Makes the first `end` records of `file` durable.
+fn sync_file(handle: &Handle, file: &mut LogFile, end: usize) {
+    file.sync(end);
+    if let (Some(member), Some(last)) = (handle.member(), file.durable.state.last) {
+        member.ledger.note_sync(&member.name, last);
+    }
+}
+
 impl Wal for OpenLog {
     fn write(&mut self, record: WalRecord) -> io::Result<()> {
         let handle = &self.writer.handle;
         let mut volume = handle.cached()?;
+        let committed_before = self.content.state.committed;
         self.content.apply(record.clone())?;
         self.open_chunk_bytes = (self.open_chunk_bytes + record.bytes() as u64) % self.max_chunk_bytes;
 
@@ -66,7 +86,8 @@ impl Wal for OpenLog {
             WalRecord::Vote(vote) => handle.record("vote", vote),
             WalRecord::Truncate(index) => handle.record("truncate", format_args!("from {index}")),
             WalRecord::Purge(id) => handle.record("purge", format_args!("up to {id}")),
-            WalRecord::Append(_) | WalRecord::Commit(_) => {}
+            WalRecord::Append(entry) => handle.member().into_iter().for_each(|member| member.ledger.note_append(entry)),
+            WalRecord::Commit(id) => self.check_commit(committed_before.map_or(0, |id| id.index + 1)..id.index + 1),
         }
         log_file(&mut volume, self.writer.inode).push(record);
         Ok(())
@@ -146,7 +167,7 @@ impl Writer {
         }
 
         let mut volume = self.handle.allocate().map_err(|error| self.failure.get_or_init(|| error))?;
-        log_file(&mut volume, self.inode).sync(end);
+        sync_file(&self.handle, log_file(&mut volume, self.inode), end);
         Ok(())
     }
 }

@@ -130,6 +130,11 @@ impl Disk {
         state.volume = image.0.clone();
     }
 
+    /// Corrupts the log of a stopped node in a way that no checksum finds, as faulty memory would.
+    pub fn alter_commands(&self, from: &str, to: &str) {
+        self.0.state.lock().volume.alter_commands(from, to);
+    }
+
     /// Erases the disk.
     pub fn wipe(&self) {
         self.restore(&Image(Volume::default()));

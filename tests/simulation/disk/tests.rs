@@ -13,12 +13,15 @@ use openraft::EntryPayload;
 use tokio::sync::oneshot;
 
 use super::{Disk, Mount};
-use crate::world::{Hardware, Rng, Time, Trace};
+use crate::world::{Hardware, Ledger, Rng, Time, Trace};
 
 fn new_disk(seed: u64) -> Disk {
     let time = Time::default();
     let trace = Trace::new(time.clone());
-    Disk::new(Hardware { id: 0, name: "n1".to_owned(), rng: Rng::new(seed), time, trace }, 1..=3)
+    Disk::new(
+        Hardware { id: 0, name: "n1".to_owned(), rng: Rng::new(seed), time, trace, ledger: Ledger::default() },
+        1..=3,
+    )
 }
 
 fn open_log(mount: &Mount) -> Box<dyn Wal> {

@@ -6,6 +6,7 @@ use std::path::Path;
 use std::sync::Arc;
 
 use jettra_server::environment::MemoryEngine;
+use openraft::EntryPayload;
 
 use super::records::LogFile;
 use crate::world::Rng;
@@ -120,6 +121,18 @@ impl Volume {
         for node in &mut self.nodes {
             if let Node::Log(log) = node {
                 log.lose_tail(rng);
+            }
+        }
+    }
+
+    /// Replaces `from` by `to` in the synced commands of all logs.
+    pub fn alter_commands(&mut self, from: &str, to: &str) {
+        for node in &mut self.nodes {
+            let Node::Log(log) = node else { continue };
+            for entry in log.durable.entries.values_mut() {
+                if let EntryPayload::Normal(command) = &mut entry.payload {
+                    command.0 = String::from_utf8_lossy(&command.0).replace(from, to).into();
+                }
             }
         }
     }

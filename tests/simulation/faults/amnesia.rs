@@ -92,26 +92,18 @@ pub async fn rolled_back_founder(cx: &Injection) -> Option<()> {
 /// Copies of `originals` start on new machines, with only each other as `Peers`, and receive writes.
 pub async fn copied(cx: &Injection, originals: &[Machine]) -> Option<()> {
     let _membership = cx.claim(Resource::Membership)?;
-    let copies: Vec<Machine> = originals.iter().map(|_| cx.world.add_machine()).collect();
+    let copies: Vec<Machine> = originals.iter().map(|original| cx.world.add_copy(original)).collect();
     let urls: Vec<String> = copies.iter().map(Machine::url).collect();
 
     let starts = copies.iter().zip(originals).map(async |(copy, original)| {
-        copy.disk().restore(&original.disk().image());
-        cx.world.trace().set_diverged(copy.id(), true);
-        copy.retire();
-
         // Another fault may take the original down. Its copy is then a moved member, unless it finds copies in its `Peers`.
         sleep(POLL_INTERVAL).await;
         if !responds_with(cx, original, "/livez", "").await {
             sleep(REQUEST_TIMEOUT).await;
         }
 
-        copy.set("NodeID", original.node_id());
         copy.set("Peers", urls.clone());
-        copy.set("distributed", true);
-        copy.set_feature_level(original.feature_level());
-        copy.start().await;
-        copy.retire();
+        copy.start_outside().await;
     });
     join_all(starts).await;
     cx.announce(format!("{} as {}", names(originals), names(&copies)));

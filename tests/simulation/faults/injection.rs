@@ -1,6 +1,6 @@
 //! The context in which one fault is injected.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::rc::Rc;
@@ -19,6 +19,8 @@ use crate::world::{Machine, MachineId, Rng, World};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Resource {
     Membership,
+    /// The second cluster.
+    Neighbour,
     Process(MachineId),
     Disk(MachineId),
     Clock(MachineId),
@@ -30,6 +32,7 @@ pub struct Shared {
     claims: RefCell<BTreeMap<Resource, Arc<Mutex<()>>>>,
     /// The disk of `n1` from before the cluster had formed completely.
     pub founder_image: RefCell<Option<Image>>,
+    pub has_large_writes: Cell<bool>,
 }
 
 pub struct Injection {

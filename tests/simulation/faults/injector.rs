@@ -11,7 +11,7 @@ use tokio_util::sync::CancellationToken;
 use super::injection::{Injection, Resource, Shared};
 use super::kinds::{Effect, Phase};
 use super::plan::{Fault, Target};
-use super::{amnesia, clocks, disks, links, processes};
+use super::{amnesia, clocks, disks, finale, links, loads, names, processes};
 use crate::liveness::{Condition, MAX_RECOVERY};
 use crate::operator;
 use crate::world::{Machine, MachineId, Rng, World};
@@ -199,6 +199,16 @@ async fn inject(injection: Injection) {
         Effect::RolledBackFounder => amnesia::rolled_back_founder(cx).await,
         Effect::CopiedNode => amnesia::copied(cx, std::slice::from_ref(&cx.victim)).await,
         Effect::CopiedCluster => amnesia::copied(cx, &cx.world.members()).await,
+        Effect::ZoneOutage => processes::zone_outage(cx).await,
+        Effect::BlockedLink => links::blocked_link(cx).await,
+        Effect::SwappedAddresses => names::swapped_addresses(cx).await,
+        Effect::NeighbourCluster => names::neighbour_cluster(cx).await,
+        Effect::LargeWrites => loads::large_writes(cx).await,
+        Effect::RevertedMajority => finale::directories::reverted_majority(cx).await,
+        Effect::ColdCopies => finale::directories::cold_copies(cx).await,
+        Effect::ReturnedMachines => finale::directories::returned_machines(cx).await,
+        Effect::LostZone => finale::autopilot::lost_zone(cx).await,
+        Effect::UnreachedVoter => finale::autopilot::unreached_voter(cx).await,
         Effect::Operator(action) => operate(cx, action).await,
     };
 

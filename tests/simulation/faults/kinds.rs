@@ -11,6 +11,7 @@ pub enum Effect {
     Kill,
     PowerLoss,
     ClusterPowerLoss,
+    ZoneOutage,
     RestartedVoters,
     Freeze,
     Starvation,
@@ -26,6 +27,7 @@ pub enum Effect {
     Isolation,
     Split,
     BrokenLink,
+    BlockedLink,
     OneWayLoss,
     InboundFirewall,
     OutboundFirewall,
@@ -33,18 +35,27 @@ pub enum Effect {
     SlowLink,
     DistantNode,
     Reset,
+    SwappedAddresses,
+    NeighbourCluster,
+    LargeWrites,
     Emptied,
     RolledBack,
     RolledBackFounder,
     CopiedNode,
     CopiedCluster,
+    RevertedMajority,
+    ColdCopies,
+    ReturnedMachines,
+    LostZone,
+    UnreachedVoter,
     Operator(Action),
 }
 
 impl Effect {
     /// Whether the effect needs no members, and so can hit a cluster that is still forming.
     pub fn suits_formation(self) -> bool {
-        !matches!(self, Effect::ClockJump | Effect::Emptied | Effect::RolledBack | Effect::Operator(_))
+        use Effect::{ClockJump, Emptied, LargeWrites, NeighbourCluster, Operator, RolledBack};
+        !matches!(self, ClockJump | Emptied | RolledBack | NeighbourCluster | LargeWrites | Operator(_))
     }
 }
 
@@ -59,6 +70,8 @@ pub enum Phase {
     Transient,
     /// On a minority, while liveness is checked. The victim is then in this condition.
     Lasting(Condition),
+    /// Alone, after the history was checked.
+    Finale,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -82,6 +95,10 @@ const fn lasting(name: &'static str, effect: Effect, condition: Condition) -> Ki
     Kind { name, effect, phase: Phase::Lasting(condition), weight: 1 }
 }
 
+const fn finale(name: &'static str, effect: Effect) -> Kind {
+    Kind { name, effect, phase: Phase::Finale, weight: 1 }
+}
+
 /// All kinds except the operator's actions.
 const FAULTS: &[Kind] = &[
     background("busy-host", Effect::BusyHost),
@@ -90,6 +107,7 @@ const FAULTS: &[Kind] = &[
     transient("kill", Effect::Kill, 8),
     transient("power-loss", Effect::PowerLoss, 8),
     transient("cluster-power-loss", Effect::ClusterPowerLoss, 2),
+    transient("zone-outage", Effect::ZoneOutage, 2),
     transient("restarted-voters", Effect::RestartedVoters, 2),
     transient("freeze", Effect::Freeze, 5),
     transient("starvation", Effect::Starvation, 4),
@@ -103,12 +121,16 @@ const FAULTS: &[Kind] = &[
     transient("isolation", Effect::Isolation, 5),
     transient("split", Effect::Split, 3),
     transient("broken-link", Effect::BrokenLink, 4),
+    transient("blocked-link", Effect::BlockedLink, 2),
     transient("one-way-loss", Effect::OneWayLoss, 4),
     transient("inbound-firewall", Effect::InboundFirewall, 3),
     transient("outbound-firewall", Effect::OutboundFirewall, 3),
     transient("slow-connect", Effect::SlowConnect, 3),
     transient("slow-link", Effect::SlowLink, 4),
     transient("reset", Effect::Reset, 5),
+    transient("swapped-addresses", Effect::SwappedAddresses, 3),
+    transient("neighbour-cluster", Effect::NeighbourCluster, 1),
+    transient("large-writes", Effect::LargeWrites, 4),
     transient("emptied", Effect::Emptied, 3),
     transient("rolled-back", Effect::RolledBack, 5),
     lasting("lasting-kill", Effect::Kill, Condition::Broken),
@@ -127,6 +149,11 @@ const FAULTS: &[Kind] = &[
     lasting("rolled-back-founder", Effect::RolledBackFounder, Condition::Impaired),
     lasting("copied-node", Effect::CopiedNode, Condition::Sound),
     lasting("copied-cluster", Effect::CopiedCluster, Condition::Sound),
+    finale("reverted-majority", Effect::RevertedMajority),
+    finale("cold-copies", Effect::ColdCopies),
+    finale("returned-machines", Effect::ReturnedMachines),
+    finale("lost-zone", Effect::LostZone),
+    finale("unreached-voter", Effect::UnreachedVoter),
 ];
 
 /// The kinds from which seeds may draw. Its text is a list of names and of `all`, `operator` and `none`.

@@ -21,7 +21,7 @@ impl Drop for LinkGuard {
     }
 }
 
-fn impair(cx: &Injection, sources: &[Machine], targets: &[Machine], fault: LinkFault) -> LinkGuard {
+pub fn impair(cx: &Injection, sources: &[Machine], targets: &[Machine], fault: LinkFault) -> LinkGuard {
     let network = cx.world.network().clone();
     let mut faults = Vec::new();
     for source in sources {
@@ -77,7 +77,12 @@ pub async fn outbound_firewall(cx: &Injection) -> Option<()> {
     hold(cx, from_ref(&cx.victim), &cx.others()?, draw_firewall_rule(cx)).await
 }
 
-fn draw_firewall_rule(cx: &Injection) -> LinkFault {
+/// The victim cannot open connections to one other node.
+pub async fn blocked_link(cx: &Injection) -> Option<()> {
+    hold(cx, from_ref(&cx.victim), from_ref(cx.peer.as_ref()?), draw_firewall_rule(cx)).await
+}
+
+pub fn draw_firewall_rule(cx: &Injection) -> LinkFault {
     *cx.rng.pick(&[LinkFault::DropOpened, LinkFault::RejectOpened])
 }
 

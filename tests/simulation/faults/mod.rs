@@ -6,10 +6,13 @@
 mod amnesia;
 mod clocks;
 mod disks;
+mod finale;
 mod injection;
 mod injector;
 mod kinds;
 mod links;
+mod loads;
+mod names;
 pub mod plan;
 mod processes;
 

@@ -7,7 +7,8 @@ use super::kinds::{Kind, Phase};
 use crate::world::Rng;
 
 /// Events of the trace after which a node is most vulnerable.
-const MOMENTS: [&str; 11] = [
+const MOMENTS: [&str; 12] = [
+    "large-write",
     "burst",
     "burst",
     "vote",
@@ -90,6 +91,11 @@ pub fn draw(rng: &Rng, kinds: &[Kind], length: Duration) -> Vec<Fault> {
             let kind = Kind { phase: Phase::Formation, ..*rng.pick(&early) };
             add(kind, *rng.pick(&FORMATION_TARGETS), rng.millis(0..=1500), Some(draw_duration(rng)));
         }
+    }
+
+    let finales: Vec<Kind> = kinds.iter().copied().filter(|kind| kind.phase == Phase::Finale).collect();
+    if !finales.is_empty() {
+        add(*rng.pick(&finales), Target::Any, Duration::ZERO, None);
     }
     plan
 }

@@ -25,8 +25,21 @@ pub async fn power_loss(cx: &Injection) -> Option<()> {
 
 /// All machines lose power in the same tick. They return one by one, so any majority may elect the next leader.
 pub async fn cluster_power_loss(cx: &Injection) -> Option<()> {
+    lose_power_together(cx, cx.world.members()).await
+}
+
+/// The machines in the victim's zone lose power.
+pub async fn zone_outage(cx: &Injection) -> Option<()> {
+    lose_power_together(cx, members_in(cx, &cx.victim.zone()?)).await
+}
+
+pub fn members_in(cx: &Injection, zone: &str) -> Vec<Machine> {
+    cx.world.members().into_iter().filter(|machine| machine.zone().as_deref() == Some(zone)).collect()
+}
+
+async fn lose_power_together(cx: &Injection, machines: Vec<Machine>) -> Option<()> {
     let claim = |machine: Machine| Some((cx.claim_process(&machine)?, machine));
-    let (_processes, mut machines): (Vec<_>, Vec<_>) = cx.world.members().into_iter().filter_map(claim).unzip();
+    let (_processes, mut machines): (Vec<_>, Vec<_>) = machines.into_iter().filter_map(claim).unzip();
     if machines.is_empty() {
         return None;
     }

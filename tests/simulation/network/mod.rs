@@ -15,6 +15,7 @@ mod stack;
 mod tests;
 mod topology;
 
+use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -88,6 +89,17 @@ impl SimNetwork {
     /// Resets all connections between two hosts.
     pub fn reset(&self, first: &str, second: &str) {
         self.0.lock().reset(first, second);
+    }
+
+    pub fn address(&self, host: &str) -> IpAddr {
+        let topology = &mut self.0.lock().topology;
+        let host = topology.host(host);
+        topology.address(host)
+    }
+
+    /// Gives each of the `hosts` the address of the next one. Their names follow, unless a [`LinkFault::StaleName`] lasts.
+    pub fn rotate_addresses(&self, hosts: &[&str]) {
+        self.0.lock().topology.rotate_addresses(hosts);
     }
 
     /// Gives `host` a new address, to which its name then resolves. The old address is silent.

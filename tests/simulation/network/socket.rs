@@ -25,10 +25,10 @@ impl Network for Interface {
         Box::pin(async move {
             let target =
                 self.stack.lock().topology.resolve(name).ok_or_else(|| io::Error::other("unknown host name"))?;
-            let address = self.stack.lock().topology.address(target);
-            let delay = self.stack.lock().topology.link(self.host, target).lookup_delay;
-            if !delay.is_zero() {
-                tokio::time::sleep(delay).await;
+            let link = self.stack.lock().topology.link(self.host, target);
+            let address = link.stale_address.unwrap_or_else(|| self.stack.lock().topology.address(target));
+            if !link.lookup_delay.is_zero() {
+                tokio::time::sleep(link.lookup_delay).await;
             }
             Ok(vec![address])
         })

@@ -24,6 +24,8 @@ pub enum LinkFault {
     SlowSetup(Duration),
     /// The first host's lookups of the second are slow.
     SlowLookup(Duration),
+    /// The first host's lookups of the second return this address.
+    StaleName(IpAddr),
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,6 +47,7 @@ pub struct Link {
     pub extra_latency: Duration,
     pub setup_delay: Duration,
     pub lookup_delay: Duration,
+    pub stale_address: Option<IpAddr>,
 }
 
 #[derive(Debug)]
@@ -117,6 +120,18 @@ impl Topology {
         self.hosts[host].address = self.allocate_address(host);
     }
 
+    /// Gives each of the `hosts` the address of the next one.
+    pub fn rotate_addresses(&mut self, hosts: &[&str]) {
+        let hosts: Vec<HostId> = hosts.iter().map(|name| self.host(name)).collect();
+        let mut addresses: Vec<IpAddr> = hosts.iter().map(|host| self.address(*host)).collect();
+        addresses.rotate_left(1);
+
+        for (host, address) in hosts.into_iter().zip(addresses) {
+            self.hosts[host].address = address;
+            self.owners.insert(address, host);
+        }
+    }
+
     pub fn set_power(&mut self, host: &str, is_on: bool) {
         let host = self.host(host);
         self.hosts[host].is_on = is_on;
@@ -161,7 +176,8 @@ impl Topology {
                 LinkFault::Partition => link.loses = [true; 2],
                 LinkFault::OneWay => link.loses[usize::from(is_backward)] = true,
                 LinkFault::Latency(delay) => link.extra_latency += delay,
-                _ if is_backward => {}
+                _ if !is_forward => {}
+                LinkFault::StaleName(address) => link.stale_address = Some(address),
                 LinkFault::DropOpened => link.loses = [true; 2],
                 LinkFault::RejectOpened => link.rejects = true,
                 LinkFault::SlowSetup(delay) => link.setup_delay += delay,

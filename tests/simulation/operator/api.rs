@@ -1,5 +1,6 @@
 //! The operator's requests. Any of them may fail or get no response.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
@@ -31,7 +32,8 @@ pub struct Member {
 
 impl Member {
     pub fn machine(&self, world: &World) -> Machine {
-        world.machines().into_iter().find(|machine| machine.node_id() == self.id).expect("each member has a machine")
+        let namesakes = world.machines().into_iter().filter(|machine| machine.node_id() == self.id);
+        namesakes.min_by_key(Machine::is_retired).expect("each member has a machine")
     }
 }
 
@@ -97,4 +99,16 @@ pub async fn voters(world: &World) -> Option<Vec<Machine>> {
 pub async fn is_removed(world: &World, machine: &Machine) -> bool {
     let Some(leader) = leader(world).await else { return false };
     members(world, &leader).await.is_some_and(|members| members.iter().all(|member| member.id != machine.node_id()))
+}
+
+/// The zones without which the voters would still be a majority.
+pub async fn tolerated_zones(world: &World) -> Option<Vec<String>> {
+    let voters = voters(world).await?;
+    let is_tolerated = |zone: &String| {
+        let survivors = voters.iter().filter(|voter| voter.zone().as_ref() != Some(zone));
+        2 * survivors.count() > voters.len()
+    };
+
+    let zones: BTreeSet<String> = world.members().iter().filter_map(Machine::zone).collect();
+    Some(zones.into_iter().filter(is_tolerated).collect())
 }

@@ -10,6 +10,7 @@ use super::settling::settle;
 use crate::world::World;
 
 const LIMIT: Duration = Duration::from_secs(30);
+const ZONES: [&str; 3] = ["a", "b", "c"];
 
 /// Draws the placement of each member, and the periods. The cluster must be healthy.
 pub async fn enable_autopilot(world: &World) {
@@ -19,8 +20,11 @@ pub async fn enable_autopilot(world: &World) {
         add_spare(world).await;
     }
 
-    for machine in world.members() {
-        let zone = rng.pick(&["a", "b", "c"]);
+    // Zones are usually spread evenly, and then any one of them may fail.
+    let is_spread = rng.percent(70);
+    for (position, machine) in world.members().iter().enumerate() {
+        let zone = if is_spread { ZONES[position % ZONES.len()] } else { rng.pick(&ZONES) };
+        machine.set_zone(zone);
         set(world, "placement", json!({ "node": machine.node_id(), "zone": zone, "priority": rng.below(3) })).await;
     }
 
@@ -34,6 +38,22 @@ pub async fn enable_autopilot(world: &World) {
     set(world, "autopilot", policy).await;
 }
 
+/// Ends the replacement of voters, if it was enabled.
+pub async fn disable_autopilot(world: &World) {
+    if world.settings().autopilot {
+        set(world, "autopilot", json!({ "voters": 0 })).await;
+    }
+}
+
+pub async fn enable_rebalancing(world: &World) {
+    let url = format!("{}/api/cluster/settings", world.members()[0].url());
+    let attempt = async || {
+        let request = world.http().request("PUT", &url).json(&json!({ "autopilotRebalance": 1 })).timeout(LIMIT / 10);
+        request.send().await.ok().filter(|response| response.status == 200)
+    };
+    world.until("rebalancing is enabled", LIMIT, attempt).await;
+}
+
 async fn add_spare(world: &World) {
     let spare = world.add_machine();
     spare.set("Voter", false);
@@ -43,7 +63,8 @@ async fn add_spare(world: &World) {
     set(world, "placement", json!({ "node": spare.node_id(), "spare": true })).await;
 }
 
-async fn set(world: &World, call: &str, body: Value) {
+/// Repeats `call` until it succeeds.
+pub async fn set(world: &World, call: &str, body: Value) {
     let via = &world.members()[0];
     world.until(call, LIMIT, async || change(world, via, call, body.clone()).await.then_some(())).await;
 }

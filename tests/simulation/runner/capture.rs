@@ -18,9 +18,17 @@ use crate::world::{MachineId, Trace, machine_name};
 const LEADER_MESSAGE: &str = "this node is the leader";
 const LEADER_TARGET: &str = "jettra_server::cluster::tasks::roles";
 
+/// A node logs this, from this module, when it fences itself.
+const FENCE_MESSAGE: &str = "serves no data";
+const FENCE_TARGET: &str = "jettra_server::cluster::local::split_brain";
+
 /// Faults and checks depend on the messages of these modules, so they are always captured.
-const OBSERVED_TARGETS: [&str; 3] =
-    [LEADER_TARGET, "jettra_server::cluster::tasks::digests", "jettra_server::raft::consensus::elections"];
+const OBSERVED_TARGETS: [&str; 4] = [
+    LEADER_TARGET,
+    FENCE_TARGET,
+    "jettra_server::cluster::tasks::digests",
+    "jettra_server::raft::consensus::elections",
+];
 
 thread_local! {
     static TRACE: OnceCell<Trace> = const { OnceCell::new() };
@@ -87,6 +95,9 @@ impl<S: tracing::Subscriber> Layer<S> for TraceLayer {
 
         match line.strip_prefix(LEADER_MESSAGE).filter(|_| event.metadata().target() == LEADER_TARGET) {
             Some(term) => trace.record(MACHINE.get(), "election", term.trim()),
+            None if event.metadata().target() == FENCE_TARGET && line.contains(FENCE_MESSAGE) => {
+                trace.record(MACHINE.get(), "fence", line.trim_end());
+            }
             None => trace.note(MACHINE.get(), event.metadata().level().as_str(), line.trim_end()),
         }
     }

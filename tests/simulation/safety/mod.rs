@@ -10,10 +10,16 @@ use crate::clients::{History, indexes};
 use crate::workload::checks::{self, Verdict};
 use crate::workload::clients::Desk;
 use crate::workload::ending::Final;
-use crate::world::World;
+use crate::world::{World, machine_name};
 
 /// How long a healthy cluster may take to finish its background work.
 const BACKGROUND_LIMIT: Duration = Duration::from_secs(30);
+
+/// Fails the run as soon as an intact member fences itself. The events of copied and rolled-back nodes are hidden.
+pub async fn forbid_fences(world: World) {
+    let machine = world.trace().next("fence").await.map(machine_name).unwrap_or_default();
+    world.fail("no intact original is fenced", format!("{machine} has fenced itself"));
+}
 
 /// Checks the history and the final state of every node. All nodes must be ready.
 pub async fn check(world: &World, history: History) {

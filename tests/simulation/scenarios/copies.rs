@@ -3,14 +3,14 @@
 use serde_json::json;
 use tokio::time::sleep;
 
-use super::harness::{Cluster, LIMIT, Node, SECOND, Writers, eventually, simulate};
+use super::harness::{Cluster, LIMIT, Node, SECOND, Writers, eventually, send, simulate};
 use crate::network::LinkFault;
 
 /// The id of the document that only copies receive.
 const STAGED: &str = "staged";
 
 /// Unstarted nodes on snapshots of the nodes at `positions`, with only each other as `Peers`.
-fn copy_of(original: &Cluster, positions: &[usize]) -> Cluster {
+pub fn copy_of(original: &Cluster, positions: &[usize]) -> Cluster {
     let mut copies = Cluster::unstarted(&original.world, 0, json!({}));
     for node in positions.iter().map(|position| &original.nodes[*position]) {
         let copy = copies.add(&node.id, json!({}));
@@ -22,7 +22,7 @@ fn copy_of(original: &Cluster, positions: &[usize]) -> Cluster {
 }
 
 /// Runs `copies` without contact to `original` until they have registered their own URLs and written.
-async fn diverge(original: &Cluster, copies: &Cluster) {
+pub async fn diverge(original: &Cluster, copies: &Cluster) {
     for copy in &copies.nodes {
         for node in &original.nodes {
             original.world.network().inject(copy.machine.name(), node.machine.name(), LinkFault::Partition);
@@ -193,6 +193,25 @@ fn a_copy_whose_original_is_gone_becomes_the_member_and_stays_it() {
 
         former.start().await;
         is_fenced(&former).await;
+        is_unharmed(&cluster, Writers::start(&cluster)).await;
+    });
+}
+
+#[test]
+fn with_manual_moves_a_member_waits_until_an_operator_registers_its_new_url() {
+    simulate(async |world| {
+        let cluster = Cluster::start(&world, 3).await;
+        let [leader, _, mover] = &cluster.nodes[..] else { unreachable!() };
+        send(leader.request("PUT", "/api/cluster/settings").json(&json!({ "manualMoves": 1 }))).await.unwrap().ok();
+        mover.catch_up().await;
+
+        mover.move_port();
+        mover.restart().await;
+        sleep(25 * SECOND).await;
+        assert_eq!(mover.get("/readyz").await.status, 503);
+        responds_with(leader, "/api/cluster/doctor", &format!("cluster register {}", mover.url())).await;
+
+        leader.change_membership("register", mover).await;
         is_unharmed(&cluster, Writers::start(&cluster)).await;
     });
 }

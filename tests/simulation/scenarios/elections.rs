@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tokio::time::sleep;
 
-use super::harness::{Cluster, LIMIT, SECOND, eventually, simulate};
+use super::harness::{Cluster, LIMIT, Node, SECOND, eventually, simulate};
 use crate::network::LinkFault;
 use crate::world::World;
 
@@ -95,4 +96,43 @@ fn the_doctor_names_the_setting_that_a_slow_disk_needs() {
         })
         .await;
     });
+}
+
+#[test]
+fn a_stall_of_all_followers_for_less_than_the_timeout_causes_no_election() {
+    simulate(async |world| {
+        let cluster = Cluster::start(&world, 3).await;
+        let term = async || cluster.nodes[0].get("/api/cluster").await.ok()["term"].take();
+        let before = term().await;
+
+        for _ in 0..3 {
+            cluster.nodes[1..].iter().for_each(Node::pause);
+            sleep(2 * SECOND).await;
+            cluster.nodes[1..].iter().for_each(Node::resume);
+            sleep(6 * SECOND).await;
+            assert_eq!(term().await, before);
+        }
+    });
+}
+
+/// Each delay ends the leader when another entry of the demotion has reached only the demoted node.
+#[test]
+fn a_replica_does_not_keep_leading_after_an_interrupted_demotion() {
+    for delay_ms in [280, 480, 680, 880] {
+        simulate(async move |world| {
+            let cluster = Cluster::start(&world, 4).await;
+            let [leader, demoted, ..] = &cluster.nodes[..] else { unreachable!() };
+            cluster.impair(&[0], &[1], LinkFault::Latency(Duration::from_millis(60)));
+            cluster.impair(&[0], &[2, 3], LinkFault::Latency(Duration::from_millis(100)));
+
+            let demotion = leader.try_post("/api/cluster/demote", json!({ "node": demoted.id }));
+            tokio::time::timeout(Duration::from_millis(delay_ms), demotion).await.ok();
+            leader.kill().await;
+            sleep(15 * SECOND).await;
+
+            let view = demoted.get("/api/cluster").await.ok();
+            let leading = view["nodes"].as_array().unwrap().iter().find(|member| member["role"] == "LEADER");
+            assert_eq!(leading.map(|member| &member["voter"]), Some(&json!(true)), "{view}");
+        });
+    }
 }

@@ -1,5 +1,6 @@
 //! The parts of the world that a machine's devices use.
 
+use super::ledger::Ledger;
 use super::rng::Rng;
 use super::time::Time;
 use super::trace::{MachineId, Trace};
@@ -11,4 +12,5 @@ pub struct Hardware {
     pub rng: Rng,
     pub time: Time,
     pub trace: Trace,
+    pub ledger: Ledger,
 }

@@ -81,6 +81,7 @@ struct Shared {
     excuses: RefCell<Vec<&'static str>>,
     restart_at: Cell<Option<Duration>>,
     is_retired: Cell<bool>,
+    zone: RefCell<Option<String>>,
 }
 
 impl Machine {
@@ -104,6 +105,7 @@ impl Machine {
             excuses: RefCell::default(),
             restart_at: Cell::default(),
             is_retired: Cell::default(),
+            zone: RefCell::default(),
         }));
         machine.set_port(8080);
         machine
@@ -128,6 +130,15 @@ impl Machine {
 
     pub fn disk(&self) -> &Disk {
         &self.0.disk
+    }
+
+    /// The machines of a zone fail together.
+    pub fn zone(&self) -> Option<String> {
+        self.0.zone.borrow().clone()
+    }
+
+    pub fn set_zone(&self, zone: &str) {
+        self.0.zone.replace(Some(zone.to_owned()));
     }
 
     /// The configuration of the next start.
@@ -184,7 +195,12 @@ impl Machine {
 
     /// Starts the node unless it runs. Does not wait until it is ready.
     pub async fn start(&self) {
-        self.0.is_retired.set(false);
+        self.enlist();
+        self.send(Command::Start).await;
+    }
+
+    /// Like [`Machine::start`], but a retired machine stays outside the cluster.
+    pub async fn start_outside(&self) {
         self.send(Command::Start).await;
     }
 
@@ -229,6 +245,11 @@ impl Machine {
     /// Marks the machine as outside the cluster: faults, clients and checks skip it.
     pub fn retire(&self) {
         self.0.is_retired.set(true);
+    }
+
+    /// The opposite of [`Machine::retire`].
+    pub fn enlist(&self) {
+        self.0.is_retired.set(false);
     }
 
     pub fn is_retired(&self) -> bool {

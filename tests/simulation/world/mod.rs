@@ -4,6 +4,7 @@
 //! through a [`World`].
 
 mod hardware;
+mod ledger;
 mod machine;
 mod process;
 mod rng;
@@ -19,6 +20,7 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 
 pub use self::hardware::Hardware;
+pub use self::ledger::Ledger;
 pub use self::machine::{Exit, FreezeGuard, Machine};
 pub use self::process::Process;
 pub use self::rng::Rng;
@@ -42,6 +44,7 @@ struct Shared {
     rng: Rng,
     time: Time,
     trace: Trace,
+    ledger: Ledger,
     settings: Settings,
     network: SimNetwork,
     http: HttpClient,
@@ -61,7 +64,9 @@ impl World {
         let authorization = RefCell::new(password_authorization());
 
         let machines = RefCell::default();
-        let world = World(Rc::new(Shared { rng, time, trace, settings, network, http, authorization, machines }));
+        let ledger = Ledger::default();
+        let world =
+            World(Rc::new(Shared { rng, time, trace, ledger, settings, network, http, authorization, machines }));
         for _ in 0..world.settings().nodes {
             world.add_machine();
         }
@@ -83,6 +88,10 @@ impl World {
 
     pub fn trace(&self) -> &Trace {
         &self.0.trace
+    }
+
+    pub fn ledger(&self) -> &Ledger {
+        &self.0.ledger
     }
 
     pub fn settings(&self) -> &Settings {
@@ -134,12 +143,36 @@ impl World {
     pub fn add_machine(&self) -> Machine {
         let id = self.machine_count();
         let name = machine_name(id);
-        let hardware =
-            Hardware { id, rng: self.rng(&name), name, time: self.time().clone(), trace: self.trace().clone() };
+        let hardware = Hardware {
+            id,
+            rng: self.rng(&name),
+            name,
+            time: self.time().clone(),
+            trace: self.trace().clone(),
+            ledger: self.ledger().clone(),
+        };
 
         let machine = Machine::new(hardware, self.network().clone(), self.settings());
         self.0.machines.borrow_mut().push(machine.clone());
         machine
+    }
+
+    /// Adds a machine that is not part of the cluster, and hides its events from the checks.
+    pub fn add_outsider(&self) -> Machine {
+        let machine = self.add_machine();
+        machine.retire();
+        self.trace().set_diverged(machine.id(), true);
+        machine
+    }
+
+    /// Adds an outsider with the name and a snapshot of the disk of `original`.
+    pub fn add_copy(&self, original: &Machine) -> Machine {
+        let copy = self.add_outsider();
+        copy.disk().restore(&original.disk().image());
+        copy.set("NodeID", original.node_id());
+        copy.set("distributed", true);
+        copy.set_feature_level(original.feature_level());
+        copy
     }
 
     /// Ends the run after this tick, as a violation of `check`.

@@ -116,8 +116,12 @@ impl Trace {
         }
     }
 
+    pub fn is_diverged(&self, machine: MachineId) -> bool {
+        self.0.diverged.lock().contains(&machine)
+    }
+
     fn is_hidden(&self, machine: Option<MachineId>, kind: &str) -> bool {
-        kind != "fault" && machine.is_some_and(|machine| self.0.diverged.lock().contains(&machine))
+        kind != "fault" && machine.is_some_and(|machine| self.is_diverged(machine))
     }
 
     /// Adds `bytes` and the current time to the hash.

@@ -3,4 +3,5 @@
 mod api;
 mod priority;
 mod replacement;
+mod spread;
 mod steps;

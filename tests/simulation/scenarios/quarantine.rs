@@ -1,0 +1,87 @@
+//! A node whose data differs from the majority's, although its log has the same ids.
+
+use std::time::Duration;
+
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::harness::{Cluster, LIMIT, Node, SECOND, eventually, send, simulate};
+use crate::world::World;
+
+const DAMAGED: &str = "/api/doc?db=shop&col=prices&id=1";
+
+/// Three voters, of which the last has applied another value than the others.
+async fn with_damaged_voter(world: &World) -> Cluster {
+    let cluster = Cluster::start(world, 3).await;
+    let [leader, _, damaged] = &cluster.nodes[..] else { unreachable!() };
+    leader.write("sound").await;
+
+    damaged.machine.disk().set_slow_commands("right", 60 * SECOND);
+    send(leader.request("PUT", DAMAGED).json(&json!({ "value": "right" }))).await.unwrap().ok();
+    sleep(SECOND / 2).await;
+    damaged.kill().await;
+    damaged.machine.disk().set_slow_commands("right", Duration::ZERO);
+    damaged.machine.disk().alter_commands("right", "wrong");
+    damaged.start().await;
+
+    has_status(damaged, DAMAGED, 503).await;
+    assert_eq!(damaged.get(&format!("{DAMAGED}&consistency=local")).await.ok()["value"], "wrong");
+    cluster
+}
+
+async fn has_status(node: &Node, path: &str, status: u16) {
+    eventually(LIMIT, &format!("{path} on {} returns {status}", node.id), async || {
+        let response = node.try_get(path).await?;
+        let is_expected = response.status == status && (status != 503 || response.body.contains("differs"));
+        if is_expected { Ok(()) } else { Err(response.body) }
+    })
+    .await;
+}
+
+#[test]
+fn only_the_differing_collection_is_rejected_until_it_agrees_again() {
+    simulate(async |world| {
+        let cluster = with_damaged_voter(&world).await;
+        let [leader, _, damaged] = &cluster.nodes[..] else { unreachable!() };
+        assert!(leader.advice("differs").await.contains("--refetch"));
+
+        damaged.restart().await;
+        for route in ["query", "count", "export"] {
+            has_status(damaged, &format!("/api/{route}?db=shop&col=prices"), 503).await;
+            has_status(damaged, &format!("/api/{route}?db=shop&col=orders"), 200).await;
+        }
+        assert_eq!(damaged.post("/api/backup", "").await.status, 503);
+
+        send(leader.request("PUT", "/api/cluster/settings").json(&json!({ "digestCheckMs": 1_000 })))
+            .await
+            .unwrap()
+            .ok();
+        send(leader.request("DELETE", "/api/cols?database=shop&collection=prices")).await.unwrap().ok();
+        has_status(damaged, DAMAGED, 404).await;
+    });
+}
+
+#[test]
+fn a_quarantined_node_votes_and_passes_leadership_on() {
+    simulate(async |world| {
+        let cluster = with_damaged_voter(&world).await;
+        let [first, second, damaged] = &cluster.nodes[..] else { unreachable!() };
+        let refusal = first.post("/api/cluster/transfer", json!({ "node": damaged.id })).await;
+        assert!(refusal.status == 409 && refusal.body.contains("differs"), "{}", refusal.body);
+
+        // Only the damaged node has the last write, so it must win the election.
+        second.kill().await;
+        first.write("last").await;
+        first.kill().await;
+        second.start().await;
+
+        second.read("last").await;
+        eventually(LIMIT, "the sound voter leads", async || match cluster.leader().await {
+            1 => Ok(()),
+            other => Err(format!("node{} leads", other + 1)),
+        })
+        .await;
+        assert_eq!(second.get(DAMAGED).await.ok()["value"], "right");
+        has_status(damaged, DAMAGED, 503).await;
+    });
+}

@@ -1,0 +1,108 @@
+//! Raft's rules for the log, checked at the moment of each write.
+//!
+//! A client notices a violation only if further faults follow it, so most would otherwise pass unseen.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use jettra_server::environment::{Entry, LogId};
+use openraft::EntryPayload;
+use parking_lot::Mutex;
+
+use super::trace::Failure;
+
+/// The names of the voters. A joint configuration has two sets, and needs a majority of each.
+type Configuration = Vec<Vec<String>>;
+
+/// The committed log of one cluster, and the entries that each machine has synced. Clones share it.
+#[derive(Debug, Clone, Default)]
+pub struct Ledger(Arc<Mutex<Option<Records>>>);
+
+#[derive(Debug, Default)]
+struct Records {
+    /// Each entry as the first node to commit it had it.
+    committed: BTreeMap<u64, Entry>,
+    configuration: Option<Configuration>,
+    /// The configurations in any log that are not known to be committed, with their indexes.
+    proposed: Vec<(u64, Configuration)>,
+    /// The highest index that each machine has ever synced in each term. A disk that is erased later still counts.
+    synced: BTreeMap<String, BTreeMap<u64, u64>>,
+}
+
+impl Ledger {
+    /// Starts the checks. They need a single cluster, whose nodes are named like their machines.
+    pub fn start(&self) {
+        *self.0.lock() = Some(Records::default());
+    }
+
+    /// Ends the checks, before a fault that Raft cannot survive.
+    pub fn stop(&self) {
+        *self.0.lock() = None;
+    }
+
+    pub fn note_append(&self, entry: &Entry) {
+        if let (Some(records), Some(configuration)) = (&mut *self.0.lock(), configuration_of(entry)) {
+            records.proposed.push((entry.log_id.index, configuration));
+        }
+    }
+
+    /// Records that the log of `machine` is on its disk up to `last`.
+    pub fn note_sync(&self, machine: &str, last: LogId) {
+        let Some(records) = &mut *self.0.lock() else { return };
+        let index = records.synced.entry(machine.to_owned()).or_default().entry(term(last)).or_default();
+        *index = last.index.max(*index);
+    }
+
+    /// Checks the `entries` that a node has just learned to be committed.
+    pub fn check_commit<'a>(&self, entries: impl Iterator<Item = &'a Entry> + Clone) -> Result<(), Failure> {
+        let Some(records) = &mut *self.0.lock() else { return Ok(()) };
+        let Some(last) = entries.clone().last().map(|entry| entry.log_id) else { return Ok(()) };
+
+        if !records.committed.contains_key(&last.index) && !records.is_on_majority(last) {
+            let message = format!("{last} is committed, but the disks have synced only {:?}", records.synced);
+            return Err(Failure { check: "a committed entry is on a majority's disks", message });
+        }
+        entries.into_iter().try_for_each(|entry| records.commit(entry))
+    }
+}
+
+impl Records {
+    /// A leader uses the last configuration in its log, which may be any of the proposed ones.
+    fn is_on_majority(&self, id: LogId) -> bool {
+        let has_entry = |name: &&String| {
+            let terms = self.synced.get(*name);
+            terms.is_some_and(|terms| terms.range(term(id)..).any(|(_, index)| *index >= id.index))
+        };
+        let has_majority = |voters: &Vec<String>| 2 * voters.iter().filter(has_entry).count() > voters.len();
+
+        let proposed = self.proposed.iter().map(|(_, configuration)| configuration);
+        proposed.chain(&self.configuration).any(|configuration| configuration.iter().all(has_majority))
+    }
+
+    fn commit(&mut self, entry: &Entry) -> Result<(), Failure> {
+        let index = entry.log_id.index;
+        match self.committed.get(&index) {
+            Some(first) if first == entry => return Ok(()),
+            Some(first) => {
+                let message = format!("{first:?} and {entry:?} are both committed");
+                return Err(Failure { check: "all nodes commit the same entries", message });
+            }
+            None => {}
+        }
+
+        self.committed.insert(index, entry.clone());
+        self.proposed.retain(|(proposed_at, _)| *proposed_at > index);
+        self.configuration = configuration_of(entry).or(self.configuration.take());
+        Ok(())
+    }
+}
+
+fn term(id: LogId) -> u64 {
+    id.committed_leader_id().term
+}
+
+fn configuration_of(entry: &Entry) -> Option<Configuration> {
+    let EntryPayload::Membership(membership) = &entry.payload else { return None };
+    let name = |id: &u64| membership.get_node(id).unwrap().name.clone();
+    Some(membership.get_joint_config().iter().map(|voters| voters.iter().map(name).collect()).collect())
+}
