@@ -55,6 +55,9 @@ impl Script {
 
 type Text = Decoder<Box<dyn BufRead + Send>>;
 
+/// The source, and what was read from it unless it has ended.
+type ReadResult = Result<(Text, Option<String>), Failure>;
+
 /// A script that is being read.
 pub(super) struct Input {
     script: Script,
@@ -63,7 +66,7 @@ pub(super) struct Input {
     /// `None` before the first read, and during a read.
     text: Option<Text>,
     /// A read may block, so it runs on another thread. It continues if [`Input::next`] is cancelled.
-    read: Option<JoinHandle<Result<(Text, Option<String>), Failure>>>,
+    read: Option<JoinHandle<ReadResult>>,
     statements: VecDeque<Statement>,
     /// The error that follows `statements`.
     failure: Option<Failure>,
