@@ -14,7 +14,7 @@ use super::shared::Service;
 use crate::cluster::{Call, Consistency};
 use crate::document::names::shown;
 use crate::error::{Cause, Error, KeyRejection, Result};
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::state::{Answer, By, Command, Models, Op, RequestKey};
 use crate::transaction::{self, Commit, Entered, Options, Transaction, key};
 
@@ -167,25 +167,25 @@ fn is_fenced(result: &Result<Answer>) -> bool {
 
 async fn commit_open(service: &Service, context: &Context, transaction: &Transaction) -> Result<CommitResult> {
     let id = transaction.id.as_str();
-    let command = match tokio::time::timeout(context.call.left(), transaction.commit())
-        .await
-        .map_err(|_| in_use())??
-    {
-        Commit::Read(rev) => {
-            service.transactions.end_read(id, rev);
-            service.attempts.end(id);
-            return Ok(CommitResult::at(rev));
-        }
-        Commit::Write(command) if planted::has(Bug::ValidateBeforeApply) => validated_here(service, &command)?.into(),
-        Commit::Write(command) => command,
-        Commit::Retry(command) => {
-            // Without the record of an earlier attempt, the log would apply the command a second time.
-            if matches!(command.request, Some(RequestKey::Key { .. })) && may_be_forgotten(service, id).await? {
-                outcome(service, context, id, false).await?;
+    let command =
+        match tokio::time::timeout(context.call.left(), transaction.commit()).await.map_err(|_| in_use())?? {
+            Commit::Read(rev) => {
+                service.transactions.end_read(id, rev);
+                service.attempts.end(id);
+                return Ok(CommitResult::at(rev));
             }
-            command
-        }
-    };
+            Commit::Write(command) => {
+                inject!(ValidateBeforeApply, command = validated_here(service, &command)?.into());
+                command
+            }
+            Commit::Retry(command) => {
+                // Without the record of an earlier attempt, the log would apply the command a second time.
+                if matches!(command.request, Some(RequestKey::Key { .. })) && may_be_forgotten(service, id).await? {
+                    outcome(service, context, id, false).await?;
+                }
+                command
+            }
+        };
     let of = tokio::time::timeout(context.call.left(), transaction.written_models()).await.map_err(|_| in_use())?;
     // The option covers the whole commit, including databases in which no statement has used it.
     let may_bypass = of.keys().all(|db| context.principal.can(CHANGE_SCHEMA, db));

@@ -6,7 +6,7 @@ use std::fs::File;
 use std::io::{self, Write};
 use std::path::Path;
 
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::sys::fd_limit::patiently;
 
 /// Makes the name of the file or directory at `path` last: after a crash it is there. Where this user may not read the
@@ -49,9 +49,7 @@ fn directory_of(path: &Path) -> &Path {
 /// Makes `temporary`, whose content is on disk, the file at `path`, for good.
 pub fn replace(temporary: &Path, path: &Path) -> io::Result<()> {
     std::fs::rename(temporary, path)?;
-    if planted::has(Bug::UnsyncedEntry) {
-        return Ok(());
-    }
+    inject!(UnsyncedEntry => return Ok(()));
     patiently(|| File::open(directory_of(path)))?.sync_all()
 }
 

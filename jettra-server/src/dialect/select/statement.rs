@@ -10,7 +10,7 @@ use super::tree::{Block, Item, Member, Query, Source};
 use crate::dialect::scalar::superset;
 use crate::document::{Sort, ValueModel};
 use crate::error::Result;
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::query::Preparation;
 use crate::query::advice::Advice;
 use crate::query::exec::Executor;
@@ -77,9 +77,8 @@ impl Select {
                     Source::Elements(_) | Source::WorkingTable(_) => {}
                 }
             }
-            if !planted::has(Bug::ReadPastSubquery) {
-                pending.extend(block.subqueries.0.iter().flat_map(|subquery| subquery.table.query.blocks()));
-            }
+            inject!(ReadPastSubquery => continue);
+            pending.extend(block.subqueries.0.iter().flat_map(|subquery| subquery.table.query.blocks()));
         }
         names
     }

@@ -1,7 +1,7 @@
 //! The collections that a parsed pipeline reads.
 
 use super::plan::{Input, Operator, Pipeline};
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 
 impl Pipeline {
     /// The collections and views that it reads when it runs on `source`, with repetitions. `None` if the result depends on
@@ -22,8 +22,8 @@ impl Pipeline {
 /// read misses the writes to a collection that is omitted here.
 fn visit<'a>(operator: &'a Operator, names: &mut Vec<String>, pending: &mut Vec<&'a Pipeline>) -> Option<()> {
     match operator {
-        Operator::Lookup(_) if planted::has(Bug::ReadPastLookup) => {}
         Operator::Lookup(lookup) => {
+            inject!(ReadPastLookup => return Some(()));
             names.extend(lookup.operands.from.as_deref().map(str::to_owned));
             pending.push(&lookup.pipeline);
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use crate::dialect::Operation;
 use crate::document::DatabaseName;
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::query::logical::Pipeline;
 use crate::service::parsing::ParseCost;
 use crate::state::{Pin, ReadSet};
@@ -27,7 +27,8 @@ pub fn named_by(operation: &Operation<'_>) -> Option<Vec<String>> {
 pub fn resolve(at: &Pin, db: &DatabaseName, mut names: Vec<String>) -> Option<ReadSet> {
     let mut resolved = BTreeSet::new();
     while let Some(name) = names.pop() {
-        let options = at.collection_options(db, &name).filter(|_| !planted::has(Bug::ReadPastView));
+        let options = at.collection_options(db, &name);
+        inject!(ReadPastView, options = None);
         if resolved.insert(name)
             && let Some(options) = options
             && let Some(view) = &options.view

@@ -16,7 +16,7 @@ use super::outbox::Outbox;
 use crate::cluster::{Cluster, Stop};
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::service::access::Grant;
 use crate::service::change_selection::Selection;
 use crate::service::quotas::QuotaPermit;
@@ -111,9 +111,7 @@ impl Watcher {
                 let now = self.state()?.applied().rev;
                 self.catch_up(now).await?;
                 let (seat, begins) = self.broadcast.join(&self.cluster, self.selection.clone())?;
-                if planted::has(Bug::SkipAChange) {
-                    self.position = self.position.max(Position::after(begins));
-                }
+                inject!(SkipAChange => self.position = self.position.max(Position::after(begins)));
                 self.catch_up(begins).await?;
                 Ok(seat)
             };

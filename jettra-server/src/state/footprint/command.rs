@@ -4,7 +4,7 @@ use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::document::{CollectionName, DatabaseName};
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::state::command::{Command, HistoryOp, Modify, Op, Write};
 use crate::storage::keys::CollectionId;
 
@@ -60,9 +60,7 @@ impl Footprint {
     /// The footprint of an operation that is stamped with `time_ms`.
     pub fn of_op(op: &Op, time_ms: u64) -> Self {
         let mut footprint = Footprint { time_ms, ..Footprint::default() };
-        if !is_hidden_by_planted_bug(op) {
-            footprint.add(op);
-        }
+        footprint.add(op);
         for ids in footprint.targets.iter_mut().filter_map(|target| target.ids.as_mut()) {
             ids.sort_unstable();
         }
@@ -81,6 +79,11 @@ impl Footprint {
 
     /// The match has no wildcard, so that a new command must be classified. If in doubt, it touches everything.
     fn add(&mut self, op: &Op) {
+        inject!(ReadPastWrite => if matches!(op, Op::Write(_)) { return });
+        inject!(ReadPastDrop => if matches!(op, Op::DeleteCollection { .. }) { return });
+        inject!(ReadPastRevocation => if matches!(op, Op::SetUser { .. } | Op::DeleteUser { .. }) { return });
+        inject!(ReadPastLogout => if matches!(op, Op::TokenEnd { .. }) { return });
+
         match op {
             Op::Write(write) => self.add_write(write),
             Op::Batch(writes)
@@ -88,8 +91,8 @@ impl Footprint {
             | Op::InsertSlice { writes, .. }
             | Op::Amend { writes, .. }
             | Op::Commit { writes, .. } => {
-                let count = if planted::has(Bug::ReadPastBatch) { 1 } else { writes.len() };
-                writes.iter().take(count).for_each(|write| self.add_write(write));
+                inject!(ReadPastBatch, writes = &writes[..writes.len().min(1)]);
+                writes.iter().for_each(|write| self.add_write(write));
             }
             Op::Load { db, col, documents } => {
                 self.may_insert = true;
@@ -147,11 +150,12 @@ impl Footprint {
 
     fn add_modify(&mut self, modify: &Modify) {
         // An upsert takes its id from the filter, the update or the command, so it need not be among the candidates.
-        let may_insert = modify.upsert_id.is_some() && !planted::has(Bug::ReadPastUpsert);
+        let may_insert = modify.upsert_id.is_some();
+        inject!(ReadPastUpsert, may_insert = false);
         self.may_insert |= may_insert;
+        inject!(ReadPastSearch => if modify.access.ids().is_none() { return });
         match modify.access.ids() {
             Some(ids) if !may_insert => ids.into_iter().for_each(|id| self.touch(&modify.db, &modify.col, Some(id))),
-            None if planted::has(Bug::ReadPastSearch) => {}
             _ => self.touch(&modify.db, &modify.col, None),
         }
     }
@@ -167,22 +171,13 @@ impl Footprint {
         }
 
         // Saving a rule can create indexes on other collections.
-        let is_definition = col.is_reserved() && !planted::has(Bug::ReadPastRule);
+        let is_definition = col.is_reserved();
+        inject!(ReadPastRule, is_definition = false);
         if is_definition || self.targets.len() == MAX_COLLECTIONS {
             self.touches_everything = true;
         } else {
             self.targets.push(Target { db: db.clone(), col: col.clone(), ids: id.map(|id| vec![hash_id(id)]) });
         }
-    }
-}
-
-fn is_hidden_by_planted_bug(op: &Op) -> bool {
-    match op {
-        Op::Write(_) => planted::has(Bug::ReadPastWrite),
-        Op::DeleteCollection { .. } => planted::has(Bug::ReadPastDrop),
-        Op::SetUser { .. } | Op::DeleteUser { .. } => planted::has(Bug::ReadPastRevocation),
-        Op::TokenEnd { .. } => planted::has(Bug::ReadPastLogout),
-        _ => false,
     }
 }
 

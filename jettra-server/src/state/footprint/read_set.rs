@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::command::{Footprint, Target, hash_id};
 use crate::document::{CollectionName, DatabaseName, DocumentId};
-use crate::planted::{self, Bug};
+use crate::planted::inject;
 use crate::state::model::{Catalog, system};
 use crate::state::pins::Pin;
 use crate::storage::keys::CollectionId;
@@ -41,7 +41,8 @@ impl ReadSet {
 
         // In a capped collection, an insert deletes documents that it does not name.
         let options = reads.catalog.options_of(db.as_str(), col.as_str());
-        if options.is_none_or(|options| options.cap.is_none()) || planted::has(Bug::ReadPastEviction) {
+        inject!(ReadPastEviction, options = None);
+        if options.is_none_or(|options| options.cap.is_none()) {
             reads.id = Some(hash_id(id.as_str()));
         }
         Some(reads)
@@ -52,7 +53,7 @@ impl ReadSet {
         entry.touches_everything
             || entry.redefines.as_ref().is_some_and(|db| self.uses_definitions_of(db))
             || entry.builds.is_some_and(|collection| self.uses_indexes_of(collection))
-            || (entry.expires && self.has_ttl() && !planted::has(Bug::ReadPastExpiry))
+            || (entry.expires && self.has_ttl())
             || entry.targets.iter().any(|target| self.overlaps(target) || (entry.may_insert && self.may_create(target)))
     }
 
@@ -74,7 +75,8 @@ impl ReadSet {
 
     /// A hint or a search fails until its index is ready.
     fn uses_indexes_of(&self, collection: CollectionId) -> bool {
-        self.id.is_none() && self.stored().any(|own| own == collection) && !planted::has(Bug::ReadPastBuild)
+        inject!(ReadPastBuild => return false);
+        self.id.is_none() && self.stored().any(|own| own == collection)
     }
 
     fn stored(&self) -> impl Iterator<Item = CollectionId> {
@@ -82,6 +84,7 @@ impl ReadSet {
     }
 
     fn has_ttl(&self) -> bool {
+        inject!(ReadPastExpiry => return false);
         self.stored().any(|collection| self.catalog.indexes(collection).iter().any(|index| index.due.is_some()))
     }
 
@@ -101,7 +104,8 @@ impl ReadSet {
             return false;
         }
         if self.catalog.collection(target.db.as_str(), target.col.as_str()).is_none() {
-            return self.uses_definitions_of(&target.db) && !planted::has(Bug::ReadPastCreation);
+            inject!(ReadPastCreation => return false);
+            return self.uses_definitions_of(&target.db);
         }
 
         self.existing = Some((target.db.clone(), target.col.clone()));
