@@ -58,6 +58,7 @@ pub(super) struct Connection {
     pub tls: Arc<ClientConfig>,
     /// Whether the peer has responded on it. Until then, a proxy may still be connecting.
     pub has_responded: bool,
+    pub opened: Instant,
     pub idle_since: Instant,
     /// The number of times that its pool had discarded its connections when this one was opened.
     pub generation: u64,
@@ -136,7 +137,8 @@ impl Endpoint {
         let (sender, driver) = http1::handshake(TokioIo::new(stream)).await.map_err(io::Error::other)?;
         // The task ends when either side closes. The next request reports any error.
         task::spawn(driver.with_upgrades());
-        Ok(Connection { sender, near, far, tls, has_responded: false, idle_since: Instant::now(), generation: 0 })
+        let opened = Instant::now();
+        Ok(Connection { sender, near, far, tls, has_responded: false, opened, idle_since: opened, generation: 0 })
     }
 
     /// Waits for the response to a request without effect, which shows that the connection has passed all proxies.

@@ -123,6 +123,11 @@ impl Peer {
         if is_wrong_party {
             self.pool.discard_connections();
         }
+
+        // Without a Raft id, any node passes the handshake.
+        if let Ok((_, info)) = &outcome {
+            self.pool.set_doubtful(self.target.raft_id == 0 && info.url != self.target.url);
+        }
         outcome
     }
 

@@ -23,6 +23,8 @@ use crate::limits::{PEER_CONNECT, PEER_FIRST_CONTACT};
 use crate::sys::environment::Environment;
 use crate::sys::task;
 
+/// A connection that may lead to the wrong node is replaced at this age, so that its name is resolved again.
+const MAX_DOUBTFUL_AGE: Duration = Duration::from_secs(4);
 /// A setup of this length is slow. It is also the wait for a peer that does not answer TCP handshakes.
 const SLOW: Duration = Duration::from_secs(1);
 /// While attempts get no response, the interval between further ones doubles from [`SLOW`] up to this.
@@ -67,6 +69,8 @@ struct State {
     next_attempt: u64,
     /// See [`Connection::generation`].
     generation: u64,
+    /// See [`Pool::set_doubtful`].
+    is_doubtful: bool,
     /// Whether attempts need no probe.
     is_fast: bool,
     /// The successful attempt that started last; `None` after a failure.
@@ -126,7 +130,8 @@ impl State {
 
     /// Gives a connection to the oldest waiting call, or keeps it.
     fn offer(&mut self, mut connection: Connection) {
-        if connection.generation != self.generation {
+        let is_too_old = self.is_doubtful && connection.opened.elapsed() >= MAX_DOUBTFUL_AGE;
+        if is_too_old || connection.generation != self.generation {
             return;
         }
 
@@ -166,6 +171,11 @@ impl Pool {
         let mut state = self.state.lock();
         state.generation += 1;
         state.idle.clear();
+    }
+
+    /// Limits the age of the connections while the node at this URL advertises another. The URL may be an alias, or stale.
+    pub fn set_doubtful(&self, is_doubtful: bool) {
+        self.state.lock().is_doubtful = is_doubtful;
     }
 
     /// Sends a request, and returns the head of its response.
@@ -277,7 +287,7 @@ impl Pool {
                 state.measure(&attempt, needs_probe);
                 if let Some(connection) = connection {
                     let generation = state.generation;
-                    state.offer(Connection { generation, ..connection });
+                    state.offer(Connection { generation, opened: Instant::now(), ..connection });
                 }
                 if !state.waiting.is_empty() {
                     self.start_attempts(&mut state);

@@ -143,6 +143,10 @@ impl Handle {
         Some(&self.device.hardware).filter(|hardware| !hardware.trace.is_diverged(hardware.id))
     }
 
+    pub fn hardware(&self) -> &Hardware {
+        &self.device.hardware
+    }
+
     /// Adds an event to the trace. Faults can be aimed at it.
     pub fn record(&self, kind: &'static str, detail: impl Display) {
         let hardware = &self.device.hardware;

@@ -69,8 +69,10 @@ impl OpenLog {
 /// Makes the first `end` records of `file` durable.
 fn sync_file(handle: &Handle, file: &mut LogFile, end: usize) {
     file.sync(end);
-    if let (Some(member), Some(last)) = (handle.member(), file.durable.state.last) {
-        member.ledger.note_sync(&member.name, last);
+    if let Some(last) = file.durable.state.last {
+        // A rolled-back node may catch up, and then counts for a majority.
+        let hardware = handle.hardware();
+        hardware.ledger.note_sync(&hardware.name, last);
     }
 }
 

@@ -1,10 +1,23 @@
 //! Names that resolve to the wrong machine for a while.
 
+use serde_json::json;
 use tokio::time::sleep;
 
 use super::copies::{copy_of, diverge};
 use super::harness::{Cluster, SECOND, Writers, simulate};
 use crate::network::LinkFault;
+
+/// Gives each of three stopped nodes the address of the next, while all of them resolve the old ones.
+fn rotate_addresses(cluster: &Cluster) {
+    let network = cluster.world.network();
+    let hosts: Vec<&str> = cluster.nodes.iter().map(|node| node.machine.name()).collect();
+    for resolver in &hosts {
+        for host in &hosts {
+            network.inject(resolver, host, LinkFault::StaleName(network.address(host)));
+        }
+    }
+    network.rotate_addresses(&hosts);
+}
 
 #[test]
 fn writes_resume_within_10_s_after_the_names_are_corrected() {
@@ -14,11 +27,7 @@ fn writes_resume_within_10_s_after_the_names_are_corrected() {
             cluster.kill_all().await;
             sleep(SECOND).await;
 
-            let hosts: Vec<&str> = cluster.nodes.iter().map(|node| node.machine.name()).collect();
-            for (position, host) in hosts.iter().enumerate() {
-                cluster.impair(&[0, 1, 2], &[position], LinkFault::StaleName(world.network().address(host)));
-            }
-            world.network().rotate_addresses(&hosts);
+            rotate_addresses(&cluster);
             cluster.start_all().await;
             sleep(stale_seconds * SECOND).await;
             assert_eq!(cluster.nodes[0].get("/readyz").await.status, 503);
@@ -62,5 +71,50 @@ fn a_name_that_leads_to_a_running_copy_fences_no_original() {
         cluster.settled().await;
         writers.go_on(5).await;
         writers.verify(&cluster).await;
+    });
+}
+
+#[test]
+fn empty_nodes_form_a_cluster_after_their_names_are_corrected() {
+    for settings in [json!({ "BootstrapExpect": 3 }), json!({ "Bootstrap": true })] {
+        simulate(async move |world| {
+            let cluster = Cluster::of_peers(&world, 3, settings.clone());
+            if settings["Bootstrap"] == true {
+                cluster.nodes[1..].iter().for_each(|node| node.configure("Bootstrap", false));
+            }
+            rotate_addresses(&cluster);
+            cluster.start_all().await;
+            sleep(5 * SECOND).await;
+
+            world.network().heal_all();
+            cluster.settled().await;
+        });
+    }
+}
+
+#[test]
+fn a_member_that_is_registered_under_an_alias_joins_and_restarts_without_a_wait() {
+    simulate(async |world| {
+        let mut cluster = Cluster::start(&world, 2).await;
+        cluster.add("node3", json!({}));
+        let aliased = &cluster.nodes[2];
+        let alias = aliased.url();
+        aliased.configure("AllowedHosts", json!([aliased.machine.name()]));
+
+        for is_new in [true, false] {
+            let started_at = world.now();
+            aliased.configure("AdvertiseUrl", "http://elsewhere:8080");
+            aliased.launch().await;
+            sleep(SECOND).await;
+
+            // The process has read its configuration, so this only redirects the test's requests.
+            aliased.configure("AdvertiseUrl", alias.clone());
+            if is_new {
+                cluster.nodes[0].change_membership("register", aliased).await;
+            }
+            aliased.write("served").await;
+            assert!(world.now() - started_at < 5 * SECOND, "{:?}", world.now() - started_at);
+            aliased.kill().await;
+        }
     });
 }

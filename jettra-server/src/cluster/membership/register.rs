@@ -149,6 +149,10 @@ pub async fn register(
             }
             if known.is_none() {
                 let info = identify_joiner(&node.local, &consensus, &at).await?;
+                // A node asks with the URL that it advertises, so a stale name has led to another one.
+                if principal == NODE_PRINCIPAL && normalize_url(&info.url).is_ok_and(|advertised| advertised != at) {
+                    return Err(Error::unavailable(format!("{at} leads to the node at {}: check DNS", info.url)));
+                }
                 if let Some(e) = moved_role_conflict(&node.local, &info, voter)? {
                     return Err(e);
                 }

@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
 use super::registry::{Incumbents, Verdict, registered_url};
-use super::rules::{authority, is_at};
+use super::rules::authority;
 use crate::peers::{Introduction, Lineage, Rejection, ResponderHello};
 use crate::raft::Consensus;
 use crate::sys::task;
@@ -79,7 +79,8 @@ impl Investigation {
         if let Some((url, incumbent)) = incumbent
             && incumbent.info.instance != *instance
         {
-            if !is_at(&incumbent.info.url, &url) {
+            // A stale name can lead to a copy. That must not fence a claimant that is configured with the URL.
+            if url == self.claimant.url && incumbent.info.url != url {
                 return Err(Rejection::Undecided);
             }
             let has_leader = incumbent.lineage().is_some_and(|lineage| lineage.has_leader);
@@ -146,7 +147,7 @@ impl Investigation {
         let id = self.claimant.raft_id;
         let probe = task::spawn(async move {
             let incumbent = incumbents.find_incumbent(id, &url).await?;
-            if is_at(&incumbent.info.url, &url) {
+            if incumbent.introduction.as_ref().is_none_or(|peer| incumbents.occupies(peer, &url)) {
                 incumbents.accept(id, &incumbent.info.instance, true);
             }
             Some((url, incumbent))

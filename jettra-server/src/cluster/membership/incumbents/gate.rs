@@ -131,12 +131,24 @@ impl Incumbents {
         }
     }
 
+    /// Whether `peer`, which has responded at its registered `url`, really is there. If it advertises another URL, the
+    /// registered one is either an alias, or a stale name that leads to a copy.
+    pub(super) fn occupies(&self, peer: &Introduction, url: &str) -> bool {
+        let own_record = peer.lineage.as_ref().and_then(|lineage| lineage.voters.get(&peer.raft_id));
+        let has_moved = own_record.is_some_and(|registered| registered != url);
+
+        let holders = self.holders.lock();
+        let has_rival = holders.instance(peer.raft_id) != Some(peer.instance.as_str())
+            && holders.overlaps(peer.raft_id, Duration::from_millis(peer.uptime_ms));
+        is_at(&peer.url, url) || !(has_moved || has_rival)
+    }
+
     async fn judge_responder(self: &Arc<Self>, url: &str, responder: &ResponderHello) -> Verdict {
         let own_verdict = responder.rejection.clone().map_or(Ok(()), Err);
         let peer = responder.introduction.as_ref().filter(|peer| self.is_same_cluster(peer));
         let (Some(consensus), Some(peer)) = (self.local.lifecycle.running(), peer) else { return own_verdict };
 
-        let is_incumbent = registered_url(&consensus, peer.raft_id).as_deref() == Some(url) && is_at(&peer.url, url);
+        let is_incumbent = registered_url(&consensus, peer.raft_id).as_deref() == Some(url) && self.occupies(peer, url);
         let verdict = self.check(peer, if is_incumbent { Contact::Incumbent } else { Contact::Other }).await;
 
         // Only the side with the later term can see that the histories differ, and that may be this one.
@@ -166,7 +178,9 @@ impl Incumbents {
             objections.len()
         };
 
-        let is_replaced = objector.voters.get(&consensus.id()).is_some_and(|url| url != self.local.url());
+        // One objector can prove this, so it must not have been reached through a stale name.
+        let is_replaced = objector.voters.get(&consensus.id()).is_some_and(|url| url != self.local.url())
+            && registered_url(consensus, peer.raft_id).is_some_and(|url| is_at(&peer.url, &url));
         let objection = Objection { rejection, own: &own, objector, knows_former_url, is_replaced, objecting_voters };
         if objection.is_conclusive() {
             self.fence(consensus, reason);
