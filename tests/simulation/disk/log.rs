@@ -59,7 +59,7 @@ struct OpenLog {
 impl OpenLog {
     fn check_commit(&self, indexes: Range<u64>) {
         let Some(member) = self.writer.handle.member() else { return };
-        let entries = self.content.entries.range(indexes).map(|(_, entry)| entry);
+        let entries = self.content.entries.range(indexes.start..indexes.end.max(indexes.start)).map(|(_, entry)| entry);
         if let Err(violation) = member.ledger.check_commit(entries) {
             member.trace.fail(violation.check, format!("{}: {}", member.name, violation.message));
         }
