@@ -4,7 +4,7 @@ use serde_json::json;
 use tokio::time::sleep;
 
 use super::copies::{copy_of, diverge};
-use super::harness::{Cluster, SECOND, Writers, simulate};
+use super::harness::{Cluster, Node, SECOND, Writers, simulate};
 use crate::network::LinkFault;
 
 /// Gives each of three stopped nodes the address of the next, while all of them resolve the old ones.
@@ -116,5 +116,32 @@ fn a_member_that_is_registered_under_an_alias_joins_and_restarts_without_a_wait(
             assert!(world.now() - started_at < 5 * SECOND, "{:?}", world.now() - started_at);
             aliased.kill().await;
         }
+    });
+}
+
+#[test]
+fn an_emptied_member_does_not_join_the_neighbour_that_a_stale_name_leads_to() {
+    simulate(async |world| {
+        let cluster = Cluster::start(&world, 3).await;
+        cluster.nodes[0].write("kept").await;
+        let neighbour = Node::new(&world, "neighbour", &json!({ "Bootstrap": true }));
+        world.trace().set_diverged(neighbour.machine.id(), true);
+        neighbour.start().await;
+        neighbour.write("other").await;
+
+        let emptied = &cluster.nodes[2];
+        let stale = LinkFault::StaleName(world.network().address(neighbour.machine.name()));
+        for resolver in [emptied, &neighbour] {
+            world.network().inject(resolver.machine.name(), cluster.nodes[0].machine.name(), stale);
+        }
+        emptied.kill().await;
+        emptied.wipe();
+        emptied.configure("Peers", cluster.urls());
+        emptied.start().await;
+        sleep(5 * SECOND).await;
+
+        world.network().heal_all();
+        emptied.read("kept").await;
+        cluster.settled().await;
     });
 }

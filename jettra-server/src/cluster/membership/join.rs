@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use tokio::time::Instant;
 
 use super::changes::Changes;
 use crate::cluster::local::identity::Membership;
@@ -41,6 +43,8 @@ impl std::fmt::Debug for JoinRequest {
 
 /// Between two rounds of asking the configured peers.
 pub const ASK_AGAIN: Duration = Duration::from_secs(1);
+/// A cluster that calls this node outweighs an alias in `Peers` for this long. It may only have used the same URL before.
+const MAX_STALE_TIME: Duration = Duration::from_secs(60);
 
 /// Stores the membership and awaits `open`, which opens Raft, unless Raft is running already.
 pub async fn accept_membership(
@@ -109,12 +113,17 @@ fn check_offer(local: &LocalNode, offered: &Membership, feature_level: u64) -> R
 pub async fn request_registration(local: Arc<LocalNode>, peers: Vec<String>, voter: bool) {
     let mut stopped = local.lifecycle.stopped();
     let mut told = None;
+    let started = Instant::now();
     loop {
         for url in peers.iter().filter(|url| url.as_str() != local.url()) {
             if local.identity.get().membership.is_some() {
                 return;
             }
-            if let Err(e) = ask_peer(&local, url, voter).await
+            let request = async {
+                check_not_misdirected(&local, url, &peers, started).await?;
+                ask_peer(&local, url, voter).await
+            };
+            if let Err(e) = request.await
                 && told.as_deref() != Some(e.message())
             {
                 tracing::info!(peer = url, error = e.message(), "not registered yet; retrying");
@@ -126,6 +135,35 @@ pub async fn request_registration(local: Arc<LocalNode>, peers: Vec<String>, vot
             _ = stopped.wait_for(|s| *s != Stop::Running) => return,
         }
     }
+}
+
+/// Checks that a stale name does not lead from `url` to another cluster with the same secret, because a join is permanent.
+///
+/// A node that advertises another URL may also be behind an alias. It is avoided only if something names a different cluster.
+async fn check_not_misdirected(local: &LocalNode, url: &str, peers: &[String], started: Instant) -> Result<()> {
+    if local.identity.secrets().is_none() {
+        return Ok(());
+    }
+    let peer_at = |url: &str| local.peers.get(&Target { url: url.to_owned(), raft_id: 0 });
+    let peer = peer_at(url);
+    peer.make_contact().await?;
+    let found = peer.who().await?;
+    let Some(cluster) = found.cluster_id.filter(|_| found.url != url) else { return Ok(()) };
+
+    let mut probes = Vec::new();
+    for other in peers.iter().filter(|other| *other != url && *other != local.url()) {
+        let peer = peer_at(other);
+        probes.push(async move { peer.who().await.ok().filter(|info| info.url == *other)?.cluster_id });
+    }
+    let mut expected: Vec<String> = join_all(probes).await.into_iter().flatten().collect();
+    if expected.is_empty() && started.elapsed() < MAX_STALE_TIME {
+        expected.extend(local.split_brain.claim_on_empty_node().map(|claim| claim.cluster));
+    }
+
+    if expected.is_empty() || expected.contains(&cluster) {
+        return Ok(());
+    }
+    Err(Error::unavailable(format!("{url} leads to {}, a node of another cluster: check DNS", found.url)))
 }
 
 /// Asks the member at `url` once to register this node.
