@@ -89,7 +89,8 @@ impl ReplicaSet {
     pub fn refresh(&self) -> Result<(i64, Topology)> {
         // The lock also orders concurrent calls, so that a later version is never an older observation.
         let (consensus, mut addresses) = (self.cluster.consensus()?, self.addresses.lock());
-        let (raft, members) = (consensus.raft_status(), consensus.state().members());
+        let raft = consensus.raft_status();
+        let members = consensus.state().members();
         addresses.retain(|id, _| members.iter().any(|member| member.raft_id == *id));
         addresses.entry(raft.id).or_insert_with(|| self.me.clone());
         let voters = raft.voters();

@@ -12,7 +12,7 @@ use crate::state::Leadership;
 /// The outline of a log.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct History {
-    /// The recent leaderships, oldest first. Those below feature level 12 have no record, and an absent record is no evidence.
+    /// The recent leaderships, oldest first. Those below feature level 12 are not recorded, so a missing one proves nothing.
     pub leaderships: Vec<Leadership>,
     pub last: EntryId,
 }
@@ -99,7 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn an_absent_record_is_no_evidence() {
+    fn a_missing_record_proves_nothing() {
         let recorded = history(&[(1, 0), (2, 7), (2, 7), (3, 8)]);
         let unrecorded = history(&[(1, 0), (2, 0), (2, 0)]);
         assert!(!recorded.excludes(unrecorded.tip()) && !unrecorded.excludes(recorded.tip()));

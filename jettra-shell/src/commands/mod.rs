@@ -157,7 +157,7 @@ pub fn named_by(statement: &[Word]) -> Option<(&'static Command, &[Word])> {
 /// The command that a statement runs, and its arguments.
 ///
 /// # Errors
-/// If there is no such command, or the statement has a line that could be a command of its own.
+/// If the command is unknown, or a line of the statement could be a separate command.
 pub fn recognize(statement: &[Word]) -> Result<(&'static Command, &[Word]), Failure> {
     if let Some(line) = statement.iter().find_map(|word| word.ambiguous_line.as_deref()) {
         let line: String = line.chars().take(60).collect();

@@ -58,8 +58,8 @@ async fn only_who_believes_the_authority_and_speaks_tls_is_served() {
         assert!(answer.error("bad_request")["message"].as_str().unwrap().contains("https://"), "{answer:?}");
     }
     let other = certificates(&dir.path().join("others")).await;
-    let stranger = Http::trusting(&other.join("ca.pem"), LIMIT);
-    let refused = send(stranger.request(Method::GET, &cluster.nodes[0].url())).await.unwrap_err();
+    let untrusting = Http::trusting(&other.join("ca.pem"), LIMIT);
+    let refused = send(untrusting.request(Method::GET, &cluster.nodes[0].url())).await.unwrap_err();
     assert!(refused.contains("UnknownIssuer"), "{refused}");
     let client =
         |tls: Tls| JettraClient::builder().url(cluster.nodes[0].url()).tls(tls).deadline(5 * SECOND).build().unwrap();

@@ -29,7 +29,8 @@ const HEARD: Duration = Duration::from_secs(1);
 /// A voter is relied on only if it is not draining, has no fault, and has stored every entry that the log held when the
 /// assessment began. This includes the leader, which can commit entries without its own disk.
 pub async fn assess(local: &LocalNode, consensus: &Consensus, action: Action) -> Verdict {
-    let (started, log_end) = (Instant::now(), consensus.raft_status().last);
+    let started = Instant::now();
+    let log_end = consensus.raft_status().last;
     let draining = match action {
         Action::Add | Action::AddReplica | Action::Keep | Action::Promote(_) | Action::Resume(_) => Vec::new(),
         _ => draining_voters(local, consensus).await,

@@ -254,7 +254,8 @@ pub fn heard_within(raft_status: &RaftStatus, id: u64, limit: Duration) -> bool 
 
 /// The members as this node knows them by itself.
 pub fn observe(local: &LocalNode, consensus: &Consensus) -> (RaftStatus, Vec<MemberDoc>, MembershipView) {
-    let (raft_status, docs) = (consensus.raft_status(), consensus.state().members());
+    let raft_status = consensus.raft_status();
+    let docs = consensus.state().members();
     let view = MembershipView::of(
         &raft_status,
         &docs,

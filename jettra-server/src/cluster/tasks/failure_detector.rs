@@ -31,7 +31,8 @@ impl PeriodicTask for FailureDetector {
     }
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
-        let (raft_status, docs) = (consensus.raft_status(), consensus.state().members());
+        let raft_status = consensus.raft_status();
+        let docs = consensus.state().members();
         let hearing = &cx.local.peers.hearing;
         hearing.know(&docs.iter().map(|doc| doc.raft_id).collect::<Vec<_>>());
         match raft_status.live_leader {

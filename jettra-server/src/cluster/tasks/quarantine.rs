@@ -119,7 +119,7 @@ mod tests {
         names.chars().map(member).collect()
     }
 
-    /// Compares one digest for each member, where `-` is no response, and returns the names in quarantine afterwards.
+    /// Compares one digest per member, and returns the quarantined members. `-` marks a member that did not respond.
     fn compare(suspects: &mut Suspects, members: &mut [MemberDoc], digests: &str) -> String {
         let held =
             |digest: char| vec![CheckedCollection { collection: ORDERS, count: 1, bytes: 1, digest: digest.into() }];

@@ -40,7 +40,8 @@ impl PeriodicTask for Roles {
 
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         self.begun.get_or_insert_with(Instant::now);
-        let (raft_status, state) = (consensus.raft_status(), consensus.state());
+        let raft_status = consensus.raft_status();
+        let state = consensus.state();
         let docs = state.members();
         cx.local.peers.note_registered(docs.iter().map(|doc| (doc.raft_id, doc.url.clone())));
         let paused = docs.iter().any(|doc| doc.raft_id == consensus.id() && doc.paused);

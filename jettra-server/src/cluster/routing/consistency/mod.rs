@@ -130,6 +130,9 @@ impl ReadBarrier {
         // The state can be ahead of the applied index, which is published after each batch.
         let state = consensus.state();
         let applied = consensus.applied_index().max(state.index_of(state.applied().rev));
+        inject!(ApplyTwice, min_index = None);
+        debug_assert!(min_index.is_none_or(|min| applied >= min));
+
         inject!(ReportAppliedIndex, read_index = None);
         Ok(applied.max(read_index.unwrap_or(0)))
     }
