@@ -481,9 +481,22 @@ fn command(program: PathBuf, dir: &Path) -> Command {
     command
 }
 
-/// Sends a signal to a process that the test knows to be its own.
+/// Sends a signal to a process that the test knows to be its own. After `SIGSTOP`, waits until the process has stopped.
 pub fn signal(pid: u32, which: Signal) {
     nix::sys::signal::kill(Pid::from_raw(pid.try_into().unwrap()), which).unwrap();
+
+    // One thread receives the signal and then stops the others, which can serve requests until it gets a core. A thread
+    // that waits for a hung disk stops only after that wait.
+    let deadline = std::time::Instant::now() + Duration::from_secs(5);
+    while which == Signal::SIGSTOP && has_running_thread(pid) && std::time::Instant::now() < deadline {
+        std::thread::sleep(Duration::from_millis(1));
+    }
+}
+
+fn has_running_thread(pid: u32) -> bool {
+    let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let mut states = threads.filter_map(|thread| std::fs::read_to_string(thread.path().join("stat")).ok());
+    states.any(|stat| stat.rsplit_once(") ").is_some_and(|(_, fields)| fields.starts_with(['R', 'S'])))
 }
 
 /// The first of `count` free ports in a row. They lie below those that outgoing connections get, so
