@@ -21,13 +21,13 @@ const CRATE_PREFIX: &str = "jettra_server::";
 /// Module paths of release 0.1.0, each with the modules that hold its code now. Existing `LogLevel` values name the old paths.
 const MOVED_MODULES: &[(&str, &[&str])] = &[
     ("api", &["http", "service"]),
-    ("api::amend", &["service::update_many"]),
+    ("api::amend", &["service::updates::update_many"]),
     ("api::answer", &["http::response"]),
     ("api::backups", &["http::routes::backups"]),
     ("api::gate", &["http::middleware"]),
     ("api::listener", &["net::listener"]),
     ("api::live", &["http::cluster_feed", "http::routes::cluster_stream"]),
-    ("api::loader", &["service::bulk_load"]),
+    ("api::loader", &["service::bulk::bulk_load"]),
     ("api::places", &["net::slots"]),
     ("api::relay", &["http::proxy"]),
     ("api::server", &["http::conn::server", "net::acceptor"]),

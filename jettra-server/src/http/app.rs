@@ -10,7 +10,7 @@ use super::span::RequestIds;
 use super::sse;
 use crate::auth::host_of;
 use crate::service::Service;
-use crate::service::response_budget::ResponseBudget;
+use crate::service::budgets::response_budget::ResponseBudget;
 use crate::service::watch::Watches;
 use crate::sys::opaque::Opaque;
 use crate::{limits, mongo};

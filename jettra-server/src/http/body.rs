@@ -11,7 +11,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::service::quotas::Quota;
+use crate::service::budgets::quotas::Quota;
 
 /// A body beyond the limit is read on and thrown away up to here, so that the client reads our answer.
 const DISCARD: u64 = 256 << 20;

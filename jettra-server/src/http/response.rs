@@ -15,9 +15,9 @@ use crate::error::{Cause, Error, Result};
 use crate::http::conn::response_body;
 use crate::http::header_names::INDEX;
 use crate::net::connection::Connection;
+use crate::service::budgets::response_budget::{BudgetPermit, ResponseBudget};
 use crate::service::documents::Written;
 use crate::service::query::QueryResult;
-use crate::service::response_budget::{BudgetPermit, ResponseBudget};
 use crate::service::stream::{Chunk, ChunkStream, Output};
 use crate::sys::environment::Random;
 

@@ -7,8 +7,8 @@ use super::client::Client;
 use super::server::Server;
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::service::quotas::QuotaPermit;
-use crate::service::response_budget::{self, BudgetPermit, SMALL_RESPONSE_BYTES};
+use crate::service::budgets::quotas::QuotaPermit;
+use crate::service::budgets::response_budget::{self, BudgetPermit, SMALL_RESPONSE_BYTES};
 
 /// Messages up to this size need neither a login nor a part of the memory budget.
 const SMALL_MESSAGE_BYTES: usize = 16 << 10;

@@ -18,8 +18,8 @@ use super::stream_state::ChangeStream;
 use super::tail_state::TailableCursor;
 use super::topology::ReplicaSet;
 use crate::service::Service;
+use crate::service::budgets::response_budget::ResponseBudget;
 use crate::service::cursors::{self, Registry};
-use crate::service::response_budget::ResponseBudget;
 use crate::service::sessions::{SessionOwner, SessionSet, SessionUse};
 use crate::sys::opaque::Opaque;
 

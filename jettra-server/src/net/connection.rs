@@ -17,7 +17,7 @@ use tokio::time::{Instant, Sleep};
 
 use crate::auth::Principal;
 use crate::error;
-use crate::service::quotas::{Quota, QuotaPermit};
+use crate::service::budgets::quotas::{Quota, QuotaPermit};
 
 /// The parts of a write up to this size are copied into one buffer.
 const MAX_JOINED_BYTES: usize = 2048;

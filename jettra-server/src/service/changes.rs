@@ -6,11 +6,11 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use super::change_selection::{self, Selection};
-use super::response_budget::MAX_WAIT;
 use super::{Context, Service, access};
 use crate::cluster::Stop;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
+use crate::service::budgets::response_budget::MAX_WAIT;
 use crate::state::{Change, Changed, Changes, ChangesLimit, Scope, Subscription, Unread};
 
 const STEP: ChangesLimit = ChangesLimit { records: 1_024, bytes: 1 << 20 };

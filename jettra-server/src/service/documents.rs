@@ -11,7 +11,6 @@ use super::context::{Context, Namespace};
 use super::quarantine::Extent;
 use super::query::view::{self, Scope};
 use super::relay::{self, Operation, RelayedDocument};
-use super::response_budget::{BudgetPermit, MAX_WAIT, SMALL_RESPONSE_BYTES};
 use super::shared::{Service, internal};
 use super::{access, rules, transactions};
 use crate::cluster::redaction::without_key_holder;
@@ -19,6 +18,7 @@ use crate::document::extended::id::value_of;
 use crate::document::{DocumentId, Filter, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::logical::Scan;
+use crate::service::budgets::response_budget::{BudgetPermit, MAX_WAIT, SMALL_RESPONSE_BYTES};
 use crate::state::{Action, Answer, Doc, Halt, Op, Pin, ReadSet, State, Version, Write, WriteResult};
 
 /// The result of a write or a batch.

@@ -4,8 +4,7 @@ use std::io::Read;
 use std::sync::Arc;
 
 use super::access;
-pub use super::bulk_load::{DryRun, Mode, RowError};
-use super::bulk_load::{Loader, MAX_DRY_RUN_IDS, Report, Reservation};
+pub use super::bulk::bulk_load::{DryRun, Mode, RowError};
 use super::context::{Context, Namespace};
 use super::shared::Service;
 use crate::cluster::Consistency;
@@ -14,6 +13,7 @@ use crate::error::{Error, Result};
 use crate::formats::compressed;
 use crate::formats::documents::{Detected, Documents, Limits};
 use crate::formats::options::ImportOptions;
+use crate::service::bulk::bulk_load::{Loader, MAX_DRY_RUN_IDS, Report, Reservation};
 
 /// How a file is read and written.
 pub struct ImportSpec {

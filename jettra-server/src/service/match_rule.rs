@@ -3,8 +3,8 @@
 //! Programs see this choice, so it is released behaviour. It must not follow changes of the log's encoding, or of the
 //! set of statements that `apply` can evaluate.
 
-use super::update_spec::UpdateSpec;
 use crate::dialect::Change;
+use crate::service::updates::update_spec::UpdateSpec;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum MatchRule {

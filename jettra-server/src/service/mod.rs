@@ -4,24 +4,23 @@
 //!
 //! - [`access`]: the roles that operations require; every operation checks them itself
 //! - [`execute`]: runs the queries and updates of every entry point; [`queries`] and [`statements`] parse them from text
-//! - [`documents`], [`update_spec`], [`update_many`], `update_one`, `modify_command`, `update_sequence`, [`bulk_write`], [`query`], [`cursors`], [`transactions`]: reads and writes
-//! - `transactional_update`: an update inside a transaction; `update_writes`: the writes that an update computes
+//! - [`documents`], [`updates`], [`bulk`], [`query`], [`cursors`], [`transactions`]: reads and writes
 //! - [`contention`]: the leases that updates and transactions take after a conflict
 //! - `models`: the value model in which a request is parsed
 //! - [`catalog`], [`indexes`], `rules`, [`violations`]: databases, collections, indexes and validation rules
 //! - [`system_views`]: the definitions of views as a collection
 //! - [`describe`], [`integrity`]: the fields of a collection, and a scrub of it on request
 //! - [`options`], [`tail`], `output`: collection options, following a capped collection, and `$out` and `$merge`
-//! - [`import`], [`export`], [`backups`], [`restore`], [`undo`]: bulk data, written through `bulk_load`
+//! - [`import`], [`export`], [`backups`], [`restore`], [`undo`]: bulk data, written through [`bulk`]
 //! - `restore_progress`: the restores and undos that are running
-//! - `job`: the steps of a write that takes many commands; `update_parts`, `update_slices`: such an update
+//! - `job`: the steps of a write that takes many commands
 //! - [`watch`], [`changes`]: the change feed, pushed and polled; `change_selection`: the part that a stream gets
 //! - [`users`], [`admin`], [`audit`], [`autopilot`], [`backup_schedule`], [`health`]: administration
 //! - [`activity`]: running operations, slow queries and index usage; [`statistics_source`]: statistics for pipelines
 //! - [`sessions`]: identifies and selects the sessions of drivers
 //! - [`history`]: the size, retention and erasure of history
 //! - [`relay`]: operations of a transaction that another node owns
-//! - [`stream`], [`parsing`], [`response_budget`], [`quotas`], `query_pool`, `inline`, `snapshots`: the resources that requests share
+//! - [`budgets`], [`stream`], `snapshots`: the resources that requests share
 
 pub mod access;
 pub mod activity;
@@ -30,9 +29,8 @@ pub mod audit;
 pub mod autopilot;
 pub mod backup_schedule;
 pub mod backups;
-mod bulk_insert;
-mod bulk_load;
-pub mod bulk_write;
+pub mod budgets;
+pub mod bulk;
 pub mod catalog;
 mod change_selection;
 pub mod changes;
@@ -49,7 +47,6 @@ pub mod history;
 pub mod import;
 mod index_change;
 pub mod indexes;
-mod inline;
 pub mod integrity;
 mod job;
 pub mod limit_table;
@@ -57,17 +54,12 @@ pub mod log_level;
 mod match_rule;
 pub mod metric_table;
 mod models;
-mod modify_command;
 pub mod options;
 pub mod output;
-pub mod parsing;
 mod quarantine;
 pub mod queries;
 pub mod query;
-mod query_pool;
-pub mod quotas;
 pub mod relay;
-pub mod response_budget;
 pub mod restore;
 mod restore_progress;
 mod rules;
@@ -81,17 +73,10 @@ pub mod statistics_source;
 pub mod stream;
 pub mod system_views;
 pub mod tail;
-mod transactional_update;
 pub mod transactions;
 mod ttl_report;
 pub mod undo;
-pub mod update_many;
-mod update_one;
-mod update_parts;
-mod update_sequence;
-mod update_slices;
-pub mod update_spec;
-mod update_writes;
+pub mod updates;
 pub mod users;
 pub mod violations;
 pub mod watch;

@@ -6,7 +6,6 @@ use futures_util::FutureExt as _;
 
 use super::activity::reports;
 use super::context::{Context, Namespace};
-use super::parsing::off_runtime;
 use super::shared::Service;
 use super::ttl_report::ExpiryReport;
 use super::{access, catalog, index_change, output};
@@ -19,6 +18,7 @@ use crate::error::{Cause, CollectionFault, Error, Result};
 use crate::feature;
 use crate::query::logical::Pipeline;
 use crate::query::views::check_view;
+use crate::service::budgets::parsing::off_runtime;
 use crate::state::{CollectionAction, IndexChange, Op, State};
 
 /// A collection or a view with its options.

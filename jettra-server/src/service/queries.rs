@@ -2,7 +2,6 @@
 
 use super::context::{Context, Namespace};
 use super::execute::{Delivery, Outcome, execute};
-use super::parsing::ParseCost;
 use super::quarantine::Extent;
 use super::query::rows::{QueryResult, ReadPosition};
 use super::query::sources;
@@ -15,6 +14,7 @@ use crate::document::{Collation, DatabaseName, ParseMode, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::query::logical::{IndexChoice, Pipeline, Scan};
+use crate::service::budgets::parsing::ParseCost;
 use crate::state::Pin;
 
 /// Returns one page of the documents that match a query, or its plan and statistics if `is_explained`. With a

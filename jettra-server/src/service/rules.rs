@@ -5,13 +5,13 @@ use futures_util::FutureExt as _;
 
 use super::context::Namespace;
 use super::indexes::{self, CreationStatus};
-use super::parsing::off_runtime;
 use super::shared::Service;
 use crate::cluster::Call;
 use crate::document::rule::{Needed, RuleCache, Rules};
 use crate::document::steps::StepBudget;
 use crate::document::{CollectionName, ValueModel};
 use crate::error::{Error, Result};
+use crate::service::budgets::parsing::off_runtime;
 use crate::state::{Action, RULES, State, Write};
 
 /// The error for rules in a `bson` database.

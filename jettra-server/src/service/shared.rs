@@ -16,11 +16,6 @@ use super::contention::shapes;
 use super::context::Context;
 use super::cursors::cursor::Cursor;
 use super::cursors::registry::Registry;
-use super::inline::TIME_SLICE;
-use super::parsing::ParseBudget;
-use super::query_pool::QueryPool;
-use super::quotas::Quotas;
-use super::response_budget::ResponseBudget;
 use super::restore_progress::Restores;
 use super::sessions::SessionOwner;
 use super::snapshots::Snapshots;
@@ -36,6 +31,11 @@ use crate::error::{Error, Result};
 use crate::limits;
 use crate::query::memory::{Budget, Pool, SpillFile};
 use crate::raft::Committed;
+use crate::service::budgets::inline::TIME_SLICE;
+use crate::service::budgets::parsing::ParseBudget;
+use crate::service::budgets::query_pool::QueryPool;
+use crate::service::budgets::quotas::Quotas;
+use crate::service::budgets::response_budget::ResponseBudget;
 use crate::state::{Command, Halt, Op, Outcome, State};
 use crate::sys::environment::Environment;
 use crate::sys::log_level::LogControl;
@@ -262,7 +262,7 @@ impl Service {
         stream::scan_permit(&self.scans, timeout).await
     }
 
-    /// Runs a search [inline](super::inline). `None` means that the caller must run it on a thread, although `search` may
+    /// Runs a search [inline](crate::service::budgets::inline). `None` means that the caller must run it on a thread, although `search` may
     /// have been called. It must therefore have no effect before its last use of the budget. It must also have short steps.
     pub(super) fn try_inline<T>(
         &self,

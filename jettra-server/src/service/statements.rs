@@ -13,7 +13,6 @@ use tokio::time::Instant;
 use super::context::Context;
 pub use super::execute::WriteSummary;
 use super::execute::{Delivery, Outcome, execute};
-use super::parsing::ParseCost;
 use super::query::rows::{QueryResult, ReadPosition};
 use super::relay::{self, Operation, Owner, RelayedStatement};
 use super::shared::Service;
@@ -26,6 +25,7 @@ use crate::dialect::{self, Action, Catalog, Converted, DatabaseCommand, Environm
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
+use crate::service::budgets::parsing::ParseCost;
 
 /// The result of a statement.
 pub enum StatementResult {

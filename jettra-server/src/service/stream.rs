@@ -16,8 +16,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
 
 use crate::error::{Error, Result};
-use crate::service::query_pool::QueryPool;
-use crate::service::response_budget::ResponseBudget;
+use crate::service::budgets::query_pool::QueryPool;
+use crate::service::budgets::response_budget::ResponseBudget;
 use crate::state::Halt;
 
 /// Pieces that wait for the client.

@@ -10,7 +10,7 @@ use hyper::body::{Frame, SizeHint};
 
 use crate::error::Result;
 use crate::net::connection::Connection;
-use crate::service::response_budget::{BudgetPermit, ResponseBudget, SMALL_RESPONSE_BYTES, exhausted};
+use crate::service::budgets::response_budget::{BudgetPermit, ResponseBudget, SMALL_RESPONSE_BYTES, exhausted};
 
 /// HTTP/2 receives a body in chunks of this size, as the client reads them.
 const CHUNK_BYTES: usize = 16 << 10;

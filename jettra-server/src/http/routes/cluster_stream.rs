@@ -17,7 +17,7 @@ use crate::http::route::{Access, Route, route};
 use crate::http::sse::event;
 use crate::service::access::{Grant, is_event_visible, visible_findings};
 use crate::service::access::{MONITOR, READ};
-use crate::service::quotas::QuotaPermit;
+use crate::service::budgets::quotas::QuotaPermit;
 use crate::service::stream::{Disconnected, Writer};
 use crate::sys::task;
 

@@ -19,11 +19,11 @@ use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::mongo;
 use crate::service::access::READ;
-use crate::service::bulk_write::BulkSummary;
+use crate::service::bulk::bulk_write::BulkSummary;
 use crate::service::indexes::{CreationStatus, IndexCreation};
 use crate::service::relay::Owner;
 use crate::service::statements::{self, Execution, StatementResult, WriteSummary};
-use crate::service::update_spec::UpdateResult;
+use crate::service::updates::update_spec::UpdateResult;
 use crate::sys::plural::count_of;
 
 pub(super) const ROUTES: &[Route] = &[

@@ -20,7 +20,7 @@ use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
 use crate::service::access::MONITOR;
 use crate::service::activity::reports;
-use crate::service::parsing::off_runtime;
+use crate::service::budgets::parsing::off_runtime;
 use crate::service::{Context, Namespace, Service};
 
 const SLOW_LOG: &str =

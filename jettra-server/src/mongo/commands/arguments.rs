@@ -6,8 +6,8 @@ use bson::{RawBsonRef, RawDocument};
 use crate::document::json::MAX_DEPTH;
 use crate::error::Result;
 use crate::mongo::request::Request;
-use crate::service::parsing::ParseCost;
-use crate::service::response_budget::BudgetPermit;
+use crate::service::budgets::parsing::ParseCost;
+use crate::service::budgets::response_budget::BudgetPermit;
 
 /// The cost of parsing a command, or one statement of a bulk write.
 pub fn parse_cost(document: &RawDocument) -> ParseCost {

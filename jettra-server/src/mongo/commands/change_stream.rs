@@ -23,8 +23,8 @@ use crate::mongo::stream_state::{ChangeStream, FullDocument, Phase, PreImage, To
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
+use crate::service::budgets::parsing::ParseCost;
 use crate::service::changes::{self, Polled, Poller};
-use crate::service::parsing::ParseCost;
 
 const OPTIONS: [&str; 7] = [
     "allChangesForCluster",

@@ -8,8 +8,8 @@ use crate::error::Result;
 use crate::mongo::counters::{Class, Counter, Counters, OPERATIONS};
 use crate::mongo::request::{Reply, Request, long};
 use crate::service::access::MONITOR;
+use crate::service::budgets::parsing::off_runtime;
 use crate::service::cursors;
-use crate::service::parsing::off_runtime;
 use crate::sys::clock::now_ms;
 use crate::sys::host_metrics::{major_page_faults, memory_limit, resident_bytes, virtual_bytes};
 

@@ -10,7 +10,7 @@ use crate::mongo::request::{Reply, Request};
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
-use crate::service::parsing::{ParseCost, off_runtime};
+use crate::service::budgets::parsing::{ParseCost, off_runtime};
 
 /// Passes the rows that a pipeline's first stage has produced through its other stages.
 pub fn run_later_stages(request: &Request<'_>, namespace: &str, rows: &[Bytes], stages: &[u8]) -> Result<Reply> {

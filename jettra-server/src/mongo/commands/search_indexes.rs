@@ -14,7 +14,7 @@ use crate::mongo::failure::{Cause, fail};
 use crate::mongo::fields::{Fields, missing};
 use crate::mongo::request::{Reply, Request, find_collection};
 use crate::query::logical::Pipeline;
-use crate::service::parsing::ParseCost;
+use crate::service::budgets::parsing::ParseCost;
 use crate::service::search_indexes::{self, Selector, Status, id_text};
 use crate::service::{Context, Namespace, access, indexes};
 use crate::state::IndexBy;

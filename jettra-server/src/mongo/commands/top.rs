@@ -7,7 +7,7 @@ use crate::error::Result;
 use crate::mongo::counters::{Class, Total, Usage};
 use crate::mongo::request::{Reply, Request, long};
 use crate::service::access;
-use crate::service::parsing::off_runtime;
+use crate::service::budgets::parsing::off_runtime;
 
 /// Reads the local catalog, so that it also works without a leader.
 pub async fn top(request: &Request<'_>) -> Result<Reply> {

@@ -20,9 +20,9 @@ use crate::mongo::encode::Writer;
 use crate::mongo::failure::{write_brief_error, write_error};
 use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
-use crate::service::bulk_write::{BulkResult, MAX_INLINE_BYTES};
+use crate::service::budgets::parsing::{ParseCost, off_runtime};
+use crate::service::bulk::bulk_write::{BulkResult, MAX_INLINE_BYTES};
 use crate::service::execute::Outcome;
-use crate::service::parsing::{ParseCost, off_runtime};
 use crate::service::{Namespace, access};
 
 /// Later errors of one reply have no message, so that the reply stays small.

@@ -20,8 +20,8 @@ use crate::document::DatabaseName;
 use crate::error::{Cause, Error};
 use crate::query::Budget;
 use crate::query::advice::is_wasteful;
+use crate::service::budgets::inline::InlineRuns;
 use crate::service::context::Context;
-use crate::service::inline::InlineRuns;
 use crate::service::sessions::SessionId;
 use crate::state::CatalogVersion;
 

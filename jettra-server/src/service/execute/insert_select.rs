@@ -14,7 +14,8 @@ use crate::service::context::{Context, ReadOptions};
 use crate::service::documents::{self, Written};
 use crate::service::query::view::{self, Scope};
 use crate::service::shared::Service;
-use crate::service::{access, transactions, update_writes};
+use crate::service::updates::update_writes;
+use crate::service::{access, transactions};
 use crate::state::{Action, CLUSTERNODES, Condition, Write};
 use crate::sys::environment::Environment;
 

@@ -3,11 +3,11 @@
 use serde::{Deserialize, Serialize};
 
 use crate::error::{Error, Result};
-use crate::service::bulk_write::{BulkResult, BulkSummary};
+use crate::service::bulk::bulk_write::{BulkResult, BulkSummary};
 use crate::service::indexes::IndexCreation;
 use crate::service::query::rows::{QueryResult, ReadPosition};
 use crate::service::stream::Output;
-use crate::service::update_spec::UpdateResult;
+use crate::service::updates::update_spec::UpdateResult;
 
 /// The result of an operation.
 pub enum Outcome {

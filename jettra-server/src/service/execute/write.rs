@@ -13,15 +13,15 @@ use crate::document::extended::id::for_client;
 use crate::document::{Collate, DatabaseName, Document, DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
 use crate::query::Budget;
-use crate::service::bulk_write::Bulk;
+use crate::service::bulk::bulk_write::Bulk;
 use crate::service::context::{Context, Namespace};
 use crate::service::indexes::{CreationStatus, IndexCreation};
 use crate::service::query::rows::{QueryResult, ReadPosition};
 use crate::service::shared::Service;
 use crate::service::stream::Output;
-use crate::service::update_spec::UpdateSpec;
+use crate::service::updates::update_spec::UpdateSpec;
+use crate::service::updates::{update_many, update_writes};
 use crate::service::{access, documents, indexes, options};
-use crate::service::{update_many, update_writes};
 use crate::state::{Action, Condition, IndexBy, Op, Write};
 
 pub(super) async fn execute(

@@ -6,7 +6,7 @@ use crate::dialect::Operation;
 use crate::document::DatabaseName;
 use crate::planted::inject;
 use crate::query::logical::Pipeline;
-use crate::service::parsing::ParseCost;
+use crate::service::budgets::parsing::ParseCost;
 use crate::state::{Pin, ReadSet};
 
 /// A query on more collections and views waits for all entries.

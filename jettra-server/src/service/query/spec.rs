@@ -6,7 +6,7 @@ use crate::document::{Collation, CollectionName, Filter, ParseMode, Sort};
 use crate::error::Result;
 use crate::query::Cursor;
 use crate::query::logical::{FindProjection, IndexChoice, Scan};
-use crate::service::parsing::ParseCost;
+use crate::service::budgets::parsing::ParseCost;
 
 /// The number of documents that a query returns by default.
 const DEFAULT_LIMIT: i64 = 100;

@@ -3,7 +3,7 @@
 use bytes::BytesMut;
 
 use crate::error::{Error, Result};
-use crate::service::response_budget::{BudgetPermit, MAX_WAIT};
+use crate::service::budgets::response_budget::{BudgetPermit, MAX_WAIT};
 use crate::service::shared::Service;
 
 /// Larger responses count against the relay budget.

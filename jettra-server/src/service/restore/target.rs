@@ -21,7 +21,7 @@ use crate::document::sort::NaturalOrder;
 use crate::document::{CollectionName, DatabaseName, IdentifiedDocument, IndexDefinition, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
-use crate::service::bulk_load::{Loader, Mode, Report};
+use crate::service::bulk::bulk_load::{Loader, Mode, Report};
 use crate::service::job::{JobWriter, step_call};
 use crate::service::restore_progress::Running;
 use crate::service::rules::create_needed_indexes;

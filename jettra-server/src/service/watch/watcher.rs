@@ -18,8 +18,8 @@ use crate::error::{Error, Result};
 use crate::limits;
 use crate::planted::inject;
 use crate::service::access::Grant;
+use crate::service::budgets::quotas::QuotaPermit;
 use crate::service::change_selection::Selection;
-use crate::service::quotas::QuotaPermit;
 use crate::state::{ChangesLimit, State};
 use crate::sys::log_limiter::LogLimiter;
 

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
-use super::documents::unexpected_result;
-use super::job::StepSize;
-use super::parsing::ParseCost;
 use crate::dialect::{Change, Modification, Returning};
 use crate::document::update::Update;
 use crate::document::{Collate, Collation, Notations, ParseMode, ValueModel};
 use crate::error::Result;
 use crate::query::Cursor;
 use crate::query::logical::FindProjection;
+use crate::service::budgets::parsing::ParseCost;
+use crate::service::documents::unexpected_result;
+use crate::service::job::StepSize;
 use crate::state::{self, Image, Write};
 
 /// The result of an update or a delete.
@@ -39,11 +39,11 @@ pub struct UpdateResult {
     pub document: Option<Bytes>,
     /// The writes that the caller must still commit; see [`UpdateSpec::may_slice`].
     #[serde(skip)]
-    pub(super) pending: Option<Box<PendingPart>>,
+    pub(in crate::service) pending: Option<Box<PendingPart>>,
 }
 
 impl UpdateResult {
-    pub(super) fn new(matched: u64, written: &[state::WriteResult], index: u64) -> Self {
+    pub(in crate::service) fn new(matched: u64, written: &[state::WriteResult], index: u64) -> Self {
         let first = written.first();
         let upserted = first.filter(|_| matched == 0).map(|result| result.id.clone());
         UpdateResult {
@@ -59,7 +59,7 @@ impl UpdateResult {
     }
 
     /// The result in the outcome of an `amend` or a `modify`, which reflects the log up to `index`.
-    pub(super) fn of_outcome(outcome: state::Outcome, index: u64) -> Result<Self> {
+    pub(in crate::service) fn of_outcome(outcome: state::Outcome, index: u64) -> Result<Self> {
         let (rev, is_replayed) = (outcome.rev, outcome.replayed);
         let state::Answer::Amended { matched, mut written, document } = outcome.into_result()? else {
             return Err(unexpected_result(is_replayed));
@@ -72,7 +72,7 @@ impl UpdateResult {
 
 /// The position of a written document in its part.
 #[derive(Debug)]
-pub(super) struct WritePosition {
+pub(in crate::service) struct WritePosition {
     pub cursor: Cursor,
     /// The matches up to and including the document.
     pub matched: u64,
@@ -80,7 +80,7 @@ pub(super) struct WritePosition {
 
 /// A part whose writes are computed but not proposed.
 #[derive(Debug)]
-pub(super) struct PendingPart {
+pub(in crate::service) struct PendingPart {
     pub matched: u64,
     pub writes: Vec<Write>,
     /// One for each write.
@@ -91,25 +91,25 @@ pub(super) struct PendingPart {
 #[derive(Clone)]
 pub struct UpdateSpec {
     /// The value model in which it was parsed.
-    pub(super) model: ValueModel,
+    pub(in crate::service) model: ValueModel,
     /// The notations for the views that its subqueries read.
-    pub(super) notations: Notations,
-    pub(super) modification: Modification,
+    pub(in crate::service) notations: Notations,
+    pub(in crate::service) modification: Modification,
     /// The parsed change. Its error is reported only after the checks of access and of earlier attempts.
-    pub(super) editor: Option<Result<Arc<Update>>>,
-    pub(super) returning: Option<Returning>,
+    pub(in crate::service) editor: Option<Result<Arc<Update>>>,
+    pub(in crate::service) returning: Option<Returning>,
     /// The version of a single document to return.
-    pub(super) image: Option<Image>,
+    pub(in crate::service) image: Option<Image>,
     /// The fields of that version that the caller receives.
-    pub(super) fields: FindProjection,
+    pub(in crate::service) fields: FindProjection,
     /// The size of the next command, if the update may take several and so need not be atomic.
-    pub(super) part: Option<StepSize>,
+    pub(in crate::service) part: Option<StepSize>,
     /// Whether the caller commits the writes if the update turns out to need several parts.
-    pub(super) may_slice: bool,
+    pub(in crate::service) may_slice: bool,
     /// The last document of the previous part.
-    pub(super) after: Option<Cursor>,
+    pub(in crate::service) after: Option<Cursor>,
     /// Whether `apply` has already declined to evaluate it.
-    pub(super) is_declined: bool,
+    pub(in crate::service) is_declined: bool,
 }
 
 impl UpdateSpec {
@@ -132,7 +132,7 @@ impl UpdateSpec {
     }
 
     /// The update with its collation, or else the collection's, applied to all of its parts.
-    pub(super) fn collated(&self, default: Collation) -> Cow<'_, UpdateSpec> {
+    pub(in crate::service) fn collated(&self, default: Collation) -> Cow<'_, UpdateSpec> {
         let collation = self.modification.collation(|| default);
         if collation.is_simple() {
             return Cow::Borrowed(self);
@@ -147,7 +147,7 @@ impl UpdateSpec {
     }
 
     /// Whether a collation may change which documents it writes, or how.
-    pub(super) fn compares_strings(&self) -> bool {
+    pub(in crate::service) fn compares_strings(&self) -> bool {
         self.modification.condition.filter().test.compares_strings()
             || !self.modification.sort.parts.is_empty()
             || self.editor.iter().flatten().any(|editor| editor.compares_values())
@@ -155,13 +155,13 @@ impl UpdateSpec {
 
     /// Whether a retry will probably write the documents that `matched` before. That is not so for an upsert, or for
     /// the claim of a job, which competitors take out of the filter.
-    pub(super) fn has_stable_targets(&self, matched: u64) -> bool {
+    pub(in crate::service) fn has_stable_targets(&self, matched: u64) -> bool {
         let is_by_id = self.modification.condition.filter().only_id().is_some();
         is_by_id || (matched > 0 && self.modification.is_many)
     }
 
     /// The parsed change; `None` for a delete.
-    pub(super) fn editor(&self) -> Result<Option<Arc<Update>>> {
+    pub(in crate::service) fn editor(&self) -> Result<Option<Arc<Update>>> {
         self.editor.clone().transpose()
     }
 }

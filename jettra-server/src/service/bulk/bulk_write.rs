@@ -13,18 +13,18 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
 use super::bulk_insert::{Insert, Inserted, Inserter};
-use super::job::StepSize;
-use super::parsing::off_runtime;
-use super::update_many;
-use super::update_parts;
-use super::update_sequence::{Progress, UpdateSequence};
-use super::update_spec::{UpdateResult, UpdateSpec};
-use super::{Context, Namespace, Service, access};
 use crate::dialect::{BulkOperation, BulkOperations};
 use crate::document::size::DocumentLimit;
 use crate::document::{Document, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
+use crate::service::budgets::parsing::off_runtime;
+use crate::service::job::StepSize;
+use crate::service::updates::update_many;
+use crate::service::updates::update_parts;
+use crate::service::updates::update_sequence::{Progress, UpdateSequence};
+use crate::service::updates::update_spec::{UpdateResult, UpdateSpec};
+use crate::service::{Context, Namespace, Service, access};
 use crate::state::is_operation_error;
 
 /// An overloaded leader rejects a request of this many operations before it parses them.

@@ -17,7 +17,7 @@ use crate::document::update::UpdateTime;
 use crate::document::{CollectionName, DatabaseName, Document, DocumentId, MergePatch, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::{self, Budget};
-use crate::service::update_spec::UpdateSpec;
+use crate::service::updates::update_spec::UpdateSpec;
 use crate::state::{Action, CollectionAction, Command, Condition, LogEntry, Op, Payload, State, Write};
 use crate::storage::Store;
 use crate::transaction::{Commit, Session, Transaction, Transactions};

@@ -75,7 +75,7 @@ impl QueryPool {
     }
 
     /// Runs `job` on a thread that may block, and waits for its `result`. Dropping the future drops a job that has not started.
-    pub(super) async fn run<T>(
+    pub(in crate::service) async fn run<T>(
         &self,
         job: impl FnOnce() + Send + 'static,
         mut result: impl Future<Output = T> + Unpin,
@@ -94,7 +94,7 @@ impl QueryPool {
     }
 
     /// Whether jobs are waiting for a lane.
-    pub(super) fn has_backlog(&self) -> bool {
+    pub(in crate::service) fn has_backlog(&self) -> bool {
         !self.0.state.lock().queue.is_empty()
     }
 

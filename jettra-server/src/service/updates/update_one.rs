@@ -2,19 +2,19 @@
 
 use futures_util::FutureExt as _;
 
-use super::activity::tracker::Tracked;
 use super::modify_command::ModifyBuilder;
-use super::sql_names::guard;
 use super::update_spec::{UpdateResult, UpdateSpec};
-use super::{Context, Service};
 use crate::document::{Collate, CollectionName, DatabaseName};
 use crate::error::{Cause, Result};
 use crate::feature;
 use crate::query::Budget;
+use crate::service::activity::tracker::Tracked;
+use crate::service::sql_names::guard;
+use crate::service::{Context, Service};
 use crate::state::{Access, Modify, Op, Search, Write};
 
 /// Runs the update. `None` if `apply` cannot evaluate it, and nothing was written.
-pub(super) async fn run(
+pub(in crate::service) async fn run(
     service: &Service,
     context: &Context,
     namespace: (&DatabaseName, &CollectionName),
@@ -34,7 +34,7 @@ pub(super) async fn run(
 
 /// Like [`run`] for an update whose search on this node matched only the document of `write`. `apply` computes the new
 /// version again, so a concurrent write conflicts only if it changes the result of the search.
-pub(super) async fn run_found(
+pub(in crate::service) async fn run_found(
     service: &Service,
     context: &Context,
     spec: &UpdateSpec,
@@ -67,7 +67,7 @@ pub(super) async fn run_found(
 
 /// Like [`run`] for a sorted update whose search on this node found a match. The first plan may have left the search to
 /// this node only because the queue looked empty, and `apply` can repeat it without a conflict.
-pub(super) async fn run_sorted(
+pub(in crate::service) async fn run_sorted(
     service: &Service,
     context: &Context,
     (db, col): (&DatabaseName, &CollectionName),
@@ -90,7 +90,7 @@ pub(super) async fn run_sorted(
 }
 
 /// The command for the update, if `apply` may be able to evaluate it. Counts the use of its indexes.
-pub(super) fn prepare(
+pub(in crate::service) fn prepare(
     service: &Service,
     context: &Context,
     (db, col): (&DatabaseName, &CollectionName),

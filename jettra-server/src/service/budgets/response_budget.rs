@@ -37,7 +37,7 @@ impl BudgetPermit {
         BudgetPermit { _budget: permit, _quota: None }
     }
 
-    pub(super) fn with_quota(self, quota: QuotaPermit) -> Self {
+    pub(in crate::service) fn with_quota(self, quota: QuotaPermit) -> Self {
         BudgetPermit { _quota: quota, ..self }
     }
 }

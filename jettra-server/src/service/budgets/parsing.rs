@@ -32,14 +32,14 @@ impl ParseCost {
     }
 
     /// The cost of a text statement, which has further ways to write a pattern.
-    pub(super) fn of_statement<'a>(text: &'a str, parameters: impl Iterator<Item = &'a str>) -> Self {
+    pub(in crate::service) fn of_statement<'a>(text: &'a str, parameters: impl Iterator<Item = &'a str>) -> Self {
         let cost = ParseCost::of_json(parameters.chain([text]));
         let has_word = |word: &[u8]| text.as_bytes().windows(word.len()).any(|part| part.eq_ignore_ascii_case(word));
         let may_compile = cost.is_small() && (text.contains(['/', '~']) || has_word(b"regexp"));
         ParseCost { patterns: cost.patterns + usize::from(may_compile), ..cost }
     }
 
-    pub(super) fn of_change(change: &Change) -> Self {
+    pub(in crate::service) fn of_change(change: &Change) -> Self {
         match change {
             Change::Operators(json) | Change::Replacement(json) | Change::Pipeline(json) => ParseCost::of_json([json]),
             Change::Filtered { operators, array_filters } => ParseCost::of_json([operators, array_filters]),
@@ -47,7 +47,7 @@ impl ParseCost {
         }
     }
 
-    pub(super) fn is_small(self) -> bool {
+    pub(in crate::service) fn is_small(self) -> bool {
         self.bytes <= SMALL_REQUEST_BYTES && self.patterns == 0
     }
 
@@ -61,7 +61,7 @@ impl ParseCost {
 pub struct ParseBudget(ResponseBudget);
 
 impl ParseBudget {
-    pub(super) fn new(bytes: usize) -> Self {
+    pub(in crate::service) fn new(bytes: usize) -> Self {
         ParseBudget(ResponseBudget::new(bytes))
     }
 

@@ -2,12 +2,13 @@
 
 use jettra_client::wire::ErrorCode;
 
-use super::documents::unexpected_result;
-use super::job::slice_size;
+use super::update_one;
 use super::update_spec::{UpdateResult, UpdateSpec};
-use super::{Context, Namespace, Service, update_one};
 use crate::error::Result;
 use crate::feature;
+use crate::service::documents::unexpected_result;
+use crate::service::job::slice_size;
+use crate::service::{Context, Namespace, Service};
 use crate::state::{Access, Answer, Command, Edit, Modify, Op, is_operation_error};
 
 /// The statements of one entry.
@@ -22,7 +23,7 @@ const SCAN_SPEEDUP: u64 = 8;
 const MIN_SLICE: usize = Command::MAX_SMALL_SEQUENCE + 1;
 
 /// Statements that have not been proposed yet.
-pub(super) struct UpdateSequence {
+pub(in crate::service) struct UpdateSequence {
     commands: Vec<Command>,
     bytes: usize,
     /// The statements of the next entry. It shrinks when `apply` ends entries early, because their remainder is sent again.
@@ -30,7 +31,7 @@ pub(super) struct UpdateSequence {
 }
 
 /// The result of proposing an [`UpdateSequence`].
-pub(super) enum Progress {
+pub(in crate::service) enum Progress {
     /// The results of the first statements, at least one. The others had no effect.
     Applied(Vec<Result<UpdateResult>>),
     /// Nothing was written, and the first statement must run by itself; see [`UpdateSpec::is_declined`].

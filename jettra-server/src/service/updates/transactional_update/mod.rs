@@ -10,8 +10,6 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use super::context::Namespace;
-use super::parsing::ParseCost;
 use super::update_spec::UpdateSpec;
 use super::update_writes::{Execution, Gathered};
 use crate::dialect::{Change, Condition};
@@ -21,11 +19,13 @@ use crate::document::update::{Update, UpdateTime};
 use crate::document::{Collation, Environment};
 use crate::error::Result;
 use crate::query::Budget;
+use crate::service::budgets::parsing::ParseCost;
+use crate::service::context::Namespace;
 use crate::state::{self, DeferredUpdate, Edit, StatementContext, Write, WriteResult};
 use crate::transaction::{Operators, Session};
 
 /// One execution of an update in a transaction.
-pub(super) struct Statement<'a> {
+pub(in crate::service) struct Statement<'a> {
     pub session: &'a Session,
     pub namespace: &'a Namespace,
     pub time: UpdateTime,
@@ -34,7 +34,7 @@ pub(super) struct Statement<'a> {
 }
 
 /// The effect of a statement on its transaction.
-pub(super) struct Applied {
+pub(in crate::service) struct Applied {
     pub matched: u64,
     pub written: Vec<WriteResult>,
     /// The rows of `RETURNING`.
@@ -131,8 +131,8 @@ impl Statement<'_> {
 }
 
 impl UpdateSpec {
-    /// Whether it may run [inline](super::inline): it evaluates no expression or pattern, and changes one document.
-    pub(super) fn has_short_steps(&self) -> bool {
+    /// Whether it may run [inline](crate::service::budgets::inline): it evaluates no expression or pattern, and changes one document.
+    pub(in crate::service) fn has_short_steps(&self) -> bool {
         let condition = &self.modification.condition;
         let is_short =
             |change: &Change| matches!(change, Change::Operators(_)) && ParseCost::of_change(change).is_small();
@@ -147,7 +147,7 @@ impl UpdateSpec {
     }
 
     /// The paths that the statement tests or returns. `condition` is its own, with the subqueries resolved.
-    pub(super) fn reads(&self, condition: &Condition) -> PathSet {
+    pub(in crate::service) fn reads(&self, condition: &Condition) -> PathSet {
         let mut paths = condition.reads();
         if let Some(returning) = &self.returning {
             paths.add(&returning.reads());

@@ -6,17 +6,17 @@
 
 use futures_util::FutureExt as _;
 
-use super::job::slice_size;
-use super::{Context, Namespace, Service, documents, rules};
 use crate::document::extended::id::for_client;
 use crate::document::{IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::feature;
 use crate::raft::Committed;
+use crate::service::job::slice_size;
+use crate::service::{Context, Namespace, Service, documents, rules};
 use crate::state::{Action, Answer, Condition, Op, Outcome, RULES, Write, WriteResult, is_operation_error};
 
 /// An insert that has not been proposed yet.
-pub(super) struct Insert {
+pub(in crate::service) struct Insert {
     /// The position of its operation in the bulk write.
     pub position: usize,
     pub document: IdentifiedDocument,
@@ -25,7 +25,7 @@ pub(super) struct Insert {
 }
 
 /// The result of one command of inserts.
-pub(super) struct Inserted {
+pub(in crate::service) struct Inserted {
     /// The results of the first documents of the step, at least one.
     pub results: Vec<Result<WriteResult>>,
     /// Whether `apply` took the documents one by one.
@@ -34,7 +34,7 @@ pub(super) struct Inserted {
 }
 
 /// Proposes consecutive inserts.
-pub(super) struct Inserter<'a> {
+pub(in crate::service) struct Inserter<'a> {
     service: &'a Service,
     namespace: &'a Namespace,
     model: ValueModel,

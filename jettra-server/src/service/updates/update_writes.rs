@@ -6,7 +6,6 @@ use std::sync::Arc;
 use bytes::Bytes;
 use jettra_client::wire::Position;
 
-use super::job::is_dense;
 use super::update_spec::{UpdateSpec, WritePosition};
 use crate::dialect::Change;
 use crate::document::size::DocumentLimit;
@@ -20,6 +19,7 @@ use crate::query::logical::Scan;
 use crate::query::memory::Consumer;
 use crate::query::source::Found;
 use crate::query::{Budget, Database};
+use crate::service::job::is_dense;
 use crate::state::{self, Action, Changes, ChangesLimit, Image, Search, State, Write};
 use crate::sys::environment::Environment;
 
@@ -29,7 +29,7 @@ const STEP: ChangesLimit = ChangesLimit { records: 1024, bytes: 1 << 20 };
 /// The size of one part of a split write if an index may have an entry for each word or field.
 const DENSELY_INDEXED_BYTES: usize = 1 << 20;
 
-pub(super) fn check_count(count: usize) -> Result<()> {
+pub(in crate::service) fn check_count(count: usize) -> Result<()> {
     if count <= limits::BULK_DOCUMENTS {
         return Ok(());
     }
@@ -46,7 +46,7 @@ fn overtaken(rev: u64) -> Error {
 }
 
 /// The inputs of one execution of an update, other than its data.
-pub(super) struct Execution<'a> {
+pub(in crate::service) struct Execution<'a> {
     pub time: UpdateTime,
     pub budget: &'a Budget,
     pub limit: DocumentLimit,
@@ -55,7 +55,7 @@ pub(super) struct Execution<'a> {
 }
 
 #[derive(Default)]
-pub(super) struct Gathered {
+pub(in crate::service) struct Gathered {
     pub matched: u64,
     pub writes: Vec<Write>,
     /// The positions of the changed documents, if the writes may be committed in slices.
@@ -95,7 +95,7 @@ impl Gathered {
 
 impl UpdateSpec {
     /// Finds the documents, and makes the writes of them. Blocks.
-    pub(super) fn gather(
+    pub(in crate::service) fn gather(
         &self,
         database: Database,
         rev_of: &dyn Fn(&str) -> Result<u64>,
@@ -212,7 +212,7 @@ impl UpdateSpec {
 
     /// What was searched for, where further documents like that would be changed too. What others have written since `rev`, while
     /// the documents were read, is looked at here: so little is left for when they are written, and all else waits.
-    pub(super) fn search(
+    pub(in crate::service) fn search(
         &self,
         state: &State,
         (db, col): &(DatabaseName, CollectionName),

@@ -11,18 +11,18 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
-use super::activity::contention_log::Delay;
-use super::activity::subject::Subject;
-use super::activity::tracker::Tracked;
-use super::contention::statements::Retries;
-use super::context::{Context, Namespace};
-use super::quarantine::Extent;
-use super::shared::Service;
 use super::transactional_update::Statement;
 use super::update_spec::{PendingPart, UpdateResult, UpdateSpec};
 use super::update_writes::{Execution, Gathered};
-use super::{access, rules, transactions};
 use crate::query::{Budget, Database};
+use crate::service::activity::contention_log::Delay;
+use crate::service::activity::subject::Subject;
+use crate::service::activity::tracker::Tracked;
+use crate::service::contention::statements::Retries;
+use crate::service::context::{Context, Namespace};
+use crate::service::quarantine::Extent;
+use crate::service::shared::Service;
+use crate::service::{access, rules, transactions};
 
 use super::update_one;
 use crate::document::update::UpdateTime;
@@ -71,7 +71,7 @@ pub async fn find_and_modify(
 }
 
 /// Updates or deletes the documents that `spec` selects, atomically.
-pub(super) async fn run(
+pub(in crate::service) async fn run(
     service: &Service,
     context: &Context,
     namespace: Namespace,
@@ -81,7 +81,7 @@ pub(super) async fn run(
 }
 
 /// The first part that needs a search registers `operation`, so that one kill stops all later parts.
-pub(super) async fn run_part(
+pub(in crate::service) async fn run_part(
     service: &Service,
     context: &Context,
     (db, col): Namespace,

@@ -5,18 +5,18 @@
 
 use tokio::time::Instant;
 
-use super::activity::contention_log::Delay;
-use super::activity::tracker::Tracked;
-use super::context::Context;
-use super::shared::Service;
 use super::update_spec::{PendingPart, UpdateResult};
 use crate::error::{Cause, Result};
 use crate::query::Cursor;
+use crate::service::activity::contention_log::Delay;
+use crate::service::activity::tracker::Tracked;
+use crate::service::context::Context;
+use crate::service::shared::Service;
 use crate::state::{Command, Op};
 use crate::sys::scheduler::LogJob;
 
 /// A slice was rejected. The caller searches again, and commits the next part as one command.
-pub(super) struct Interruption {
+pub(in crate::service) struct Interruption {
     /// The last document that was written, if any.
     pub after: Option<Cursor>,
     /// The size of that next part.

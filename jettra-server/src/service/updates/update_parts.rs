@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
-use super::activity::tracker::Tracked;
-use super::context::{Context, Namespace};
-use super::job::StepSize;
-use super::shared::Service;
 use super::update_many::run_part;
 use super::update_spec::{UpdateResult, UpdateSpec};
 use crate::document::Filter;
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::query::Cursor;
+use crate::service::activity::tracker::Tracked;
+use crate::service::context::{Context, Namespace};
+use crate::service::job::StepSize;
+use crate::service::shared::Service;
 use crate::sys::scheduler::{JobKind, LogJob};
 
 /// Updates in as many commands as the matching documents need. `applied` gets the result of each command, which
 /// stays applied if a later one fails.
-pub(super) async fn run_in_parts(
+pub(in crate::service) async fn run_in_parts(
     service: &Service,
     context: &Context,
     namespace: Namespace,

@@ -4,9 +4,6 @@ use std::borrow::Cow;
 
 use bytes::Bytes;
 
-use super::match_rule::MatchRule;
-use super::parsing::{ParseCost, off_runtime};
-use super::shared::Service;
 use super::update_spec::UpdateSpec;
 use crate::dialect::Change;
 use crate::document::expression::Expression;
@@ -18,11 +15,14 @@ use crate::document::{
     Collate, Collation, CollectionName, DatabaseName, DocumentId, Environment, Filter, json, zero_names,
 };
 use crate::query::logical::Scan;
+use crate::service::budgets::parsing::{ParseCost, off_runtime};
+use crate::service::match_rule::MatchRule;
+use crate::service::shared::Service;
 use crate::state::{Access, Edit, Extension, Image, Modify, RULES, State};
 use crate::{feature, query};
 
 /// The inputs of the translation.
-pub(super) struct ModifyBuilder<'a> {
+pub(in crate::service) struct ModifyBuilder<'a> {
     pub service: &'a Service,
     pub state: &'a State,
     pub db: &'a DatabaseName,
@@ -190,7 +190,7 @@ impl ModifyBuilder<'_> {
 impl UpdateSpec {
     /// The change as a command carries it; `None` for a delete, or if `apply` cannot evaluate it. The environment of a
     /// pipeline needs a time and a seed.
-    pub(super) fn edit(&self, limit: &DocumentLimit) -> Option<Edit> {
+    pub(in crate::service) fn edit(&self, limit: &DocumentLimit) -> Option<Edit> {
         let level = limit.feature_level;
         let change = self.modification.change.as_ref()?;
         let update = self.editor().ok()?.filter(|update| update.is_replicable())?;

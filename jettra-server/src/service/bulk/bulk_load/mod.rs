@@ -15,7 +15,7 @@ use tokio::task::JoinHandle;
 use tokio::time::Instant;
 use xxhash_rust::xxh3::xxh3_64;
 
-pub(super) use self::reservation::Reservation;
+pub(in crate::service) use self::reservation::Reservation;
 use crate::cluster::{Call, Consistency};
 use crate::document::names::shown_in;
 use crate::document::steps::StepBudget;
@@ -37,7 +37,7 @@ const MAX_STEP: StepSize = StepSize::new(BATCH, 2 << 20);
 const SAMPLED: usize = 5;
 const SAMPLED_BYTES: usize = 64 << 10;
 /// A dry run remembers this many ids to find those that the file repeats.
-pub(super) const MAX_DRY_RUN_IDS: usize = 400_000;
+pub(in crate::service) const MAX_DRY_RUN_IDS: usize = 400_000;
 /// Errors that are told.
 const MAX_REPORTED_ERRORS: usize = 100;
 
@@ -54,7 +54,7 @@ pub enum Mode {
 
 /// What has become of an import.
 #[derive(Default)]
-pub(super) struct Report {
+pub(in crate::service) struct Report {
     pub count: u64,
     /// The part of `count` that replaced an existing document or was merged into one.
     pub replaced: u64,
@@ -103,7 +103,7 @@ pub struct DryRun {
 type Lined = (u64, IdentifiedDocument);
 
 /// Writes documents in batches. Each has a number, so that it is written once, whatever becomes of leaders and answers.
-pub(super) struct Loader {
+pub(in crate::service) struct Loader {
     service: Arc<Service>,
     call: Call,
     place: (DatabaseName, CollectionName),
@@ -132,7 +132,7 @@ pub(super) struct Loader {
 
 impl Loader {
     /// One that stops at the first document that cannot be written, unless it `skips` those.
-    pub(super) fn new(
+    pub(in crate::service) fn new(
         service: Arc<Service>,
         call: Call,
         place: (DatabaseName, CollectionName),
@@ -162,18 +162,18 @@ impl Loader {
     }
 
     /// One that writes nothing, and says what would come of it.
-    pub(super) fn dry(self) -> Self {
+    pub(in crate::service) fn dry(self) -> Self {
         Loader { trial: Some(DryRun::default()), skips: true, ..self }
     }
 
     /// Makes it report the digest of the documents that it saves.
-    pub(super) fn with_digest(mut self) -> Self {
+    pub(in crate::service) fn with_digest(mut self) -> Self {
         self.report.written = Some(Stats::default());
         self
     }
 
     /// Writes all documents of a file. A large document is written before the next one is read, to release its memory.
-    pub(super) fn load(
+    pub(in crate::service) fn load(
         mut self,
         entries: impl Iterator<Item = Result<Entry>>,
         reservation: &Reservation,
@@ -292,7 +292,7 @@ impl Loader {
     }
 
     /// Adds a document, and writes the batch where it is full.
-    pub(super) fn add(&mut self, line: u64, document: IdentifiedDocument) -> Result<()> {
+    pub(in crate::service) fn add(&mut self, line: u64, document: IdentifiedDocument) -> Result<()> {
         self.bytes += document.json.len();
         self.batch.push((line, document));
 
@@ -303,14 +303,14 @@ impl Loader {
 
     /// Waits for what is being written, and writes nothing more.
     #[allow(clippy::disallowed_methods, reason = "imports are not simulated")]
-    pub(super) fn give_up(mut self) {
+    pub(in crate::service) fn give_up(mut self) {
         if let Some((_, written)) = self.under_way.take() {
             Handle::current().block_on(written).ok();
         }
     }
 
     /// Writes what is left.
-    pub(super) fn finish(mut self) -> Result<Report> {
+    pub(in crate::service) fn finish(mut self) -> Result<Report> {
         self.flush()?;
         self.settle()?;
         self.report.trial = self.trial.take();

@@ -12,7 +12,7 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 use crate::sys::environment::{Blocking, Environment};
 
 /// An inline run is abandoned after this time.
-pub(super) const TIME_SLICE: Duration = Duration::from_millis(2);
+pub(in crate::service) const TIME_SLICE: Duration = Duration::from_millis(2);
 /// A longer query gains little from running inline.
 const SHORT: Duration = Duration::from_micros(600);
 /// A run with less work that still took up to [`MAX_PREEMPTION`] has probably waited for a core.
@@ -47,7 +47,7 @@ impl InlineRuns {
     }
 
     /// Admits an inline run if the shape is known to be short and a worker can be spared.
-    pub(super) fn try_admit(&self, shape: u64) -> Option<SemaphorePermit<'_>> {
+    pub(in crate::service) fn try_admit(&self, shape: u64) -> Option<SemaphorePermit<'_>> {
         if self.probation(shape)? > 0 {
             return None;
         }
@@ -55,7 +55,7 @@ impl InlineRuns {
     }
 
     /// Records a complete run on any thread, with its [work](crate::query::Budget::work).
-    pub(super) fn record(&self, shape: u64, elapsed: Duration, work: usize) {
+    pub(in crate::service) fn record(&self, shape: u64, elapsed: Duration, work: usize) {
         let limit = if work < SMALL_WORK { MAX_PREEMPTION } else { SHORT };
         match self.probation(shape) {
             _ if elapsed > limit => self.set_probation(shape, PROBATION_AFTER_LONG),
@@ -65,7 +65,7 @@ impl InlineRuns {
         }
     }
 
-    pub(super) fn record_abandoned(&self, shape: u64) {
+    pub(in crate::service) fn record_abandoned(&self, shape: u64) {
         self.set_probation(shape, PROBATION_AFTER_ABANDONED);
     }
 
