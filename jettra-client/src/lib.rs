@@ -158,6 +158,8 @@ mod settings;
 mod span;
 #[cfg(feature = "client")]
 mod spec;
+#[cfg(feature = "__rustls")]
+mod system_verifier;
 #[cfg(feature = "client")]
 mod targets;
 #[cfg(feature = "client")]

@@ -9,8 +9,8 @@ use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::{ClientConfig, RootCertStore};
-use rustls_platform_verifier::BuilderVerifierExt;
 
+use crate::system_verifier::SystemVerifier;
 use crate::tls_failure::{Caller, cause_and_remedy};
 
 /// What counts when nodes are called by `https`: as it begins, the authorities that the system believes, and the caller
@@ -59,24 +59,23 @@ impl Tls {
     /// # Errors
     /// Certificates that cannot be used: damaged, or of another key.
     pub fn client_config(&self) -> Result<ClientConfig, TlsError> {
-        let wrong = unusable;
         let provider = Arc::new(default_provider());
-        let builder = || ClientConfig::builder_with_provider(provider.clone()).with_safe_default_protocol_versions();
+        let builder = ClientConfig::builder_with_provider(Arc::clone(&provider));
+        let builder = builder.with_safe_default_protocol_versions().map_err(unusable)?;
+
         let builder = if self.authorities.is_empty() {
-            // A system without any authority, such as a bare container: there http works, and https does not.
-            let of_the_system = builder().map_err(wrong)?.with_platform_verifier();
-            of_the_system.or_else(|_| Ok(builder()?.with_root_certificates(RootCertStore::empty())))
+            builder.dangerous().with_custom_certificate_verifier(Arc::new(SystemVerifier::new(provider)))
         } else {
             let mut roots = RootCertStore::empty();
             for certificate in &self.authorities {
-                roots.add(certificate.clone()).map_err(wrong)?;
+                roots.add(certificate.clone()).map_err(unusable)?;
             }
-            builder().map(|builder| builder.with_root_certificates(roots))
+            builder.with_root_certificates(roots)
         };
-        let builder = builder.map_err(wrong)?;
+
         match &self.identity {
             None => Ok(builder.with_no_client_auth()),
-            Some((chain, key)) => builder.with_client_auth_cert(chain.clone(), key.clone_key()).map_err(wrong),
+            Some((chain, key)) => builder.with_client_auth_cert(chain.clone(), key.clone_key()).map_err(unusable),
         }
     }
 }
