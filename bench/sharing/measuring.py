@@ -13,7 +13,7 @@ import processes
 from jettra import Jettra
 from system import NODES, System
 
-from . import overload
+from . import burst, overload
 from .database import HEAVY, Database
 from .heavy import Call, Heavy
 from .tenant import Latencies, Tenant
@@ -37,7 +37,9 @@ class Run:
         leader = system.leader()
         self.http = system.cluster.nodes[leader].http if isinstance(system, Jettra) else None
         self.port = system.port(leader, "mongo")
-        self.read_port = system.port((leader + 1) % len(NODES), "mongo") if follower_reads and self.http else self.port
+        # MongoDB's secondaries accept no writes, so its primary takes their place.
+        self.follower_port = system.port((leader + 1) % len(NODES), "mongo") if self.http else self.port
+        self.read_port = self.follower_port if follower_reads else self.port
         self.first_term = self.term()
 
     def term(self) -> int:
@@ -75,8 +77,15 @@ class Run:
         with ThreadPoolExecutor(heavy.connections) as pool:
             return sum(pool.map(client, range(heavy.connections))) / (time.monotonic() - start)
 
-    def measure_overload(self) -> tuple[overload.Rates, int]:
+    def measure_overload(self, through_follower: bool) -> tuple[overload.Rates, int]:
+        """Writes through a follower are retryable. Also returns the number of elections."""
+        port = self.follower_port if through_follower else self.port
+        with self.collection():
+            rates = asyncio.run(overload.measure(port, through_follower, self.seconds))
+        return rates, self.term() - self.first_term
+
+    def measure_burst(self) -> tuple[burst.Recovery, int]:
         """Also returns the number of elections."""
         with self.collection():
-            rates = asyncio.run(overload.measure(self.port, self.seconds))
-        return rates, self.term() - self.first_term
+            recovery = asyncio.run(burst.measure(self.port, self.seconds))
+        return recovery, self.term() - self.first_term

@@ -20,7 +20,8 @@ from sharing.heavy import CLIENTS
 from sharing.measuring import Run, Sample
 from system import System
 
-NAMES = [*CLIENTS, "overload"]
+NAMES = [*CLIENTS, "overload", "burst"]
+WRITE_KINDS = {False: "at the leader", True: "retryable, through a follower"}
 PLACEMENTS = {"alone": "none", "other": "other database", "same": "same collection"}
 
 
@@ -34,7 +35,7 @@ def parse_options() -> argparse.Namespace:
     add("--follower-reads", action="store_true", help="on JettraDB, the tenant reads from a follower")
     add("--seconds", type=float, default=8, help="per measurement (default: 8)")
     add("--rounds", type=int, default=1, help="measurements per system (default: 1)")
-    add("--json", metavar="FILE", type=Path, help="also write every row but those of overload to this file")
+    add("--json", metavar="FILE", type=Path, help="also write the rows with a tenant to this file")
     options = parser.parse_args()
 
     if not options.seconds >= 1 or options.rounds < 1 or min(options.round_trips) < 0:
@@ -88,13 +89,23 @@ def compare_tenants(systems: list[System], round_trip_ms: int, options: argparse
 
 def compare_overload(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> None:
     figures = ["Peak, /s", "Sent, /s", "Completed, /s", "Late, /s", "Failed, /s", "Completed over peak", "Elections"]
-    print_header(["Overloaded system"], figures)
+    print_header(["Overloaded system", "Writes"], figures)
+
+    for through_follower, system in itertools.product(WRITE_KINDS, systems):
+        with clusters.fresh(system, options.dir):
+            run = Run(system, round_trip_ms, options.seconds, options.follower_reads)
+            rates, elections = run.measure_overload(through_follower)
+        numbers = [rates.peak, rates.sent, rates.completed, rates.late, rates.failed, rates.completed / rates.peak]
+        print_row([system.name, WRITE_KINDS[through_follower], *map(figure, numbers), str(elections)])
+
+
+def compare_bursts(systems: list[System], round_trip_ms: int, options: argparse.Namespace) -> None:
+    print_header(["System after a burst"], ["Peak, /s", "Recovery, s", "Share that succeeded", "Elections"])
 
     for system in systems:
         with clusters.fresh(system, options.dir):
-            rates, elections = Run(system, round_trip_ms, options.seconds, options.follower_reads).measure_overload()
-        numbers = [rates.peak, rates.sent, rates.completed, rates.late, rates.failed, rates.completed / rates.peak]
-        print_row([system.name, *map(figure, numbers), str(elections)])
+            recovery, elections = Run(system, round_trip_ms, options.seconds, options.follower_reads).measure_burst()
+        print_row([system.name, *map(cell, [recovery.peak, recovery.seconds, recovery.succeeded, elections])])
 
 
 def main() -> None:
@@ -111,3 +122,5 @@ def main() -> None:
                     options.json.write_text(json.dumps({"samples": samples}, indent=1))
         if "overload" in options.heavy:
             compare_overload(systems, round_trip_ms, options)
+        if "burst" in options.heavy:
+            compare_bursts(systems, round_trip_ms, options)
