@@ -36,6 +36,12 @@ pub const QUARANTINE: u64 = 12;
 pub const MANUAL_MOVES: u64 = 12;
 /// From this level on, there is the setting `autopilotRebalance`, and an active voter that loses its vote to a spare becomes one.
 pub const REBALANCING: u64 = 12;
+/// The level from which on `apply` limits the memory of an entry, and members reserve more for a large one.
+pub const ENTRY_MEMORY: u64 = 12;
+/// The level from which on rewrites of large documents leave the recovery window before other history does.
+pub const BUSY_DOCUMENTS: u64 = 12;
+/// The level from which on the steps of a bulk insert do not depend on the timestamps that the server fills in.
+pub const STABLE_STEPS: u64 = 12;
 /// From this level on, members have a placement, and there are the autopilot's settings and its status call.
 pub const AUTOPILOT: u64 = 11;
 /// From this level on, `apply` finds and changes a single document itself.

@@ -60,6 +60,11 @@ pub const fn largest_share(budget: usize) -> usize {
     budget - budget / 4
 }
 
+/// The memory that a log entry may stage unless every member has reserved more for it. `apply` decides by it.
+pub const ENTRY_MEMORY: u64 = 64 << 20;
+/// The memory that only `apply` uses: such an entry, the earlier ones of its batch, and the documents that it reads.
+pub const APPLY_RESERVE: usize = ENTRY_MEMORY as usize + (48 << 20);
+
 /// Documents in one bulk request.
 pub const BULK_DOCUMENTS: usize = 10_000;
 /// Files that are imported at once.
@@ -68,6 +73,8 @@ pub const IMPORTS: usize = 8;
 pub const SCANS: usize = 64;
 /// What one user may have of those.
 pub const SCANS_OF_ONE: usize = SCANS / 4 * 3;
+/// Queries that have run for long and no longer count against [`SCANS`], if the node has the memory for them.
+pub const LONG_SCANS: usize = 256;
 /// Running operations that one node reports, oldest first.
 pub const LISTED_OPERATIONS: usize = 1_000;
 /// Query shapes in the slow-query log of one node.

@@ -48,6 +48,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "1 % of the fsyncs on {{ $labels.instance }} take over 100 ms."
+      - alert: JettraRecoveryWindowShortened
+        expr: jettra_recovery_window_shortened == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The history on {{ $labels.instance }} has reached recoveryWindowBytes, so an undo cannot go back as far as configured."
       - alert: JettraStorageFull
         expr: rate(jettra_requests_total{status="507"}[5m]) > 0 or rate(jettra_mongo_commands_total{result="OutOfDiskSpace"}[5m]) > 0
         labels: { severity: critical }

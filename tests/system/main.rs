@@ -29,6 +29,7 @@ mod host;
 mod layers;
 mod manual;
 mod mongodb;
+mod overload;
 mod scripts;
 mod security;
 mod storage;

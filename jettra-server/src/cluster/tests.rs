@@ -17,6 +17,7 @@ fn alone(dir: &std::path::Path) -> Arc<Cluster> {
         in_flight_bytes: 1 << 20,
     };
     let options = Options {
+        memory: crate::sys::memory::Memory::of(1 << 30).limits(),
         environment: Environment::system(),
         backend: Arc::new(SystemBackend),
         data_dir: dir.to_owned(),

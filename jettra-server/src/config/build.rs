@@ -8,6 +8,7 @@ use std::time::Duration;
 use tracing_subscriber::EnvFilter;
 
 use super::keys::{self, Key};
+use super::memory;
 use super::timings::Timings;
 use super::types::is_loopback;
 use super::values::{FileText, Flags, Values};
@@ -42,7 +43,8 @@ impl Config {
         };
         warnings.extend(values.add_env(env)?);
         values.add_flags(flags);
-        let config = build(&values)?;
+        let mut config = build(&values)?;
+        warnings.extend(memory::fit(&mut config, &values)?);
         warnings.extend(without_effect(&config));
         Ok(Loaded { config, warnings, note, sources: values.sources(), file: file.map(|file| file.path.clone()) })
     }
@@ -55,17 +57,21 @@ impl Loaded {
     /// Sizes the default cache for the engine of an existing data directory, which may not be `StorageEngine`.
     pub(crate) fn adapt_to(&mut self, engine: EngineKind) {
         if !self.sources.contains_key(keys::CACHE_BYTES.name) {
-            self.config.cache_bytes = default_cache_bytes(engine);
+            self.config.cache_bytes = default_cache_bytes(engine, self.config.memory_bytes);
         }
     }
 }
 
-fn default_cache_bytes(engine: EngineKind) -> usize {
-    if engine == EngineKind::Sled { SMALL_CACHE_BYTES } else { defaults().cache_bytes }
+fn default_cache_bytes(engine: EngineKind, memory: usize) -> usize {
+    if engine == EngineKind::Sled { SMALL_CACHE_BYTES } else { (memory / 32).max(SMALL_CACHE_BYTES) }
 }
 
 pub(super) fn defaults() -> Config {
-    let memory = crate::sys::host_metrics::memory_limit().unwrap_or(0);
+    defaults_within(memory::default_total())
+}
+
+/// The defaults of a node whose total is `memory`.
+fn defaults_within(memory: usize) -> Config {
     let timings = Timings::default();
     let max_connections = fd_limit::default_connections(memory, fd_limit::limit());
     Config {
@@ -114,11 +120,12 @@ pub(super) fn defaults() -> Config {
         max_body_bytes: 16 * MIB,
         max_connections,
         max_connections_per_address: max_connections.div_ceil(2),
+        memory_bytes: memory,
         max_in_flight_bytes: 64 * MIB,
         max_answer_bytes: 128 * MIB,
         query_memory_bytes: (memory / 4).max(128 * MIB),
         storage_engine: EngineKind::Fjall,
-        cache_bytes: (memory / 32).max(SMALL_CACHE_BYTES),
+        cache_bytes: default_cache_bytes(EngineKind::Fjall, memory),
         vector_cache_bytes: (memory / 8).max(32 * MIB),
         write_buffer_bytes: (memory / 512).clamp(64 * MIB, 256 * MIB),
         log_retain_entries: Config::DEFAULT_LOG_ENTRIES,
@@ -131,7 +138,7 @@ pub(super) fn defaults() -> Config {
 }
 
 fn build(values: &Values) -> Result<Config, ConfigError> {
-    let default = defaults();
+    let default = defaults_within(values.number(keys::MEMORY_BYTES, memory::default_total())?);
     let timings = Timings::resolve(values)?;
     let host = host(values)?.unwrap_or(default.host);
     let port = values.number(keys::PORT, default.port)?;
@@ -192,11 +199,12 @@ fn build(values: &Values) -> Result<Config, ConfigError> {
         drain: milliseconds(values, keys::DRAIN_MS, default_drain)?,
         max_connections,
         max_connections_per_address: values.number(keys::MAX_CONNECTIONS_PER_ADDRESS, max_connections.div_ceil(2))?,
+        memory_bytes: default.memory_bytes,
         max_in_flight_bytes: max_in_flight_bytes(values, max_body_bytes, default.max_in_flight_bytes)?,
         max_answer_bytes: max_answer_bytes(values, max_body_bytes, default.max_answer_bytes)?,
         query_memory_bytes: values.number(keys::QUERY_MEMORY_BYTES, default.query_memory_bytes)?,
         storage_engine,
-        cache_bytes: values.number(keys::CACHE_BYTES, default_cache_bytes(storage_engine))?,
+        cache_bytes: values.number(keys::CACHE_BYTES, default_cache_bytes(storage_engine, default.memory_bytes))?,
         vector_cache_bytes: values.number(keys::VECTOR_CACHE_BYTES, default.vector_cache_bytes)?,
         write_buffer_bytes: values.number(keys::WRITE_BUFFER_BYTES, default.write_buffer_bytes)?,
         log_retain_entries: values.number(keys::LOG_RETAIN_ENTRIES, default.log_retain_entries)?,

@@ -121,23 +121,25 @@ keys! {
     MAX_BODY_BYTES = "MaxBodyBytes", "JETTRA_MAX_BODY_BYTES", Some("max-body-bytes"), Kind::Number(1_024..=1 << 30),
         "Maximum size of a request body in bytes [default: 16777216]";
     MAX_CONNECTIONS = "MaxConnections", "JETTRA_MAX_CONNECTIONS", Some("max-connections"), Kind::Number(16..=1_000_000),
-        "Maximum number of concurrent connections [default: one per 160 KiB of the container's or machine's memory, within the limit on open files, from 1000 to 50000]";
+        "Maximum number of concurrent connections [default: one per 160 KiB of MemoryBytes, within the limit on open files, from 1000 to 50000]";
     MAX_CONNECTIONS_PER_ADDRESS = "MaxConnectionsPerAddress", "JETTRA_MAX_CONNECTIONS_PER_ADDRESS", Some("max-connections-per-address"), Kind::Number(1..=1_000_000),
         "Maximum number of concurrent connections from one remote address [default: half of MaxConnections]";
+    MEMORY_BYTES = "MemoryBytes", "JETTRA_MEMORY_BYTES", Some("memory-bytes"), Kind::Number(super::memory::MIN_TOTAL_BYTES as u64..=64 * BYTES_MAX),
+        "Memory of the whole node in bytes; the other memory settings limit parts of it [default: the container's or machine's memory, and at least 512 MiB]";
     MAX_IN_FLIGHT_BYTES = "MaxInFlightBytes", "JETTRA_MAX_IN_FLIGHT_BYTES", Some("max-in-flight-bytes"), Kind::Number(1_024..=BYTES_MAX),
-        "Memory for in-flight requests in bytes; beyond it, writes fail with `busy` [default: 67108864]";
+        "Maximum size of all in-flight request bodies in bytes; further ones wait [default: 67108864]";
     MAX_ANSWER_BYTES = "MaxAnswerBytes", "JETTRA_MAX_ANSWER_BYTES", Some("max-answer-bytes"), Kind::Number(1_024..=BYTES_MAX),
-        "Memory for in-flight responses in bytes; beyond it, reads fail with `busy` [default: 134217728]";
+        "Maximum size of all in-flight responses in bytes; further ones wait [default: 134217728]";
     QUERY_MEMORY_BYTES = "QueryMemoryBytes", "JETTRA_QUERY_MEMORY_BYTES", Some("query-memory-bytes"), Kind::Number(262_144..=BYTES_MAX),
-        "Memory for all queries and cursors in bytes; beyond it, they spill to disk or wait [default: a quarter of the container's or machine's memory, and at least 128 MiB]";
+        "Memory for all queries and cursors in bytes; beyond it, they spill to disk or wait [default: a quarter of MemoryBytes, and at least 128 MiB]";
     STORAGE_ENGINE = "StorageEngine", "JETTRA_STORAGE_ENGINE", Some("storage-engine"), Kind::Text,
         "Storage engine of a new data directory, fjall or sled; an existing directory keeps its engine [default: fjall]";
     CACHE_BYTES = "CacheBytes", "JETTRA_CACHE_BYTES", Some("cache-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
-        "Maximum size of the document cache in bytes, in addition to the operating system's page cache [default: a 32nd of the container's or machine's memory, at least 24 MiB; 24 MiB with sled]";
+        "Maximum size of the document cache in bytes, in addition to the operating system's page cache [default: a 32nd of MemoryBytes, at least 24 MiB; 24 MiB with sled]";
     VECTOR_CACHE_BYTES = "VectorCacheBytes", "JETTRA_VECTOR_CACHE_BYTES", Some("vector-cache-bytes"), Kind::Number(0..=BYTES_MAX),
-        "Maximum size of the cache for vector indexes in bytes; a search reads the documents that do not fit [default: an eighth of the container's or machine's memory, and at least 32 MiB]";
+        "Maximum size of the cache for vector indexes in bytes; a search reads the documents that do not fit [default: an eighth of MemoryBytes, and at least 32 MiB]";
     WRITE_BUFFER_BYTES = "WriteBufferBytes", "JETTRA_WRITE_BUFFER_BYTES", Some("write-buffer-bytes"), Kind::Number(1 << 20..=BYTES_MAX),
-        "Size in bytes of the buffer that holds writes until the next checkpoint [default: a 512th of the container's or machine's memory, from 64 to 256 MiB]";
+        "Size in bytes of the buffer that holds writes until the next checkpoint [default: a 512th of MemoryBytes, from 64 to 256 MiB]";
     LOG_RETAIN_ENTRIES = "LogRetainEntries", "JETTRA_LOG_RETAIN_ENTRIES", Some("log-retain-entries"), Kind::Number(1..=100_000_000),
         "Number of Raft log entries retained; the default grows while a member is behind [default: 100000]";
     LOG_RETAIN_BYTES = "LogRetainBytes", "JETTRA_LOG_RETAIN_BYTES", Some("log-retain-bytes"), Kind::Number(1 << 20..=BYTES_MAX),

@@ -17,6 +17,7 @@
 mod build;
 mod file;
 mod keys;
+mod memory;
 mod mongo_version;
 mod old_keys;
 #[cfg(test)]
@@ -136,6 +137,8 @@ pub struct Config {
     pub max_connections: usize,
     /// How many of them from one address, unless it is loopback; of IPv6 a network of 64 bits counts as one.
     pub max_connections_per_address: usize,
+    /// The memory of the whole node, in bytes.
+    pub memory_bytes: usize,
     /// How many bytes of requests may be under way into Raft before writes get `busy`.
     pub max_in_flight_bytes: usize,
     /// How many bytes of answers may be under way before reads get `busy`.

@@ -73,4 +73,15 @@ pub struct Catalog<'a> {
     pub indexes: Option<&'a Indexes>,
     /// The decisions so far; `None` if the caller cannot make any.
     pub aliases: Option<&'a AliasDecisions>,
+    /// `None` if the constants of the statement have been paid for.
+    pub constants: Option<&'a dyn ConstantBudget>,
+}
+
+/// Limits the values that a statement computes while it is parsed.
+pub trait ConstantBudget {
+    /// Precedes a computation whose result may be far larger than its text.
+    fn begin_expansion(&self) -> crate::error::Result<()>;
+
+    /// Counts the result of such a computation.
+    fn retain(&self, bytes: usize) -> crate::error::Result<()>;
 }

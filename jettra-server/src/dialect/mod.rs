@@ -33,7 +33,7 @@ mod text;
 
 use serde_json::value::RawValue;
 
-pub use action::{Action, Catalog, DatabaseCommand, Parsed, Settings};
+pub use action::{Action, Catalog, ConstantBudget, DatabaseCommand, Parsed, Settings};
 pub use change::Change;
 pub use insert::InsertSelect;
 pub use operation::{
@@ -159,7 +159,7 @@ fn parse_in_model(
         return Ok(converted(action, &mongosh));
     }
 
-    let parse_sql = |way| sql::parse(text, &parameters, way, environment, catalog.aliases);
+    let parse_sql = |way| sql::parse(text, &parameters, way, environment, catalog);
     let statement = match &*first {
         "AGGREGATE" => jql::aggregate(&mut mongosh, now_ms),
         "FIND" => return parse_sql(Way::Find),

@@ -296,6 +296,8 @@ pub struct ParseCost {
 pub struct BulkOperations<'a> {
     /// One for each operation.
     pub costs: Vec<ParseCost>,
+    /// The size of the request, if it is still unparsed.
+    pub bytes: usize,
     /// Parses the operation at a position.
     pub parse: Arc<dyn Fn(usize) -> Result<BulkOperation> + Send + Sync + 'a>,
 }
@@ -304,6 +306,7 @@ impl From<Vec<BulkOperation>> for BulkOperations<'_> {
     fn from(parsed: Vec<BulkOperation>) -> Self {
         BulkOperations {
             costs: vec![ParseCost::default(); parsed.len()],
+            bytes: 0,
             parse: Arc::new(move |n| Ok(parsed[n].clone())),
         }
     }
@@ -318,8 +321,11 @@ impl std::fmt::Debug for BulkOperations<'_> {
 /// One operation of a bulk write.
 #[derive(Debug, Clone)]
 pub enum BulkOperation {
-    /// A document as JSON.
-    Insert(Bytes),
+    Insert {
+        json: Bytes,
+        /// The bytes by which generated values have lengthened the document. A retry generates others.
+        generated_bytes: usize,
+    },
     Modify(Box<Modification>),
 }
 
@@ -466,6 +472,11 @@ impl Returning {
     pub fn expressions(&self) -> impl Iterator<Item = &Expression> {
         let columns = if let Output::Columns(columns) = &self.output { &columns[..] } else { &[] };
         columns.iter().filter_map(|column| if let Column::Named(_, value) = column { Some(value) } else { None })
+    }
+
+    /// Whether it computes nothing, and so takes time in proportion to the document.
+    pub fn has_only_fields(&self) -> bool {
+        self.expressions().all(Expression::is_field)
     }
 
     /// The paths on which a row depends.

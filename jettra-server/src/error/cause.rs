@@ -38,6 +38,12 @@ pub enum Cause {
     TransferFailed,
     /// An inline run of a query has ended early. The query starts again, and no client sees this error.
     NeedsThread,
+    /// An update has dropped its documents to wait for memory. It starts again, and no client sees this error.
+    NeedsRestart,
+    /// A command has exceeded the memory that its entry allows, and `apply` recorded nothing.
+    NeedsMemory,
+    /// The deadline has passed before the request started, so nothing was applied.
+    NotStarted,
 }
 
 impl Cause {
@@ -56,6 +62,9 @@ impl Cause {
             Self::PartlyApplied => "result",
             Self::Killed => "killed",
             Self::NeedsThread => "needsThread",
+            Self::NeedsRestart => "needsRestart",
+            Self::NeedsMemory => "needsMemory",
+            Self::NotStarted => "notStarted",
             Self::TransferFailed => "transferFailed",
         }
     }

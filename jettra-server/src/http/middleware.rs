@@ -2,6 +2,7 @@
 
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use axum::body::Body;
 use axum::http::header::{AUTHORIZATION, X_CONTENT_TYPE_OPTIONS};
@@ -30,6 +31,8 @@ use crate::http::routes::system::LIVEZ;
 use crate::http::span;
 use crate::limits;
 use crate::service::access::MONITOR;
+use crate::service::budgets::permit::Payer;
+use crate::sys::memory::Class;
 
 /// Serves a request to a route.
 pub(super) async fn serve(
@@ -89,8 +92,8 @@ impl Exchange<'_> {
         // A public route that changes something is a login.
         self.is_known |= route.method != Method::GET;
         // Public responses are a part of the program, and take no memory of their own.
-        let budget = (route.access != Access::Public).then_some(&self.app.service.response_budget);
-        response.into_response_on(&self.info.connection, budget, route.method == Method::GET, request.headers)
+        let service = (route.access != Access::Public).then_some(&**self.app.service);
+        response.into_response_on(&self.info.connection, service, request.headers)
     }
 
     /// Checks the request's origin, user and parameters.
@@ -157,7 +160,7 @@ impl Exchange<'_> {
 
         let upload = body.take_if(|_| route.kind == Kind::Upload);
         let whole = match body {
-            Some(body) => Some(self.read_body(body, &headers, &origin, &principal).await?),
+            Some(body) => Some(self.read_body(body, &headers, &origin, &principal, call.left()).await?),
             None => None,
         };
         let mut bytes = whole.as_ref().map(|whole| body::without_mark(&whole.bytes)).unwrap_or_default();
@@ -170,6 +173,7 @@ impl Exchange<'_> {
         let head = RequestHead { method: route.method.clone(), path, query, headers };
         let mut request = Request::new(head, bytes, origin, principal, call);
         *request.upload.get_mut() = upload;
+        request.context.departure = parts.extensions.remove();
         Ok((request, whole))
     }
 
@@ -180,23 +184,23 @@ impl Exchange<'_> {
         headers: &HeaderMap,
         origin: &Origin,
         principal: &Principal,
+        time_left: Duration,
     ) -> Result<body::Body> {
         let service = &self.app.service;
         if self.route.access == Access::Public {
             let network = origin.network();
-            let quota = body::Own { all: &service.quotas.unauthenticated, of: &network, free: 0 };
-            let limit = limits::PUBLIC_BODY;
-            let read = body::read(&self.app.public_bodies, Some(quota), headers, body, limit, limit).await;
+            let payer =
+                Payer { service, class: Class::Login, quota: Some((&service.quotas.unauthenticated, &network)) };
+            let read = body::read(payer, headers, body, limits::PUBLIC_BODY, Duration::ZERO).await;
             return read.map_err(|e| if e.code() == ErrorCode::TooLarge { login_too_large() } else { e });
         }
 
         // A command may write.
         let is_read = self.route.kind == Kind::Read && self.route.path != "/api/command";
-        let budget = if is_read { &self.app.read_bodies } else { &service.request_budget };
-        let quota = body::Own { all: &service.quotas.bodies, of: &principal.name, free: body::SHORT };
-        let quota = Some(quota).filter(|quota| !quota.all.exempts(principal));
-        let limit = service.config.max_body_bytes;
-        body::read(budget, quota, headers, body, limit, limit).await
+        let class = if is_read { Class::ReadRequest } else { Class::Request };
+        let payer = Payer { service, class, quota: service.quotas.bodies.of(principal) };
+        // The request needs the rest of its time to run.
+        body::read(payer, headers, body, service.config.max_body_bytes, time_left / 2).await
     }
 
     /// Runs the request here or on the owner of its transaction. Rare branches are boxed, to keep the future small.

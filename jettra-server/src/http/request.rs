@@ -175,6 +175,7 @@ impl Request {
     pub fn new(head: RequestHead, body: Bytes, origin: Origin, principal: Principal, call: Call) -> Self {
         let RequestHead { method, path, query, headers } = head;
         let context = Context {
+            departure: None,
             principal,
             call,
             has_timeout: query.get("timeout").is_some(),
@@ -367,6 +368,7 @@ pub fn call(query: &Query, headers: &HeaderMap, principal: &Principal, id: &str,
         id: id.to_owned(),
         address: None,
         is_step: false,
+        may_split: false,
         audit: None,
         transaction_tag: None,
         lease: None,

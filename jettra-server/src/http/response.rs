@@ -15,7 +15,8 @@ use crate::error::{Cause, Error, Result};
 use crate::http::conn::response_body;
 use crate::http::header_names::INDEX;
 use crate::net::connection::Connection;
-use crate::service::budgets::response_budget::{BudgetPermit, ResponseBudget};
+use crate::service::Service;
+use crate::service::budgets::permit::Permit;
 use crate::service::documents::Written;
 use crate::service::query::QueryResult;
 use crate::service::stream::{Chunk, ChunkStream, Output};
@@ -33,7 +34,7 @@ pub struct Response {
     pub(super) content_type: &'static str,
     content: Content,
     /// Its share of what answers may take, where it has one already.
-    permit: Option<BudgetPermit>,
+    permit: Option<Permit>,
     pub(super) etag: Option<u64>,
     /// The log index that the answer reflects; applied now, where absent.
     pub(super) index: Option<u64>,
@@ -136,7 +137,7 @@ impl Response {
 
     /// The same, whose bytes are counted already.
     #[must_use]
-    pub(super) fn permit(mut self, permit: Option<BudgetPermit>) -> Self {
+    pub(super) fn permit(mut self, permit: Option<Permit>) -> Self {
         self.permit = permit;
         self
     }
@@ -179,16 +180,15 @@ impl Response {
     /// The response on a connection, counted against `budget` if there is one. It reuses the memory of `spare_headers`.
     ///
     /// # Errors
-    /// `busy` where there is no room for it, and it may be refused.
+    /// `bad_request` for a stream over HTTP/1.0.
     pub(super) fn into_response_on(
         mut self,
         by: &Arc<Connection>,
-        budget: Option<&ResponseBudget>,
-        may_refuse: bool,
+        service: Option<&Service>,
         spare_headers: HeaderMap,
     ) -> Result<HttpResponse> {
         let body = match std::mem::replace(&mut self.content, Content::Whole(Bytes::new())) {
-            Content::Whole(bytes) => response_body::whole(bytes, self.permit.take(), budget, may_refuse, by)?,
+            Content::Whole(bytes) => response_body::whole(bytes, self.permit.take(), service, by),
             // A part of it would look whole, unless its length is told.
             Content::Stream(_)
                 if !by.shows_breaks() && !self.headers.iter().any(|(name, _)| *name == "content-length") =>

@@ -9,6 +9,7 @@ use axum::routing::MethodRouter;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use jettra_client::wire::ErrorCode;
+use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
 
 use crate::error::{Cause, Error};
@@ -18,6 +19,7 @@ use crate::http::meter::Meter;
 use crate::http::middleware::{finish, is_known, serve};
 use crate::http::response::{self, HttpResponse};
 use crate::http::{routes, rpc};
+use crate::sys::task;
 
 /// The routes of each path.
 type Table = HashMap<&'static str, Vec<Arc<Meter>>>;
@@ -48,8 +50,19 @@ impl Router {
     ) -> BoxFuture<'static, HttpResponse> {
         let mut meters = self.table.get(request.uri().path()).into_iter().flatten();
         if let Some(meter) = meters.find(|meter| meter.route.method == *request.method()) {
-            let (parts, body) = request.into_parts();
-            return serve(self.app.clone(), meter.clone(), info, parts, body).boxed();
+            let (mut parts, body) = request.into_parts();
+            if meter.route.path != routes::BULK_SAVE {
+                return serve(self.app.clone(), meter.clone(), info, parts, body).boxed();
+            }
+
+            // A bulk save that waits under overload still runs if its client disconnects, which drops this future.
+            let departure = CancellationToken::new();
+            parts.extensions.insert(Arc::new(departure.clone()));
+            let served = task::spawn(serve(self.app.clone(), meter.clone(), info, parts, body));
+            return Box::pin(async move {
+                let _departure = departure.drop_guard();
+                served.await.unwrap_or_else(|e| response::rejection(Error::internal(e.to_string())))
+            });
         }
 
         request.extensions_mut().insert(info);

@@ -18,6 +18,10 @@ pub struct Client {
     pub login: Mutex<Login>,
     /// Whether its queries are audited as exports.
     pub is_export_tool: AtomicBool,
+    /// When the current message began to arrive.
+    pub received: Mutex<tokio::time::Instant>,
+    /// Canceled when the client has closed the connection.
+    pub departure: Arc<tokio_util::sync::CancellationToken>,
 }
 
 /// The way in which the commands of a client arrive.
@@ -40,7 +44,15 @@ pub enum Login {
 
 impl Client {
     pub fn new(id: i64, origin: Origin, channel: Channel) -> Client {
-        Client { id, origin, channel, login: Mutex::default(), is_export_tool: AtomicBool::new(false) }
+        Client {
+            id,
+            origin,
+            channel,
+            login: Mutex::default(),
+            is_export_tool: AtomicBool::new(false),
+            received: Mutex::new(tokio::time::Instant::now()),
+            departure: Arc::default(),
+        }
     }
 
     /// The user that the client acts for.

@@ -4,15 +4,16 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use tokio::io::{AsyncBufRead, AsyncBufReadExt, AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, BufReader};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 
 use super::client::{Channel, Client, Login};
 use super::failure::{self, Recovery};
 use super::frame::{HEADER_BYTES, Header, Message};
-use super::memory::{reserve_growth, reserve_message, reserve_reply};
+use super::memory::{self, SMALL_MESSAGE_BYTES, reserve_growth};
 use super::server::Server;
 use super::{dispatch, monitoring};
 use crate::auth::{FarEnd, Origin};
@@ -21,8 +22,6 @@ use crate::limits;
 use crate::net::acceptor::Accepted;
 use crate::net::connection::{Connection, Wire};
 
-/// This much of a reply is copied after its header. For the rest, a second write costs less than the copy.
-const COPIED_REPLY_BYTES: usize = 128 << 10;
 const READ_BUFFER_BYTES: usize = 4 << 10;
 
 /// Serves a connection until it ends, or until it is idle after `stop`.
@@ -56,7 +55,7 @@ async fn converse(
     server: &Server,
     client: &Client,
     connection: &Arc<Connection>,
-    stream: impl AsyncRead + AsyncWrite + Unpin,
+    stream: impl AsyncRead + AsyncWrite + Unpin + Send,
     stop: &CancellationToken,
 ) -> io::Result<()> {
     let mut stream = BufReader::with_capacity(READ_BUFFER_BYTES, stream);
@@ -69,12 +68,18 @@ async fn converse(
         }
         let header = Header::parse(&head).map_err(io::Error::other)?;
         let asking = connection.asks(None);
-        let memory = match reserve_message(server, client, head.len() + header.body_bytes).await {
-            Ok(memory) => memory,
-            Err(error) => return reject(&mut stream, &header, error).await,
+        *client.received.lock() = Instant::now();
+
+        let (body, memory) = if head.len() + header.body_bytes <= SMALL_MESSAGE_BYTES {
+            let mut body = vec![0; header.body_bytes];
+            timeout(limits::BODY, stream.read_exact(&mut body)).await??;
+            (Bytes::from(body), None)
+        } else {
+            match Box::pin(memory::receive(server, client, &header, &mut stream)).await {
+                Ok((body, permit)) => (body, Some(permit)),
+                Err(error) => return reject(&mut stream, &header, error).await,
+            }
         };
-        let mut body = vec![0; header.body_bytes];
-        timeout(limits::BODY, stream.read_exact(&mut body)).await??;
         server.counters.requests.add(1);
         server.counters.bytes_in.add(head.len() + body.len());
         let message = match Message::parse(&header, &body) {
@@ -92,21 +97,23 @@ async fn converse(
             serve_monitor(server, client, &mut stream, &header, &message, interval).await?;
             continue;
         }
-        let reply = tokio::select! { biased; reply = dispatch::execute(server, client, & message) => reply,
         // A query ends when its client disconnects. A write runs to its end.
-        true = async { dispatch::is_query(& message) && stream.fill_buf().await.map_or(true, <[u8] >::is_empty) } => break, };
+        let is_canceled = async {
+            let has_left = message.wants_reply && stream.fill_buf().await.map_or(true, <[u8]>::is_empty);
+            if has_left {
+                client.departure.cancel();
+            }
+            has_left && dispatch::is_query(&message)
+        };
+        let reply = tokio::select! {
+            biased;
+            reply = dispatch::execute(server, client, &message) => reply,
+            true = is_canceled => break,
+        };
+
         if message.wants_reply {
-            let copied = reply.len().min(COPIED_REPLY_BYTES);
-            let frame = header.reply_start(&reply[..copied], reply.len());
-            server.counters.bytes_out.add(frame.len() + reply.len() - copied);
-            let mut reply = Some(reply).filter(|reply| reply.len() > copied).unwrap_or_default();
-            reply.shrink_to_fit();
             drop((body, memory, growth));
-            // The command has run, so a reply that does not fit is replaced by a closed connection, not by an error.
-            let _memory = reserve_reply(server, frame.len() + reply.len()).await.map_err(io::Error::other)?;
-            stream.write_all(&frame).await?;
-            stream.write_all(reply.get(copied..).unwrap_or_default()).await?;
-            stream.flush().await?;
+            memory::send(server, &header, reply, &mut stream).await?;
         }
     }
     Ok(())

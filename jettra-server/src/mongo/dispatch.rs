@@ -160,6 +160,9 @@ async fn run(
     if let Channel::Statement(statement) = &client.channel {
         inherit(&mut context, statement, command, fields)?;
     }
+    if message.wants_reply && command.kind == Kind::Write {
+        context.departure = Some(client.departure.clone());
+    }
     // No client waits for such a query, so a disconnect cannot end it.
     if !message.wants_reply && command.kind != Kind::Write {
         context.work_deadline = context.work_deadline.min(Some(Instant::now() + limits::SCAN));
@@ -286,14 +289,17 @@ fn context(
     let work_time = limit.or(default_limit).unwrap_or(max_work).min(max_work);
     let timeout = limit.map_or(config.request_timeout, |limit| limit.min(limits::TIMEOUT));
 
+    // The client's own limit includes the wait for memory.
+    let start = if limit.is_some() { *client.received.lock() } else { Instant::now() };
     let call = Call {
         principal: principal.name.clone(),
         by: principal.by(),
-        deadline: Instant::now() + timeout,
+        deadline: start + timeout,
         forward: true,
         id: String::new(),
         address: Some(client.origin.address),
         is_step: false,
+        may_split: false,
         audit: None,
         transaction_tag: None,
         lease: None,
@@ -311,7 +317,8 @@ fn context(
         principal,
         call,
         has_timeout: limit.is_some(),
-        work_deadline: Some(Instant::now() + work_time),
+        work_deadline: Some(start + work_time),
+        departure: None,
         transaction: None,
         session: fields.document("lsid")?.map(session_id),
         read_options: Ok(read_options),

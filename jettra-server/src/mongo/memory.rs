@@ -1,59 +1,95 @@
-//! Reserves the memory of messages and replies.
+//! Receives messages and sends replies within the node's memory.
 
-use tokio::sync::OwnedSemaphorePermit;
-use tokio::time::timeout;
+use std::io;
+
+use bytes::{Bytes, BytesMut};
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 
 use super::client::Client;
+use super::frame::{HEADER_BYTES, Header};
 use super::server::Server;
 use crate::error::{Error, Result};
 use crate::limits;
-use crate::service::budgets::quotas::QuotaPermit;
-use crate::service::budgets::response_budget::{self, BudgetPermit, SMALL_RESPONSE_BYTES};
+use crate::service::budgets::permit::{Payer, Permit, SMALL_RESPONSE_BYTES};
+use crate::service::budgets::upload::Upload;
+use crate::sys::memory::{Charge, Class};
 
-/// Messages up to this size need neither a login nor a part of the memory budget.
-const SMALL_MESSAGE_BYTES: usize = 16 << 10;
-/// The reservation of a message covers its JSON up to this multiple of its size.
+/// Messages up to this size need neither a login nor a charge.
+pub const SMALL_MESSAGE_BYTES: usize = 16 << 10;
+/// The charge of a message covers its JSON up to this multiple of its size.
 const COVERED_GROWTH: usize = 3;
+const READ_BYTES: usize = 64 << 10;
+/// This much of a reply is copied after its header. A longer one is sent in chunks.
+const COPIED_REPLY_BYTES: usize = 128 << 10;
 
-/// Reserves the memory for a message before it is read.
-pub async fn reserve_message(
+/// Reads the body of a message that is not small.
+pub async fn receive(
     server: &Server,
     client: &Client,
-    bytes: usize,
-) -> Result<Option<(OwnedSemaphorePermit, QuotaPermit)>> {
-    if bytes <= SMALL_MESSAGE_BYTES {
-        return Ok(None);
-    }
+    header: &Header,
+    stream: &mut (impl AsyncRead + Unpin + Send),
+) -> Result<(Bytes, Permit)> {
     let service = &server.service;
+    let bytes = HEADER_BYTES + header.body_bytes;
     let limit = server.max_message_bytes();
     if bytes > limit {
         return Err(Error::too_large(format!("the message has {bytes} bytes, and the limit is {limit}")));
     }
-    let kib = bytes.div_ceil(1024).min(service.config.max_in_flight_bytes / 1024);
-    let quota =
-        service.quotas.bodies.acquire(&client.principal(service).await?, kib, service.config.request_timeout).await?;
-    let permit =
-        timeout(service.config.request_timeout, service.request_budget.clone().acquire_many_owned(kib as u32)).await;
-    let permit = permit.ok().and_then(Result::ok).ok_or_else(requests_exhausted)?;
-    Ok(Some((permit, quota)))
+
+    let pieces = futures_util::stream::try_unfold(stream.take(header.body_bytes as u64), async |mut rest| {
+        if rest.limit() == 0 {
+            return Ok(None);
+        }
+        let mut piece = BytesMut::with_capacity(READ_BYTES.min(rest.limit() as usize));
+        match rest.read_buf(&mut piece).await {
+            Ok(1..) => Ok(Some((piece.freeze(), rest))),
+            _ => Err(Error::bad_request("the message is truncated")),
+        }
+    });
+
+    // The time limit of the command is not known yet.
+    let principal = client.principal(service).await?;
+    let payer = Payer { service, class: Class::Request, quota: service.quotas.bodies.of(&principal) };
+    let max_wait = limits::BODY.max(service.config.request_timeout);
+    Upload { payer, declared: Some(header.body_bytes), max_bytes: limit, max_wait }.receive(pieces.boxed()).await
 }
 
-/// Reserves the memory of a finished reply until it is sent.
-pub async fn reserve_reply(server: &Server, bytes: usize) -> Result<Option<BudgetPermit>> {
-    if bytes <= SMALL_RESPONSE_BYTES {
-        return Ok(None);
+/// Sends the reply to a message.
+pub async fn send(
+    server: &Server,
+    header: &Header,
+    reply: Vec<u8>,
+    stream: &mut (impl AsyncWrite + Unpin),
+) -> io::Result<()> {
+    let is_small = reply.len() <= SMALL_RESPONSE_BYTES;
+    let may_copy = !is_small && reply.len() <= COPIED_REPLY_BYTES;
+    let charge = may_copy.then(|| server.service.memory().try_acquire(Class::Response, reply.len())).flatten();
+
+    let copied = if is_small || charge.is_some() { reply.len() } else { 0 };
+    let frame = header.reply_start(&reply[..copied], reply.len());
+    server.counters.bytes_out.add(frame.len() + reply.len() - copied);
+
+    if copied == reply.len() {
+        drop(reply);
+        stream.write_all(&frame).await?;
+    } else {
+        let mut chunks = server.service.send(reply.into_boxed_slice().into(), None).map_err(io::Error::other);
+        stream.write_all(&frame).await?;
+        while let Some(chunk) = chunks.try_next().await? {
+            stream.write_all(&chunk).await?;
+        }
     }
-    let _waiting = server.waiting_replies.try_acquire(bytes).ok_or_else(response_budget::exhausted)?;
-    server.service.response_budget.acquire_with_priority(bytes, response_budget::MAX_WAIT).await.map(Some)
+    stream.flush().await
 }
 
 /// Reserves further memory for a message that may be much longer as JSON.
-pub async fn reserve_growth(server: &Server, body: &[u8]) -> Result<Option<BudgetPermit>> {
+pub async fn reserve_growth(server: &Server, body: &[u8]) -> Result<Option<Charge>> {
     let bytes = if body.len() > SMALL_MESSAGE_BYTES { uncovered_bytes(body) } else { 0 };
     if bytes == 0 {
         return Ok(None);
     }
-    server.message_growth.acquire(bytes, limits::BODY).await.map(Some).map_err(|_| requests_exhausted())
+    server.service.memory().acquire(Class::Growth, bytes, limits::BODY).await.map(Some)
 }
 
 /// A control character takes six bytes in JSON. Other bytes of that range are counted too, which saves parsing.
@@ -63,10 +99,6 @@ fn uncovered_bytes(body: &[u8]) -> usize {
         |chunk: &[u8]| usize::from(chunk.iter().fold(0_u8, |sum, byte| sum.wrapping_add(u8::from(*byte < b' '))));
     let controls: usize = body.chunks(128).map(count).sum();
     (body.len() + 5 * controls).saturating_sub(COVERED_GROWTH * body.len())
-}
-
-fn requests_exhausted() -> Error {
-    Error::busy("in-flight requests use all of their memory budget: try again in a moment")
 }
 
 #[cfg(test)]

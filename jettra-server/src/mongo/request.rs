@@ -21,7 +21,7 @@ use crate::error::{Error, Result};
 use crate::query::logical::CommandTime;
 use crate::query::views::MAX_VIEW_DEPTH;
 use crate::service::execute::{Delivery, Outcome, execute};
-use crate::service::{Context, Namespace, Service, catalog, tail};
+use crate::service::{Context, Namespace, Service, access, catalog, tail};
 
 /// How long `getMore` waits for new data by default.
 const DEFAULT_WAIT: Duration = Duration::from_secs(1);
@@ -90,19 +90,26 @@ impl<'a> Request<'a> {
 
     /// A parser with the variables of `command`. `$$CLUSTER_TIME` is at least the time of every acknowledged write.
     pub async fn parser(&self, model: ValueModel, command: &Fields<'_>) -> Result<Parser> {
-        let mode = self.service.parse_mode(model);
-        if model.is_json() || !(self.mentions_cluster_time() || self.view_mentions_cluster_time()) {
-            return Parser::new(mode, command);
+        let mut time = None;
+        if !model.is_json() && (self.mentions_cluster_time() || self.view_mentions_cluster_time()) {
+            self.service.wait_until_readable(&self.context).boxed().await?;
+            let consensus = self.service.cluster.consensus()?;
+            let recent = ClusterTime::recent(&consensus.state(), consensus.applied_index());
+            time = Some(CommandTime { cluster_time: Some((recent.seconds, recent.increment)), ..CommandTime::now() });
         }
 
-        self.service.wait_until_readable(&self.context).boxed().await?;
-        let consensus = self.service.cluster.consensus()?;
-        let time = ClusterTime::recent(&consensus.state(), consensus.applied_index());
-        Parser::at_time(
-            mode,
-            command,
-            CommandTime { cluster_time: Some((time.seconds, time.increment)), ..CommandTime::now() },
-        )
+        let mode = self.service.parse_mode(model);
+        let parser = || time.map_or_else(|| Parser::new(mode, command), |time| Parser::at_time(mode, command, time));
+        let variables = command.get("let").and_then(RawBsonRef::as_document);
+        if !variables.is_some_and(|variables| variables.as_bytes().contains(&b'$')) {
+            return parser();
+        }
+
+        // The values of the variables are computed now.
+        if let Ok((db, _)) = self.namespace() {
+            access::check_any(&self.context.principal, &db)?;
+        }
+        self.service.evaluate(self.context.call.deadline, |_| parser()).boxed().await
     }
 
     fn mentions_cluster_time(&self) -> bool {

@@ -18,7 +18,6 @@ use super::stream_state::ChangeStream;
 use super::tail_state::TailableCursor;
 use super::topology::ReplicaSet;
 use crate::service::Service;
-use crate::service::budgets::response_budget::ResponseBudget;
 use crate::service::cursors::{self, Registry};
 use crate::service::sessions::{SessionOwner, SessionSet, SessionUse};
 use crate::sys::opaque::Opaque;
@@ -43,10 +42,6 @@ pub struct Server {
     pub tails: Opaque<Registry<TailableCursor>>,
     pub listings: Opaque<Registry<Listing>>,
     pub sessions: RecentSessions,
-    /// The memory of finished replies that wait for a part of `MaxAnswerBytes`.
-    pub waiting_replies: ResponseBudget,
-    /// The memory by which messages grow unusually as JSON.
-    pub message_growth: ResponseBudget,
     pub started: Instant,
     /// Tells drivers that the node has restarted.
     pub process_id: ObjectId,
@@ -58,10 +53,6 @@ impl Server {
         let server = Arc::new(Server {
             replica_set: ReplicaSet::of(&service),
             counters: Counters::default(),
-            waiting_replies: ResponseBudget::new(
-                service.config.query_memory_bytes.max(2 * service.config.max_answer_bytes),
-            ),
-            message_growth: ResponseBudget::new(service.config.max_in_flight_bytes),
             service,
             transactions: Transactions::default(),
             streams: Opaque::new(Registry::default()),

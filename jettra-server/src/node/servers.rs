@@ -16,6 +16,7 @@ use crate::net::acceptor::Acceptor;
 use crate::net::listener::Listener;
 use crate::net::slots::ConnectionSlots;
 use crate::service::Service;
+use crate::service::budgets::work::measure_periodically;
 use crate::sys::environment::Network;
 
 /// The bound ports.
@@ -70,6 +71,8 @@ impl Servers {
         let slots = ConnectionSlots::new(config.max_connections, config.max_connections_per_address);
         let counted = slots.clone();
         cluster.samples.traffic.count_connections_with(move || counted.clients());
+        let counted = slots.clone();
+        cluster.keep("the measurement of memory", measure_periodically(service.clone(), move || counted.clients()));
         let file_limit = service.environment().host.file_limit();
         let acceptor = |listener| Acceptor::new(listener, slots.clone(), config.send_timeout, file_limit);
 

@@ -50,6 +50,7 @@ pub(super) fn expected_founders(config: &Config) -> usize {
 
 pub(super) fn cluster_options(config: &Config, backend: Arc<dyn Backend>, environment: &Environment) -> Options {
     Options {
+        memory: config.memory_limits(),
         environment: environment.clone(),
         backend,
         data_dir: config.data_dir.clone(),

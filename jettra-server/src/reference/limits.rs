@@ -75,8 +75,9 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
         ("Stored results that a session has not acknowledged", Bytes(Private("state/apply/requests.rs", "MAX_OUTCOME_BYTES"))),
     ]),
     ("Queries", &[
-        ("Concurrent queries per node", Count(Reported("queries"))),
+        ("Concurrent queries per node, without long ones", Count(Reported("queries"))),
         ("Concurrent queries per node and user", Count(Reported("queriesOfOneUser"))),
+        ("Further queries that have run for 50 ms, if the node has the memory", Count(size(limits::LONG_SCANS))),
         ("Default timeout of a query over HTTP", Time(Reported("querySeconds"))),
         ("Duration of a query over HTTP, or while the disk is full", time(limits::SCAN)),
         ("Memory of a query for data that cannot be spilled, such as one group; at most half of `QueryMemoryBytes`", Bytes(Reported("queryMemoryBytes"))),
@@ -179,7 +180,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
     ]),
     ("Transactions", &[
         ("Open transactions per node", Count(Reported("transactions"))),
-        ("Memory of all transactions of a node, and of the index entries of one", Bytes(Private("transaction/memory.rs", "MAX_BYTES"))),
+        ("Memory of all transactions of a node, and of the index entries of one; [less on a small node](../operate/memory.md#when-memory-is-short)", Bytes(Private("transaction/memory.rs", "MAX_BYTES"))),
         ("Further memory for statements that have already started", Bytes(Private("transaction/memory.rs", "HEADROOM_BYTES"))),
         ("Idle time of a transaction", Time(Reported("transactionIdleSeconds"))),
         ("Lifetime of a transaction", Time(Reported("transactionSeconds"))),
@@ -203,8 +204,7 @@ const SECTIONS: &[(&str, &[(&str, Figure)])] = &[
     ("Change streams", &[
         ("Watchers per node, and at most half of `MaxConnections`", Count(Reported("watchers"))),
         ("Time that a watcher may read nothing", time(limits::WATCH_IDLE)),
-        ("Memory that all watchers of a node share for large events", Bytes(Private("service/watch/memory.rs", "HELD"))),
-        ("Time to read one event while others wait for that memory", Time(Private("service/watch/watcher.rs", "SLOW"))),
+        ("Time to read one event while other watchers wait for memory", Time(Private("service/watch/watcher.rs", "SLOW"))),
         ("Readers of `/api/cluster/stream` (web UI tabs) per node", Count(Reported("pageStreams"))),
     ]),
     ("MongoDB protocol", &[

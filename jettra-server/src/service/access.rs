@@ -47,6 +47,12 @@ pub fn check_inspect(principal: &Principal, db: &DatabaseName) -> Result<()> {
     if db.is_system() { principal.require(ADMINISTER) } else { principal.check(INSPECT, db.as_str()) }
 }
 
+/// Rejects a user who can do nothing in a database, before a request is parsed at great expense.
+pub fn check_any(principal: &Principal, db: &DatabaseName) -> Result<()> {
+    let has_other = [INSPECT, INSERT, CHANGE_SCHEMA].into_iter().any(|other| principal.can(other, db.as_str()));
+    if has_other { Ok(()) } else { check_read(principal, db) }
+}
+
 /// Checks that the user may add, change and delete the documents of a collection.
 pub fn check_write(principal: &Principal, db: &DatabaseName, col: &CollectionName) -> Result<()> {
     check_change(principal, WRITE, db, col)

@@ -6,24 +6,36 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::time::Instant;
 
 use super::change_selection::{self, Selection};
+use super::quarantine::Extent;
 use super::{Context, Service, access};
 use crate::cluster::Stop;
 use crate::document::{CollectionName, DatabaseName};
 use crate::error::{Error, Result};
-use crate::service::budgets::response_budget::MAX_WAIT;
 use crate::state::{Change, Changed, Changes, ChangesLimit, Scope, Subscription, Unread};
+use crate::sys::memory::Class;
 
 const STEP: ChangesLimit = ChangesLimit { records: 1_024, bytes: 1 << 20 };
+/// The longest wait for a turn to read, after which the poll returns nothing.
+const MAX_WAIT: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// The position after every write that was acknowledged before this call.
 ///
 /// # Errors
 /// `forbidden`, or no leader.
-pub async fn now(service: &Service, context: &Context, db: Option<&DatabaseName>) -> Result<Position> {
+pub async fn now(
+    service: &Service,
+    context: &Context,
+    db: Option<&DatabaseName>,
+    col: Option<&CollectionName>,
+) -> Result<Position> {
     if let Some(db) = db {
         access::check_read(&context.principal, db)?;
     }
     service.wait_until_readable(context).await?;
+    service.check_quarantine(
+        context,
+        db.zip(col).map_or(Extent::Unknown, |(db, col)| Extent::Collection(db, col.as_str())),
+    )?;
     Ok(Position::after(service.cluster.state()?.applied().rev))
 }
 
@@ -136,8 +148,8 @@ impl Poller {
         else {
             return Ok(Polled::empty(after));
         };
-        // Responses that wait for memory go first, because one large document may become a response for every stream.
-        if service.response_budget.acquire(1, MAX_WAIT).await.is_err() {
+        // One large document may become a response for every stream, so streams wait while responses do.
+        if service.memory().acquire(Class::Response, STEP.bytes, MAX_WAIT).await.is_err() {
             return Ok(Polled::empty(after));
         }
 

@@ -39,6 +39,8 @@ pub struct Context {
     pub idempotency_key: Result<Option<RequestKey>>,
     /// For a client that receives documents as BSON: the size of the largest that it may write.
     pub max_bson_bytes: Option<usize>,
+    /// Canceled when the client disconnects, for a write that runs to its end nevertheless.
+    pub departure: Option<std::sync::Arc<tokio_util::sync::CancellationToken>>,
 }
 
 impl Context {

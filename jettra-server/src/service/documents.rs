@@ -7,6 +7,7 @@ use futures_util::FutureExt as _;
 use serde::{Deserialize, Serialize};
 
 use super::activity::subject::Subject;
+use super::budgets::permit::{Payer, Permit, SMALL_RESPONSE_BYTES};
 use super::context::{Context, Namespace};
 use super::quarantine::Extent;
 use super::query::view::{self, Scope};
@@ -18,8 +19,8 @@ use crate::document::extended::id::value_of;
 use crate::document::{DocumentId, Filter, IdentifiedDocument, ValueModel};
 use crate::error::{Error, Result};
 use crate::query::logical::Scan;
-use crate::service::budgets::response_budget::{BudgetPermit, MAX_WAIT, SMALL_RESPONSE_BYTES};
 use crate::state::{Action, Answer, Doc, Halt, Op, Pin, ReadSet, State, Version, Write, WriteResult};
+use crate::sys::memory::Class;
 
 /// The result of a write or a batch.
 #[derive(Debug, Serialize, Deserialize)]
@@ -56,7 +57,7 @@ pub struct StoredDocument {
     pub rev: u64,
     pub body: Bytes,
     /// The memory that is reserved for a large body. Keep it until the body is sent.
-    pub permit: Option<BudgetPermit>,
+    pub permit: Option<Permit>,
 }
 
 /// The error for a result of another kind of command, which a client receives if it reuses a number of its session.
@@ -271,8 +272,8 @@ async fn read_within_budget(
     context: &Context,
     read: impl Fn(&State) -> Result<Option<Doc>, Halt> + Clone + Send + 'static,
 ) -> Result<Option<StoredDocument>> {
-    let (budget, quota, principal) = (&service.response_budget, &service.quotas.responses, &context.principal);
-    let mut reserved: Option<(usize, BudgetPermit)> = None;
+    let payer = Payer { service, class: Class::Response, quota: service.quotas.responses.of(&context.principal) };
+    let mut reserved: Option<(usize, Permit)> = None;
     loop {
         let state = service.cluster.state()?;
         let found =
@@ -280,20 +281,17 @@ async fn read_within_budget(
         // The database may have been replaced since the read barrier.
         context.call.models.check(&state)?;
         let Some(Doc { rev, body, .. }) = found else { return Ok(None) };
-        let (bytes, kib) = (body.len(), body.len().div_ceil(1024));
+        let bytes = body.len();
         if bytes <= SMALL_RESPONSE_BYTES {
             return Ok(Some(StoredDocument { rev, body, permit: None }));
         }
         // A reservation that is too small, because the document grew, is released here.
-        let permit = reserved.take().filter(|(size, _)| *size >= bytes).map(|(_, permit)| permit).or_else(|| {
-            let quota = quota.try_acquire(principal, kib).ok()?;
-            Some(budget.try_acquire(bytes)?.with_quota(quota))
-        });
+        let permit = reserved.take().filter(|(size, _)| *size >= bytes).map(|(_, permit)| permit);
+        let permit = permit.or_else(|| payer.try_reserve(bytes));
         if permit.is_some() {
             return Ok(Some(StoredDocument { rev, body, permit }));
         }
         drop(body);
-        let quota = quota.acquire(principal, kib, MAX_WAIT).await?;
-        reserved = Some((bytes, budget.acquire(bytes, MAX_WAIT).await?.with_quota(quota)));
+        reserved = Some((bytes, payer.reserve(bytes, context.call.left()).await?));
     }
 }

@@ -120,6 +120,20 @@ pub async fn events(service: &Service, context: &Context, query: EventQuery, wai
 
 /// Updates the gauges that are measured only when metrics are scraped.
 pub async fn update_gauges(service: &Service) {
+    let memory = service.memory();
+    let mut held = std::collections::BTreeMap::<_, usize>::new();
+    for class in crate::sys::memory::Class::ALL {
+        *held.entry(class.holder()).or_default() += memory.held_by(class);
+    }
+    for (holder, bytes) in held {
+        metrics::gauge!("jettra_memory_bytes", "holder" => holder).set(bytes as f64);
+    }
+    metrics::gauge!("jettra_memory_shared_bytes").set(memory.limits().shared as f64);
+
+    if let Ok(state) = service.cluster.state() {
+        metrics::gauge!("jettra_recovery_window_shortened").set(u8::from(state.shortened_window().is_some()));
+    }
+
     let (running, suspended) = service.query_memory.used_bytes();
     metrics::gauge!("jettra_query_memory_bytes", "holder" => "queries").set(running as f64);
     metrics::gauge!("jettra_query_memory_bytes", "holder" => "cursors").set(suspended as f64);

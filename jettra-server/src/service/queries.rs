@@ -178,7 +178,10 @@ async fn parse_and_execute(
     delivery: Delivery<'_>,
 ) -> Result<Outcome> {
     let model = service.model(context, &db).await.unwrap_or(ValueModel::Json);
-    let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
+    if !cost.is_small() {
+        access::check_any(&context.principal, &db)?;
+    }
+    let _permit = service.admit_parse(cost, context.call.left()).await?;
     let operation = cost.run(|| parse(service.parse_mode(model)))?;
     execute(service, context, (db, model), operation, delivery).await
 }

@@ -6,11 +6,13 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::activity::contention_log::Delay;
 use super::activity::tracker::{Tracked, Tracker};
+use super::budgets::overload::Gate;
+use super::budgets::query_slots::{QuerySlots, Slot};
 use super::contention::registry::Attempts;
 use super::contention::shapes;
 use super::context::Context;
@@ -32,13 +34,12 @@ use crate::limits;
 use crate::query::memory::{Budget, Pool, SpillFile};
 use crate::raft::Committed;
 use crate::service::budgets::inline::TIME_SLICE;
-use crate::service::budgets::parsing::ParseBudget;
 use crate::service::budgets::query_pool::QueryPool;
 use crate::service::budgets::quotas::Quotas;
-use crate::service::budgets::response_budget::ResponseBudget;
 use crate::state::{Command, Halt, Op, Outcome, State};
 use crate::sys::environment::Environment;
 use crate::sys::log_level::LogControl;
+use crate::sys::memory::{Class, Memory};
 use crate::sys::opaque::Opaque;
 use crate::transaction::Transactions;
 
@@ -52,19 +53,11 @@ pub struct Service {
     pub config: Config,
     /// `None` in an embedded node, whose program owns the log.
     pub(super) log: Option<Arc<LogControl>>,
-    /// The memory budget of request bodies, in KiB.
-    pub request_budget: Arc<Semaphore>,
-    /// The memory budget of in-flight responses.
-    pub response_budget: ResponseBudget,
-    /// The memory budget of parsed requests.
-    pub parse_budget: ParseBudget,
     /// Per-user limits on the shared resources.
     pub quotas: Quotas,
     /// Set if this node serves a protocol with sessions.
     pub session_owner: OnceLock<Weak<dyn SessionOwner>>,
     pub statistics: OnceLock<Weak<dyn StatisticsSource>>,
-    /// The memory budget of responses that are collected for another node.
-    pub(super) relay_budget: ResponseBudget,
     pub(super) activity: Opaque<Arc<Tracker>>,
     pub(super) restores: Opaque<Restores>,
     /// Distinguishes the staging areas of this run of the node from those of earlier runs.
@@ -83,8 +76,12 @@ pub struct Service {
     pub(super) imports: Arc<Semaphore>,
     /// One permit per change stream that holds changes which it has read.
     pub(super) change_readers: Arc<Semaphore>,
-    /// One permit per running scan.
-    scans: Arc<Semaphore>,
+    /// Holds the operators that spill, and the bodies of slow clients.
+    pub(super) spill: Arc<SpillFile>,
+    /// One permit per expression that is evaluated outside a query.
+    pub(super) evaluations: Semaphore,
+    pub(super) overload: Gate,
+    scans: Arc<QuerySlots>,
     query_pool: QueryPool,
     /// Runs the searches of updates and deletes, so that queries do not queue behind them.
     search_pool: QueryPool,
@@ -126,31 +123,32 @@ impl Service {
 
     pub fn new(cluster: Arc<Cluster>, auth: Arc<Auth>, config: Config, log: Option<Arc<LogControl>>) -> Arc<Self> {
         let spill = SpillFile::new(config.data_dir.clone(), cluster.disk_reserve());
-        let query_memory = Pool::new(config.query_memory_bytes, Some(spill));
         let environment = cluster.environment();
+        let cores = environment.host.cores();
+        let memory = &cluster.local.memory;
+        let query_memory = Pool::of_node(config.query_memory_bytes, spill.clone(), memory.meter(Class::Queries), cores);
 
         Arc::new(Service {
             activity: Opaque::new(Tracker::new(cluster.clone(), config.slow_query)),
             auth: Opaque::new(auth),
-            request_budget: Arc::new(Semaphore::new((config.max_in_flight_bytes / 1024).min(Semaphore::MAX_PERMITS))),
-            response_budget: ResponseBudget::new(config.max_answer_bytes),
-            parse_budget: ParseBudget::new(query_memory.request_bytes()),
             quotas: Quotas::new(&config),
             session_owner: OnceLock::new(),
             statistics: OnceLock::new(),
-            relay_budget: ResponseBudget::new(4 * Self::MAX_RELAYED_BYTES),
             restores: Opaque::new(Restores::default()),
             run_id: environment.random.hex::<4>(),
             lag_gauges: Mutex::default(),
             snapshots: Opaque::new(Snapshots::default()),
-            transactions: Opaque::new(Transactions::new(environment)),
+            transactions: Opaque::new(Transactions::new(environment, memory)),
             attempts: Attempts::default(),
             cursors: Opaque::new(Registry::default()),
             name_evidence: EvidenceCache::default(),
             query_memory,
             imports: Arc::new(Semaphore::new(limits::IMPORTS)),
             change_readers: Arc::new(Semaphore::new(limits::CHANGE_READERS)),
-            scans: Arc::new(Semaphore::new(limits::SCANS)),
+            spill,
+            evaluations: Semaphore::new(2 * cores),
+            overload: Gate::new(cores, config.max_in_flight_bytes),
+            scans: QuerySlots::new(limits::SCANS, memory.clone()),
             query_pool: QueryPool::new(environment),
             search_pool: QueryPool::new(environment),
             cluster: Opaque::new(cluster),
@@ -162,6 +160,11 @@ impl Service {
     /// The machine on which this node runs.
     pub fn environment(&self) -> &Environment {
         self.cluster.environment()
+    }
+
+    /// The memory that clients share on this node.
+    pub fn memory(&self) -> &Arc<Memory> {
+        &self.cluster.local.memory
     }
 
     /// Generates ids for documents that have none.
@@ -254,12 +257,12 @@ impl Service {
     }
 
     pub(super) fn running_scans(&self) -> usize {
-        limits::SCANS - self.scans.available_permits()
+        self.scans.running()
     }
 
     /// Waits for permission to scan a collection.
-    pub(super) async fn scan_permit(&self, timeout: Duration) -> Result<OwnedSemaphorePermit> {
-        stream::scan_permit(&self.scans, timeout).await
+    pub(super) async fn scan_permit(&self, timeout: Duration) -> Result<Slot> {
+        self.scans.acquire(timeout).await
     }
 
     /// Runs a search [inline](crate::service::budgets::inline). `None` means that the caller must run it on a thread, although `search` may
@@ -277,8 +280,7 @@ impl Service {
         if self.query_pool.has_backlog() || state.is_cold() || state.is_busy() {
             return None;
         }
-        let _scan = self.scans.try_acquire().ok()?;
-        let _memory = self.response_budget.try_acquire(stream::MAX_BUFFERED_BYTES)?;
+        let _scan = self.scans.try_acquire()?;
 
         let budget = Budget::inline(&self.query_memory, deadline.min(Instant::now() + TIME_SLICE));
         let result = catch_unwind(AssertUnwindSafe(|| search(budget.clone())));
@@ -299,7 +301,7 @@ impl Service {
         produce: impl FnOnce(&mut Sink<Head>) -> Result<(), StreamError> + Send + 'static,
     ) -> Result<(Head, Output)> {
         let limits = Limits { admission, idle: self.config.send_timeout };
-        stream::run((&self.scans, &self.query_pool, &self.response_budget), limits, produce).await
+        stream::run((&self.scans, &self.query_pool, self.memory()), limits, produce).await
     }
 }
 

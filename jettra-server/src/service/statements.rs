@@ -1,6 +1,7 @@
 //! Executes a statement in SQL, JQL or mongosh syntax.
 
 use std::borrow::Cow;
+use std::ops::ControlFlow;
 use std::pin::pin;
 use std::time::Duration;
 
@@ -10,6 +11,7 @@ use jettra_client::wire::ErrorCode;
 use serde_json::value::RawValue;
 use tokio::time::Instant;
 
+use super::budgets::constants::{Constants, Probe};
 use super::context::Context;
 pub use super::execute::WriteSummary;
 use super::execute::{Delivery, Outcome, execute};
@@ -20,12 +22,14 @@ use super::sql_names::aliases;
 use super::sql_names::warnings::NameCheck;
 use super::stream::Output;
 use super::{access, indexes};
+use crate::dialect::ConstantBudget;
 use crate::dialect::diagnostics::AliasDecisions;
 use crate::dialect::{self, Action, Catalog, Converted, DatabaseCommand, Environment, Parsed, Settings, Statement};
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
 use crate::service::budgets::parsing::ParseCost;
+use crate::sys::memory::{Charge, Class};
 
 /// The result of a statement.
 pub enum StatementResult {
@@ -56,8 +60,62 @@ struct Source {
     cost: ParseCost,
 }
 
+/// What the parser has requested about the database.
+#[derive(Clone, Copy, Default)]
+struct Facts<'a> {
+    indexes: Option<&'a dialect::command::Indexes>,
+    aliases: Option<&'a AliasDecisions>,
+}
+
 impl Source {
-    fn parse(&self, service: &Service, model: ValueModel, catalog: Catalog<'_>) -> Result<Parsed> {
+    /// Parses the statement. The charge covers its constants.
+    async fn parse(
+        &self,
+        service: &Service,
+        context: &Context,
+        model: ValueModel,
+        facts: Facts<'_>,
+    ) -> Result<(Parsed, Option<Charge>)> {
+        {
+            let probe = Probe::default();
+            let parsed = self.parse_within(service, model, facts, &probe);
+            if !probe.has_stopped.get() {
+                return Ok((parsed?, None));
+            }
+        }
+
+        access::check_any(&context.principal, &self.db)?;
+        let deadline = context.work_deadline.unwrap_or(context.call.deadline);
+        let parse = async move {
+            let mut charge = None;
+            loop {
+                let attempt = service.evaluate(deadline, move |_| {
+                    let constants = Constants::new(service, deadline, charge);
+                    let parsed = self.parse_within(service, model, facts, &constants);
+                    match constants.lacked_bytes() {
+                        Some(bytes) => Ok(ControlFlow::Continue(bytes)),
+                        None => Ok(ControlFlow::Break((parsed?, constants.into_charge()))),
+                    }
+                });
+                let bytes = match attempt.await? {
+                    ControlFlow::Continue(bytes) => bytes,
+                    ControlFlow::Break(parsed) => return Ok(parsed),
+                };
+
+                let time_left = deadline.saturating_duration_since(tokio::time::Instant::now());
+                charge = Some(service.memory().acquire(Class::Constants, bytes, time_left).await?);
+            }
+        };
+        parse.boxed().await
+    }
+
+    fn parse_within(
+        &self,
+        service: &Service,
+        model: ValueModel,
+        Facts { indexes, aliases }: Facts<'_>,
+        constants: &dyn ConstantBudget,
+    ) -> Result<Parsed> {
         let has_exact_arithmetic = service.config.sql_exact_arithmetic;
         let environment = Environment {
             now_ms: service.cluster.time_ms(),
@@ -65,17 +123,22 @@ impl Source {
             has_exact_arithmetic,
             notations: service.notations(),
         };
-        let catalog = Catalog { database: self.db.as_str(), ..catalog };
+        let catalog = Catalog { database: self.db.as_str(), indexes, aliases, constants: Some(constants) };
         self.cost.run(|| dialect::parse_in(&self.text, &self.parameters, environment, catalog))
     }
 
     /// Parses the statement, and again with each fact that the parser requests. The parser limits its requests.
-    async fn resolve(&self, service: &Service, context: &Context, model: ValueModel) -> Result<Parsed> {
+    async fn resolve(
+        &self,
+        service: &Service,
+        context: &Context,
+        model: ValueModel,
+    ) -> Result<(Parsed, Option<Charge>)> {
         let mut hinted = None;
         let mut decisions = AliasDecisions::new();
         loop {
-            let catalog = Catalog { indexes: hinted.as_ref(), aliases: Some(&decisions), ..Catalog::default() };
-            let parsed = self.parse(service, model, catalog)?;
+            let facts = Facts { indexes: hinted.as_ref(), aliases: Some(&decisions) };
+            let (parsed, constants) = self.parse(service, context, model, facts).await?;
             match parsed.value {
                 Action::NeedsIndexes(collection) if hinted.is_none() => {
                     let namespace = (self.db.clone(), collection);
@@ -85,7 +148,7 @@ impl Source {
                     debug_assert!(candidates.iter().any(|candidate| !decisions.contains_key(candidate)));
                     decisions.extend(aliases::decide(service, context, &self.db, model, candidates).boxed().await?);
                 }
-                _ => return Ok(parsed),
+                _ => return Ok((parsed, constants)),
             }
         }
     }
@@ -109,8 +172,8 @@ pub async fn run(
     }
 
     let model = service.model(context, &source.db).await.unwrap_or(ValueModel::Json);
-    let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
-    let mut parsed = source.resolve(service, context, model).await?;
+    let _permit = service.admit_parse(cost, context.call.left()).await?;
+    let (mut parsed, _constants) = source.resolve(service, context, model).await?;
     if service.config.sql_case_guard {
         parsed.guard_case();
     }
@@ -155,8 +218,8 @@ pub async fn column_names(
     let source = Source { db, text, parameters, cost };
 
     let model = service.model(context, &source.db).await.unwrap_or(ValueModel::Json);
-    let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
-    let Action::Operation(statement, _) = source.parse(service, model, Catalog::default())?.value else {
+    let _permit = service.admit_parse(cost, context.call.left()).await?;
+    let Action::Operation(statement, _) = source.parse(service, context, model, Facts::default()).await?.0.value else {
         return Ok(None);
     };
     Ok(statement.column_names().map(|names| names.into_iter().map(str::to_owned).collect()))
@@ -193,8 +256,8 @@ pub fn name_time_limit(error: Error, limit: Option<Duration>) -> Error {
 async fn run_on_owner(service: &Service, context: &Context, owner: &Owner, source: Source) -> Result<Execution> {
     // The owner's response has no field for conversions or commands. The owner reports any error.
     let model = service.cluster.state()?.value_model(&source.db).unwrap_or(ValueModel::Json);
-    let permit = service.parse_budget.admit(source.cost, context.call.left()).await?;
-    let loses_types = match source.parse(service, model, Catalog::default()) {
+    let permit = service.admit_parse(source.cost, context.call.left()).await?;
+    let loses_types = match source.parse(service, context, model, Facts::default()).await.map(|(parsed, _)| parsed) {
         Ok(Parsed { value: Action::Command(command), .. }) => return Ok(Execution::Delegated(command)),
         parsed => parsed.is_ok_and(|parsed| parsed.loses_types),
     };
@@ -247,6 +310,6 @@ pub async fn parse_value(
     service.wait_until_readable(context).await?;
     let model = service.local_model(context, db).unwrap_or(ValueModel::Json);
     let cost = ParseCost { bytes: text.len(), patterns: 0 };
-    let _permit = service.parse_budget.admit(cost, context.call.left()).await?;
+    let _permit = service.admit_parse(cost, context.call.left()).await?;
     cost.run(|| dialect::parse_value(text, is_query, service.cluster.time_ms(), model))
 }

@@ -12,13 +12,17 @@ use std::time::Duration;
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt as _;
 use futures_util::stream::BoxStream;
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::sync::{mpsc, oneshot};
 use tokio::time::Instant;
 
 use crate::error::{Error, Result};
+use crate::query::Budget;
 use crate::service::budgets::query_pool::QueryPool;
-use crate::service::budgets::response_budget::ResponseBudget;
+use crate::service::budgets::query_slots::{QuerySlots, Slot};
+use crate::service::budgets::quotas::QuotaPermit;
+use crate::service::budgets::work::READ_COPIES;
 use crate::state::Halt;
+use crate::sys::memory::{Charge, Class, Memory};
 
 /// Pieces that wait for the client.
 const MAX_QUEUED_CHUNKS: usize = 2;
@@ -27,6 +31,8 @@ pub(super) const MAX_BUFFERED_BYTES: usize = 2 * MAX_QUEUED_CHUNKS * CHUNK_BYTES
 /// Bytes that are written before they are sent on: each piece wakes two threads. A client shows that it takes something once in so
 /// many bytes.
 const CHUNK_BYTES: usize = 64 << 10;
+/// A client that reads no chunk for this long has stalled.
+const STALL: Duration = Duration::from_millis(250);
 
 /// What comes next of a body.
 #[derive(Debug)]
@@ -142,10 +148,21 @@ pub struct Sink<Head> {
     head: Option<oneshot::Sender<(Head, Option<BytesMut>)>>,
     is_whole: bool,
     buffer: BytesMut,
-    _turn: OwnedSemaphorePermit,
+    slot: Arc<Slot>,
+    /// The query that leaves its core to others while the client is slow.
+    budget: Option<Budget>,
+    /// The query's charge for documents whose size it does not know yet.
+    documents: Option<Charge>,
 }
 
 impl<Head> Sink<Head> {
+    /// Names the query that writes here, the quota that it holds until it has run for long, and its charge for documents.
+    pub fn attach(&mut self, budget: Budget, quota: QuotaPermit, documents: Option<Charge>) {
+        self.budget = Some(budget);
+        self.documents = documents;
+        self.slot.attach(quota);
+    }
+
     /// Tells what goes before the body. Its status is 200 from now on.
     pub fn start(&mut self, head: Head) {
         if let Some(waiting) = self.head.take() {
@@ -181,9 +198,13 @@ impl<Head> Sink<Head> {
     /// Tells a long step, whenever it asks, whether anybody still waits for the answer, and whether it is late by `until`.
     pub fn cancellation_check(&self, until: Instant) -> impl Fn() -> Result<()> + use<Head> {
         let chunks = self.writer.chunks.downgrade();
-        move || match chunks.upgrade() {
-            Some(chunks) if chunks.is_closed() => Err(Error::timeout("the client has disconnected")),
-            Some(_) if Instant::now() <= until => Ok(()),
+        let slot = Arc::downgrade(&self.slot);
+        move || match (chunks.upgrade().zip(slot.upgrade()), Instant::now()) {
+            (Some((chunks, _)), _) if chunks.is_closed() => Err(Error::timeout("the client has disconnected")),
+            (Some((_, slot)), now) if now <= until => {
+                slot.note_time(now);
+                Ok(())
+            }
             _ => Err(Error::timeout(
                 "the query timed out; nothing was written: narrow it, create an index for it (see GET /api/explain), \
                  or allow more time with timeout=",
@@ -212,8 +233,23 @@ impl<Head> Sink<Head> {
         Ok(())
     }
 
-    fn send(&self, chunk: BytesMut) -> Result<(), StreamError> {
+    fn send(&mut self, chunk: BytesMut) -> Result<(), StreamError> {
+        if self.writer.chunks.capacity() == 0 {
+            self.slot.make_long();
+            self.budget.iter().for_each(Budget::end_turn);
+            self.shrink_if_stalled();
+        }
         self.writer.send_blocking(Chunk::Bytes(chunk.freeze()))
+    }
+
+    /// Keeps only the memory for the documents that the query has met, if the client does not read.
+    #[allow(clippy::disallowed_methods, reason = "results of several chunks are not simulated")]
+    fn shrink_if_stalled(&mut self) {
+        let (Some(documents), Some(budget)) = (&mut self.documents, &self.budget) else { return };
+        let has_room = async { tokio::time::timeout(STALL, self.writer.chunks.reserve()).await.is_ok() };
+        if !tokio::runtime::Handle::current().block_on(has_room) {
+            documents.shrink_to(READ_COPIES * budget.largest_document_bytes());
+        }
     }
 
     fn finish(mut self, written: Result<(), StreamError>) {
@@ -244,16 +280,25 @@ impl<Head> Sink<Head> {
 /// # Errors
 /// `busy` where its turn among the `turns`, or `room` for it, does not come in time; `internal` where nothing was begun.
 pub(super) async fn run<Head: Send + 'static>(
-    (permits, pool, budget): (&Arc<Semaphore>, &QueryPool, &ResponseBudget),
+    (slots, pool, memory): (&Arc<QuerySlots>, &QueryPool, &Arc<Memory>),
     limits: Limits,
     write: impl FnOnce(&mut Sink<Head>) -> Result<(), StreamError> + Send + 'static,
 ) -> Result<(Head, Output)> {
     let deadline = Instant::now() + limits.admission;
-    let turn = scan_permit(permits, limits.admission).await?;
-    let held = budget.acquire(MAX_BUFFERED_BYTES, deadline.saturating_duration_since(Instant::now())).await?;
+    let slot = Arc::new(slots.acquire(limits.admission).await?);
+    let held =
+        memory.acquire(Class::Response, MAX_BUFFERED_BYTES, deadline.saturating_duration_since(Instant::now())).await?;
     let (writer, body) = Writer::new(limits.idle, MAX_QUEUED_CHUNKS, held);
     let (head, begun) = oneshot::channel();
-    let mut out = Sink { writer, head: Some(head), is_whole: false, buffer: BytesMut::new(), _turn: turn };
+    let mut out = Sink {
+        writer,
+        head: Some(head),
+        is_whole: false,
+        buffer: BytesMut::new(),
+        slot,
+        budget: None,
+        documents: None,
+    };
     let job = move || {
         let written = write(&mut out);
         out.finish(written);
@@ -261,12 +306,6 @@ pub(super) async fn run<Head: Send + 'static>(
     let (head, whole) =
         pool.run(job, begun).await.map_err(|_| Error::internal("the query was aborted before it produced a result"))?;
     Ok((head, whole.map_or(Output::Stream(body), |text| Output::Complete(text.freeze()))))
-}
-
-/// Waits for one of the permits that limit concurrent scans.
-pub(super) async fn scan_permit(permits: &Arc<Semaphore>, timeout: Duration) -> Result<OwnedSemaphorePermit> {
-    let permit = tokio::time::timeout(timeout, permits.clone().acquire_owned()).await;
-    permit.ok().and_then(Result::ok).ok_or_else(|| Error::busy("too many queries are running: try again in a moment"))
 }
 
 #[cfg(test)]
@@ -291,13 +330,13 @@ mod tests {
         }
     }
 
-    fn one() -> (Arc<Semaphore>, ResponseBudget) {
-        (Arc::new(Semaphore::new(1)), ResponseBudget::new(MAX_BUFFERED_BYTES))
+    fn one() -> (Arc<QuerySlots>, Arc<Memory>) {
+        (QuerySlots::new(1, Memory::of(0)), Memory::of(MAX_BUFFERED_BYTES))
     }
 
     /// Writes as a query does, alone.
     async fn written<Head: Send + 'static>(
-        (permits, budget): &(Arc<Semaphore>, ResponseBudget),
+        (permits, budget): &(Arc<QuerySlots>, Arc<Memory>),
         limits: Limits,
         write: impl FnOnce(&mut Sink<Head>) -> Result<(), StreamError> + Send + 'static,
     ) -> Result<(Head, ChunkStream)> {
@@ -353,9 +392,12 @@ mod tests {
         // All but the last piece fit before the client has taken anything: the end has to be told as well.
         for count in [MAX_QUEUED_CHUNKS * CHUNK_BYTES / 10, 100_000] {
             let (_, body) = written(&permits, LIMITS, move |out| lines(out, count)).await.unwrap();
-            let turn =
-                tokio::time::timeout(Duration::from_secs(10), permits.0.acquire()).await.expect("the turn is free");
-            drop(turn);
+            let is_free = async {
+                while permits.0.running() > 0 {
+                    tokio::time::sleep(Duration::from_millis(1)).await;
+                }
+            };
+            tokio::time::timeout(Duration::from_secs(10), is_free).await.expect("the turn is free");
             let (bytes, is_whole) = read(body).await;
             assert!(!is_whole, "{} bytes of {count} lines", bytes.len());
         }
@@ -393,7 +435,7 @@ mod tests {
         assert!(written::<()>(&permits, PATIENT, |_| Ok(())).await.is_err(), "its turn does not come");
         drop(body);
         drop(
-            tokio::time::timeout(Duration::from_secs(10), permits.0.acquire())
+            tokio::time::timeout(Duration::from_secs(10), permits.0.acquire(Duration::from_secs(20)))
                 .await
                 .expect("the turn is free")
                 .unwrap(),

@@ -7,6 +7,7 @@ use jettra_client::wire::ErrorCode;
 use serde::{Deserialize, Serialize};
 
 use super::access::CHANGE_SCHEMA;
+use super::budgets::work::COMMAND_COPIES;
 use super::contention::{Hints, attempts};
 use super::context::{Context, ReadLevel};
 use super::relay::{Operation, Owner};
@@ -82,7 +83,9 @@ pub(super) async fn enter(service: &Service, context: &Context) -> Result<Option
         ));
     }
     let mut entered = tokio::time::timeout(context.call.left(), transaction.enter()).await.map_err(|_| in_use())?;
-    service.cluster.state()?.check_models(&context.call.models.get(), Some(&entered.pin))?;
+    let models = context.call.models.get();
+    service.cluster.state()?.check_models(&models, Some(&entered.pin))?;
+    entered.assume(&models);
     entered.bypasses_validation = context.call.bypasses_validation;
     Ok(Some(entered))
 }
@@ -186,11 +189,22 @@ async fn commit_open(service: &Service, context: &Context, transaction: &Transac
                 command
             }
         };
-    let of = tokio::time::timeout(context.call.left(), transaction.written_models()).await.map_err(|_| in_use())?;
+    let mut of = tokio::time::timeout(context.call.left(), transaction.written_models()).await.map_err(|_| in_use())?;
     // The option covers the whole commit, including databases in which no statement has used it.
     let may_bypass = of.keys().all(|db| context.principal.can(CHANGE_SCHEMA, db));
+
+    // For a database that is still missing, `apply` accepts only the default model of the commit.
+    let default = context.call.models.default_model();
+    let catalog = service.cluster.state()?.approximate_pin();
+    for (db, assumed) in transaction.assumed_models() {
+        if assumed == default || catalog.has_database(&db) {
+            of.entry(db).or_insert(assumed);
+        }
+    }
+
+    let _memory = service.reserve_work(COMMAND_COPIES * transaction.written_bytes(), context.call.left()).await?;
     let call = Call {
-        models: Models { default: context.call.models.default_model(), of: of.into() }.into(),
+        models: Models { default, of: of.into() }.into(),
         bypasses_validation: may_bypass && transaction.has_bypassed_validation(),
         transaction_tag: transaction.tag(),
         ..context.call.clone()

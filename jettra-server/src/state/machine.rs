@@ -10,6 +10,7 @@ use parking_lot::{Mutex, RwLock};
 use super::apply;
 use super::command::Op;
 use super::feed::{self, ChangeFeed};
+use super::large_documents::LargeDocuments;
 use super::model::{
     Applied, DigestCheck, Halt, Ledger, LogEntry, META_APPLIED, META_FORMAT, Outcome, ReclaimCursors, STATE_FORMAT,
     ScrubTrackers,
@@ -31,7 +32,7 @@ use crate::sys::opaque::Opaque;
 /// The number of recent digest checks that a node remembers.
 const MAX_DIGEST_CHECKS: usize = 2;
 /// A run of entries ends when its batch exceeds this size. Short commands can write a lot.
-const MAX_RUN_BYTES: usize = 32 << 20;
+const MAX_RUN_BYTES: usize = 16 << 20;
 /// Bytes of outcomes after which no further entry is applied in the same call: a short command can return a large document.
 const OUTCOME_BYTES: usize = 32 << 20;
 /// After a small write, further ones are expected for this long.
@@ -48,6 +49,7 @@ struct Inner {
     /// Serializes `apply` and maintenance steps. Lock it before the other mutexes.
     writer: Mutex<()>,
     pins: Arc<Pins>,
+    large_documents: LargeDocuments,
     directories: DirectoryCache,
     vector_cache: VectorCache,
     timeline: Mutex<Timeline>,
@@ -97,6 +99,7 @@ impl State {
             view: RwLock::new(Arc::new(view)),
             writer: Mutex::new(()),
             pins: Arc::default(),
+            large_documents: LargeDocuments::default(),
             directories: DirectoryCache::default(),
             timeline: Mutex::new(timeline),
             feed,
@@ -215,6 +218,7 @@ impl State {
         let (mut outcomes, is_limited) = (Vec::with_capacity(entries.len()), allowance < u64::MAX);
         let (mut is_deferred, mut outcome_bytes) = (false, 0);
         while let Some(rest) = entries.get(outcomes.len()..).filter(|rest| !rest.is_empty() && !is_deferred) {
+            self.0.store.make_room()?;
             self.staged_as(kind, |stage| {
                 for entry in rest {
                     let before = is_limited.then(|| stage.meta.clone());
@@ -293,6 +297,9 @@ impl State {
         let outcome = write(&mut stage)?;
         for (collection, bytes) in &stage.archived {
             self.0.ledger.lock().account(*collection).added_bytes += bytes;
+        }
+        for (collection, bytes) in &stage.large_documents {
+            self.0.large_documents.note(*collection, *bytes);
         }
         *gaps = std::mem::take(&mut stage.gaps);
         *scan_cache = std::mem::take(&mut stage.scan_cache);
@@ -419,6 +426,10 @@ impl State {
 
     pub(crate) fn feed(&self) -> &Arc<ChangeFeed> {
         &self.0.feed
+    }
+
+    pub(super) fn large_documents(&self) -> &LargeDocuments {
+        &self.0.large_documents
     }
 
     pub(super) fn directories(&self) -> &DirectoryCache {

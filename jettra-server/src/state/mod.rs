@@ -51,6 +51,7 @@ mod apply;
 mod command;
 mod feed;
 mod footprint;
+mod large_documents;
 mod machine;
 mod model;
 mod pins;
@@ -70,8 +71,9 @@ mod view;
 
 pub use apply::{MAX_TOUCHED_BYTES, UNMETERED_STEPS, is_operation_error, upsert_conflict};
 pub use command::{
-    Access, Action, By, CollectionAction, Command, Condition, Edit, Extension, HistoryOp, Image, IndexBy, IndexChange,
-    Models, Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Walk, Write, stamp,
+    Access, Action, Allowance, By, CollectionAction, Command, Condition, Edit, Extension, HistoryOp, Image, IndexBy,
+    IndexChange, Models, Modify, NewUser, NodeChange, Op, Range, Reads, RequestKey, Search, Seen, Version, Walk, Write,
+    stamp,
 };
 pub use command::{DeferredUpdate, Definition, Head, ObservedQuery, ObservedValues, ScanPosition, StatementContext};
 pub use feed::{Scope, Subscription, Unread};

@@ -192,6 +192,10 @@ impl Pin {
     pub fn membership(&self) -> Option<&Bytes> {
         self.0.view.meta.membership.as_ref()
     }
+
+    pub(crate) fn has_database(&self, db: &str) -> bool {
+        self.0.view.core.catalog.model(db).is_some()
+    }
 }
 
 impl Drop for Registration {

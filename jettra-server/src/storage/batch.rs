@@ -7,6 +7,9 @@ use bytes::Bytes;
 use super::inline_key::Key;
 use super::sorted::{LEAF, Sorted};
 
+/// The memory of a key beside its bytes: its place in the map, whose leaves are two thirds full if keys come in no order.
+const ENTRY_BYTES: usize = 144;
+
 /// What is done to a key.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Write {
@@ -104,6 +107,11 @@ impl Batch {
     /// Bytes of all keys and values in it.
     pub fn size(&self) -> usize {
         self.bytes
+    }
+
+    /// An estimate of its memory.
+    pub fn memory_bytes(&self) -> usize {
+        self.size() + self.len() * ENTRY_BYTES
     }
 
     /// How many keys it writes.

@@ -110,6 +110,11 @@ pub fn resident_bytes() -> Option<u64> {
     status_bytes("VmRSS:")
 }
 
+/// The resident bytes of this process that no file backs, if the system reports them.
+pub fn anonymous_bytes() -> Option<u64> {
+    status_bytes("RssAnon:")
+}
+
 /// The size of this process's address space, if the system reports it.
 pub fn virtual_bytes() -> Option<u64> {
     status_bytes("VmSize:")

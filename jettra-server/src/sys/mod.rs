@@ -13,6 +13,7 @@ pub mod latencies;
 pub mod linux;
 pub mod log_level;
 pub mod log_limiter;
+pub mod memory;
 pub mod opaque;
 pub mod permissions;
 pub(crate) mod plural;

@@ -51,8 +51,9 @@ pub use self::work::{Options, WRITE_BYTES, WRITES, end_key, key};
 use crate::document::names::shown;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
-use crate::state::{By, Command, Pin, State};
+use crate::state::{By, Command, Models, Pin, State};
 use crate::sys::environment::Environment;
+use crate::sys::memory::Memory;
 
 /// One that nobody uses ends after so long.
 pub const IDLE: Duration = Duration::from_secs(5 * 60);
@@ -80,7 +81,7 @@ pub struct Transactions {
 #[cfg(test)]
 impl Default for Transactions {
     fn default() -> Self {
-        Transactions::new(&Environment::system())
+        Transactions::new(&Environment::system(), &Memory::of(1 << 30))
     }
 }
 
@@ -153,8 +154,9 @@ pub enum Commit {
 }
 
 impl Transactions {
-    pub fn new(environment: &Environment) -> Self {
-        Transactions { held: Mutex::default(), environment: Arc::new(environment.clone()) }
+    pub fn new(environment: &Environment, memory: &Arc<Memory>) -> Self {
+        let held = Held { memory: Charge::within(memory), ..Held::default() };
+        Transactions { held: Mutex::new(held), environment: Arc::new(environment.clone()) }
     }
 
     /// Begins one at the newest revision, on the node with this Raft id, whose time is `now_ms`.
@@ -342,6 +344,16 @@ impl Transaction {
         self.work.lock().models.clone()
     }
 
+    /// The value model that its statements have assumed for each database that its snapshot lacks.
+    pub fn assumed_models(&self) -> BTreeMap<String, ValueModel> {
+        self.work.lock().assumed_models.clone()
+    }
+
+    /// The size of the documents that it has written.
+    pub fn written_bytes(&self) -> usize {
+        self.work.lock().writes.bytes()
+    }
+
     fn is_of(&self, by: Option<&By>) -> bool {
         let who = |by: Option<&By>| by.map(|by| (by.user.clone(), by.rev));
         who(self.by.as_ref()) == who(by)
@@ -398,6 +410,16 @@ pub struct Entered {
     environment: Arc<Environment>,
     /// What it reads.
     pub pin: Pin,
+}
+
+impl Entered {
+    /// Records the models in which a statement was parsed. The form of an id depends on the model, so the commit can
+    /// validate the reads of a missing database only if that was not created in the other one.
+    pub fn assume(&self, models: &Models) {
+        for (db, model) in models.of.iter().filter(|(db, _)| !self.pin.has_database(db)) {
+            self.work.lock().assumed_models.entry(db.to_owned()).or_insert(model);
+        }
+    }
 }
 
 /// The error for a transaction that is not there.

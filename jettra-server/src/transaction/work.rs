@@ -48,6 +48,8 @@ pub(super) struct Work {
     pub has_bypassed_validation: bool,
     /// The value model of the first write to each database.
     pub models: BTreeMap<String, ValueModel>,
+    /// See [`Entered::assume`](super::Entered::assume).
+    pub assumed_models: BTreeMap<String, ValueModel>,
     /// The steps that `apply` needs for the deferred updates.
     pub deferred_steps: u64,
     pub reads: ReadSet,

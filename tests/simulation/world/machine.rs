@@ -396,6 +396,7 @@ fn base_config(name: &str, settings: &Settings) -> Map<String, Value> {
         "MetricsPublic": true,
         // The defaults of these keys follow the real machine, and a seed must replay on any machine.
         "MaxConnections": 1000,
+        "MemoryBytes": 2_u64 << 30,
         "QueryMemoryBytes": 128 << 20,
         "CacheBytes": 32 << 20,
         "VectorCacheBytes": 32 << 20,

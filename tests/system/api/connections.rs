@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use crate::common::{Cluster, Node, SECOND, curl, eventually};
+use crate::common::{Cluster, Node, SECOND, curl};
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use serde_json::json;
 use socket2::{Domain, Socket, Type};
@@ -86,22 +86,14 @@ async fn stalled_clients_are_disconnected_and_slow_clients_are_served() {
     let before = resident_bytes(&node).await;
     let mut idle: Vec<TcpStream> = (0..40).map(|_| narrow(&node)).collect();
     idle.iter_mut().for_each(|connection| ask(connection, "/api/doc?db=t&col=c&id=large"));
-    eventually(20 * SECOND, "there is no room for another one", async || {
-        match node.get("/api/doc?db=t&col=c&id=large").await {
-            busy if busy.status == 429 => Ok(busy.error("busy")),
-            other => Err(other.shown()),
-        }
-    })
-    .await;
+    let served = node.get("/api/doc?db=t&col=c&id=large&timeout=30s").await;
+    assert!(served.status == 200 && served.body.len() > 15_000_000, "{}", served.shown());
     let most = resident_bytes(&node).await.saturating_sub(before);
     assert!(most < 300 << 20, "{} MiB more while 40 clients take nothing of 15 MB each", most >> 20);
     assert_eq!(node.get("/api/count?db=t&col=c").await.ok()["count"], 2, "short answers go on");
 
-    eventually(20 * SECOND, "there is room again", async || match node.get("/api/doc?db=t&col=c&id=large").await {
-        whole if whole.status == 200 && whole.body.len() > 15_000_000 => Ok(()),
-        other => Err(other.shown()),
-    })
-    .await;
+    // The first of them have now read nothing for longer than the node waits.
+    tokio::time::sleep(6 * SECOND).await;
     let broken = tokio::task::spawn_blocking(move || {
         let begun = idle.iter_mut().map(rest).filter(|taken| taken.starts_with(b"HTTP/1.1 200"));
         begun.filter(|taken| taken.len() < 15_000_000).count()

@@ -15,6 +15,7 @@ mod diagnose;
 mod faults;
 mod finding;
 mod input;
+mod limits;
 mod machines;
 mod non_member;
 mod notices;
@@ -80,6 +81,8 @@ impl Doctor {
         notices.extend(members.iter().filter_map(notices::slowed_writes));
         notices.extend(members.iter().filter_map(notices::garbage));
         notices.extend(self.local.state().ok().and_then(|state| cluster_time::ahead(&state, self.clock.time_ms())));
+        notices.extend(self.local.state().ok().as_ref().and_then(limits::shortened_window));
+        notices.extend(limits::memory(&self.local, self.clock.time_ms()));
         HealthReport::new(diagnosis.findings, notices)
     }
 

@@ -22,6 +22,7 @@ use crate::raft::{Consensus, Member};
 use crate::state::{MemberDoc, State};
 use crate::sys::environment::Environment;
 use crate::sys::fatal::Kind;
+use crate::sys::memory::Memory;
 use crate::sys::opaque::Opaque;
 use crate::sys::scheduler::Scheduler;
 use crate::sys::supervise;
@@ -33,6 +34,7 @@ pub struct LocalNode {
     /// Identifies this process: see [`NodeInfo::instance`].
     instance: String,
     pub environment: Environment,
+    pub memory: Arc<Memory>,
     pub data_dir: DataDir,
     pub identity: IdentityStore,
     pub promise: PromiseStore,
@@ -66,6 +68,7 @@ impl LocalNode {
             lifecycle: Opaque::new(Lifecycle::new(data_dir.path.clone())),
             health: Health::default(),
             scheduler: Scheduler::new(&environment),
+            memory: Memory::new(options.memory, Some(environment.host.clone())),
             options,
             environment,
             data_dir,

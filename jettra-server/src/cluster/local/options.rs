@@ -12,6 +12,8 @@ use crate::sys::environment::Environment;
 /// What a cluster's node is configured with.
 #[derive(Debug, Clone)]
 pub struct Options {
+    /// The sizes of the memory that clients share.
+    pub memory: crate::sys::memory::Limits,
     /// The machine on which the node runs.
     pub environment: Environment,
     /// Opens the log and the storage engine.

@@ -39,6 +39,8 @@ pub struct Call {
     pub lease: Option<LeaseId>,
     /// Whether the validators of collections do not apply to its writes.
     pub bypasses_validation: bool,
+    /// Whether the caller sends fewer documents if its command fails with `too_large`.
+    pub may_split: bool,
     /// The value models in which the request was parsed.
     pub models: AssumedModels,
 }
@@ -55,6 +57,7 @@ impl Call {
             id: String::new(),
             address: None,
             is_step: false,
+            may_split: false,
             audit: None,
             transaction_tag: None,
             lease: None,

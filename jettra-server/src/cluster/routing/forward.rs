@@ -68,6 +68,10 @@ impl Forwarder {
         loop {
             let left = call.left();
             if left.is_zero() {
+                if last.is_none() && consensus.standing().1.is_some() {
+                    let message = "the deadline passed before this request reached the leader: allow more time";
+                    return Err(Error::timeout(message).because(Cause::NotStarted, true));
+                }
                 let why = last.unwrap_or_else(|| "no leader is known".to_owned());
                 return Err(if doubt { Error::in_doubt(&why) } else { Error::no_leader_in_time(&why) });
             }
@@ -240,6 +244,7 @@ pub async fn wait_as_leader<F: Future + Unpin>(consensus: &Consensus, mut ready:
 fn may_repeat(e: &Error) -> bool {
     matches!(e.code(), ErrorCode::Timeout | ErrorCode::NoLeader | ErrorCode::NotLeader | ErrorCode::Unavailable)
         && !e.has_cause(Cause::TransferFailed)
+        && !e.has_cause(Cause::NotStarted)
 }
 
 /// Errors that say that nothing was done.

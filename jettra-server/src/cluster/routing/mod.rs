@@ -14,6 +14,7 @@ pub mod assumed_models;
 pub mod call;
 pub mod cluster_call;
 pub mod consistency;
+pub mod entry_memory;
 pub mod forward;
 pub mod forward_batch;
 pub mod leases;

@@ -14,6 +14,7 @@ use tokio::time::Instant;
 
 use super::call::{Call, NODE_PRINCIPAL, Requester};
 use super::consistency::{Consistency, ReadBarrier};
+use super::entry_memory::EntryMemory;
 use super::forward::{Attempt, Forwarder, Reached, Transport};
 use super::leases::LeaseId;
 use super::messages::{Forwarded, Work, wrong_answer};
@@ -27,8 +28,10 @@ use crate::cluster::local::write_throttle::MIN_DELAYED_BYTES;
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
+use crate::limits;
 use crate::planted::inject;
 use crate::raft::{Committed, Consensus};
+use crate::state::Allowance;
 use crate::state::{Answer, Command, Head, Models, Op, RequestKey};
 use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 
@@ -36,6 +39,8 @@ use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 const MAX_PREFLIGHTS: usize = 4;
 /// Larger commands take over a millisecond to encode, for which other requests must not wait.
 const MAX_INLINE_WRITES: usize = 1_000;
+/// With its old versions, index entries and redo record, a larger command may exceed [`limits::ENTRY_MEMORY`].
+const MAX_UNRESERVED_LEASED_BYTES: usize = 4 << 20;
 
 /// Proposes commands.
 pub struct Writer {
@@ -45,6 +50,7 @@ pub struct Writer {
     forwarder: Arc<Forwarder>,
     reads: Arc<ReadBarrier>,
     proposer: Proposer,
+    pub entry_memory: Arc<EntryMemory>,
     preflights: Arc<Semaphore>,
 }
 
@@ -64,6 +70,7 @@ impl Writer {
             forwarder: forwarder.clone(),
             reads: reads.clone(),
             proposer,
+            entry_memory: EntryMemory::new(local),
             preflights: Arc::new(Semaphore::new(MAX_PREFLIGHTS)),
         })
     }
@@ -165,7 +172,7 @@ impl Writer {
         let mut renewed = renew();
         loop {
             let attempt = renewed.as_deref().unwrap_or(call);
-            let done = self.commit_once(attempt, command).await;
+            let done = self.commit_within_memory(attempt, command).await;
             let error = done.as_ref().map_or_else(Some, |done| done.outcome.last_error());
             if !error.is_some_and(|error| error.has_cause(Cause::UserChanged)) {
                 return done;
@@ -180,12 +187,44 @@ impl Writer {
         }
     }
 
-    async fn commit_once(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
+    async fn commit_within_memory(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
+        // An attempt that lacks memory would use up the lease, and the next one would conflict again.
+        if call.lease.is_some()
+            && document_bytes(command) > MAX_UNRESERVED_LEASED_BYTES
+            && self.local.state()?.feature_level() >= feature::ENTRY_MEMORY
+        {
+            return self.commit_large(call, command).boxed().await;
+        }
+
+        let may_split = call.may_split || matches!(command.op, Op::Load { .. });
+        let allowance = if may_split { Allowance::Splittable } else { Allowance::Ordinary };
+
+        let done = self.commit_once(call, command, allowance).await?;
+        if needs_memory(&done) { self.commit_large(call, command).boxed().await } else { Ok(done) }
+    }
+
+    /// Proposes a command again with ever larger reservations. An attempt that exceeds one has written and recorded nothing.
+    async fn commit_large(self: &Arc<Self>, call: &Call, command: &Command) -> Result<Committed> {
+        let mut exceeded = limits::ENTRY_MEMORY;
+        loop {
+            let mut reservation = self.entry_memory.reserve(call, exceeded).await?;
+            reservation.index = None;
+            let done = self.commit_once(call, command, reservation.allowance()).await?;
+            reservation.index = Some(done.index);
+            if !needs_memory(&done) {
+                return Ok(done);
+            }
+
+            exceeded = exceeded.max(reservation.bytes());
+        }
+    }
+
+    async fn commit_once(self: &Arc<Self>, call: &Call, command: &Command, memory: Allowance) -> Result<Committed> {
         if command.op.check_names(&|_| ValueModel::Json).is_err() || !command.op.bson_database_names().is_empty() {
             self.check_bson_names(call, &command.op).boxed().await?;
         }
         self.check_feature_level(call, command.op.feature_level()).await?;
-        let unstamped = encode(command, &head(call, &command.op, self.local.state()?.feature_level()))?;
+        let unstamped = encode(command, &head(call, &command.op, memory, self.local.state()?.feature_level()))?;
 
         if self.local.state()?.needs_preflight(&command.op) {
             self.preflight(call, command).boxed().await?;
@@ -336,11 +375,18 @@ impl Writer {
     }
 }
 
-fn encode(command: &Command, head: &Head) -> Result<Bytes> {
-    let writes = command.op.writes();
-    let bytes: usize = writes.iter().filter_map(|write| write.action.document()).map(Bytes::len).sum();
+fn needs_memory(done: &Committed) -> bool {
+    done.outcome.result.as_ref().is_err_and(|error| error.has_cause(Cause::NeedsMemory))
+}
 
-    off_runtime_if(writes.len() > MAX_INLINE_WRITES || bytes > MAX_WORKER_BYTES, || {
+fn document_bytes(command: &Command) -> usize {
+    command.op.writes().iter().filter_map(|write| write.action.document()).map(Bytes::len).sum()
+}
+
+fn encode(command: &Command, head: &Head) -> Result<Bytes> {
+    let is_large = command.op.writes().len() > MAX_INLINE_WRITES || document_bytes(command) > MAX_WORKER_BYTES;
+
+    off_runtime_if(is_large, || {
         let unstamped = command.encode_with(head);
         command.check_readable(&unstamped)?;
         Ok(unstamped)
@@ -364,7 +410,7 @@ fn is_renewable(op: &Op) -> bool {
 }
 
 /// The metadata of a call's command that all members understand at a feature level.
-fn head(call: &Call, op: &Op, level: u64) -> Head {
+fn head(call: &Call, op: &Op, memory: Allowance, level: u64) -> Head {
     debug_assert!(call.audit.is_none() || level >= feature::ATOMIC_AUDIT);
 
     let has_models = level >= feature::CARRIED_MODELS && op.depends_on_model();
@@ -376,6 +422,7 @@ fn head(call: &Call, op: &Op, level: u64) -> Head {
         bypasses_validation: call.bypasses_validation && level >= feature::COLLECTION_OPTIONS,
         audit: call.audit.clone().filter(|_| !call.is_step),
         transaction_tag: call.transaction_tag.clone().filter(|_| level >= feature::TRANSACTION_TAGS),
+        memory: if level >= feature::ENTRY_MEMORY { memory } else { Allowance::Ordinary },
     }
 }
 

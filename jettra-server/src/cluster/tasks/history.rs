@@ -61,7 +61,7 @@ impl PeriodicTask for WindowKeeper {
 impl WindowKeeper {
     fn warn_if_limited_by_size(&mut self, state: &State) {
         let is_due = self.last_size_warning.is_none_or(|last| last.elapsed() >= SIZE_WARNING_INTERVAL);
-        if is_due && state.is_window_limited_by_size() {
+        if is_due && state.shortened_window().is_some() {
             self.last_size_warning = Some(Instant::now());
             tracing::warn!("the recovery window is shorter than recoveryWindowMs: raise recoveryWindowBytes");
         }

@@ -35,7 +35,8 @@ pub(super) fn insert(call: &mut Call, target: &mut Target<'_>) -> Result<Action>
     if documents.len() > BULK_DOCUMENTS {
         return Err(Error::too_large(format!("{} takes at most {BULK_DOCUMENTS} documents", call.method)));
     }
-    let inserts: Vec<_> = documents.into_iter().map(|json| BulkOperation::Insert(json.into())).collect();
+    let inserts: Vec<_> =
+        documents.into_iter().map(|json| BulkOperation::Insert { json: json.into(), generated_bytes: 0 }).collect();
     Ok(Statement::Bulk { collection, operations: inserts.into(), is_ordered: false, may_split: false }.into())
 }
 
@@ -234,7 +235,7 @@ fn bulk_operation(parser: &Parser, mut call: Call, target: &mut Target<'_>) -> R
     let operation = if call.method == "insertOne" {
         let (_, document) = call.value(&[Kind::Object], "a document")?;
         call.options(&[])?;
-        BulkOperation::Insert(document.into())
+        BulkOperation::Insert { json: document.into(), generated_bytes: 0 }
     } else {
         BulkOperation::Modify(Box::new(modification(parser, statement(&mut call, &[])?, target)?))
     };

@@ -14,6 +14,7 @@ mod tests;
 pub(super) use crate::document::expression::sql::{Arithmetic as Operator, Constants, FUNCTIONS, Like, Relation, Type};
 pub(super) use superset::superset;
 
+use crate::dialect::ConstantBudget;
 use crate::document::expression::sql::{Definition, Listing, similarity_of};
 use crate::document::path::Path;
 use crate::document::table::Entry;
@@ -228,11 +229,22 @@ impl Scalar {
     ///
     /// # Errors
     /// `bad_request` if it cannot be evaluated, as for a division by 0.
-    pub fn folded(self, model: ValueModel) -> Result<Scalar> {
+    pub fn folded(self, model: ValueModel, budget: Option<&dyn ConstantBudget>) -> Result<Scalar> {
         if matches!(self, Scalar::Literal(_)) || self.reads_row() {
             return Ok(self);
         }
-        let value = self.lower(model).evaluate_row(&[])?.map(|value| value.into_owned().into());
+        let budget = budget.filter(|_| self.can_expand());
+        budget.map_or(Ok(()), ConstantBudget::begin_expansion)?;
+
+        let value: Option<Box<[u8]>> = self.lower(model).evaluate_row(&[])?.map(|value| value.into_owned().into());
+        budget.map_or(Ok(()), |budget| budget.retain(value.as_ref().map_or(0, |value| value.len())))?;
         Ok(Scalar::Literal(value))
+    }
+
+    /// Whether it can compute a large value from small ones.
+    pub fn can_expand(&self) -> bool {
+        const EXPANDING: [&str; 8] =
+            ["REPEAT", "LPAD", "RPAD", "REPLACE", "GENERATE_SERIES", "CONCAT_WS", "ARRAY_TO_STRING", "STRING_TO_ARRAY"];
+        self.has(&|part| matches!(part, Scalar::Call(Function::Named(entry), _) if EXPANDING.contains(&entry.name)))
     }
 }

@@ -89,7 +89,8 @@ impl<'s> Resolver<'s> {
             if has_changed
                 && matches!(scalar, Scalar::Call(function, _) if function.is_numeric() || planner.is_uncollated())
                 && scalar.operands().iter().all(|operand| matches!(operand, Scalar::Literal(_)))
-                && let Ok(constant) = scalar.clone().folded(planner.model)
+                && !scalar.can_expand()
+                && let Ok(constant) = scalar.clone().folded(planner.model, None)
             {
                 *scalar = constant;
             }

@@ -93,6 +93,7 @@ pub(super) struct Shared<'a> {
     /// By the number of a parameter, the level and the field that it stands for. `None` if the planner supplies it.
     pub captures: Vec<Option<(usize, Scalar)>>,
     pub documents: Documents<'a>,
+    pub constants: Option<&'a dyn crate::dialect::ConstantBudget>,
     /// Whether a name was bound that the documents may bind differently.
     pub is_provisional: bool,
     pub subqueries: usize,

@@ -261,12 +261,16 @@ impl Binder<'_> {
     /// An expression, worked out already where no row is needed for it.
     pub fn folded_scalar(&mut self, expression: &Expr) -> Result<Scalar> {
         let scalar = self.scalar(expression)?;
-        self.placed(scalar.folded(self.model))
+        self.placed(scalar.folded(self.model, self.shared.constants))
     }
 
     /// Evaluates a constant operand. A time is left to [`Self::align`], since its value would look like any text.
     fn folded(&self, scalar: Scalar) -> Result<Scalar> {
-        if self.is_temporal(&scalar) { Ok(scalar) } else { self.placed(scalar.folded(self.model)) }
+        if self.is_temporal(&scalar) {
+            Ok(scalar)
+        } else {
+            self.placed(scalar.folded(self.model, self.shared.constants))
+        }
     }
 
     /// What stands against `other`: a lone double-quoted word is text where the other one is a field.

@@ -36,6 +36,7 @@ use super::diagnostics::AliasDecisions;
 use super::operation::Statement;
 use super::select::{FieldFinder, Query, Rebind, Select};
 use super::{Action, Environment, Parsed};
+use crate::dialect::Catalog;
 use crate::error::{Error, Result};
 use binder::{Binder, Documents};
 use record::Record;
@@ -53,10 +54,11 @@ pub(super) fn parse(
     parameters: &[Vec<u8>],
     way: Way,
     environment: Environment,
-    aliases: Option<&AliasDecisions>,
+    catalog: Catalog<'_>,
 ) -> Result<Parsed> {
+    let aliases = catalog.aliases;
     let tree = syntax::parse(text, way)?;
-    let mut binder = new_binder(text, parameters, way, environment, aliases);
+    let mut binder = new_binder(text, parameters, way, environment, catalog);
     let mut bound = bind(&mut binder, &tree, way);
     if let (Ok(statement), true) = (&mut bound, binder.shared.is_provisional) {
         let text = QueryText {
@@ -75,7 +77,7 @@ pub(super) fn parse(
         _ if !undecided.is_empty() => Action::NeedsAliases(undecided.into_iter().collect()),
         // `SELECT COUNT(*) AS Team … GROUP BY team` must also run while the collection is empty.
         Err(error) if aliases.is_some_and(|decisions| !decisions.is_empty()) => {
-            return parse(text, parameters, way, environment, None).map_err(|_| error);
+            return parse(text, parameters, way, environment, Catalog { aliases: None, ..catalog }).map_err(|_| error);
         }
         bound => bound?.into(),
     };
@@ -87,12 +89,13 @@ fn new_binder<'a>(
     parameters: &'a [Vec<u8>],
     way: Way,
     environment: Environment,
-    aliases: Option<&'a AliasDecisions>,
+    catalog: Catalog<'a>,
 ) -> Binder<'a> {
     let Environment { now_ms, model, has_exact_arithmetic, .. } = environment;
     let mut binder = Binder::new(text, parameters, way == Way::Find, now_ms, model);
     binder.is_exact = has_exact_arithmetic && model.is_bson();
-    binder.record.decisions = aliases;
+    binder.record.decisions = catalog.aliases;
+    binder.shared.constants = catalog.constants;
     binder
 }
 
@@ -109,7 +112,8 @@ struct QueryText {
 impl Rebind for QueryText {
     fn bind(&self, finder: &FieldFinder<'_>) -> Result<Arc<Query>> {
         let tree = syntax::parse(&self.text, self.way)?;
-        let mut binder = new_binder(&self.text, &self.parameters, self.way, self.environment, self.aliases.as_ref());
+        let catalog = Catalog { aliases: self.aliases.as_ref(), ..Catalog::default() };
+        let mut binder = new_binder(&self.text, &self.parameters, self.way, self.environment, catalog);
         binder.shared.documents = Documents::Available(finder);
 
         let mut statement = bind(&mut binder, &tree, self.way)?;

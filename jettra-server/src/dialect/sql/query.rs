@@ -220,7 +220,7 @@ impl Binder<'_> {
             let name = format!("column{number}");
             let value = self.scalar(value)?;
             shape.columns.push(TableColumn::new(&name, self.is_temporal(&value)));
-            columns.push(Column::Named(name, self.placed(value.folded(self.model))?));
+            columns.push(Column::Named(name, self.placed(value.folded(self.model, self.shared.constants))?));
         }
 
         let block = Block { output: Output::Columns(columns), ..Block::new(Vec::new(), self.model) };

@@ -104,8 +104,9 @@ impl Binder<'_> {
                 continue;
             }
 
-            let aligned =
-                self.placed(Scalar::Call(Function::Chronological, vec![operand.clone()]).folded(self.model))?;
+            let aligned = self.placed(
+                Scalar::Call(Function::Chronological, vec![operand.clone()]).folded(self.model, self.shared.constants),
+            )?;
             if let (Some(text), Scalar::Literal(None)) = (operand.constant(self.model), &aligned) {
                 return Err(self.error(format!("{} is not a time or an interval; write '2026-01-31'", quoted(text))));
             }
@@ -120,7 +121,7 @@ impl Binder<'_> {
         let written = cast(text);
         let is_temporal = self.is_temporal(&written);
 
-        let value = self.placed(written.folded(self.model))?;
+        let value = self.placed(written.folded(self.model, self.shared.constants))?;
         Ok(if is_temporal { cast(value) } else { value })
     }
 

@@ -227,6 +227,11 @@ impl Expression {
         !self.json.is_empty() && !self.together.has_slow_operator.load(Ordering::Relaxed)
     }
 
+    /// Whether it only reads a field or is a constant.
+    pub fn is_field(&self) -> bool {
+        matches!(self.node, Node::Literal(_) | Node::Path(_) | Node::Column(_) | Node::Field(..))
+    }
+
     /// Whether it can compute a large value from a small document.
     pub fn can_expand(&self) -> bool {
         self.node.can_expand()

@@ -6,41 +6,35 @@ use std::task::{Context, Poll};
 
 use axum::body::{Body, HttpBody};
 use bytes::Bytes;
+use futures_util::StreamExt as _;
+use futures_util::stream::BoxStream;
 use hyper::body::{Frame, SizeHint};
 
 use crate::error::Result;
 use crate::net::connection::Connection;
-use crate::service::budgets::response_budget::{BudgetPermit, ResponseBudget, SMALL_RESPONSE_BYTES, exhausted};
+use crate::service::Service;
+use crate::service::budgets::permit::{Permit, SMALL_RESPONSE_BYTES};
+use crate::sys::memory::Class;
 
 /// HTTP/2 receives a body in chunks of this size, as the client reads them.
 const CHUNK_BYTES: usize = 16 << 10;
 
-/// The body of an answer that is all there: counted in a `room`, where it is long and nobody has done so. What says that
-/// something was done is not refused: it was done.
-///
-/// # Errors
-/// `busy`, where it may.
-pub fn whole(
-    bytes: Bytes,
-    held: Option<BudgetPermit>,
-    budget: Option<&ResponseBudget>,
-    may_refuse: bool,
-    by: &Arc<Connection>,
-) -> Result<Body> {
-    if !by.has_streams() && (bytes.len() <= SMALL_RESPONSE_BYTES || budget.is_none()) {
-        return Ok(Body::from(bytes));
-    }
-    let held = match (held, budget) {
-        (None, Some(budget)) => match budget.try_acquire(bytes.len()) {
-            None if may_refuse && bytes.len() > SMALL_RESPONSE_BYTES => return Err(exhausted()),
-            held => held,
-        },
-        (held, _) => held,
+/// The body of a complete response. A large one counts against the memory of `service` until it is sent.
+pub fn whole(bytes: Bytes, permit: Option<Permit>, service: Option<&Service>, by: &Arc<Connection>) -> Body {
+    let remaining = bytes.len();
+    let body = match service {
+        Some(service) if remaining > SMALL_RESPONSE_BYTES => {
+            Chunks { current: Bytes::new(), rest: service.send(bytes, permit), remaining }
+        }
+        // One connection can hold many of these.
+        Some(service) if by.has_streams() => {
+            let charge = service.memory().try_acquire(Class::Response, remaining);
+            Chunks::of(Bytes::from_owner(Counted { bytes, _held: charge }))
+        }
+        None if by.has_streams() => Chunks::of(bytes),
+        _ => return Body::from(bytes),
     };
-    Ok(match by.has_streams() {
-        true => Body::new(Watched::new(Chunks { bytes, held: Arc::new(held) }, by)),
-        false => Body::from(Bytes::from_owner(Counted { bytes, _held: held })),
-    })
+    written(Body::new(body), by)
 }
 
 /// The body of an answer that is written while it is sent.
@@ -60,32 +54,43 @@ impl<H> AsRef<[u8]> for Counted<H> {
     }
 }
 
-/// Bytes, a piece at a time.
+/// A body of known length, a chunk at a time.
 struct Chunks {
-    bytes: Bytes,
-    held: Arc<Option<BudgetPermit>>,
+    current: Bytes,
+    rest: BoxStream<'static, Result<Bytes>>,
+    remaining: usize,
+}
+
+impl Chunks {
+    fn of(bytes: Bytes) -> Self {
+        Chunks { remaining: bytes.len(), current: bytes, rest: futures_util::stream::empty().boxed() }
+    }
 }
 
 impl HttpBody for Chunks {
     type Data = Bytes;
     type Error = axum::Error;
 
-    fn poll_frame(mut self: Pin<&mut Self>, _: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        if self.bytes.is_empty() {
-            return Poll::Ready(None);
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
+        if self.current.is_empty() {
+            let Some(next) = std::task::ready!(self.rest.poll_next_unpin(context)) else { return Poll::Ready(None) };
+            self.current = next.map_err(axum::Error::new)?;
         }
-        let length = self.bytes.len().min(CHUNK_BYTES);
-        let bytes = self.bytes.split_to(length);
-        let counted = Counted { bytes, _held: self.held.clone() };
-        Poll::Ready(Some(Ok(Frame::data(Bytes::from_owner(counted)))))
+
+        let length = self.current.len().min(CHUNK_BYTES);
+        self.remaining -= length;
+        Poll::Ready(Some(Ok(Frame::data(self.current.split_to(length)))))
     }
 
     fn is_end_stream(&self) -> bool {
-        self.bytes.is_empty()
+        self.remaining == 0
     }
 
     fn size_hint(&self) -> SizeHint {
-        SizeHint::with_exact(self.bytes.len() as u64)
+        SizeHint::with_exact(self.remaining as u64)
     }
 }
 

@@ -65,7 +65,7 @@ async fn tail(app: &Arc<App>, request: &Request) -> Result<Response> {
     let after = spec.after.take().map(|text| TailPosition::parse(&text)).transpose()?;
     let wait = Duration::from_millis(request.query.parsed("wait_ms", "a number of milliseconds")?.unwrap_or(0));
     let model = service.model(context, &namespace.0).await.unwrap_or(ValueModel::Json);
-    let _permit = service.parse_budget.admit(spec.cost(), context.call.left()).await?;
+    let _permit = service.admit_parse(spec.cost(), context.call.left()).await?;
     let (scan, _) = spec.cost().run(|| spec.parse(&namespace.1, service.parse_mode(model)))?;
     // The last read needs a part of the request's time.
     let max_wait = if context.has_timeout { tail::MAX_WAIT.min(context.call.left() / 2) } else { tail::MAX_WAIT };

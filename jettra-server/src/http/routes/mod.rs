@@ -36,6 +36,8 @@ use super::response::Response;
 use super::route::{Access, Route, route};
 use crate::error::Result;
 
+pub(super) const BULK_SAVE: &str = "/api/docs";
+
 /// The route that describes the whole table.
 const DESCRIPTION: &[Route] = &[route!(GET "/api/openapi.json", Access::Public, Plain, [], describe)];
 

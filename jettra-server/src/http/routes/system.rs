@@ -77,8 +77,7 @@ async fn prometheus(app: &Arc<App>, _: &Request) -> Result<Response> {
     health::update_gauges(&app.service).await;
 
     let text = app.prometheus.render();
-    let permit = app.metrics_budget.try_acquire(text.len());
-    Ok(Response::raw("text/plain; version=0.0.4; charset=utf-8", text.into()).permit(permit))
+    Ok(Response::raw("text/plain; version=0.0.4; charset=utf-8", text.into()))
 }
 
 async fn machine(app: &Arc<App>, _: &Request) -> Result<Response> {

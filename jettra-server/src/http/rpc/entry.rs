@@ -23,6 +23,8 @@ use crate::limits;
 use crate::net::connection::{AuthLevel, Connection};
 use crate::peers::{Admitted, LINE, PEER_HEADER, Refused, SEALED, far_end_is_ours, not_let_in};
 use crate::raft::incoming;
+use crate::service::budgets::permit::Payer;
+use crate::sys::memory::Class;
 
 /// The time in which a caller without a session must send its body.
 const UNAUTHENTICATED_TIMEOUT: Duration = Duration::from_secs(5);
@@ -217,8 +219,9 @@ async fn read_members(app: &App, bound: Bound, headers: &HeaderMap, body: Body, 
         Bound::Request | Bound::Replication => append_bytes(app),
     };
     if bound == Bound::Request || !is_known {
-        let max_charged = limits::largest_share(app.service.config.max_in_flight_bytes);
-        return body::read(&app.service.request_budget, None, headers, body, limit, max_charged).await;
+        let class = if bound == Bound::Little { Class::Control } else { Class::Forwarded };
+        let payer = Payer { service: &app.service, class, quota: None };
+        return body::read(payer, headers, body, limit, app.service.config.request_timeout / 2).await;
     }
     let read = tokio::time::timeout(limits::BODY, axum::body::to_bytes(body, limit)).await;
     let read = read.map_err(|_| not_let_in("unreadable", Error::bad_request("the call did not arrive within 60 s")))?;

@@ -131,6 +131,7 @@ const CALLS: &[Call] = &[
     call!("forward", Member, Request, work::forward),
     call!("forward-batch", Member, Request, work::forward_batch),
     call!("read-index", Member, Little, work::forward),
+    call!("entry-memory", Member, Little, work::entry_memory),
     call!("relay", Member, Request, work::relay),
     call!("transaction", Member, Request, work::transaction),
     call!("conflict", Member, Request, work::conflict),

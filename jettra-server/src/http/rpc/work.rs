@@ -5,6 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::{Caller, between_members, json_bytes};
+use crate::cluster::MemoryRequest;
 use crate::cluster::{Forward, MAX_FORWARDED_COMMANDS, Transport};
 use crate::error::Error;
 use crate::error::Result;
@@ -51,4 +52,10 @@ pub(super) async fn conflict(app: &Arc<App>, caller: Caller, body: Bytes) -> Res
     let (_, call) = between_members::<ConflictNotice>(app, caller.member()?, &body)?;
     contention::receive(&app.service, call.body);
     json_bytes(&())
+}
+
+/// `entry-memory`: reserves or releases the memory for a large log entry.
+pub(super) async fn entry_memory(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
+    let (consensus, call) = between_members::<MemoryRequest>(app, caller.member()?, &body)?;
+    json_bytes(&app.service.cluster.routing.writer.entry_memory.serve(consensus, call.body).await?)
 }

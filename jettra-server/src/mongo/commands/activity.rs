@@ -20,7 +20,6 @@ use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
 use crate::service::access::MONITOR;
 use crate::service::activity::reports;
-use crate::service::budgets::parsing::off_runtime;
 use crate::service::{Context, Namespace, Service};
 
 const SLOW_LOG: &str =
@@ -121,7 +120,8 @@ pub async fn current_op(request: &Request<'_>) -> Result<Reply> {
         rows.extend(idle_connections(request, is_own)?);
     }
 
-    let rows = off_runtime(|| run_on_documents(&filter, &rows, Budget::until(request.context.call.deadline)))?;
+    let select = |budget: &Budget| run_on_documents(&filter, &rows, budget.clone());
+    let rows = request.service.evaluate(request.context.call.deadline, select).await?;
     let mut list = Vec::new();
     let mut array = ArrayWriter::new(&mut list);
     rows.iter().for_each(|row| array.push(row));
@@ -150,7 +150,7 @@ pub async fn current_op_stage(request: &Request<'_>, options: &Fields<'_>, stage
         rows.push(document(row)?);
     }
 
-    run_later_stages(request, &format!("{}.$cmd.aggregate", request.database()?), &rows, stages)
+    run_later_stages(request, &format!("{}.$cmd.aggregate", request.database()?), &rows, stages).await
 }
 
 pub async fn kill_op(request: &Request<'_>) -> Result<Reply> {

@@ -6,8 +6,9 @@ use bson::{RawBsonRef, RawDocument};
 use crate::document::json::MAX_DEPTH;
 use crate::error::Result;
 use crate::mongo::request::Request;
+use crate::service::access;
 use crate::service::budgets::parsing::ParseCost;
-use crate::service::budgets::response_budget::BudgetPermit;
+use crate::sys::memory::Charge;
 
 /// The cost of parsing a command, or one statement of a bulk write.
 pub fn parse_cost(document: &RawDocument) -> ParseCost {
@@ -24,7 +25,8 @@ pub fn parse_cost(document: &RawDocument) -> ParseCost {
 
 /// Searching the bytes is several times faster than visiting the elements.
 fn may_have_pattern(bson: &[u8]) -> bool {
-    bson.contains(&(ElementType::RegularExpression as u8)) || bson.windows(6).any(|bytes| bytes == b"$regex")
+    let has_slow_operator = || bson.split(|byte| *byte == b'$').skip(1).any(ParseCost::is_slow_operator);
+    bson.contains(&(ElementType::RegularExpression as u8)) || has_slow_operator()
 }
 
 /// Malformed and too deeply nested values are left to the parser, which rejects them.
@@ -35,14 +37,21 @@ fn count_patterns(value: RawBsonRef<'_>, depth: usize) -> usize {
         RawBsonRef::Array(array) if depth > 0 => array.into_iter().map_while(Result::ok).map(below).sum(),
         RawBsonRef::Document(document) if depth > 0 => {
             let fields = document.into_iter().map_while(Result::ok);
-            fields.map(|(name, value)| usize::from(name.as_str().starts_with("$regex")) + below(value)).sum()
+            let is_slow =
+                |name: &str| name.strip_prefix('$').is_some_and(|name| ParseCost::is_slow_operator(name.as_bytes()));
+            fields.map(|(name, value)| usize::from(is_slow(name.as_str())) + below(value)).sum()
         }
         _ => 0,
     }
 }
 
 /// Reserves the memory for the parsed arguments of a command.
-pub async fn admit(request: &Request<'_>) -> Result<(ParseCost, Option<BudgetPermit>)> {
+pub async fn admit(request: &Request<'_>) -> Result<(ParseCost, Option<Charge>)> {
     let cost = parse_cost(request.message.body);
-    Ok((cost, request.service.parse_budget.admit(cost, request.context.call.left()).await?))
+    if !cost.is_small()
+        && let Ok((db, _)) = request.namespace()
+    {
+        access::check_any(&request.context.principal, &db)?;
+    }
+    Ok((cost, request.service.admit_parse(cost, request.context.call.left()).await?))
 }

@@ -24,6 +24,7 @@ use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
 use crate::service::budgets::parsing::ParseCost;
+use crate::service::budgets::work::MAX_INLINE_DOCUMENT_BYTES;
 use crate::service::changes::{self, Polled, Poller};
 
 const OPTIONS: [&str; 7] = [
@@ -39,6 +40,10 @@ const OPTIONS: [&str; 7] = [
 const STAGES: [&str; 8] =
     ["$redact", "$match", "$project", "$addFields", "$set", "$unset", "$replaceRoot", "$replaceWith"];
 const BATCH_BYTES: usize = 1 << 20;
+/// A stream leaves its async worker to other tasks this often.
+const YIELD_INTERVAL: std::time::Duration = std::time::Duration::from_millis(1);
+/// A stream with a slow pipeline lets others read the change log after this time.
+const MAX_TURN: std::time::Duration = std::time::Duration::from_millis(100);
 
 pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], size: usize) -> Result<Reply> {
     options.check_known("$changeStream", |name| OPTIONS.contains(&name))?;
@@ -66,7 +71,7 @@ pub async fn open(request: &Request<'_>, options: &Fields<'_>, stages: &[u8], si
         }
     };
 
-    let now = changes::now(request.service, &request.context, db.as_ref()).await?;
+    let now = changes::now(request.service, &request.context, db.as_ref(), col.as_ref()).await?;
     let start_time = options.get("startAtOperationTime").map(ClusterTime::parse).transpose()?;
     let names_image = |stage: Value<'_>| String::from_utf8_lossy(stage.bytes()).contains("fullDocument");
     let pipeline_reads_images = ValueModel::Bson.value(stages).elements().skip(1).any(names_image);
@@ -180,7 +185,24 @@ impl ChangeStream {
 
         let mut bytes = 0;
         let mut pending: Option<Polled> = None;
+        let mut polled_count = 0;
+        let mut polled_at = Instant::now();
+        let mut yielded_at = polled_at;
+
         while batch.rows() < size && bytes < BATCH_BYTES && self.token.phase != Phase::Invalidated {
+            if yielded_at.elapsed() > YIELD_INTERVAL {
+                tokio::task::yield_now().await;
+                yielded_at = Instant::now();
+            }
+            // The unread changes are read again in the stream's next turn.
+            let has_advanced = pending.as_ref().is_some_and(|polled| polled.changes.len() < polled_count);
+            if has_advanced && self.token.phase == Phase::Open && polled_at.elapsed() > MAX_TURN {
+                pending = None;
+                if batch.rows() > 0 || Instant::now() >= until {
+                    break;
+                }
+            }
+
             let before = self.token;
             let event = if self.token.phase == Phase::Ending {
                 self.token.phase = Phase::Invalidated;
@@ -198,6 +220,8 @@ impl ChangeStream {
                 pending = Some(polled.map_err(|error| {
                     if error.code() == ErrorCode::Compacted { recast(&error, Cause::HISTORY_LOST) } else { error }
                 })?);
+                polled_count = pending.as_ref().map_or(0, |polled| polled.changes.len());
+                polled_at = Instant::now();
                 continue;
             };
             let Some(event) = event else { continue };
@@ -245,11 +269,11 @@ impl ChangeStream {
         time.typed().write(object.key("clusterTime"));
         fields.into_iter().for_each(|(name, json)| object.key(name).extend(json));
         object.end();
-        let mut rows = run_on_documents(
-            &self.pipeline,
-            &[out.into()],
-            Budget::until(Instant::now() + request.service.config.request_timeout),
-        )?;
+        let is_short = self.pipeline.has_short_steps() && out.len() <= MAX_INLINE_DOCUMENT_BYTES;
+        let deadline = Instant::now() + request.service.config.request_timeout;
+        let run = |budget: &Budget| run_on_documents(&self.pipeline, &[out.into()], budget.clone());
+        let mut rows = request.service.evaluate_unless(is_short, deadline, run).await?;
+
         if rows.iter().any(|row| ValueModel::Bson.value(row).member("_id").as_deref() != Some(token.as_bytes())) {
             return Err(fail(
                 Cause::STREAM_FATAL,

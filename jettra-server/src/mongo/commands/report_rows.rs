@@ -10,13 +10,14 @@ use crate::mongo::request::{Reply, Request};
 use crate::query::Budget;
 use crate::query::exec::run_on_documents;
 use crate::query::logical::Pipeline;
-use crate::service::budgets::parsing::{ParseCost, off_runtime};
+use crate::service::budgets::parsing::ParseCost;
 
 /// Passes the rows that a pipeline's first stage has produced through its other stages.
-pub fn run_later_stages(request: &Request<'_>, namespace: &str, rows: &[Bytes], stages: &[u8]) -> Result<Reply> {
+pub async fn run_later_stages(request: &Request<'_>, namespace: &str, rows: &[Bytes], stages: &[u8]) -> Result<Reply> {
     let mode = request.service.parse_mode(ValueModel::Bson);
     let pipeline = ParseCost::of_json([stages]).run(|| Pipeline::parse_from(stages, 1, mode))?;
-    let rows = off_runtime(|| run_on_documents(&pipeline, rows, Budget::until(request.context.call.deadline)))?;
+    let run = |budget: &Budget| run_on_documents(&pipeline, rows, budget.clone());
+    let rows = request.service.evaluate(request.context.call.deadline, run).await?;
     Batch::whole(request.server, namespace, &rows, ValueModel::Bson)
 }
 

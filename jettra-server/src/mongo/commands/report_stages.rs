@@ -21,7 +21,7 @@ use crate::service::{Context, Namespace};
 pub async fn run(request: &Request<'_>, kind: ReportKind, options: &Fields<'_>, stages: &[u8]) -> Result<Reply> {
     let namespace @ (db, col) = &request.namespace()?;
     let rows = rows(request.server, &request.context, namespace, kind, options).await?;
-    run_later_stages(request, &format!("{db}.{col}"), &rows, stages)
+    run_later_stages(request, &format!("{db}.{col}"), &rows, stages).await
 }
 
 async fn rows(

@@ -88,7 +88,7 @@ pub async fn list(request: &Request<'_>, options: &Fields<'_>, stages: &[u8]) ->
     let listed =
         search_indexes::list(request.service, &request.context, namespace, selector, is_counted).boxed().await?;
     let rows: Vec<Bytes> = listed.iter().map(describe).collect();
-    run_later_stages(request, &name, &rows, stages)
+    run_later_stages(request, &name, &rows, stages).await
 }
 
 fn describe(Status { index, vectors }: &Status) -> Bytes {

@@ -121,7 +121,7 @@ pub async fn list(request: &Request<'_>, stage: &str, options: &Fields<'_>, stag
 
     let sessions = reports::sessions(request.service, &request.context, users, is_local).await?;
     let rows: Vec<_> = sessions.iter().map(|session| describe(session, is_local)).collect();
-    run_later_stages(request, &namespace, &rows, stages)
+    run_later_stages(request, &namespace, &rows, stages).await
 }
 
 fn describe(session: &SessionUse, is_local: bool) -> Bytes {

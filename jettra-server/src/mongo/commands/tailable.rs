@@ -12,8 +12,10 @@ use crate::mongo::failure::{Cause, fail};
 use crate::mongo::fields::Fields;
 use crate::mongo::request::{Reply, Request};
 use crate::mongo::tail_state::TailableCursor;
+use crate::query::Budget;
 use crate::query::logical::Scan;
 use crate::service::Namespace;
+use crate::service::budgets::work::MAX_INLINE_DOCUMENT_BYTES;
 use crate::service::tail::Tail;
 
 pub fn is_requested(fields: &Fields<'_>) -> Result<bool> {
@@ -87,10 +89,15 @@ impl TailableCursor {
             for (position, document) in &found.documents {
                 if scan.offset > 0 {
                     scan.offset -= 1;
-                } else if batch.add(&fields.apply(document.clone(), &filter)?, scan.filter.model())? {
-                    scan.limit = scan.limit.map(|limit| limit - 1);
                 } else {
-                    return Ok(true);
+                    let is_short = fields.is_plain() && document.len() <= MAX_INLINE_DOCUMENT_BYTES;
+                    let deadline = Instant::now() + request.service.config.request_timeout;
+                    let project = |_: &Budget| fields.apply(document.clone(), &filter);
+                    let row = request.service.evaluate_unless(is_short, deadline, project).await?;
+                    if !batch.add(&row, scan.filter.model())? {
+                        return Ok(true);
+                    }
+                    scan.limit = scan.limit.map(|limit| limit - 1);
                 }
                 self.position = Some(*position);
             }

@@ -52,11 +52,14 @@ pub async fn insert(request: &Request<'_>) -> Result<Reply> {
     let parse = |n: usize| {
         let convert = || decode::to_json(RawBsonRef::Document(documents[n]), Target::data(parser.model));
         let mut json = if documents[n].as_bytes().len() > MAX_INLINE_BYTES { off_runtime(convert) } else { convert() }?;
+        let sent_bytes = json.len();
         timestamps::fill(request, documents[n], &mut json)?;
-        Ok(BulkOperation::Insert(json.into()))
+        Ok(BulkOperation::Insert { generated_bytes: json.len() - sent_bytes, json: json.into() })
     };
     // Documents stay text, which needs no admission.
-    let operations = BulkOperations { costs: vec![ParseCost::default(); documents.len()], parse: Arc::new(parse) };
+    let bytes = documents.iter().map(|document| document.as_bytes().len()).sum();
+    let operations =
+        BulkOperations { costs: vec![ParseCost::default(); documents.len()], bytes, parse: Arc::new(parse) };
     let (result, mut reply) = run(request, &namespace, parser.model, operations).await?;
     if !result.summary.inserted.is_empty() {
         type_loss::record(request, &namespace, parser.model, documents.iter().copied().map(RawBsonRef::Document));
@@ -161,7 +164,8 @@ async fn modify(
         timestamps::fill_replacement(request, statements[n].0.get("u"), &mut modification)?;
         Ok(BulkOperation::Modify(Box::new(modification)))
     };
-    run(request, namespace, parser.model, BulkOperations { costs, parse: Arc::new(parse) }).await
+    let bytes = costs.iter().map(|cost| cost.bytes).sum();
+    run(request, namespace, parser.model, BulkOperations { costs, bytes, parse: Arc::new(parse) }).await
 }
 
 /// Runs the statements of a command, and starts its reply with their errors.

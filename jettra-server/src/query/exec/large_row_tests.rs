@@ -30,7 +30,7 @@ fn start(collection: &str, stages: &str, budget: Budget) -> Result<Resumable> {
         Ok(Arc::new(Held::new((0..count).map(document), MODEL)) as Arc<dyn Source>)
     });
     let plan = Plan::aggregate(collection, Pipeline::parse(format!("[{stages}]").as_bytes(), MODEL)?);
-    Resumable::start(plan, &Executor::new(Arc::new(collections), budget))
+    Resumable::start(plan, &Executor::new(Arc::new(collections), budget), None)
 }
 
 fn run(collection: &str, stages: &str, pool: &Arc<Pool>) -> Result<Vec<Bytes>> {

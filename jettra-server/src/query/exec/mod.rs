@@ -35,6 +35,7 @@ mod model;
 mod redact;
 mod row;
 pub(super) mod scan;
+mod seek;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 mod series_tests;

@@ -8,6 +8,7 @@ use tokio::time::Instant;
 
 use super::pool::{Account, MAX_REQUIRED_BYTES, Pool};
 use super::spill::{RunWriter, SpillFile};
+use super::time_slices::Turn;
 use crate::error::{Cause, Error, Result};
 
 /// Steps between two cancellation checks. One step can be long, such as a regular expression over a large text.
@@ -27,12 +28,15 @@ struct Shared {
     account: Mutex<Account>,
     /// Fails if the query must end.
     check: Mutex<Check>,
+    turn: Mutex<Turn>,
     /// The ids of the indexes that the query has read, and how many of them have been reported.
     indexes: Mutex<(Vec<u64>, usize)>,
     steps: AtomicUsize,
     keys: AtomicUsize,
     documents: AtomicUsize,
     document_bytes: AtomicUsize,
+    largest_document: AtomicUsize,
+    has_spilled: AtomicBool,
     has_sorted_window: AtomicBool,
     /// See [`Budget::inline`].
     is_inline: AtomicBool,
@@ -42,6 +46,9 @@ struct Shared {
 impl Drop for Shared {
     fn drop(&mut self) {
         self.pool.release(self.account.get_mut());
+        if let Some(slices) = &self.pool.time_slices {
+            slices.end(self.turn.get_mut());
+        }
     }
 }
 
@@ -98,6 +105,9 @@ impl Budget {
             keys: AtomicUsize::new(0),
             documents: AtomicUsize::new(0),
             document_bytes: AtomicUsize::new(0),
+            turn: Mutex::default(),
+            largest_document: AtomicUsize::new(0),
+            has_spilled: AtomicBool::new(false),
             has_sorted_window: AtomicBool::new(false),
             is_inline: AtomicBool::new(false),
             is_abandoned: AtomicBool::new(false),
@@ -139,13 +149,6 @@ impl Budget {
         Budget::new(&Pool::new(2 * MAX_REQUIRED_BYTES, None), check)
     }
 
-    /// A [standalone](Self::standalone) budget with a deadline.
-    pub fn until(deadline: Instant) -> Self {
-        Budget::standalone(move || {
-            if Instant::now() <= deadline { Ok(()) } else { Err(Error::timeout("the pipeline timed out")) }
-        })
-    }
-
     /// Replaces the cancellation check when another request continues the query.
     pub fn resume(&self, check: impl Fn() -> Result<()> + Send + 'static) {
         debug_assert!(!self.is_abandoned());
@@ -167,13 +170,42 @@ impl Budget {
         if add(&self.0.steps, 1).is_multiple_of(CHECK_INTERVAL) { self.check() } else { Ok(()) }
     }
 
-    /// Fails if the query was canceled.
+    /// Fails if the query was canceled. A long query waits here for its turn on a core.
     pub fn check(&self) -> Result<()> {
-        let checked = (self.0.check.lock())();
+        let check = self.0.check.lock();
+        let checked = check();
         if checked.is_err() || self.is_abandoned() {
             self.require_thread()?;
         }
-        checked
+        checked?;
+
+        match &self.0.pool.time_slices {
+            Some(slices) if !self.0.is_inline.load(Relaxed) => slices.share(&mut self.0.turn.lock(), &*check),
+            _ => Ok(()),
+        }
+    }
+
+    /// Leaves the query's core to others, before it blocks or is suspended.
+    pub fn end_turn(&self) {
+        if let Some(slices) = &self.0.pool.time_slices {
+            slices.end(&mut self.0.turn.lock());
+        }
+    }
+
+    /// The size of the largest stored document that the query has read.
+    pub fn largest_document_bytes(&self) -> usize {
+        self.0.largest_document.load(Relaxed)
+    }
+
+    /// Whether an operator holds data that a restart would have to compute again.
+    pub fn has_operator_state(&self, more_than: usize) -> bool {
+        let account = self.0.account.lock();
+        account.required + account.optional > more_than || self.0.has_spilled.load(Relaxed)
+    }
+
+    /// See [`Pool::has_many_cursors`].
+    pub fn has_many_cursors(&self) -> bool {
+        self.0.pool.has_many_cursors()
     }
 
     /// Records that index entries were read.
@@ -191,6 +223,9 @@ impl Budget {
     pub fn examined(&self, documents: usize, bytes: usize) {
         add(&self.0.documents, documents);
         add(&self.0.document_bytes, bytes);
+        if documents == 1 && bytes > self.largest_document_bytes() {
+            self.0.largest_document.store(bytes, Relaxed);
+        }
     }
 
     /// An estimate of the data that the store has read ahead for the query.
@@ -295,12 +330,14 @@ impl Budget {
             if let Some(_slot) = self.0.pool.expansion_slot() {
                 return compute();
             }
+            self.end_turn();
             self.check()?;
         }
     }
 
     pub(super) fn wait_for_memory(&self) -> Result<()> {
         self.require_thread()?;
+        self.end_turn();
         self.0.pool.wait_for_release();
         self.check()
     }
@@ -398,6 +435,7 @@ impl Reservation {
     /// `too_large` if the pool has no spill file.
     pub fn spill(&self) -> Result<RunWriter> {
         self.budget.require_thread()?;
+        self.budget.0.has_spilled.store(true, Relaxed);
         let pool = &self.budget.0.pool;
         pool.spill().map(SpillFile::writer).ok_or_else(|| self.consumer.too_large(pool.max_operator_bytes()))
     }

@@ -2,6 +2,7 @@
 //!
 //! - `pool`: the memory that all queries of a node share
 //! - `budget`: one query's part of it, and its cancellation; `row`: the large rows between its operators
+//! - `time_slices`: the cores that long queries take in turns
 //! - `spill`: the node's temporary file
 //! - `record`, `sorter`, `table`, `spool`: an external sort, a lookup table and a queue, for the operators that spill
 
@@ -17,6 +18,7 @@ mod table;
 #[cfg(test)]
 #[allow(clippy::unwrap_used)]
 pub(crate) mod tests;
+mod time_slices;
 
 pub use budget::{Budget, Consumer, Reservation};
 pub use pool::{MAX_REQUIRED_BYTES, Pool};
@@ -24,7 +26,6 @@ pub(crate) use record::{Record, pack, unpack};
 pub(super) use row::{LARGE_ROW_BYTES, RowMemory};
 pub(super) use shapes::ShapeMemory;
 pub(crate) use sorter::Sorter;
-pub(super) use spill::RunRecords;
-pub use spill::SpillFile;
+pub use spill::{RunRecords, RunWriter, SpillFile};
 pub(super) use spool::Spool;
 pub use table::Table;

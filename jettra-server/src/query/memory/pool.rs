@@ -1,13 +1,12 @@
 //! The memory that all queries of a node share.
 //!
-//! The pool has four parts:
+//! It counts against the node's shared memory, and has three parts:
 //! - *Working memory* is for running operators. Memory that an operator can do without, by spilling or by not caching,
 //!   is *optional* and is denied early. For *required* memory it waits.
 //! - The *reserve* holds the largest amount that one query may require, and belongs to one query at a time. That query
 //!   never waits, so queries that wait for each other's memory cannot deadlock. It also stands for that query's
 //!   large rows, so only one query at a time can exceed the pool, and by a few rows.
 //! - Suspended cursors have their own part, so that idle clients cannot starve running queries.
-//! - Parsed requests have the rest. The service admits them before a query has a thread.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -16,6 +15,8 @@ use std::time::Duration;
 use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::spill::SpillFile;
+use super::time_slices::TimeSlices;
+use crate::sys::memory::Meter;
 
 /// The most memory that one query may use for data that cannot be spilled, such as a single group.
 pub const MAX_REQUIRED_BYTES: usize = 64 << 20;
@@ -23,6 +24,8 @@ pub const MAX_REQUIRED_BYTES: usize = 64 << 20;
 const MAX_OPERATOR_BYTES: usize = 128 << 20;
 /// Working memory is granted in multiples of this size, so that queries rarely lock the pool.
 const GRANT_BYTES: usize = 16 << 10;
+/// Queries get this much working memory even while other work uses all of the node's.
+const GUARANTEED_BYTES: usize = 8 << 20;
 /// The pool has one expansion slot for this many of its bytes.
 const BYTES_PER_EXPANSION: usize = 64 << 20;
 /// A waiting query checks its deadline and its client this often.
@@ -33,13 +36,14 @@ pub struct Pool {
     reserve_bytes: usize,
     working_bytes: usize,
     cursor_bytes: usize,
-    request_bytes: usize,
     usage: Mutex<Usage>,
     released: Condvar,
     /// See [`Budget::expand`](super::Budget::expand).
     expansion_slots: Vec<Mutex<()>>,
     expansion_waits: AtomicUsize,
     spill: Option<Arc<SpillFile>>,
+    /// `None` if long queries need not take turns.
+    pub(super) time_slices: Option<TimeSlices>,
 }
 
 #[derive(Default)]
@@ -47,6 +51,8 @@ struct Usage {
     working: usize,
     cursors: usize,
     is_reserve_taken: bool,
+    /// The pool's charge against the node's memory.
+    meter: Option<Meter>,
 }
 
 /// The memory of one query, and the parts of the pool that cover it.
@@ -75,13 +81,22 @@ impl Account {
 impl Pool {
     /// A pool of `bytes`. Without `spill`, a query that does not fit fails.
     pub fn new(bytes: usize, spill: Option<Arc<SpillFile>>) -> Arc<Pool> {
+        Arc::new(Pool::with_parts(bytes, spill))
+    }
+
+    /// The pool of a node, whose long queries share `cores`.
+    pub fn of_node(bytes: usize, spill: Arc<SpillFile>, meter: Meter, cores: usize) -> Arc<Pool> {
+        let usage = Mutex::new(Usage { meter: Some(meter), ..Usage::default() });
+        Arc::new(Pool { usage, time_slices: Some(TimeSlices::new(cores)), ..Pool::with_parts(bytes, Some(spill)) })
+    }
+
+    fn with_parts(bytes: usize, spill: Option<Arc<SpillFile>>) -> Pool {
         let reserve_bytes = MAX_REQUIRED_BYTES.min(bytes / 2);
         let eighth = (bytes - reserve_bytes) / 8;
-        Arc::new(Pool {
+        Pool {
             reserve_bytes,
             working_bytes: 4 * eighth,
             cursor_bytes: 3 * eighth,
-            request_bytes: eighth,
             usage: Mutex::default(),
             released: Condvar::new(),
             expansion_slots: (0..(bytes / BYTES_PER_EXPANSION).clamp(2, crate::limits::SCANS))
@@ -89,12 +104,21 @@ impl Pool {
                 .collect(),
             expansion_waits: AtomicUsize::new(0),
             spill,
-        })
+            time_slices: None,
+        }
     }
 
-    /// The size of the part for parsed requests.
-    pub fn request_bytes(&self) -> usize {
-        self.request_bytes
+    /// Whether cursors that can do without their read-ahead should leave the remaining memory to others.
+    pub(super) fn has_many_cursors(&self) -> bool {
+        self.usage.lock().cursors > self.cursor_bytes / 4
+    }
+
+    /// Reports a change of the usage to the node's memory.
+    fn report(&self, usage: &mut Usage) {
+        let bytes = usage.working + usage.cursors + if usage.is_reserve_taken { self.reserve_bytes } else { 0 };
+        if let Some(meter) = &mut usage.meter {
+            meter.set(bytes);
+        }
     }
 
     /// The memory that running queries hold, and the memory that cursors hold.
@@ -126,9 +150,11 @@ impl Pool {
     /// Grants required memory and memory for rows, from the reserve if necessary.
     pub(super) fn try_required(&self, account: &mut Account, bytes: usize, rows: usize) -> bool {
         if !account.has_reserve && !self.try_cover(account, bytes + rows, self.working_limit(account.rows + rows)) {
-            if std::mem::replace(&mut self.usage.lock().is_reserve_taken, true) {
+            let mut usage = self.usage.lock();
+            if std::mem::replace(&mut usage.is_reserve_taken, true) {
                 return false;
             }
+            self.report(&mut usage);
             account.has_reserve = true;
         }
         account.required += bytes;
@@ -160,10 +186,14 @@ impl Pool {
         let missing = account.working_after(bytes).saturating_sub(account.working);
         if missing > 0 {
             let mut usage = self.usage.lock();
-            if usage.working + missing > limit {
+            let working = usage.working + missing;
+            let is_node_full = |meter: &Meter| meter.memory().free_bytes() < missing as isize;
+            if working > limit || (working > GUARANTEED_BYTES && usage.meter.as_ref().is_some_and(is_node_full)) {
                 return false;
             }
-            usage.working += missing;
+
+            usage.working = working;
+            self.report(&mut usage);
             account.working += missing;
         }
         true
@@ -175,13 +205,17 @@ impl Pool {
             && self.try_cover(account, account.required + account.rows, self.working_limit(account.rows))
         {
             account.has_reserve = false;
-            self.usage.lock().is_reserve_taken = false;
+            let mut usage = self.usage.lock();
+            usage.is_reserve_taken = false;
+            self.report(&mut usage);
             self.released.notify_one();
         }
         let surplus = account.working.saturating_sub(account.working_after(GRANT_BYTES));
         if surplus > 0 {
             account.working -= surplus;
-            self.usage.lock().working -= surplus;
+            let mut usage = self.usage.lock();
+            usage.working -= surplus;
+            self.report(&mut usage);
             self.released.notify_one();
         }
     }
@@ -203,6 +237,7 @@ impl Pool {
         }
         self.release_locked(&mut usage, account);
         usage.cursors += bytes;
+        self.report(&mut usage);
         (account.cursor, account.prepaid) = (bytes, prepaid);
         true
     }
@@ -218,6 +253,7 @@ impl Pool {
         usage.working -= std::mem::take(&mut account.working);
         usage.cursors -= std::mem::take(&mut account.cursor);
         usage.is_reserve_taken &= !std::mem::take(&mut account.has_reserve);
+        self.report(usage);
         self.released.notify_all();
     }
 }

@@ -64,7 +64,7 @@ impl SpillFile {
         (blocks.count - blocks.free.len() as u64) * BLOCK_BYTES
     }
 
-    pub(super) fn writer(self: &Arc<Self>) -> RunWriter {
+    pub fn writer(self: &Arc<Self>) -> RunWriter {
         RunWriter { run: Run { spill: self.clone(), blocks: Vec::new(), length: 0 }, buffer: Vec::new() }
     }
 

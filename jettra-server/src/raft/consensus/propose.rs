@@ -21,6 +21,8 @@ use crate::state::Outcome;
 use crate::sys::fatal::FatalError;
 use crate::sys::task;
 
+const MAX_SMALL_BYTES: usize = 64 << 10;
+
 /// A command that was applied.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub struct Committed {
@@ -70,7 +72,11 @@ impl Consensus {
             return Err(Error::too_large("the request is too large for one log entry: split it into smaller requests"));
         }
         let size = u32::try_from(command.len().min(self.max_charged).div_ceil(KIB)).unwrap_or(u32::MAX);
-        let Ok(permit) = self.in_flight.clone().try_acquire_many_owned(size) else {
+        // Large commands leave some of the limit to small ones.
+        let is_crowding = command.len() > MAX_SMALL_BYTES
+            && self.in_flight.available_permits() < size as usize + self.max_charged / KIB / 16;
+        let permit = if is_crowding { None } else { self.in_flight.clone().try_acquire_many_owned(size).ok() };
+        let Some(permit) = permit else {
             return Err(Error::busy("too many bytes of writes are in flight: try again in a moment"));
         };
         let (responder, answer) = ProgressResponder::<TypeConfig, ClientWriteResult<TypeConfig>>::complete_only();

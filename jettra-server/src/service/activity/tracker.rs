@@ -204,6 +204,7 @@ impl Tracked {
         let returned = self.returned.load(Relaxed);
         let started = Instant::now();
         let result = search();
+        budget.end_turn();
 
         // Only the run that replaces an abandoned one is counted.
         if budget.is_abandoned() {

@@ -1,11 +1,19 @@
-//! The resources that the requests of a node share.
+//! The resources that the requests of a node share. Their memory is charged to [`crate::sys::memory`].
 //!
-//! - [`parsing`], [`response_budget`]: memory
-//! - `query_pool`, `inline`: the threads that run queries
-//! - [`quotas`]: the part that one user may take
+//! - [`upload`], [`outgoing`]: the bodies of requests and responses, which wait on disk for a slow client
+//! - [`parsing`], `constants`: parsed requests; [`work`]: the documents and expressions that a request works on
+//! - [`permit`], [`quotas`]: a charge, and the part that one user may take
+//! - `query_slots`, `query_pool`, `inline`: the queries that may run, and their threads
+//! - [`overload`]: the order of bulk writes while they arrive faster than they are applied
 
+pub(super) mod constants;
 pub(super) mod inline;
+pub mod outgoing;
+pub mod overload;
 pub mod parsing;
+pub mod permit;
 pub(super) mod query_pool;
+pub(super) mod query_slots;
 pub mod quotas;
-pub mod response_budget;
+pub mod upload;
+pub mod work;

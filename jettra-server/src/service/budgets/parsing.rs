@@ -5,14 +5,13 @@
 
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
-
-use super::response_budget::{BudgetPermit, ResponseBudget};
 use crate::dialect::Change;
 pub use crate::dialect::ParseCost;
-use crate::error::{Error, Result};
+use crate::error::Result;
 use crate::limits::PARSED_BYTES_PER_BYTE;
+use crate::service::Service;
 pub use crate::sys::blocking::off_runtime;
+use crate::sys::memory::{Charge, Class};
 
 /// Requests up to this size need no permit unless they have a pattern.
 const SMALL_REQUEST_BYTES: usize = 16 << 10;
@@ -20,13 +19,19 @@ const SMALL_REQUEST_BYTES: usize = 16 << 10;
 const PATTERN_BYTES: usize = 128 << 10;
 
 impl ParseCost {
+    /// Whether the text after a `$` names an operator that compiles a pattern, or that can compute much from constants.
+    pub fn is_slow_operator(name: &[u8]) -> bool {
+        // `reg` stands for `$regex`, `$regexMatch`, `$regularExpression` and the like.
+        ["reg", "range", "reduce", "replaceAll"].iter().any(|slow| name.starts_with(slow.as_bytes()))
+    }
+
     /// The cost of operands in JSON.
     pub fn of_json<T: AsRef<[u8]>>(operands: impl IntoIterator<Item = T>) -> Self {
         let mut cost = ParseCost::default();
         for json in operands {
             cost.bytes += json.as_ref().len();
-            // `$regex`, `$regexMatch`, `$regularExpression` and the like.
-            cost.patterns += json.as_ref().split(|byte| *byte == b'$').filter(|rest| rest.starts_with(b"reg")).count();
+            let operators = json.as_ref().split(|byte| *byte == b'$').skip(1);
+            cost.patterns += operators.filter(|rest| ParseCost::is_slow_operator(rest)).count();
         }
         cost
     }
@@ -47,7 +52,7 @@ impl ParseCost {
         }
     }
 
-    pub(in crate::service) fn is_small(self) -> bool {
+    pub fn is_small(self) -> bool {
         self.bytes <= SMALL_REQUEST_BYTES && self.patterns == 0
     }
 
@@ -57,44 +62,31 @@ impl ParseCost {
     }
 }
 
-/// The memory budget of parsed requests.
-pub struct ParseBudget(ResponseBudget);
-
-impl ParseBudget {
-    pub(in crate::service) fn new(bytes: usize) -> Self {
-        ParseBudget(ResponseBudget::new(bytes))
-    }
-
-    /// Reserves the memory of a parsed request, or all of the budget if that is less. A request holds one permit at a time.
+impl Service {
+    /// Reserves the memory of a parsed request. A request holds one such charge at a time.
     ///
     /// # Errors
     /// `busy` after `timeout`.
-    pub async fn admit(&self, cost: ParseCost, timeout: Duration) -> Result<Option<BudgetPermit>> {
+    pub async fn admit_parse(&self, cost: ParseCost, timeout: Duration) -> Result<Option<Charge>> {
         if cost.is_small() {
             return Ok(None);
         }
-        let bytes = cost
-            .bytes
-            .saturating_mul(PARSED_BYTES_PER_BYTE)
-            .saturating_add(cost.patterns.saturating_mul(PATTERN_BYTES));
-        let busy = |_| Error::busy("other large queries use the memory for parsed requests: try again in a moment");
-        self.0.acquire(bytes, timeout).boxed().await.map(Some).map_err(busy)
+        let text = cost.bytes.saturating_mul(PARSED_BYTES_PER_BYTE);
+        let bytes = text.saturating_add(cost.patterns.saturating_mul(PATTERN_BYTES));
+        self.memory().acquire(Class::Parsed, bytes, timeout).await.map(Some)
     }
 }
 
 #[cfg(test)]
-#[allow(clippy::unwrap_used)]
 mod tests {
     use super::*;
 
-    #[tokio::test]
-    async fn a_full_budget_delays_only_expensive_requests() {
-        let budget = ParseBudget::new(1 << 20);
-        let admit = |json: &str| budget.admit(ParseCost::of_json([json]), Duration::ZERO);
-        let large = admit(&"1".repeat(1 << 20)).await.unwrap();
-        assert!(admit(r#"{"a":1}"#).await.unwrap().is_none());
-        assert!(admit(r#"{"a":{"$regex":"b"}}"#).await.is_err());
-        drop(large);
-        assert!(admit(r#"{"a":{"$regex":"b"}}"#).await.unwrap().is_some());
+    #[test]
+    fn only_expensive_requests_need_admission() {
+        let is_small = |json: &str| ParseCost::of_json([json]).is_small();
+        assert!(is_small(r#"{"a":1}"#));
+        assert!(!is_small(&"1".repeat(1 << 20)));
+        assert!(!is_small(r#"{"a":{"$regex":"b"}}"#));
+        assert!(!is_small(r#"{"$expr":{"$range":[0,1000000]}}"#));
     }
 }

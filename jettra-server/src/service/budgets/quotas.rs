@@ -71,8 +71,21 @@ impl Quota {
         if self.exempts(who) {
             return Ok(None);
         }
-        let turn = tokio::time::timeout(limit, self.own(&who.name).acquire_many_owned(self.bounded(count))).await;
-        turn.ok().and_then(std::result::Result::ok).ok_or_else(|| self.all_taken()).map(Some)
+        self.acquire_for(&who.name, count, limit).await.map(Some)
+    }
+
+    /// Like [`Self::acquire`], for a user or a network that is not exempt.
+    ///
+    /// # Errors
+    /// `busy`.
+    pub async fn acquire_for(&self, name: &str, count: usize, limit: Duration) -> Result<OwnedSemaphorePermit> {
+        let turn = tokio::time::timeout(limit, self.own(name).acquire_many_owned(self.bounded(count))).await;
+        turn.ok().and_then(std::result::Result::ok).ok_or_else(|| self.all_taken())
+    }
+
+    /// The quota and the name under which it applies to a user, unless the user is exempt.
+    pub fn of<'a>(&'a self, who: &'a Principal) -> Option<(&'a Quota, &'a str)> {
+        (!self.exempts(who)).then_some((self, &who.name))
     }
 
     /// The same, now or not at all.
@@ -92,13 +105,8 @@ impl Quota {
     }
 
     /// Whether somebody may have as much as there is.
-    pub fn exempts(&self, who: &Principal) -> bool {
+    fn exempts(&self, who: &Principal) -> bool {
         !self.is_for_admins && who.roles.is_admin()
-    }
-
-    /// What one may have.
-    pub fn per_user(&self) -> usize {
-        self.per_user
     }
 
     fn bounded(&self, count: usize) -> u32 {

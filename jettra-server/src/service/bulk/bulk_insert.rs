@@ -22,6 +22,8 @@ pub(in crate::service) struct Insert {
     pub document: IdentifiedDocument,
     /// Whether this attempt has generated the id, so that another attempt has a different one.
     pub has_generated_id: bool,
+    /// The size of the document without the digits that differ between attempts.
+    pub stable_bytes: usize,
 }
 
 /// The result of one command of inserts.

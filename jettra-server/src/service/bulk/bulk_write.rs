@@ -18,6 +18,8 @@ use crate::document::size::DocumentLimit;
 use crate::document::{Document, ValueModel};
 use crate::error::{Cause, Error, Result};
 use crate::limits;
+use crate::service::budgets::overload::{Applicant, Footprint};
+use crate::service::budgets::parsing::ParseCost;
 use crate::service::budgets::parsing::off_runtime;
 use crate::service::job::StepSize;
 use crate::service::updates::update_many;
@@ -26,8 +28,9 @@ use crate::service::updates::update_sequence::{Progress, UpdateSequence};
 use crate::service::updates::update_spec::{UpdateResult, UpdateSpec};
 use crate::service::{Context, Namespace, Service, access};
 use crate::state::is_operation_error;
+use crate::sys::blocking::off_runtime_if;
 
-/// An overloaded leader rejects a request of this many operations before it parses them.
+/// A request of this many operations waits under overload, before it is parsed.
 const MIN_HEAVY_OPERATIONS: usize = 32;
 /// Inserts share a command up to this size. It is the same on every node, so that a retry takes the same steps.
 const MAX_STEP: StepSize = StepSize::new(limits::BULK_DOCUMENTS, 2 << 20);
@@ -186,7 +189,13 @@ fn step(service: &Service, context: &Context, (first, count): (usize, usize), is
     if is_first_command { context.renewed(service) } else { context.step(service, &format!("{first}+{count}")) }
 }
 
-fn parse_insert(service: &Service, limit: DocumentLimit, position: usize, json: &Bytes) -> Result<Parsed> {
+fn parse_insert(
+    service: &Service,
+    limit: DocumentLimit,
+    position: usize,
+    json: &Bytes,
+    generated_bytes: usize,
+) -> Result<Parsed> {
     let document = Document::parse_unlimited(json, limit.model)?;
     document.check_id_at(limit.feature_level)?;
 
@@ -196,7 +205,9 @@ fn parse_insert(service: &Service, limit: DocumentLimit, position: usize, json: 
         service.id_generator()(model)
     })?;
     limit.check(&document.json, None)?;
-    Ok(Parsed::Insert(Insert { position, document, has_generated_id }))
+    let ignored_bytes = if limit.feature_level >= crate::feature::STABLE_STEPS { generated_bytes } else { 0 };
+    let stable_bytes = document.json.len() - ignored_bytes;
+    Ok(Parsed::Insert(Insert { position, document, has_generated_id, stable_bytes }))
 }
 
 impl Bulk {
@@ -211,8 +222,11 @@ impl Bulk {
         operations: BulkOperations<'_>,
     ) -> Result<BulkResult> {
         access::check_change(&context.principal, access::INSERT, &self.namespace.0, &self.namespace.1)?;
-        if operations.costs.len() >= MIN_HEAVY_OPERATIONS && context.transaction.is_none() {
-            service.cluster.routing.admission.check_overload(&context.call, &self.namespace.0)?;
+        let mut _pass = None;
+        if operations.costs.len() >= MIN_HEAVY_OPERATIONS {
+            let footprint = &|| self.footprint(service, &operations);
+            let applicant = Applicant { db: &self.namespace.0, bytes: operations.bytes, footprint };
+            _pass = service.admit_bulk(context, applicant).await?;
         }
 
         let mut result = BulkResult::default();
@@ -226,6 +240,19 @@ impl Bulk {
         Ok(result)
     }
 
+    /// The ids of the inserts, or else the whole collection.
+    fn footprint(&self, service: &Service, operations: &BulkOperations<'_>) -> Footprint {
+        let id_of = |(n, cost): (usize, &ParseCost)| {
+            let BulkOperation::Insert { json, .. } = cost.is_small().then(|| (operations.parse)(n))?.ok()? else {
+                return None;
+            };
+            Some(Document::parse_unlimited(&json, self.model).ok()?.with_own_id(service.id_generator()).ok()?.id)
+        };
+        let ids = || operations.costs.iter().enumerate().map(id_of).collect::<Option<Vec<_>>>();
+        let ids = off_runtime_if(operations.bytes > MAX_INLINE_BYTES, ids);
+        Footprint::new(&self.namespace.1, ids.as_ref().map(|ids| ids.iter()))
+    }
+
     async fn apply(
         &self,
         service: &Service,
@@ -235,10 +262,9 @@ impl Bulk {
     ) -> Result<()> {
         let limit = service.document_limit(context, self.model)?;
         let parse = |n: usize| match operations.costs[n].run(|| (operations.parse)(n))? {
-            BulkOperation::Insert(json) if json.len() > MAX_INLINE_BYTES => {
-                off_runtime(|| parse_insert(service, limit, n, &json))
-            }
-            BulkOperation::Insert(json) => parse_insert(service, limit, n, &json),
+            BulkOperation::Insert { json, generated_bytes } => off_runtime_if(json.len() > MAX_INLINE_BYTES, || {
+                parse_insert(service, limit, n, &json, generated_bytes)
+            }),
             BulkOperation::Modify(modification) => {
                 Ok(Parsed::Modify(Box::new(UpdateSpec::new(service.parse_mode(self.model), *modification))))
             }
@@ -252,7 +278,7 @@ impl Bulk {
             }
             let _permit = match cost.is_small() {
                 true => None,
-                false => service.parse_budget.admit(cost, context.renewed(service).call.left()).await?,
+                false => service.admit_parse(cost, context.renewed(service).call.left()).await?,
             };
             let is_last = n + 1 == operations.costs.len();
             n = self.advance(service, context, (n, parse(n), is_last), &mut pending, result).await?;
@@ -385,9 +411,10 @@ impl Bulk {
         let mut size = MAX_STEP;
         let mut inserter = Inserter::new(service, &self.namespace, self.model, self.is_ordered);
         while let Some(&Insert { position: first, .. }) = rest.first().filter(|_| !self.has_stopped(result)) {
-            let batch = &rest[..size.fitting(rest.iter().map(|insert| insert.document.json.len()))];
+            let batch = &rest[..size.fitting(rest.iter().map(|insert| insert.stable_bytes))];
             let is_first_command = first == 0 && size.documents() == MAX_STEP.documents();
-            let context = step(service, context, (first, batch.len()), is_first_command);
+            let mut context = step(service, context, (first, batch.len()), is_first_command);
+            context.call.may_split = true;
 
             match inserter.propose(&context, batch).await {
                 Ok(inserted) => {

@@ -156,7 +156,9 @@ async fn start(
     let namespace = scope.namespace.clone();
     let transaction = context.transaction.clone();
     let first_batch = move |plan: Plan, view: &View| -> Result<Cursor> {
-        let query = Box::new(Resumable::start(plan, &view.executor)?);
+        // In a transaction, a second scan would see the writes since the first.
+        let may_seek = transaction.is_none() && !limit.is_last;
+        let query = Box::new(Resumable::start(plan, &view.executor, may_seek.then_some(&view.database))?);
         let (buffer, rest) = read(query, limit, &view.operation)?;
         Ok(Cursor {
             namespace: namespace.clone(),
@@ -278,7 +280,7 @@ impl Cursor {
         }
         let Rest::Suspended(query, description) = std::mem::replace(&mut self.rest, Rest::Lost) else { return Ok(()) };
         // In a transaction, rows that the client may never ask for would widen the read set.
-        let read_ahead_bytes = if self.transaction.is_some() || query.is_spilled() { 0 } else { READ_AHEAD_BYTES };
+        let read_ahead_bytes = if self.transaction.is_some() || query.is_compact() { 0 } else { READ_AHEAD_BYTES };
         let limit = BatchLimit {
             rows: size - self.buffer.len(),
             bytes: BATCH_BYTES,
@@ -322,7 +324,7 @@ fn read(mut query: Box<Resumable>, limit: BatchLimit, operation: &Tracked) -> Re
     while (rows.len() < limit.rows && bytes < limit.bytes) || bytes < limit.read_ahead_bytes {
         let Some(row) = query.next().transpose()? else { break };
         let is_in_batch = rows.len() < limit.rows
-            && (rows.is_empty() || limit.is_last || query.is_spilled() || row.len() < limit.bytes);
+            && (rows.is_empty() || limit.is_last || query.is_compact() || row.len() < limit.bytes);
         operation.add_returned(1);
         bytes += row.len() + ROW_OVERHEAD;
         if is_in_batch {

@@ -13,6 +13,7 @@ use crate::document::extended::id::for_client;
 use crate::document::{Collate, DatabaseName, Document, DocumentId, IdentifiedDocument};
 use crate::error::{Error, Result};
 use crate::query::Budget;
+use crate::service::budgets::work::MAX_INLINE_DOCUMENT_BYTES;
 use crate::service::bulk::bulk_write::Bulk;
 use crate::service::context::{Context, Namespace};
 use crate::service::indexes::{CreationStatus, IndexCreation};
@@ -187,15 +188,16 @@ async fn save(
     let parse = |json| Document::parse(json, service.config.max_body_bytes, model);
     let saved =
         texts.iter().map(|json| parse(json)?.with_own_id(service.id_generator())).collect::<Result<Vec<_>>>()?;
-    let rows_of = |documents: &[IdentifiedDocument]| {
-        let budget = Budget::standalone(|| Ok(()));
-        let rows = |list: &Returning| {
-            documents.iter().map(|document| list.row(&document.json, &budget)).collect::<Result<Vec<_>>>()
-        };
-        returning.as_ref().map(rows).transpose()
+    let rows_of = async |documents: &[IdentifiedDocument]| {
+        let Some(list) = &returning else { return Ok(None) };
+        let bytes: usize = documents.iter().map(|document| document.json.len()).sum();
+        let is_short = list.has_only_fields() && bytes <= MAX_INLINE_DOCUMENT_BYTES;
+
+        let rows = |budget: &Budget| documents.iter().map(|document| list.row(&document.json, budget)).collect();
+        service.evaluate_unless(is_short, tokio::time::Instant::now() + crate::limits::QUERY, rows).await.map(Some)
     };
     // A column that cannot be evaluated must fail the statement before anything is written.
-    let mut rows: Option<Vec<Bytes>> = rows_of(&saved)?;
+    let mut rows: Option<Vec<Bytes>> = rows_of(&saved).await?;
     let id_of =
         |document: &IdentifiedDocument| for_client(document.id.as_str(), Some(&document.json), model).into_owned();
     let proposed: Vec<String> = saved.iter().map(id_of).collect();
@@ -207,7 +209,8 @@ async fn save(
     if rows.is_some() && ids != proposed {
         // A retry returns the ids that the first attempt generated.
         let stored = texts.iter().zip(&ids).map(|(json, id)| parse(json)?.with_id(DocumentId::of_text(id, model)?));
-        rows = rows_of(&stored.collect::<Result<Vec<_>>>()?)?;
+        let stored = stored.collect::<Result<Vec<_>>>()?;
+        rows = rows_of(&stored).await?;
     }
     let index = written.index;
     Ok((WriteSummary::Inserted { ids, rev, index }, rows.map(|rows| Returned { rows, index })))

@@ -51,7 +51,7 @@ impl Writer {
         models.assume(&namespace.0, Some(model));
         Ok(Writer {
             cluster: service.cluster.clone(),
-            call: Call { models, ..context.call.clone() },
+            call: Call { models, may_split: true, ..context.call.clone() },
             namespace,
             model,
             key: context.key()?,

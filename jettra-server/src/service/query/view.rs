@@ -26,6 +26,7 @@ use crate::service::access::{self, Grant};
 use crate::service::activity::subject::Subject;
 use crate::service::activity::tracker::Tracked;
 use crate::service::budgets::quotas::QuotaPermit;
+use crate::service::budgets::work::READ_COPIES;
 use crate::service::context::{Context, Namespace};
 use crate::service::quarantine::Extent;
 use crate::service::shared::{Service, internal};
@@ -284,7 +285,7 @@ impl<'a> Admitted<'a> {
             notations: service.notations(),
             scoring: if service.config.mongo_vector_scores { Scoring::MongoDb } else { Scoring::Native },
             operation,
-            _quota: quota,
+            quota,
         });
         Ok(Admitted { service, opener, resumed, deadline, reflected })
     }
@@ -331,10 +332,14 @@ impl<'a> Admitted<'a> {
     }
 
     async fn run_in_pool(self, produce: Producer) -> Result<QueryResult<Output>> {
-        let Admitted { service, opener, resumed, deadline, reflected } = self;
+        let Admitted { service, mut opener, resumed, deadline, reflected } = self;
         let new_snapshot = matches!(opener.at, Some((NEWEST, ..))).then(|| opener.namespace.clone());
         let pool = service.query_memory.clone();
         let has_space = disk_check(service);
+
+        let (db, col) = &opener.namespace;
+        let bytes = service.document_memory(db, col, READ_COPIES);
+        let documents = service.reserve_work(bytes, admission_time(deadline)).await?;
 
         let job = move |sink: &mut Sink<Head>| {
             let is_wanted = sink.cancellation_check(deadline);
@@ -354,7 +359,10 @@ impl<'a> Admitted<'a> {
                 None => Budget::new(&pool, check),
             };
 
-            let result = opener.run(budget, |view| produce(sink, view));
+            sink.attach(budget.clone(), opener.quota.take(), documents);
+
+            let result = opener.run(budget.clone(), |view| produce(sink, view));
+            opener.state.note_document_bytes(&opener.namespace.0, &opener.namespace.1, budget.largest_document_bytes());
             conclude(sink, &opener.operation, result)
         };
         let (head, output) = service.stream(admission_time(deadline), job).await?;
@@ -465,7 +473,7 @@ struct Opener {
     notations: Notations,
     scoring: Scoring,
     operation: Arc<Tracked>,
-    _quota: QuotaPermit,
+    quota: QuotaPermit,
 }
 
 impl Opener {

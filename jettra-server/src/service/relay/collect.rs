@@ -3,24 +3,25 @@
 use bytes::BytesMut;
 
 use crate::error::{Error, Result};
-use crate::service::budgets::response_budget::{BudgetPermit, MAX_WAIT};
 use crate::service::shared::Service;
+use crate::sys::memory::{Charge, Class};
 
-/// Larger responses count against the relay budget.
+/// Larger responses count against the node's memory.
 const SMALL_BYTES: usize = 1 << 20;
+const MAX_WAIT: std::time::Duration = std::time::Duration::from_secs(2);
 
 /// A response that is being collected. Keep it until the response is sent, because it holds the reserved memory.
 #[derive(Default)]
 pub struct Collector {
     bytes: BytesMut,
-    permit: Option<BudgetPermit>,
+    permit: Option<Charge>,
 }
 
 impl Collector {
     /// Appends a chunk.
     ///
     /// # Errors
-    /// `too_large` beyond [`Service::MAX_RELAYED_BYTES`]; `busy` if the relay budget stays exhausted.
+    /// `too_large` beyond [`Service::MAX_RELAYED_BYTES`]; `busy` if memory stays short.
     pub async fn push(&mut self, service: &Service, chunk: &[u8]) -> Result<()> {
         self.bytes.extend_from_slice(chunk);
         if self.bytes.len() > Service::MAX_RELAYED_BYTES {
@@ -30,10 +31,10 @@ impl Collector {
                 service.cluster.url()
             )));
         }
-        // The response is produced under the response budget, so it needs a separate one here. The maximum is reserved in
+        // The response is produced under a charge of its own class, so it needs another one here. The maximum is reserved in
         // one step, because two partial reservations could wait for each other.
         if self.permit.is_none() && self.bytes.len() > SMALL_BYTES {
-            self.permit = Some(service.relay_budget.acquire(Service::MAX_RELAYED_BYTES, MAX_WAIT).await?);
+            self.permit = Some(service.memory().acquire(Class::Relayed, Service::MAX_RELAYED_BYTES, MAX_WAIT).await?);
         }
         Ok(())
     }

@@ -80,6 +80,7 @@ impl Caller {
             id,
             address: None,
             is_step: false,
+            may_split: false,
             audit: None,
             transaction_tag: None,
             lease: None,

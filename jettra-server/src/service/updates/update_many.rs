@@ -30,9 +30,14 @@ use crate::document::{Collate, CollectionName, DatabaseName};
 use crate::error::{Cause, Error, Result};
 use crate::feature;
 use crate::query::logical::FindProjection;
+use crate::service::budgets::work::{COMMAND_COPIES, MAX_INLINE_DOCUMENT_BYTES, SMALL_WORK_BYTES};
 use crate::state::Image;
 use crate::state::{Command, Op};
+use crate::sys::memory::Class;
 use crate::transaction::Session;
+
+/// An update also holds the stored document and its block.
+const UPDATE_COPIES: usize = COMMAND_COPIES + 2;
 
 /// Changes or deletes one document, and returns one version of it with a projection.
 ///
@@ -66,7 +71,10 @@ pub async fn find_and_modify(
     let collation = own_collation.unwrap_or_else(|| state.collation(&namespace.0, namespace.1.as_str()));
     fields.collate(&collation);
     filter.collate(&collation);
-    result.document = result.document.take().map(|document| fields.apply(document, &filter)).transpose()?;
+    if let Some(document) = result.document.take() {
+        let is_short = fields.is_plain() && document.len() <= MAX_INLINE_DOCUMENT_BYTES;
+        result.document = Some(service.evaluate_result(is_short, |_| fields.apply(document, &filter))?);
+    }
     Ok(result)
 }
 
@@ -89,9 +97,15 @@ pub(in crate::service) async fn run_part(
     operation: &mut Option<Arc<Tracked>>,
 ) -> Result<UpdateResult> {
     access::check_write(&context.principal, &db, &col)?;
+
+    // `apply` returns the whole document, however little of it the projection keeps.
+    let returns_document = context.transaction.is_none() && (spec.image.is_some() || spec.returning.is_some());
+    let bytes = if returns_document { service.document_memory(&db, &col, COMMAND_COPIES) } else { 0 };
+    let returned = service.reserve_work(bytes, context.call.left()).await?;
     if let Some(result) = update_one::run(service, context, (&db, &col), &mut spec).await? {
         return Ok(result);
     }
+    drop(returned);
     let spec = Arc::new(spec);
     let operation = operation
         .get_or_insert_with(|| service.activity.register(context, &db, Subject::Modify(col.clone(), spec.clone())));
@@ -120,8 +134,10 @@ async fn read_and_propose(
 
     let context = &mut context.clone();
     let mut retries = Retries::new(service, &db, &col);
+    let mut memory_bytes = service.document_memory(&db, &col, UPDATE_COPIES);
     loop {
-        match attempt(service, context, (&db, &col), &spec, operation, &mut retries).await {
+        match attempt(service, context, (&db, &col), &spec, operation, &mut retries, &mut memory_bytes).await {
+            Err(error) if error.has_cause(Cause::NeedsRestart) => continue,
             Err(error) if error.has_cause(Cause::RevisionMismatch) => operation.set_queued(),
             done => return done,
         }
@@ -144,6 +160,7 @@ async fn run_in_transaction(
     let time = session.update_time(service.cluster.time_ms());
     let limit = service.document_limit(context, spec.model)?;
     let key = context.key()?;
+    let memory_bytes = service.document_memory(&namespace.0, &namespace.1, UPDATE_COPIES);
     let may_run_inline = spec.has_short_steps() && session.is_small();
 
     let tracked = operation.clone();
@@ -164,11 +181,15 @@ async fn run_in_transaction(
     if may_run_inline && let Some(result) = service.try_inline(operation, &service.cluster.state()?, deadline, &run) {
         return result;
     }
+    let _memory = service.reserve_work(memory_bytes, context.call.left()).await?;
     let budget = search_budget(service, context, operation);
     service.blocking(move || run(budget)).await
 }
 
 /// Reads the documents and writes the new ones; a conflict with the detail `rev` where others were quicker.
+///
+/// It first reserves `memory_bytes`. If the writes need more and that is not free, it raises the amount and fails with
+/// [`Cause::NeedsRestart`].
 async fn attempt(
     service: &Service,
     context: &mut Context,
@@ -176,6 +197,7 @@ async fn attempt(
     spec: &Arc<UpdateSpec>,
     operation: &Arc<Tracked>,
     retries: &mut Retries<'_>,
+    memory_bytes: &mut usize,
 ) -> Result<UpdateResult> {
     operation.set_queued();
     // The barrier of the first attempt makes every later read of this request linearizable.
@@ -184,9 +206,10 @@ async fn attempt(
         if !is_current {
             service.wait_until_readable(context).await?;
         }
-        service.scan_permit(context.call.left()).await
+        let memory = service.reserve_work(*memory_bytes, context.call.left()).await?;
+        Ok((service.scan_permit(context.call.left()).await?, memory))
     };
-    let turn = operation.switch.unless_killed(pin!(admission)).await?;
+    let (turn, mut memory) = operation.switch.unless_killed(pin!(admission)).await?;
     let tracked = operation.clone();
     let (state, now_ms, budget) =
         (service.cluster.state()?, service.cluster.time_ms(), search_budget(service, context, operation));
@@ -218,6 +241,19 @@ async fn attempt(
     let key = context.key()?;
     let started = Instant::now();
     let gathered = gathered.await;
+    if let Ok((gathered, _)) = &gathered
+        && COMMAND_COPIES * gathered.bytes() > SMALL_WORK_BYTES.max(*memory_bytes)
+    {
+        *memory_bytes = COMMAND_COPIES * gathered.bytes();
+        memory.take();
+        let restart = || Error::internal("the update needs more memory").because(Cause::NeedsRestart, true);
+        memory = Some(service.memory().try_acquire(Class::Work, *memory_bytes).ok_or_else(restart)?);
+    }
+    if let (Ok((gathered, _)), Some(memory)) = (&gathered, &mut memory) {
+        let returned = gathered.document.iter().chain(&gathered.rows).map(|row| row.len()).sum::<usize>();
+        memory.shrink_to(COMMAND_COPIES * gathered.bytes() + returned);
+    }
+
     if retries.may_take_long() {
         context.discount_search(service, started.elapsed());
     }

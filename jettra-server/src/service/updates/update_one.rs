@@ -7,8 +7,8 @@ use super::update_spec::{UpdateResult, UpdateSpec};
 use crate::document::{Collate, CollectionName, DatabaseName};
 use crate::error::{Cause, Result};
 use crate::feature;
-use crate::query::Budget;
 use crate::service::activity::tracker::Tracked;
+use crate::service::budgets::work::MAX_INLINE_DOCUMENT_BYTES;
 use crate::service::sql_names::guard;
 use crate::service::{Context, Service};
 use crate::state::{Access, Modify, Op, Search, Write};
@@ -144,7 +144,8 @@ async fn propose(
         && let Some(document) = result.document.take()
         && !is_retry
     {
-        result.rows = Some(vec![returning.row(&document, &Budget::standalone(|| Ok(())))?]);
+        let is_short = returning.has_only_fields() && document.len() <= MAX_INLINE_DOCUMENT_BYTES;
+        result.rows = Some(vec![service.evaluate_result(is_short, |budget| returning.row(&document, budget))?]);
     }
     Ok(Some(result))
 }

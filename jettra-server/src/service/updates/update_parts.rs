@@ -68,8 +68,10 @@ impl Parts {
         self.spec.may_slice = !std::mem::take(&mut self.was_interrupted) && !is_retryable && self.spec.part.is_some();
 
         self.steps.note_own_requests(1);
+        let mut own = context.clone();
+        own.call.may_split = self.spec.part.is_some();
         let mut part =
-            match run_part(service, context, self.namespace.clone(), self.spec.clone(), &mut self.operation).await {
+            match run_part(service, &own, self.namespace.clone(), self.spec.clone(), &mut self.operation).await {
                 Ok(part) => part,
                 Err(error) => return self.shrink_after(error).map(|()| true),
             };

@@ -73,6 +73,11 @@ pub(in crate::service) struct Gathered {
 }
 
 impl Gathered {
+    /// The size of the new documents.
+    pub fn bytes(&self) -> usize {
+        self.writes.iter().filter_map(|write| write.action.document()).map(Bytes::len).sum()
+    }
+
     fn split_after(self, last: &Cursor, sort: &Sort) -> Self {
         let token = last.token(&Filter::all(sort.model()), sort);
         Gathered { document: Some(format!("\"{token}\"").into()), has_more: true, ..self }

@@ -14,26 +14,23 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::state::{Changed, Changes, Halt};
 use crate::sys::environment::Blocking;
+use crate::sys::memory::{self, Charge, Class};
 
 /// Steps that are read at a time. Each holds its documents twice for a moment.
 const READERS: usize = 2;
 /// Watchers whose filters are at work at a time.
 const FILTERS: usize = 4;
-/// Bytes of large events, or a single larger one.
-const HELD: u32 = 64 << 20;
 /// An event beyond is large.
 const LARGE: usize = 16 << 10;
 /// Waiting beyond presses.
 const PATIENCE: Duration = Duration::from_secs(5);
 
 /// The room that a node's watchers share.
-#[derive(Debug)]
 pub(super) struct Memory {
     readers: Arc<Semaphore>,
     /// Places for filters: who has a slow one waits for others like that, and nobody else does.
     pub filters: Arc<Semaphore>,
-    held: Arc<Semaphore>,
-    room: u32,
+    shared: Arc<memory::Memory>,
     patience: Duration,
     pressing: AtomicUsize,
     /// Encodes a change as an event.
@@ -63,7 +60,8 @@ pub(super) struct Turn {
 /// A text that counts as long as there is something of it.
 struct Held {
     text: Bytes,
-    _room: OwnedSemaphorePermit,
+    /// The charge of all large events of its step.
+    _charge: Arc<Charge>,
 }
 
 impl AsRef<[u8]> for Held {
@@ -91,19 +89,15 @@ impl Drop for Pressing<'_> {
 #[cfg(test)]
 impl Default for Memory {
     fn default() -> Self {
-        Memory::new(|changed| changed.doc.clone().unwrap_or_default(), Blocking::Threads)
+        Memory::new(|changed| changed.doc.clone().unwrap_or_default(), memory::Memory::of(256 << 20), Blocking::Threads)
     }
 }
 
 impl Memory {
-    pub fn new(encode: fn(&Changed) -> Bytes, blocking: Blocking) -> Self {
-        Memory::with_limits(encode, HELD, PATIENCE, blocking)
-    }
-
-    fn with_limits(encode: fn(&Changed) -> Bytes, room: u32, patience: Duration, blocking: Blocking) -> Self {
-        let held = Arc::new(Semaphore::new(room as usize));
-        let (readers, filters) = (Arc::new(Semaphore::new(READERS)), Arc::new(Semaphore::new(FILTERS)));
-        Memory { readers, filters, held, room, patience, pressing: AtomicUsize::new(0), encode, blocking }
+    pub fn new(encode: fn(&Changed) -> Bytes, shared: Arc<memory::Memory>, blocking: Blocking) -> Self {
+        let readers = Arc::new(Semaphore::new(READERS));
+        let filters = Arc::new(Semaphore::new(FILTERS));
+        Memory { readers, filters, shared, patience: PATIENCE, pressing: AtomicUsize::new(0), encode, blocking }
     }
 
     /// Whether somebody waits for long.
@@ -119,18 +113,16 @@ impl Memory {
 
     /// Counts the large ones of these, once there is room for them.
     async fn count(&self, events: &mut [(Changed, Bytes)]) -> Result<(), String> {
-        let large = |text: &Bytes| if text.len() > LARGE { u32::try_from(text.len()).unwrap_or(u32::MAX) } else { 0 };
-        let all = events.iter().map(|(_, text)| large(text)).fold(0, u32::saturating_add).min(self.room);
-        if all == 0 {
+        let large: Vec<_> = events.iter_mut().map(|(_, text)| text).filter(|text| text.len() > LARGE).collect();
+        if large.is_empty() {
             return Ok(());
         }
-        let room = self.wait(self.held.clone().acquire_many_owned(all)).await;
-        let mut room = room.map_err(|e| e.to_string())?;
-        for (_, text) in events {
-            let part = (large(text) as usize).min(room.num_permits());
-            if let Some(part) = room.split(part).filter(|_| part > 0) {
-                *text = Bytes::from_owner(Held { text: std::mem::take(text), _room: part });
-            }
+
+        let bytes = large.iter().map(|text| text.len()).sum();
+        let charge = self.wait(self.shared.acquire(Class::Events, bytes, crate::limits::SCAN)).await;
+        let charge = Arc::new(charge.map_err(|e| e.to_string())?);
+        for text in large {
+            *text = Bytes::from_owner(Held { text: std::mem::take(text), _charge: charge.clone() });
         }
         Ok(())
     }
@@ -214,9 +206,9 @@ mod tests {
 
     #[tokio::test]
     async fn large_events_count_until_the_last_piece_of_them_is_let_go() {
-        let memory = Arc::new(Memory::with_limits(Memory::default().encode, 1 << 20, SHORT, Blocking::Threads));
+        let memory = Arc::new(Memory { shared: memory::Memory::of(4 << 20), patience: SHORT, ..Memory::default() });
         let mut slow = read(&memory, &[600_000, 10]).await;
-        assert!(memory.held.available_permits() < 500_000);
+        assert_eq!(memory.shared.held_by(Class::Events), 600_000);
         let mut next = tokio::spawn({
             let memory = memory.clone();
             async move { read(&memory, &[600_000]).await }
@@ -233,12 +225,12 @@ mod tests {
         let got = next.await.unwrap();
         assert!(!memory.is_pressed());
         drop(got);
-        assert_eq!(memory.held.available_permits(), 1 << 20);
+        assert_eq!(memory.shared.held_by(Class::Events), 0);
         // A larger one than all the room takes all of it.
         let larger = read(&memory, &[3 << 20]).await;
-        assert_eq!(memory.held.available_permits(), 0);
+        assert_eq!(memory.shared.held_by(Class::Events), 2 << 20);
         drop(larger);
-        assert_eq!(memory.held.available_permits(), 1 << 20);
+        assert_eq!(memory.shared.held_by(Class::Events), 0);
     }
 
     #[tokio::test]

@@ -39,7 +39,6 @@ use crate::error::{Error, Result};
 use crate::limits;
 use crate::service::quarantine::Extent;
 use crate::state::State;
-use crate::sys::environment::Environment;
 use crate::sys::log_limiter::LogLimiter;
 use crate::sys::task;
 
@@ -66,9 +65,11 @@ pub struct Watches {
 
 impl Watches {
     /// Watchers may use half of the node's connections.
-    pub fn new(format: &'static EventFormat, max_connections: usize, environment: &Environment) -> Self {
+    pub fn new(format: &'static EventFormat, service: &Service) -> Self {
+        let max_connections = service.config.max_connections;
         let permits = Arc::new(Semaphore::new((max_connections / 2).clamp(1, limits::WATCHERS)));
-        let memory = Arc::new(Memory::new(format.change, environment.blocking.clone()));
+        let memory =
+            Arc::new(Memory::new(format.change, service.memory().clone(), service.environment().blocking.clone()));
         Watches {
             format,
             permits,

@@ -25,6 +25,7 @@ use crate::feature;
 use crate::state::command::{Action, Version, Write};
 use crate::state::model::{Answer, AnswerOrHalt, Change, Envelope, Halt, RULES, WriteResult};
 use crate::state::stage::Stage;
+use crate::state::stage::WRITE_BYTES;
 use crate::storage::keys::CollectionId;
 
 /// The bytes of stored documents that one command may read, replace or delete. Without a limit, a short command could
@@ -120,7 +121,10 @@ fn in_order(
     for (n, write) in writes.enumerate() {
         match one(stage, write.borrow(), (n, superseded.contains(&n)), (&mut claims, &mut references), &mut totals) {
             Ok(result) => tell(result),
-            Err(AnswerOrHalt::Answer(error)) if are_many => return Err(error.with_operation(n as u64).into()),
+            Err(AnswerOrHalt::Answer(error)) if are_many => {
+                let error = if n > 0 { stage.memory.split_instead(error) } else { error };
+                return Err(error.with_operation(n as u64).into());
+            }
             Err(stop) => return Err(stop),
         }
     }
@@ -185,6 +189,7 @@ pub(super) fn delete(
     claims: &mut UniqueClaims,
 ) -> Result<Option<usize>, AnswerOrHalt> {
     let Some(old) = stage.live(collection, id)? else { return Ok(None) };
+    stage.memory.add(WRITE_BYTES + old.body().map_or(0, Bytes::len));
     let owner = Owner { id, position: stage.insert_position(collection, Some(&old)) };
     indexes::update_entries(stage, collection, owner, (old.body().map(|body| &body[..]), None), 0, claims)?;
     capped::keep(stage, collection, id, (old.body().map(|body| &body[..]), None))?;
@@ -306,6 +311,7 @@ fn one(
         (Action::Save(_) | Action::Rewrite(_) | Action::Update { .. }, None) => return Err(absent(id, model).into()),
     };
     check_size(stage, &body, model)?;
+    stage.memory.add(WRITE_BYTES + body.len() + live.map_or(0, |(_, old)| old.len()));
     apply_options(stage, write, collection, (live.map(|(_, old)| &old[..]), &body), totals)?;
     let place = (write.db.as_str(), write.col.as_str());
     rules::check_write(
@@ -344,6 +350,7 @@ fn one(
     let keeps_document = is_superseded || (detail.is_capped && !existed);
     let header = Change::Saved { id: id.to_string() }.encode(collection, place.0, place.1, Some(&[]));
     let record = detail.of_bson(stage, &header, operation, model.value(&body), updated, keeps_document);
+    stage.memory.add(record.len());
     stage.note_encoded(record);
     Ok(written)
 }

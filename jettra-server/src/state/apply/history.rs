@@ -57,7 +57,7 @@ fn close_limits(stage: &mut Stage<'_>, id: CollectionId, next: &Settings) -> Res
     let Some(window) = stage.meta.window.clone() else { return Ok(()) };
     let (settings, now) = (Arc::clone(&stage.core.settings), stage.now());
     change_policy(stage, id, |policy| {
-        policy.close_limits(&settings, &window, now);
+        policy.close_limits(&settings, window.floor_of(id), now);
         policy.limit_inherited(&settings, next);
     })
 }
@@ -68,7 +68,15 @@ pub(super) fn prepare_for_settings(stage: &mut Stage<'_>, new: &Settings) -> Res
     if limits(&stage.core.settings) == limits(new) {
         return Ok(());
     }
-    stage.core.policies.ids().into_iter().try_for_each(|id| close_limits(stage, id, new))
+
+    // A collection with its own floor needs its own policy to remember that floor. It must copy the default one first.
+    let mut ids = stage.core.policies.ids();
+    let stored = stage.core.stored_collections();
+    let own_floors = stage.meta.window.iter().flat_map(|window| window.own_floors()).map(|(id, _)| *id);
+    let without_policy: Vec<_> = own_floors.filter(|id| stored.contains(id) && !ids.contains(id)).collect();
+    ids.splice(0..0, without_policy);
+
+    ids.into_iter().try_for_each(|id| close_limits(stage, id, new))
 }
 
 fn set_retention(stage: &mut Stage<'_>, db: &str, col: &str, retention: Retention) -> Result<Answer> {

@@ -196,6 +196,8 @@ pub(super) fn set(stage: &mut Stage<'_>, index: Index) -> Result<()> {
 const MAX_ENTRY_BYTES_PER_COMMAND: usize = 256 << 20;
 /// The estimated memory of an entry in addition to its key and id.
 pub(super) const ENTRY_OVERHEAD: usize = 144;
+/// The same for a [`Claim`].
+const CLAIM_OVERHEAD: usize = 96;
 
 /// The keys that a command has added to unique indexes. They are checked after its last write, so documents can swap
 /// keys.
@@ -322,18 +324,20 @@ fn update_keys(
     let [before, after] = keys_to_compare(stage, index, owner, versions)?;
 
     for key in difference(&before, &after) {
-        claims.entry_bytes += ENTRY_OVERHEAD + key.len() + id.len();
+        claims.add_entry(stage, key, id);
+        stage.check_memory()?;
         stage.budget.charge(ENTRY_STEPS)?;
         stage.leave(index.id, &stored_key(key, position), id)?;
     }
 
     for key in difference(&after, &before) {
-        claims.entry_bytes += ENTRY_OVERHEAD + key.len() + id.len();
+        claims.add_entry(stage, key, id);
         claims.check_bytes(stage)?;
         stage.budget.charge(ENTRY_STEPS)?;
         stage.enter(index.id, &stored_key(key, position), id)?;
         // A backup has the duplicates that a prepared index tolerated.
         if index.definition.unique || (index.definition.prepares_unique && !stage.is_restore) {
+            stage.memory.add(CLAIM_OVERHEAD + key.len() + id.len());
             claims.all.push(Claim { index: Arc::clone(index), key: key.clone(), position, id: id.to_owned(), write });
         }
     }
@@ -434,7 +438,14 @@ fn record_document(stage: &mut Stage<'_>, index: &Index, document: &[u8], keys: 
 }
 
 impl UniqueClaims {
+    fn add_entry(&mut self, stage: &mut Stage<'_>, key: &[u8], id: &str) {
+        let bytes = ENTRY_OVERHEAD + key.len() + id.len();
+        self.entry_bytes += bytes;
+        stage.memory.add(bytes);
+    }
+
     fn check_bytes(&self, stage: &Stage<'_>) -> Result<()> {
+        stage.check_memory()?;
         if self.entry_bytes <= MAX_ENTRY_BYTES_PER_COMMAND || stage.core.feature_level < feature::FAN_OUT {
             return Ok(());
         }

@@ -88,6 +88,10 @@ fn command(stage: &mut Stage<'_>, index: u64, bytes: &Bytes) -> Result<Outcome, 
     }
     stage.meta.time_ms = stage.meta.time_ms.max(time_ms);
     stage.clock_ms = Some(time_ms);
+    let writes_documents = base_steps(&command.op) == 0 || matches!(command.op, Op::Sequence { .. });
+    if writes_documents && stage.core.feature_level >= crate::feature::ENTRY_MEMORY {
+        stage.memory.allowance = Some(head.memory);
+    }
     if bytes.len() <= MAX_SMALL_WRITE_BYTES && command.is_small_write() {
         stage.small_write_ms = stage.meta.time_ms;
     }
@@ -162,6 +166,7 @@ fn run_for(stage: &mut Stage<'_>, head: &Head, op: &Op) -> Result<(Outcome, bool
 
     // After these conflicts the node reads again and proposes a new command under the same key.
     let is_decided = match (op, &outcome.result) {
+        (_, Err(error)) if error.has_cause(Cause::NeedsMemory) => false,
         (Op::Amend { .. } | Op::SetUser { .. }, Err(error)) => !error.has_cause(Cause::RevisionMismatch),
         (Op::Modify(_), Err(error)) => !error.has_cause(Cause::Declined),
         (Op::InsertSlice { .. }, Err(_)) => false,

@@ -15,6 +15,8 @@ use crate::state::stage::Stage;
 const MAX_STEPS: u64 = steps::MAX_STEPS / 32;
 /// No further command starts after this many bytes of new documents: a short update can create a large one.
 const MAX_SAVED_BYTES: usize = 8 << 20;
+/// No further command starts after the entry has staged this much, from [`crate::feature::ENTRY_MEMORY`] on.
+const MAX_MEMORY_BYTES: u64 = 24 << 20;
 /// No further command starts after this many bytes of errors, which limits the size of the answer.
 const MAX_ERROR_BYTES: usize = 256 << 10;
 
@@ -91,6 +93,8 @@ fn one_by_one(
         let is_last = match &outcome.result {
             Ok(_) => false,
             Err(error) if error.has_cause(Cause::Declined) => break,
+            Err(error) if error.has_cause(Cause::NeedsMemory) && n == 0 => return Ok(outcome),
+            Err(error) if error.has_cause(Cause::NeedsMemory) => break,
             Err(error) => {
                 error_bytes += serde_json::to_vec(error).map_or(0, |json| json.len());
                 is_ordered || !is_operation_error(error)
@@ -98,7 +102,13 @@ fn one_by_one(
         };
         outcomes.push(outcome);
         steps = steps.saturating_add(stage.budget.used());
-        if is_last || steps > MAX_STEPS || stage.saved_bytes > MAX_SAVED_BYTES || error_bytes > MAX_ERROR_BYTES {
+        let is_large = stage.memory.allowance.is_some() && stage.entry_memory() > MAX_MEMORY_BYTES;
+        if is_last
+            || is_large
+            || steps > MAX_STEPS
+            || stage.saved_bytes > MAX_SAVED_BYTES
+            || error_bytes > MAX_ERROR_BYTES
+        {
             break;
         }
     }

@@ -59,8 +59,9 @@ pub(super) fn command(bytes: &Bytes) -> Result<(Command, Head)> {
     let bypasses_validation = record.find("bypass_validation") == Some(b"true");
     let audit = record.find("audit").map(|_| record.value("audit")).transpose()?;
     let transaction_tag = record.optional_text("txn")?.map(Into::into);
+    let memory = record.find("memory").map(|_| record.value("memory")).transpose()?.unwrap_or_default();
 
-    let head = Head { time_ms, by, models, bypasses_validation, audit, transaction_tag };
+    let head = Head { time_ms, by, models, bypasses_validation, audit, transaction_tag, memory };
     Ok((Command { request, op: op(&record)? }, head))
 }
 

@@ -37,7 +37,7 @@ fn push_head(out: &mut Vec<u8>, time_ms: Option<u64>) {
 }
 
 pub(super) fn command(command: &Command, head: &Head) -> Bytes {
-    let Head { time_ms, by, models, bypasses_validation, audit, transaction_tag } = head;
+    let Head { time_ms, by, models, bypasses_validation, audit, transaction_tag, memory } = head;
     let mut out = Vec::with_capacity(512 + documents_bytes(&command.op));
     push_head(&mut out, *time_ms);
     // The head has opened the object and put its first fields.
@@ -63,6 +63,9 @@ pub(super) fn command(command: &Command, head: &Head) -> Bytes {
         object.value("audit", audit);
     }
     object.optional_text("txn", transaction_tag.as_deref());
+    if *memory != super::Allowance::Ordinary {
+        object.value("memory", memory);
+    }
     op_fields(&command.op, &mut object);
     out.push(b'}');
     out.into()

@@ -20,6 +20,7 @@ mod definition;
 mod encode;
 mod history;
 mod level;
+mod memory;
 mod models;
 mod modify;
 mod names;
@@ -48,6 +49,7 @@ pub use deferred::{DeferredUpdate, StatementContext};
 pub use definition::Definition;
 pub use encode::stamp;
 pub use history::HistoryOp;
+pub use memory::Allowance;
 pub use models::Models;
 pub use modify::{Access, Edit, Extension, Image, Modify, Walk};
 pub use observed::{ObservedQuery, ObservedValues, ScanPosition};
@@ -76,6 +78,7 @@ pub struct Head {
     pub audit: Option<Arc<Audit>>,
     /// Identifies a transaction in its change records, from [`crate::feature::TRANSACTION_TAGS`] on.
     pub transaction_tag: Option<Arc<str>>,
+    pub memory: Allowance,
 }
 
 /// The caller as the receiving node authenticated them. That node may lag, so the credentials are checked again when

@@ -49,5 +49,18 @@ impl Fingerprint {
 
 /// A hash that is never 0. It guards against accidents, not against forgery.
 pub fn short_hash(bytes: &[u8]) -> u64 {
-    blake3::hash(bytes).as_bytes().first_chunk().map_or(0, |first| u64::from_be_bytes(*first)).max(1)
+    shorten(blake3::hash(bytes))
+}
+
+/// The [`short_hash`] of the concatenation.
+pub(super) fn short_hash_of_pieces(pieces: &[bytes::Bytes]) -> u64 {
+    let mut hasher = blake3::Hasher::new();
+    for piece in pieces {
+        hasher.update(piece);
+    }
+    shorten(hasher.finalize())
+}
+
+fn shorten(hash: blake3::Hash) -> u64 {
+    hash.as_bytes().first_chunk().map_or(0, |first| u64::from_be_bytes(*first)).max(1)
 }

@@ -52,6 +52,7 @@ mod policy;
 mod progress;
 mod redo;
 mod retention;
+mod rewrites;
 mod role;
 mod rules;
 mod settings;

@@ -75,10 +75,10 @@ pub struct Policy {
 }
 
 impl Policy {
-    /// The limit that is in force, ending at `until`.
-    pub fn limit(&self, settings: &Settings, window: &Window, until: RestorePoint) -> VersionLimit {
+    /// The limit that is in force, ending at `until`. The collection's recovery window starts at `floor`.
+    pub fn limit(&self, settings: &Settings, floor: RestorePoint, until: RestorePoint) -> VersionLimit {
         let (count, bytes) = (self.own.max_versions.unwrap_or(settings.max_versions), settings.max_version_bytes);
-        VersionLimit { count, bytes, until, window_floor: (!self.is_lowered(settings)).then_some(window.floor.rev) }
+        VersionLimit { count, bytes, until, window_floor: (!self.is_lowered(settings)).then_some(floor.rev) }
     }
 
     /// Whether the limit on versions overrides the recovery window.
@@ -134,8 +134,8 @@ impl Policy {
     }
 
     /// Makes the effect of the present limits permanent, before they change.
-    pub fn close_limits(&mut self, settings: &Settings, window: &Window, now: RestorePoint) {
-        let last = self.limit(settings, window, now);
+    pub fn close_limits(&mut self, settings: &Settings, floor: RestorePoint, now: RestorePoint) {
+        let last = self.limit(settings, floor, now);
         self.former.retain(|earlier| earlier.count < last.count || earlier.bytes < last.bytes);
         self.former.push(last);
         if self.former.len() > MAX_FORMER_LIMITS {

@@ -12,8 +12,9 @@
 
 use std::collections::BTreeSet;
 
-use bytes::{Buf, BufMut, Bytes};
+use bytes::{Buf, Bytes};
 
+use super::chain::short_hash_of_pieces;
 use super::{CLUSTER_DOC, Halt, Meta, SETTINGS_DOC, Settings, SettingsDoc, Stats, Window, short_hash, system};
 use crate::storage::keys::{self, CollectionId};
 
@@ -119,11 +120,15 @@ fn take_effect(rest: &mut Bytes) -> Option<Effect> {
     Some(Effect { kind, target, id, data: rest.split_to(data) })
 }
 
+/// The size of the pieces in which a record is built and stored.
+const PIECE_BYTES: usize = 1 << 20;
+
 /// Collects the effects of one log entry. It ignores them unless it was started.
 #[derive(Debug, Default)]
 pub struct RedoWriter {
-    /// Empty unless it was started.
-    bytes: Vec<u8>,
+    /// The pieces that are full. One growing buffer would need up to three times the size of the record.
+    full: Vec<Vec<u8>>,
+    last: Vec<u8>,
     /// The length to which a failed command returns.
     savepoint: usize,
     targets: BTreeSet<CollectionId>,
@@ -132,8 +137,8 @@ pub struct RedoWriter {
 impl RedoWriter {
     /// Starts a record, which is chained if it has a `link`.
     pub fn start(&mut self, link: Option<u64>) {
-        *self = RedoWriter { bytes: Vec::with_capacity(256), ..RedoWriter::default() };
-        self.bytes.put_u64(0);
+        *self = RedoWriter { last: Vec::with_capacity(256), ..RedoWriter::default() };
+        self.put(&0_u64.to_be_bytes());
         if let Some(link) = link {
             self.push(EffectKind::Link, CollectionId(link), "", &[]);
         }
@@ -141,7 +146,15 @@ impl RedoWriter {
     }
 
     pub fn is_started(&self) -> bool {
-        !self.bytes.is_empty()
+        self.len() > 0
+    }
+
+    pub fn len(&self) -> usize {
+        self.full.len() * PIECE_BYTES + self.last.len()
+    }
+
+    pub fn len_since_savepoint(&self) -> usize {
+        self.len() - self.savepoint
     }
 
     pub fn record(&mut self, kind: EffectKind, target: CollectionId, id: &str, data: &[u8]) {
@@ -152,24 +165,37 @@ impl RedoWriter {
     }
 
     fn push(&mut self, kind: EffectKind, target: CollectionId, id: &str, data: &[u8]) {
-        self.bytes.put_u8(kind as u8);
-        self.bytes.put_u64(target.0);
-        self.bytes.put_u16(id.len() as u16);
-        self.bytes.put_u32(data.len() as u32);
-        self.bytes.put_slice(id.as_bytes());
-        self.bytes.put_slice(data);
+        self.put(&[kind as u8]);
+        self.put(&target.0.to_be_bytes());
+        self.put(&(id.len() as u16).to_be_bytes());
+        self.put(&(data.len() as u32).to_be_bytes());
+        self.put(id.as_bytes());
+        self.put(data);
+    }
+
+    fn put(&mut self, mut bytes: &[u8]) {
+        while let Some((head, tail)) = bytes.split_at_checked(PIECE_BYTES - self.last.len()) {
+            self.last.extend_from_slice(head);
+            self.last.shrink_to_fit();
+            self.full.push(std::mem::replace(&mut self.last, Vec::with_capacity(PIECE_BYTES)));
+            bytes = tail;
+        }
+        self.last.extend_from_slice(bytes);
     }
 
     pub fn set_savepoint(&mut self) {
-        self.savepoint = self.bytes.len();
+        self.savepoint = self.len();
     }
 
     pub fn discard(&mut self) {
-        self.bytes.truncate(self.savepoint);
+        if let Some(piece) = self.full.drain(self.savepoint / PIECE_BYTES..).next() {
+            self.last = piece;
+        }
+        self.last.truncate(self.savepoint % PIECE_BYTES);
     }
 
-    /// The complete record. `meta` and `stats` are those after the revision.
-    pub fn finish(mut self, meta: &Meta, stats: impl Fn(CollectionId) -> Stats) -> Bytes {
+    /// The pieces of the complete record, and its [`Redo::hash`]. `meta` and `stats` are those after the revision.
+    pub fn finish(mut self, meta: &Meta, stats: impl Fn(CollectionId) -> Stats) -> (Vec<Bytes>, u64) {
         if let Some(window) =
             meta.window.as_ref().filter(|_| self.targets.first().copied().is_some_and(system::is_system))
         {
@@ -181,10 +207,16 @@ impl RedoWriter {
         for target in std::mem::take(&mut self.targets).into_iter().filter(|target| *target != system::SETTINGS) {
             self.push(EffectKind::Check, target, "", &checksum(stats(target)));
         }
-        if let Some(time) = self.bytes.first_chunk_mut() {
+
+        if let Some(time) = self.full.first_mut().unwrap_or(&mut self.last).first_chunk_mut() {
             *time = meta.time_ms.to_be_bytes();
         }
-        self.bytes.into_boxed_slice().into()
+        let pieces = self.full.into_iter().chain([self.last]).filter(|piece| !piece.is_empty());
+        let pieces: Vec<Bytes> = pieces.map(|piece| piece.into_boxed_slice().into()).collect();
+
+        let is_chained = pieces.first().is_some_and(|first| Redo { rev: 0, bytes: first.clone() }.is_chained());
+        let hash = if is_chained { short_hash_of_pieces(&pieces) } else { 0 };
+        (pieces, hash)
     }
 }
 

@@ -24,6 +24,8 @@ pub struct RetentionRule {
     /// Tombstones up to this time have expired.
     deleted_ms: Option<u64>,
     window_floor: Option<u64>,
+    /// See [`super::Window::own_floors`].
+    own_floor: Option<RestorePoint>,
     now_ms: u64,
     /// For the catalog, see [`super::Window::catalog_floor`].
     catalog_floor: Option<RestorePoint>,
@@ -41,7 +43,9 @@ impl RetentionRule {
             return RetentionRule { purged: window.floor, catalog_floor: window.catalog_floor(), ..rule };
         }
         let policy = policies.of(collection);
-        rule.limits = policy.former.iter().copied().chain([policy.limit(settings, window, FOREVER)]).collect();
+        let floor = window.floor_of(collection);
+        rule.limits = policy.former.iter().copied().chain([policy.limit(settings, floor, FOREVER)]).collect();
+        rule.own_floor = Some(floor).filter(|floor| *floor != window.floor);
         rule.inherited = policy.inherited.map(|limits| (window.opened.rev, limits));
         let aged_ms = Some(policy.aged_at(meta.time_ms)).filter(|ms| *ms > 0);
         RetentionRule { purged: policy.purged, aged_ms, deleted_ms: Some(window.deleted_ms), ..rule }
@@ -96,6 +100,8 @@ impl RetentionRule {
     pub fn obstacle(&self, when: When, time_ms: u64) -> Option<&'static str> {
         if self.purged.is_after(when) {
             Some("its history was purged after that point")
+        } else if self.own_floor.is_some_and(|floor| floor.is_after(when)) {
+            Some("rewrites of its large documents have filled recoveryWindowBytes since that point")
         } else if self.limits.iter().any(|limit| limit.count == 0 && limit.until.is_after(when)) {
             Some("it retained no previous versions (maxVersions is or was 0)")
         } else if Some(time_ms) < self.aged_ms {

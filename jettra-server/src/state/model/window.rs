@@ -7,13 +7,18 @@ use super::bulk_writes::{BulkWrites, ReplacedVersion};
 use super::clock_errors::Neighbours;
 use super::delta::{push_number, take_number};
 use super::point::RestorePoint;
+use super::rewrites::{MIN_DOCUMENT_BYTES, Rewrites};
 use super::settings::Settings;
+use crate::storage::keys::CollectionId;
 
 /// The window advances in this many steps per length.
 const SEGMENTS: u64 = 16;
 const MAX_SEGMENTS: usize = 64;
 /// Watchers have this long to read the changes before a purge, so that only those that lag lose their position.
 const PURGE_GRACE_MS: u64 = 5_000;
+
+/// Announces [`Rewrites`] in place of [`Extension::first_floor`].
+const REWRITES_MARKER: u64 = u64::MAX;
 
 /// Consecutive revisions that leave the window together.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -43,6 +48,7 @@ pub struct Window {
     /// Oldest first.
     segments: Arc<VecDeque<Segment>>,
     extension: Option<Extension>,
+    rewrites: Arc<Rewrites>,
 }
 
 /// The part of the window that exists from [`crate::feature::EXTENDED_WINDOW`] on.
@@ -82,11 +88,29 @@ impl Window {
 
     /// The logical size of the versions and changes in the window.
     pub fn bytes(&self) -> u64 {
-        self.segments.iter().map(|segment| segment.bytes).sum()
+        self.segments.iter().map(|segment| segment.bytes).sum::<u64>() + self.rewrites.bytes()
+    }
+
+    /// The oldest restorable point of a collection.
+    pub fn floor_of(&self, collection: CollectionId) -> RestorePoint {
+        let own = self.own_floors().iter().find(|(other, _)| *other == collection);
+        own.map_or(self.floor, |(_, floor)| *floor)
+    }
+
+    /// The collections whose large documents have shortened their own window, with its start.
+    pub fn own_floors(&self) -> &[(CollectionId, RestorePoint)] {
+        self.rewrites.floors()
     }
 
     /// Adds the entry at `now`, which turned `bytes` into history, and advances the floor.
-    pub fn add(&mut self, now: RestorePoint, bytes: u64, replaced: &[ReplacedVersion], settings: &Settings) {
+    pub fn add(
+        &mut self,
+        now: RestorePoint,
+        bytes: u64,
+        replaced: &[ReplacedVersion],
+        settings: &Settings,
+        level: u64,
+    ) {
         let (length_ms, max_bytes) = (settings.window_ms(), settings.window_bytes());
 
         // A large drop or delete must not push itself out of the window.
@@ -95,6 +119,22 @@ impl Window {
         if let Some(Extension { bulk_writes, .. }) = &mut self.extension {
             bulk_writes.expire(self.floor, now);
             bytes = bulk_writes.count(now, replaced, bytes, max_command_bytes);
+        }
+
+        if let [version] = replaced
+            && level >= crate::feature::BUSY_DOCUMENTS
+            && version.bytes >= MIN_DOCUMENT_BYTES
+            && bytes > 1
+            && Arc::make_mut(&mut self.rewrites).add(
+                version.collection,
+                now,
+                bytes - 1,
+                length_ms / SEGMENTS,
+                max_bytes / SEGMENTS,
+            )
+        {
+            // The window advances only for segments that are not empty.
+            bytes = 1;
         }
 
         let is_full = self.segments.len() >= MAX_SEGMENTS;
@@ -118,24 +158,36 @@ impl Window {
 
     /// Gives up the segments that end by `until_ms`, and the oldest ones beyond `max_bytes`.
     pub fn shrink(&mut self, until_ms: Option<u64>, max_bytes: u64) {
-        while let Some(first) = self.segments.front()
-            && (Some(first.end.time_ms) <= until_ms || self.bytes() > max_bytes)
-        {
+        while let Some(&first) = self.segments.front() {
+            let is_old = Some(first.end.time_ms) <= until_ms;
+            if !is_old && self.bytes() <= max_bytes {
+                return;
+            }
+            if !is_old && self.rewrites.bytes() > self.bytes() / 2 && Arc::make_mut(&mut self.rewrites).shed() {
+                continue;
+            }
+
             self.floor = first.end;
             Arc::make_mut(&mut self.segments).pop_front();
+            if self.rewrites.is_behind(self.floor) {
+                Arc::make_mut(&mut self.rewrites).expire(self.floor);
+            }
         }
     }
 
     /// Gives up everything before `now`.
     pub fn clear(&mut self, now: RestorePoint) {
         self.segments = Arc::default();
+        self.rewrites = Arc::default();
         self.floor = now;
     }
 
     /// The oldest revision whose changes are retained, if `maxChangeRevisions` alone asks for `limit`.
     pub fn changes_floor(&mut self, limit: u64, settings: &Settings) -> u64 {
         self.changes_limit = self.changes_limit.max(limit);
-        let protected = if settings.lowers_changes() { u64::MAX } else { self.floor.rev + 1 };
+        // All collections share one change log, so the change records of a busy document take the others with them.
+        let floor = self.own_floors().iter().fold(self.floor.rev, |floor, (_, own)| floor.max(own.rev));
+        let protected = if settings.lowers_changes() { u64::MAX } else { floor + 1 };
         self.changes_limit.min(protected)
     }
 
@@ -184,6 +236,12 @@ impl Window {
             .for_each(|number| push_number(out, number));
 
         if let Some(Extension { first_floor, bulk_writes }) = &self.extension {
+            if !self.rewrites.is_empty() {
+                [REWRITES_MARKER]
+                    .into_iter()
+                    .chain(self.rewrites.numbers())
+                    .for_each(|number| push_number(out, number));
+            }
             push_number(out, *first_floor);
             bulk_writes.encode(out);
         }
@@ -202,10 +260,26 @@ impl Window {
         let segments = Arc::new(segments.collect::<Option<_>>()?);
 
         let mut extension = None;
+        let mut rewrites = Arc::default();
         if !bytes.is_empty() {
-            let first_floor = take_number(&mut bytes)?;
+            let mut first_floor = take_number(&mut bytes)?;
+            if first_floor == REWRITES_MARKER {
+                rewrites = Arc::new(Rewrites::decode(|| take_number(&mut bytes))?);
+                first_floor = take_number(&mut bytes)?;
+            }
             extension = Some(Extension { first_floor, bulk_writes: BulkWrites::decode(bytes)? });
         }
-        Some(Window { floor, purged, in_grace, redacted, opened, deleted_ms, changes_limit, segments, extension })
+        Some(Window {
+            floor,
+            purged,
+            in_grace,
+            redacted,
+            opened,
+            deleted_ms,
+            changes_limit,
+            segments,
+            extension,
+            rewrites,
+        })
     }
 }

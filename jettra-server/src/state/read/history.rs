@@ -7,6 +7,13 @@ use crate::state::model::Permission;
 use crate::state::view::View;
 use crate::storage::keys::CollectionId;
 
+/// A recovery window that `recoveryWindowBytes` keeps shorter than `recoveryWindowMs`.
+pub struct ShortenedWindow {
+    /// The database and the collection with the shortest window; `None` if all are affected.
+    pub collection: Option<(String, String)>,
+    pub start_ms: u64,
+}
+
 impl State {
     /// The extent and the limits of the recovery window; `None` below [`crate::feature::HISTORY`].
     pub fn recovery_window(&self) -> Option<RecoveryWindow> {
@@ -18,6 +25,25 @@ impl State {
             bytes: window.bytes(),
             max_bytes: view.core.settings.window_bytes(),
         })
+    }
+
+    /// The part of the recovery window that its size limit has shortened, if any.
+    pub(crate) fn shortened_window(&self) -> Option<ShortenedWindow> {
+        let view = self.view();
+        let window = view.meta.window.as_ref()?;
+        if self.is_window_limited_by_size() {
+            return Some(ShortenedWindow { collection: None, start_ms: window.floor.time_ms });
+        }
+
+        let collections = view.core.catalog.databases().filter(|_| !window.own_floors().is_empty());
+        let collections = collections.flat_map(|(db, database)| database.collections.iter().map(move |one| (db, one)));
+        let shortened = collections.map(|(db, (col, id))| (window.floor_of(*id), db, col));
+        let (floor, db, col) =
+            shortened.filter(|(floor, ..)| *floor != window.floor).max_by_key(|(floor, ..)| floor.rev)?;
+
+        let is_short = floor.time_ms + view.core.settings.window_ms() > view.meta.time_ms;
+        is_short
+            .then(|| ShortenedWindow { collection: Some((db.to_string(), col.to_string())), start_ms: floor.time_ms })
     }
 
     /// Whether the recovery window is shorter than its setting, and full enough for its size to be the cause.

@@ -2,11 +2,7 @@
 
 use super::Stage;
 use crate::feature;
-use crate::state::model::Redo;
 use crate::storage::keys;
-
-/// A longer record is stored in several parts.
-const PART_BYTES: usize = 1 << 20;
 
 impl Stage<'_> {
     /// Records the effects of the entry that has just begun, if continuous backup is on.
@@ -22,10 +18,10 @@ impl Stage<'_> {
         if !self.redo.is_started() {
             return;
         }
-        let record = std::mem::take(&mut self.redo).finish(&self.meta, |target| self.stats(target));
-        for (part, n) in record.chunks(PART_BYTES).zip(0..) {
-            self.run.create(keys::backlog(self.rev, n), record.slice_ref(part));
+        let (pieces, hash) = std::mem::take(&mut self.redo).finish(&self.meta, |target| self.stats(target));
+        for (piece, n) in pieces.into_iter().zip(0..) {
+            self.run.create(keys::backlog(self.rev, n), piece);
         }
-        self.meta.chain.hash = Redo { rev: self.rev, bytes: record }.hash();
+        self.meta.chain.hash = hash;
     }
 }

@@ -53,7 +53,7 @@ impl Stage<'_> {
         let now = self.now();
         match &mut self.meta.window {
             Some(window) => {
-                window.add(now, bytes, &self.replaced, &self.core.settings);
+                window.add(now, bytes, &self.replaced, &self.core.settings, self.core.feature_level);
                 let floor = window.changes_floor(0, &self.core.settings);
                 self.meta.changes_floor = self.meta.changes_floor.max(floor);
             }

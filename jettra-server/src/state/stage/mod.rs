@@ -10,6 +10,7 @@ mod expiry;
 mod gaps;
 mod history;
 mod index;
+mod memory;
 mod queue;
 mod scan_cache;
 mod write;
@@ -37,6 +38,7 @@ pub use digest_cache::DigestCache;
 pub use expiry::{ExpirySchedule, expiry_key};
 pub use gaps::Gaps;
 pub use index::NewEntry;
+pub use memory::{EntryMemory, WRITE_BYTES};
 pub use queue::Queue;
 pub use scan_cache::ScanCache;
 
@@ -85,6 +87,9 @@ pub struct Stage<'a> {
     pub transaction_tag: Option<Arc<str>>,
     /// The steps that this entry has taken.
     pub budget: StepBudget,
+    pub memory: EntryMemory,
+    /// The size of the largest document that the run has written to each collection, if that is large.
+    pub large_documents: BTreeMap<CollectionId, usize>,
     /// The oversized update descriptions of this entry.
     pub legacy_descriptions: LegacyDescriptions,
     /// The bytes of the documents that this entry has saved, including discarded ones.
@@ -180,6 +185,8 @@ impl<'a> Stage<'a> {
             transaction_tag: None,
             budget: StepBudget::new(u64::MAX),
             legacy_descriptions: LegacyDescriptions::default(),
+            memory: EntryMemory::default(),
+            large_documents: BTreeMap::new(),
             saved_bytes: 0,
             recorded_bytes: 0,
             window_bytes: 0,
@@ -219,6 +226,7 @@ impl<'a> Stage<'a> {
         self.meta.position = SmallVec::from_slice(position);
         self.rev = self.meta.base + index;
         self.clock_ms = None;
+        self.memory = EntryMemory::default();
         let floor = (self.rev + 1).saturating_sub(self.core.settings.max_change_revisions);
         let by_bytes = self.meta.changes.floor(self.change_bytes());
         let floor = match &mut self.meta.window {
@@ -235,6 +243,7 @@ impl<'a> Stage<'a> {
     pub fn next_command(&mut self) {
         self.add_to_run();
         self.numbers_before = Some(self.numbers);
+        self.memory.next_command();
         self.set_savepoint();
     }
 
@@ -270,6 +279,7 @@ impl<'a> Stage<'a> {
     /// Forgets what the current command has staged so far.
     pub fn discard(&mut self) {
         self.redo.discard();
+        self.memory.discard();
         self.digests.forget(self.rev);
         self.entry = Batch::default();
         self.saves = None;
@@ -314,9 +324,9 @@ impl<'a> Stage<'a> {
         }
     }
 
-    /// The size of the run's batch so far.
+    /// The memory of the run's batch so far.
     pub fn run_bytes(&self) -> usize {
-        self.run.size()
+        self.run.memory_bytes()
     }
 
     /// The run as one batch, and the view after it.

@@ -5,6 +5,7 @@ use bytes::Bytes;
 use super::Stage;
 use crate::document::names::SYSTEM_DATABASE;
 use crate::feature;
+use crate::state::large_documents::LARGE_DOCUMENT_BYTES;
 use crate::state::model::{Change, Content, EffectKind, Envelope, Halt, Kept, Note, Saves, system};
 use crate::storage::Order;
 use crate::storage::keys::{self, CollectionId};
@@ -39,6 +40,10 @@ impl Stage<'_> {
         }
         stats = stats.plus(self.digests.of_new(collection, id, self.rev, &body));
         self.saved_bytes += body.len();
+        if body.len() > LARGE_DOCUMENT_BYTES {
+            let largest = self.large_documents.entry(collection).or_default();
+            *largest = body.len().max(*largest);
+        }
         self.redo.record(EffectKind::Save, collection, id, &body);
         self.scrub_in(collection, id, &body);
         self.set_stats(collection, stats);

@@ -85,6 +85,10 @@ impl Replica {
     /// Applies the commands as one run of entries.
     fn apply_all(&mut self, commands: &[Command]) -> Vec<Outcome> {
         let encoded: Vec<Bytes> = commands.iter().map(|command| command.encode(self.now_ms)).collect();
+        self.apply_encoded(&encoded)
+    }
+
+    fn apply_encoded(&mut self, encoded: &[Bytes]) -> Vec<Outcome> {
         let entries: Vec<LogEntry<'_>> = encoded
             .iter()
             .map(|bytes| {

@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::document::IndexDefinition;
+use crate::state::command::{Allowance, Head};
 
 /// A state at the newest feature level.
 fn opened(store: &Arc<Store>) -> Replica {
@@ -99,7 +100,11 @@ fn short_commands_about_large_documents_are_bounded() {
     replica.save("db", "c", "x", &format!(r#"{{"text":"{}"}}"#, "x".repeat(1 << 19)));
     let patches = |count: usize| Op::Batch((0..count).map(|_| write("db", "c", update("x", r#"{"n":1}"#))).collect());
     replica.run(patches(10)).unwrap();
-    assert!(refused(&mut replica, patches(300)).message().contains("MiB together"));
+
+    let memory = Allowance::Reserved { bytes: 1 << 30, is_final: true };
+    let head = Head { time_ms: Some(replica.now_ms), memory, ..Head::default() };
+    let outcome = replica.apply_encoded(&[Command::new(patches(300)).encode_with(&head)]).remove(0);
+    assert!(outcome.result.unwrap_err().message().contains("MiB together"));
 }
 
 #[test]

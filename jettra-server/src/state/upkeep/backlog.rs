@@ -71,17 +71,33 @@ impl State {
 
     /// The first records in `(after, through]`: consecutive ones of about `max_bytes`. Blocks.
     pub(crate) fn read_backlog(&self, after: u64, through: u64, max_bytes: usize) -> Result<Vec<Redo>, Halt> {
-        let (mut records, mut bytes) = (Vec::<(u64, Vec<u8>)>::new(), 0);
+        // A buffer that grows is copied, so the lengths come first.
+        let mut lengths = Vec::<(u64, usize)>::new();
+        let mut bytes = 0;
         for part in parts(self.store(), after, through) {
             let (rev, key, value) = part?;
-            match records.last_mut() {
-                Some((last, record)) if *last == rev => record.extend_from_slice(&value),
+            match lengths.last_mut() {
+                Some((last, length)) if *last == rev => *length += value.len(),
                 Some((last, _)) if *last + 1 != rev || bytes >= max_bytes => break,
-                _ => records.push((rev, value.to_vec())),
+                _ => lengths.push((rev, value.len())),
             }
             bytes += key.len() + value.len();
         }
-        Ok(records.into_iter().map(|(rev, bytes)| Redo { rev, bytes: bytes.into() }).collect())
+
+        let mut parts = parts(self.store(), after, through);
+        let mut records = Vec::with_capacity(lengths.len());
+        for (rev, length) in lengths {
+            let mut record = Vec::with_capacity(length);
+            while record.len() < length {
+                match parts.next().transpose()? {
+                    Some((of, _, value)) if of == rev => record.extend_from_slice(&value),
+                    // It was released meanwhile.
+                    _ => return Ok(records),
+                }
+            }
+            records.push(Redo { rev, bytes: record.into() });
+        }
+        Ok(records)
     }
 }
 

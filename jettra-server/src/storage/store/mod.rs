@@ -32,10 +32,8 @@ use super::{
 };
 use crate::sys::supervise::DropGuard;
 
-/// What a key in memory takes beside its bytes, about: its place in the map, whose leaves are two thirds full where keys come in no
-/// order.
-const ENTRY_BYTES: usize = 144;
-
+/// Ordinary batches exceed the halves of a smaller buffer, and should not wait for that.
+const MIN_OVERFULL_BYTES: usize = 16 << 20;
 /// Deleted bytes that justify a checkpoint and a search for garbage, while the disk has space and while it is low.
 const WORTH_RELEASING: u64 = 32 << 20;
 const WORTH_RELEASING_IF_LOW: u64 = 256 << 10;
@@ -88,11 +86,6 @@ struct Buffer {
     /// How often writes have left it for the engine.
     points: u64,
     applied_bytes: u64,
-}
-
-/// What a buffered map takes of memory, about.
-fn taken(batch: &Batch) -> usize {
-    batch.size() + batch.len() * ENTRY_BYTES
 }
 
 impl Store {
@@ -181,13 +174,25 @@ impl Store {
 
         // While no file can be opened the buffer takes more. It stays bounded: the log takes no more than its present file
         // holds then.
-        if taken(&self.buffer.read().fresh) >= self.most && self.can_write() {
+        if self.buffer.read().fresh.memory_bytes() >= self.most && self.can_write() {
             self.empty_full_buffer()?;
         }
         let mut buffer = self.buffer.write();
         buffer.applied_bytes += batch.size() as u64;
         buffer.fresh.append(batch);
         Ok(())
+    }
+
+    /// Blocks while a large batch overfills the buffer, so that the next one is not built beside it.
+    pub fn make_room(&self) -> Result<()> {
+        if self.is_overfull() && self.can_write() { self.empty_full_buffer() } else { Ok(()) }
+    }
+
+    /// Whether the buffer has far more than its size.
+    pub fn is_overfull(&self) -> bool {
+        let buffer = self.buffer.read();
+        let frozen = buffer.frozen.as_ref().map_or(0, |frozen| frozen.memory_bytes());
+        buffer.fresh.memory_bytes() + frozen > 2 * self.most.max(MIN_OVERFULL_BYTES)
     }
 
     fn empty_full_buffer(&self) -> Result<()> {
@@ -204,20 +209,21 @@ impl Store {
 
     /// Whether the buffer will be full soon: it is time for a durable point.
     pub fn is_filling(&self) -> bool {
-        taken(&self.buffer.read().fresh) >= self.most / 4 * 3
+        self.buffer.read().fresh.memory_bytes() >= self.most / 4 * 3
     }
 
     /// Whether writes pile up behind those that the engine is given: who brings many, and can wait, leaves the room to others.
     pub fn is_crowded(&self) -> bool {
         let buffer = self.buffer.read();
-        buffer.frozen.is_some() && taken(&buffer.fresh) >= self.most / 16
+        buffer.frozen.is_some() && buffer.fresh.memory_bytes() >= self.most / 16
     }
 
     /// Whether a call now would wait for something long, so that it belongs on a thread that may block.
     pub fn is_busy(&self) -> bool {
         self.engine.is_busy()
             || !self.backlog().delay_per_mib.is_zero()
-            || taken(&self.buffer.read().fresh) >= self.most
+            || self.buffer.read().fresh.memory_bytes() >= self.most
+            || self.is_overfull()
     }
 
     /// Bytes that have to be free on the disk to write the buffer and to compact it with the earlier writes.

@@ -22,6 +22,11 @@ pub trait Host: Send + Sync {
     /// The bytes of memory that the node uses, if that is known.
     fn resident_bytes(&self) -> Option<u64>;
 
+    /// The part of [`Host::resident_bytes`] that the system cannot drop and read again, if that is known.
+    fn anonymous_bytes(&self) -> Option<u64> {
+        None
+    }
+
     /// The number of files that the node may have open.
     fn file_limit(&self) -> usize;
 
@@ -52,6 +57,10 @@ impl Host for SystemHost {
 
     fn resident_bytes(&self) -> Option<u64> {
         host_metrics::resident_bytes()
+    }
+
+    fn anonymous_bytes(&self) -> Option<u64> {
+        host_metrics::anonymous_bytes()
     }
 
     fn file_limit(&self) -> usize {

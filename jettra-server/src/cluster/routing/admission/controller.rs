@@ -8,14 +8,12 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use super::demand::{self, Demand};
+use super::demand::Demand;
 use super::queue::{Charge, Position, Queue, Waiter};
 use super::usage::Usage;
 use crate::cluster::local::node::LocalNode;
-use crate::cluster::routing::call::Call;
 use crate::cluster::routing::forward::{Attempt, wait_as_leader};
-use crate::document::DatabaseName;
-use crate::error::{Error, Result};
+use crate::error::{Cause, Error, Result};
 use crate::raft::Consensus;
 use crate::sys::task;
 
@@ -88,20 +86,6 @@ impl Admission {
         metrics::gauge!("jettra_admission_waiting").increment(1.0);
         let waiting = Waiting { position, since: now, deadline, admitted };
         Ok(Ticket { admission: self.clone(), demand, charge: None, waiting: Some(Box::new(waiting)) })
-    }
-
-    /// Rejects a bulk write before it is parsed, which under overload would take the CPU from those that can succeed.
-    ///
-    /// # Errors
-    /// `timeout` if the queue of its tenant is too long for its deadline.
-    pub fn check_overload(&self, call: &Call, db: &DatabaseName) -> Result<()> {
-        let tenant = demand::tenant(&call.principal, db);
-        let mut shared = self.shared.lock();
-        if !shared.queue.is_overloaded(tenant, call.left()) {
-            return Ok(());
-        }
-        shared.usage.add_timeout(tenant);
-        Err(missed_deadline())
     }
 
     /// Admits a command that must not wait. It counts against later ones.
@@ -243,9 +227,11 @@ impl Drop for Ticket {
     }
 }
 
-fn missed_deadline() -> Error {
+/// The error for a write that has waited for its turn until it could no longer finish in time.
+pub fn missed_deadline() -> Error {
     count_rejection("deadline");
     Error::timeout("earlier writes occupy the leader until this write's deadline: try again")
+        .because(Cause::NotStarted, true)
 }
 
 fn count_rejection(reason: &'static str) {

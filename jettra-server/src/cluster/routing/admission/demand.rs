@@ -42,7 +42,7 @@ impl Demand {
     }
 }
 
-pub(super) fn tenant(user: &str, db: &DatabaseName) -> u64 {
+fn tenant(user: &str, db: &DatabaseName) -> u64 {
     hash(0, &[user.as_bytes(), db.as_str().as_bytes()])
 }
 

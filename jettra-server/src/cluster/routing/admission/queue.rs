@@ -27,7 +27,6 @@ const LONE_COMMANDS: usize = 3;
 const MAX_PASSED_BACKLOG: Duration = Duration::from_millis(15);
 /// The log counts as shared for this long after commands of different clients have followed each other.
 const SHARED_FOR: Duration = Duration::from_secs(2);
-const AVERAGED_INTERVALS: u32 = 32;
 const MAX_SMALL_COST: Duration = Duration::from_micros(250);
 const MAX_MEDIUM_COST: Duration = Duration::from_millis(2);
 /// One flow may use this fraction of the window for passing commands.
@@ -105,23 +104,11 @@ struct Flow<T> {
     waiters: BTreeMap<Turn, Waiter<T>>,
     /// For the waiting shapes, the round of the latest command.
     last_rounds: BTreeMap<u64, u64>,
-    /// The time of its last admission, and the moving average of the time between two.
-    admitted_at: Instant,
-    interval: Duration,
-    /// Whether one of its commands has reached the front too late.
-    is_overloaded: bool,
 }
 
 impl<T> Flow<T> {
-    fn new(finish: Duration, now: Instant) -> Self {
-        Flow {
-            finish,
-            waiters: BTreeMap::new(),
-            last_rounds: BTreeMap::new(),
-            admitted_at: now,
-            interval: Duration::ZERO,
-            is_overloaded: false,
-        }
+    fn new(finish: Duration) -> Self {
+        Flow { finish, waiters: BTreeMap::new(), last_rounds: BTreeMap::new() }
     }
 
     fn insert(&mut self, waiter: Waiter<T>, arrival: u64) -> Turn {
@@ -145,11 +132,6 @@ impl<T> Flow<T> {
             };
         }
         Some(waiter)
-    }
-
-    fn note_admission(&mut self, now: Instant) {
-        self.interval = (self.interval * (AVERAGED_INTERVALS - 1) + (now - self.admitted_at)) / AVERAGED_INTERVALS;
-        self.admitted_at = now;
     }
 }
 
@@ -214,14 +196,6 @@ impl<T> Queue<T> {
         self.charge(self.costs.estimate(profile))
     }
 
-    /// Whether the tenant's expensive commands miss their deadlines, and one with `time_left` probably would too.
-    pub fn is_overloaded(&self, tenant: u64, time_left: Duration) -> bool {
-        let mut flows =
-            self.flows.range(FlowId { tenant, class: Class::Medium }..=FlowId { tenant, class: Class::Large });
-        // The margin covers the work before and after the wait.
-        flows.any(|(_, flow)| flow.is_overloaded && flow.interval * flow.waiters.len() as u32 > time_left * 2 / 3)
-    }
-
     /// Queues a command that was not admitted. Returns `None` if the waiting ones use all of their memory.
     pub fn push(&mut self, waiter: Waiter<T>) -> Option<Position> {
         let cost = self.costs.estimate(&waiter.profile);
@@ -235,7 +209,7 @@ impl<T> Queue<T> {
 
         let id = FlowId::new(&waiter.profile, cost);
         let finish = self.virtual_time + cost;
-        let flow = self.flows.entry(id).or_insert_with(|| Flow::new(finish, waiter.since));
+        let flow = self.flows.entry(id).or_insert_with(|| Flow::new(finish));
         Some(Position { flow: id, turn: flow.insert(waiter, self.next_number) })
     }
 
@@ -272,7 +246,6 @@ impl<T> Queue<T> {
         // The commands that were applied meanwhile have improved the estimate.
         let cost = self.costs.estimate(&waiter.profile);
         if !self.flows.is_empty() && self.is_too_late(&waiter, cost, now) {
-            self.flows.entry(id).and_modify(|flow| flow.is_overloaded = true);
             return Some((waiter.handle, None));
         }
 
@@ -283,7 +256,6 @@ impl<T> Queue<T> {
             && let Some(next) = flow.waiters.values().next()
         {
             flow.finish = self.virtual_time + self.costs.estimate(&next.profile);
-            flow.note_admission(now);
         }
         Some((waiter.handle, Some(self.charge(cost))))
     }

@@ -102,11 +102,6 @@ impl Usage {
         &mut self.accounts.entry(tenant).or_insert_with(open).current
     }
 
-    /// Counts a write that was rejected before it had a command.
-    pub fn add_timeout(&mut self, tenant: u64) {
-        self.accounts.entry(tenant).and_modify(|account| account.current.timeouts += 1);
-    }
-
     pub fn report(&mut self, now: Instant) -> Vec<WriteUsage> {
         self.advance(now);
         self.accounts.values().map(|account| account.report(now - self.previous_since)).collect()

@@ -425,7 +425,7 @@ impl Loader {
     fn write(&mut self, batch: &[Lined]) -> Result<JoinHandle<Result<Committed>>> {
         let op = self.op_of(batch)?;
         self.expected_replaced = self.count_existing(&op, batch)?;
-        Ok(self.writer.spawn(&self.call, op))
+        Ok(self.writer.spawn(&Call { may_split: true, ..self.call.clone() }, op))
     }
 
     /// `is_again`: the same batch has it before.

@@ -6,7 +6,7 @@ use bytes::Bytes;
 
 use super::conflict::ChangedDocument;
 use crate::document::{IdentifiedDocument, ValueModel};
-use crate::error::Error;
+use crate::error::{Cause, Error};
 use crate::state::apply::charge_read;
 use crate::state::apply::documents::{self, MAX_TOUCHED_BYTES};
 use crate::state::command::{Action, DeferredUpdate, Write};
@@ -24,6 +24,9 @@ pub(super) fn write(stage: &mut Stage<'_>, since: u64, writes: &[Write]) -> Resu
     let mut merged = Merged::new();
     let result = evaluate(stage, since, writes, &mut merged).and_then(|writes| documents::writes(stage, &writes));
     let Err(AnswerOrHalt::Answer(error)) = result else { return result.map(drop) };
+    if error.has_cause(Cause::NeedsMemory) {
+        return Err(error.into());
+    }
 
     // The statement succeeded on another version. A retry sees this one, and reports the error where it belongs.
     let cause = match error.operation() {
@@ -66,6 +69,7 @@ fn evaluate<'a>(
         if bytes > MAX_TOUCHED_BYTES {
             return Err(Error::too_large("the updated documents exceed the size limit of one write").into());
         }
+        stage.check_memory_for(bytes)?;
 
         versions.insert(key, (rev, json.clone()));
         let action = Action::updating(IdentifiedDocument { id: id.clone(), json }, false, model);

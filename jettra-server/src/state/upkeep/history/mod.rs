@@ -56,11 +56,12 @@ fn need(view: &View, window: &Window, collection: CollectionId, account: &Accoun
     let Some(census) = account.census.filter(|census| census.policy == rule_revision(view, collection)) else {
         return Need::Prompt;
     };
-    let expired = census.by_window.expired(window.floor.rev) + census.by_time.expired(view.meta.time_ms);
+    let floor = window.floor_of(collection);
+    let expired = census.by_window.expired(floor.rev) + census.by_time.expired(view.meta.time_ms);
     if expired == 0 && account.added_bytes == 0 && !census.is_partial {
         return Need::None;
     }
-    let may_expire = window.floor.rev > census.window_floor
+    let may_expire = floor.rev > census.window_floor
         || policy.own.max_age_ms.is_some()
         || view.retention(collection).is_lowered_after(When::Rev(view.rev()));
     let has_grown = account.added_bytes >= MIN_GROWTH_BYTES.max(census.bytes / 2);

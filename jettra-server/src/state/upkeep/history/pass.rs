@@ -99,7 +99,7 @@ impl Pass {
     pub fn new(state: &State, view: &View, collection: CollectionId, only_counts: bool) -> Pass {
         let census = Census {
             policy: rule_revision(view, collection),
-            window_floor: view.meta.window.as_ref().map_or(0, |window| window.floor.rev),
+            window_floor: view.meta.window.as_ref().map_or(0, |window| window.floor_of(collection).rev),
             has_tombstones: only_counts,
             ..Census::default()
         };

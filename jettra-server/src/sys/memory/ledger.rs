@@ -1,0 +1,225 @@
+//! Decides which charges fit. It reads no clock and wakes no task.
+//!
+//! Each class has a queue for small, medium and large charges, so a request for little never stands behind one for much.
+//! Small charges have a reserve of their own, and large ones leave some memory to the medium ones. Charges that *pass* a
+//! waiting large one may take a quarter of the memory, so that it does not starve.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::Limits;
+use super::class::Class;
+
+/// The reserve of each class that has small charges.
+const SMALL_RESERVE_BYTES: usize = 6 << 20;
+const MAX_MEDIUM_BYTES: usize = 1 << 20;
+/// Large charges leave this fraction of the memory, and of the limit of their class.
+const HEADROOM_DIVISOR: usize = 16;
+const PASSING_DIVISOR: usize = 4;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Size {
+    Small,
+    Medium,
+    Large,
+}
+
+/// A charge as the ledger has recorded it.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Grant {
+    pub class: Class,
+    size: Size,
+    /// The bytes that count against the limit of the class.
+    counted: usize,
+    /// The bytes that count against the shared memory, or against the reserve.
+    pub cost: usize,
+    is_reserved: bool,
+    is_passing: bool,
+}
+
+#[derive(Default, Clone, Copy)]
+struct Account {
+    counted: usize,
+    cost: usize,
+    reserved: usize,
+    large: usize,
+}
+
+struct Waiter<T> {
+    number: u64,
+    grant: Grant,
+    handle: T,
+}
+
+/// Identifies a waiting charge.
+#[derive(Clone, Copy)]
+pub(super) struct Position {
+    queue: (Class, Size),
+    number: u64,
+}
+
+/// Returns whether the process can grow by so many bytes.
+pub(super) type CanGrow<'a> = &'a dyn Fn(usize) -> bool;
+
+pub(super) struct Ledger<T> {
+    limits: Limits,
+    accounts: [Account; Class::ALL.len()],
+    /// The cost of all charges outside the reserves.
+    held: usize,
+    passing: usize,
+    /// None of them is empty.
+    queues: BTreeMap<(Class, Size), VecDeque<Waiter<T>>>,
+    next_number: u64,
+}
+
+impl<T> Ledger<T> {
+    pub fn new(limits: Limits) -> Self {
+        Ledger { limits, accounts: Default::default(), held: 0, passing: 0, queues: BTreeMap::new(), next_number: 0 }
+    }
+
+    pub fn held(&self) -> usize {
+        self.held
+    }
+
+    pub fn held_by(&self, class: Class) -> usize {
+        let account = self.accounts[class as usize];
+        account.cost + account.reserved
+    }
+
+    pub fn has_waiters(&self) -> bool {
+        !self.queues.is_empty()
+    }
+
+    /// Whether a waiting charge could use the memory of this grant.
+    pub fn is_awaited(&self, grant: Grant) -> bool {
+        if grant.is_reserved { self.queues.contains_key(&(grant.class, Size::Small)) } else { self.has_waiters() }
+    }
+
+    /// Records a new charge, unless it has to wait.
+    pub fn try_grant(&mut self, class: Class, bytes: usize, can_grow: CanGrow<'_>) -> Option<Grant> {
+        let wanted = self.price(class, bytes);
+        if self.queues.contains_key(&(class, wanted.size)) {
+            return None;
+        }
+
+        let passes = self.queues.keys().any(|(_, size)| *size == Size::Large);
+        self.fit(wanted, passes, can_grow).inspect(|grant| self.add(*grant))
+    }
+
+    /// Records memory that is in use already, whatever the limits are.
+    pub fn force(&mut self, class: Class, bytes: usize) -> Grant {
+        let grant = Grant { cost: bytes * class.weight(), ..self.price(class, bytes) };
+        self.add(grant);
+        grant
+    }
+
+    pub fn release(&mut self, grant: Grant) {
+        let account = &mut self.accounts[grant.class as usize];
+        if grant.is_reserved {
+            account.reserved -= grant.cost;
+            return;
+        }
+
+        account.counted -= grant.counted;
+        account.cost -= grant.cost;
+        account.large -= usize::from(grant.size == Size::Large);
+        self.held -= grant.cost;
+        self.passing -= if grant.is_passing { grant.cost } else { 0 };
+        debug_assert!(self.passing <= self.held);
+    }
+
+    pub fn push(&mut self, class: Class, bytes: usize, handle: T) -> Position {
+        let grant = self.price(class, bytes);
+        self.next_number += 1;
+
+        let position = Position { queue: (class, grant.size), number: self.next_number };
+        self.queues.entry(position.queue).or_default().push_back(Waiter { number: position.number, grant, handle });
+        position
+    }
+
+    /// Removes a charge, if it is still waiting.
+    pub fn withdraw(&mut self, position: Position) -> Option<T> {
+        let queue = self.queues.get_mut(&position.queue)?;
+        let found = queue.binary_search_by_key(&position.number, |waiter| waiter.number).ok()?;
+        let waiter = queue.remove(found)?;
+        if queue.is_empty() {
+            self.queues.remove(&position.queue);
+        }
+        Some(waiter.handle)
+    }
+
+    /// Records the next waiting charge that fits. Call this until it returns `None` after a release or a withdrawal.
+    pub fn pop(&mut self, can_grow: CanGrow<'_>) -> Option<(T, Grant)> {
+        if self.queues.is_empty() {
+            return None;
+        }
+        let mut heads: Vec<_> = self.queues.values().filter_map(VecDeque::front).collect();
+        heads.sort_by_key(|head| (!head.grant.class.is_started(), head.number));
+
+        let mut passes = false;
+        let (grant, number) = heads.into_iter().find_map(|head| {
+            let grant = self.fit(head.grant, passes, can_grow);
+            passes |= head.grant.size == Size::Large;
+            Some((grant?, head.number))
+        })?;
+
+        let handle = self.withdraw(Position { queue: (grant.class, grant.size), number })?;
+        self.add(grant);
+        Some((handle, grant))
+    }
+
+    /// A request that is larger than a limit still runs, with few others beside it.
+    fn price(&self, class: Class, bytes: usize) -> Grant {
+        let cost = bytes.saturating_mul(class.weight()).min(self.limits.max_charge());
+        let size = match cost {
+            _ if bytes <= class.max_small_bytes() => Size::Small,
+            ..=MAX_MEDIUM_BYTES => Size::Medium,
+            _ => Size::Large,
+        };
+        let counted = bytes.min(self.limits.of(class)).max(1);
+        Grant { class, size, counted, cost, is_reserved: false, is_passing: false }
+    }
+
+    fn fit(&self, wanted: Grant, passes: bool, can_grow: CanGrow<'_>) -> Option<Grant> {
+        let account = self.accounts[wanted.class as usize];
+        if wanted.size == Size::Small && account.reserved + wanted.cost <= SMALL_RESERVE_BYTES {
+            return Some(Grant { is_reserved: true, ..wanted });
+        }
+
+        let is_large = wanted.size == Size::Large;
+        let is_first = if is_large { account.large == 0 } else { account.counted == 0 };
+        if is_first && wanted.class.is_started() {
+            return Some(wanted);
+        }
+
+        let usable = |limit: usize| if is_large { limit - limit / HEADROOM_DIVISOR } else { limit };
+        let is_passing = passes && !wanted.class.is_started();
+        let fits_class = is_first || account.counted + wanted.counted <= usable(self.limits.of(wanted.class));
+        let held = if is_first { self.held - self.held_while_idle() } else { self.held };
+        let fits_node = held + wanted.cost <= usable(self.limits.shared);
+        let may_pass = !is_passing || self.passing + wanted.cost <= self.limits.shared / PASSING_DIVISOR;
+
+        // Charges are estimates, and the allocator keeps some of the freed memory. The first charge of a class is exempt,
+        // because an idle process need not shrink.
+        let fits = fits_class && fits_node && may_pass && (!is_large || is_first || can_grow(wanted.cost));
+        fits.then_some(Grant { is_passing, ..wanted })
+    }
+
+    /// The memory that does not shrink while requests wait. An open transaction needs requests to end.
+    fn held_while_idle(&self) -> usize {
+        self.accounts[Class::Measured as usize].cost + self.accounts[Class::Transactions as usize].cost
+    }
+
+    fn add(&mut self, grant: Grant) {
+        let account = &mut self.accounts[grant.class as usize];
+        if grant.is_reserved {
+            account.reserved += grant.cost;
+            return;
+        }
+
+        account.counted += grant.counted;
+        account.cost += grant.cost;
+        account.large += usize::from(grant.size == Size::Large);
+        self.held += grant.cost;
+        self.passing += if grant.is_passing { grant.cost } else { 0 };
+    }
+}

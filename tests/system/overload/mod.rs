@@ -1,0 +1,9 @@
+//! No request takes a node down: memory totals, consensus beside heavy clients, and overload.
+
+mod consensus;
+mod memory;
+mod mix;
+mod requests;
+mod slow_clients;
+mod small_cluster;
+mod writes;

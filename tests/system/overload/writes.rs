@@ -1,0 +1,113 @@
+//! Deadlines, retries and conflicts of writes, and the recovery window beside a busy document.
+
+use bson::{Timestamp, doc};
+use serde_json::json;
+
+use super::requests::load;
+use super::small_cluster::connect;
+use crate::common::{Cluster, LIMIT, Node, eventually};
+use crate::mongodb::wire::{Message, in_transaction, retryable, session_id};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_expired_deadline_is_not_reported_as_a_lost_leader() {
+    let cluster = Cluster::with_mongo_ports(3).await;
+    connect(&cluster.nodes[0]).await.exchange(&load("items", 1, 10)).await.unwrap().ok();
+
+    let insert = doc! { "insert": "items", "documents": vec![doc! { "n": 1 }; 10_000], "maxTimeMS": 2 };
+    for node in &cluster.nodes {
+        let reply = connect(node).await.run("shop", retryable(insert.clone(), &session_id(), 1)).await;
+        assert_eq!(reply.code(), Some(50));
+        assert!(!reply.has_label("RetryableWriteError"));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retry_takes_the_same_steps_although_its_timestamps_differ() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    let document = |n: i32| doc! { "_id": n, "at": Timestamp { time: 0, increment: 0 }, "pad": "x".repeat(400) };
+    let insert = doc! { "insert": "items", "documents": (0..6_000).map(document).collect::<Vec<_>>() };
+    let insert = Message::new("shop", retryable(insert, &session_id(), 1));
+
+    for _ in 0..3 {
+        let reply = connection.exchange(&insert).await.unwrap().ok();
+        assert_eq!((reply.get_i32("n").unwrap(), reply.get("writeErrors")), (6_000, None));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_read_of_a_missing_database_conflicts_with_its_creation_in_the_other_model() {
+    let node = Node::with_mongo_port().await;
+    let mut connection = connect(&node).await;
+    connection.run("d", doc! { "create": "c" }).await.ok();
+    let session = session_id();
+    let find = doc! { "find": "c", "filter": { "_id": "a" } };
+    assert!(connection.run("j", in_transaction(find, &session, 1, true)).await.batch().1.is_empty());
+    connection
+        .run("d", in_transaction(doc! { "insert": "c", "documents": [{ "_id": "b" }] }, &session, 1, false))
+        .await
+        .ok();
+
+    let tx = node.post("/api/tx/begin", "").await.ok()["txID"].as_str().unwrap().to_owned();
+    node.get(&format!("/api/doc?db=d&col=c&id=b&tx={tx}")).await.error("not_found");
+    node.put(&format!("/api/doc?db=j&col=c&id=a&tx={tx}"), json!({})).await.ok();
+    node.post(&format!("/api/tx/commit?txID={tx}"), "").await.ok();
+
+    let commit = connection.run("admin", in_transaction(doc! { "commitTransaction": 1 }, &session, 1, false)).await;
+    assert!(commit.has_label("TransientTransactionError"), "{:?}", commit.code());
+    node.get("/api/doc?db=d&col=c&id=b").await.error("not_found");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_writes_of_clients_that_left_still_run() {
+    const ROUNDS: i32 = 40;
+    let node = Node::with_mongo_port().await;
+    let insert = |round: i32| {
+        let documents: Vec<_> = (0..200).map(|n| doc! { "_id": round * 200 + n }).collect();
+        Message::new("shop", doc! { "insert": "items", "documents": documents })
+    };
+    connect(&node).await.run("shop", doc! { "create": "items" }).await.ok();
+
+    let abandon = async |round| connect(&node).await.send(&insert(round)).await.unwrap();
+    futures_util::future::join_all((0..ROUNDS).map(abandon)).await;
+    eventually(LIMIT, "all documents are stored", async || {
+        let count = node.get("/api/count?db=shop&col=items").await.ok()["count"].clone();
+        if count == ROUNDS * 200 { Ok(()) } else { Err(count.to_string()) }
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_busy_document_shortens_only_the_window_of_its_collection() {
+    let mut cluster = Cluster::start(3).await;
+    let node = &cluster.nodes[0];
+    node.put("/api/cluster/settings", json!({ "recoveryWindowBytes": 16 << 20 })).await.ok();
+    node.put("/api/doc?db=busy&col=c&id=a", json!({ "n": 0, "pad": "x".repeat(500_000) })).await.ok();
+    node.put("/api/doc?db=shop&col=orders&id=a", json!({ "n": 1 })).await.ok();
+    let before = node.get("/api/doc?db=shop&col=orders&id=a").await.header("etag").unwrap();
+    let before: u64 = before.trim_matches('"').parse().unwrap();
+    node.post("/api/command?db=shop", json!({ "command": "DROP TABLE orders" })).await.ok();
+    assert_eq!(node.figure::<u8>("jettra_recovery_window_shortened").await, Ok(0));
+
+    for n in 0..100 {
+        node.patch("/api/doc?db=busy&col=c&id=a", json!({ "n": n })).await.ok();
+    }
+    let notices = node.get("/api/cluster/doctor").await.ok()["notices"].to_string();
+    assert!(notices.contains("the recovery window of busy/c"), "{notices}");
+    assert_eq!(node.figure::<u8>("jettra_recovery_window_shortened").await, Ok(1));
+
+    // Neither a higher limit nor a restart brings back versions that some member has deleted.
+    let versions = node.get("/api/versions?db=busy&col=c&id=a").await.ok().as_array().unwrap().len();
+    node.put("/api/cluster/settings", json!({ "maxVersions": 1_000 })).await.ok();
+    cluster.nodes[1].restart().await;
+    cluster.settled().await;
+    let node = &cluster.nodes[1];
+    assert!(versions < 50);
+    assert!(node.get("/api/versions?db=busy&col=c&id=a").await.ok().as_array().unwrap().len() < 50);
+
+    node.post("/api/undo", json!({ "db": "shop", "col": "orders", "at": before })).await.ok();
+    assert_eq!(node.get("/api/doc?db=shop&col=orders&id=a").await.ok()["n"], 1);
+    let refused = node.post("/api/undo", json!({ "db": "busy", "col": "c", "at": before, "as": "old" })).await;
+    assert!(refused.body.contains("have filled recoveryWindowBytes"), "{}", refused.shown());
+    cluster.digests_agree().await;
+}
