@@ -172,6 +172,21 @@ impl Block {
         })
     }
 
+    /// A copy of a data block in which the last value is empty, and the position of that value in this block. `None` unless
+    /// that value is most of the block. All other entries keep their positions.
+    pub fn without_last_value(&self) -> Option<(Block, Range<usize>)> {
+        let value = self.group(self.restarts - 1).last()?.value.filter(|value| value.len() > self.data.len() / 2)?;
+        let mut data = [&self.data[..value.start], &self.data[value.end..]].concat();
+
+        // The length becomes a zero of the same width.
+        let width = (value.len().ilog2() / 7 + 1) as usize;
+        data[value.start - width..value.start].fill(0x80);
+        data[value.start - 1] = 0;
+
+        let block = Block { data: data.into(), offsets: self.offsets - value.len(), ..*self };
+        Some((block, value))
+    }
+
     /// The newest value of `key` in a data block, unless it is deleted.
     pub fn into_value(mut self, key: &[u8]) -> Option<Bytes> {
         let value = self.find(key)?.value?;

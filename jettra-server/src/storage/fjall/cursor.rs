@@ -1,6 +1,6 @@
 //! Scans for queries and compactions: a cursor over each run, and their merge.
 
-use std::ops::Bound;
+use std::ops::{Bound, Range};
 
 use bytes::Bytes;
 use lsm_tree::{InternalValue, Result, ValueType};
@@ -13,6 +13,8 @@ use crate::storage::Order;
 /// The usual number of entries from one restart point to the next, and room for a usual key.
 const GROUP_ENTRIES: usize = 16;
 pub(super) const KEY_BYTES: usize = 64;
+/// A cursor that waits for other runs keeps no larger block, because a merge can have dozens of runs.
+const MAX_WAITING_BLOCK_BYTES: usize = 256 << 10;
 
 /// Whether `key` has not passed `end`, in the given direction.
 #[inline(always)]
@@ -51,6 +53,8 @@ struct Cursor<'a> {
     /// Whether all of `entries` are known to precede the end of the range.
     is_group_within: bool,
     key: Vec<u8>,
+    /// The position of the value that [`Cursor::shrink`] has removed from the data block.
+    omitted: Option<Range<usize>>,
 }
 
 impl<'a> Cursor<'a> {
@@ -65,8 +69,18 @@ impl<'a> Cursor<'a> {
     ) -> Result<Option<Self>> {
         let entries = Vec::with_capacity(GROUP_ENTRIES);
         let key = Vec::with_capacity(KEY_BYTES);
-        let mut cursor =
-            Cursor { tables, rank, end, is_ascending, caching, path: Vec::new(), entries, is_group_within: false, key };
+        let mut cursor = Cursor {
+            tables,
+            rank,
+            end,
+            is_ascending,
+            caching,
+            path: Vec::new(),
+            entries,
+            is_group_within: false,
+            key,
+            omitted: None,
+        };
 
         let is_wanted = |key: &[u8]| is_within(key, start, !is_ascending);
         cursor.descend(|block| block.search(|key| is_wanted(key) != is_ascending))?;
@@ -132,6 +146,7 @@ impl<'a> Cursor<'a> {
                 break;
             }
             self.path.pop();
+            self.omitted = None;
         }
         if self.path.is_empty() {
             self.tables = if is_ascending { &self.tables[1..] } else { &self.tables[..self.tables.len() - 1] };
@@ -160,14 +175,38 @@ impl<'a> Cursor<'a> {
     }
 
     #[inline]
-    fn version(&self) -> Version {
+    fn seqno(&self) -> u64 {
+        self.entries[self.entries.len() - 1].seqno + self.table().global_seqno()
+    }
+
+    #[inline]
+    fn version(&self) -> Result<Version> {
         let data = &self.path[self.path.len() - 1].0.data;
-        let entry = &self.entries[self.entries.len() - 1];
-        Version {
-            seqno: entry.seqno + self.table().global_seqno(),
-            hides_older: false,
-            value: entry.value.clone().map(|value| data.slice(value)),
+        let value = match (&self.entries[self.entries.len() - 1].value, &self.omitted) {
+            (Some(value), Some(omitted)) if value.start == omitted.start => Some(self.read_again(omitted.clone())?),
+            (value, _) => value.clone().map(|value| data.slice(value)),
+        };
+        Ok(Version { seqno: self.seqno(), hides_older: false, value })
+    }
+
+    /// Drops the large value at the end of the data block, if it has one.
+    #[inline]
+    fn shrink(&mut self) {
+        if let Some((block, _)) = self.path.last_mut()
+            && block.data.len() > MAX_WAITING_BLOCK_BYTES
+            && self.omitted.is_none()
+            && let Some((small, omitted)) = block.without_last_value()
+        {
+            *block = small;
+            self.omitted = Some(omitted);
         }
+    }
+
+    #[cold]
+    fn read_again(&self, value: Range<usize>) -> Result<Bytes> {
+        let depth = self.path.len() - 1;
+        let (index, n) = &self.path[depth - 1];
+        Ok(self.table().block(index.child(*n), depth, self.caching)?.data.slice(value))
     }
 }
 
@@ -213,6 +252,7 @@ impl<'a> MergedCursor<'a> {
             let rank = self.cursors.len();
             self.cursors.extend(Cursor::seek(tables, rank, start, end, self.is_ascending, self.caching)?);
             self.sort_last();
+            self.cursors.iter_mut().nth_back(1).into_iter().for_each(Cursor::shrink);
         }
         Ok(())
     }
@@ -235,8 +275,8 @@ impl<'a> MergedCursor<'a> {
         let start = keys.len();
         keys.extend_from_slice(&first.key);
 
-        let mut newest = first.version();
         let mut newest_rank = first.rank;
+        let mut newest = first.version().inspect_err(|_| self.cursors.clear())?;
         self.advance()?;
 
         // Most keys differ in their last byte, which saves a call of `memcmp`.
@@ -244,12 +284,11 @@ impl<'a> MergedCursor<'a> {
         while let Some(other) =
             self.cursors.last().filter(|cursor| cursor.key.last() == key.last() && cursor.key == key)
         {
-            let version = other.version();
-            let by_seqno = version.seqno.cmp(&newest.seqno);
+            let by_seqno = other.seqno().cmp(&newest.seqno);
             self.is_misordered |= by_seqno.is_ne() && by_seqno == other.rank.cmp(&newest_rank);
             if by_seqno.is_gt() {
-                newest = version;
                 newest_rank = other.rank;
+                newest = other.version().inspect_err(|_| self.cursors.clear())?;
             }
             newest.hides_older = true;
             self.advance()?;
@@ -272,6 +311,7 @@ impl<'a> MergedCursor<'a> {
     fn sort_last(&mut self) {
         let mut n = self.cursors.len();
         while n > 1 && !precedes(&self.cursors[n - 1].key, &self.cursors[n - 2].key, self.is_ascending) {
+            self.cursors[n - 1].shrink();
             self.cursors.swap(n - 1, n - 2);
             n -= 1;
         }

@@ -28,7 +28,7 @@ struct RunSpec {
 const KEY: &str = "[abc]{1,4}(x{130})?";
 
 fn run_spec() -> impl Strategy<Value = RunSpec> {
-    let length = prop::option::weighted(0.8, prop_oneof![50 => 0..200_usize, 1 => Just(70_000)]);
+    let length = prop::option::weighted(0.8, prop_oneof![50 => 0..200_usize, 1 => Just(70_000), 1 => Just(300_000)]);
     (prop::collection::vec((KEY, length), 1..150), prop::sample::select(&[1, 500, 4_000, 1 << 20][..]), any::<bool>())
         .prop_map(|(writes, block_bytes, is_partitioned)| RunSpec { writes, block_bytes, is_partitioned })
 }
