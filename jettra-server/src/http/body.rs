@@ -15,6 +15,8 @@ use crate::service::budgets::upload::{Upload, too_large};
 
 /// A rejected body is read on and thrown away up to here, so that the client reads our answer.
 const DISCARD: u64 = 256 << 20;
+/// Clients such as reqwest drop a connection whose data is not read for 30 s, and would then not see the error.
+const MAX_UNREAD_WAIT: Duration = Duration::from_secs(20);
 
 /// A body and its memory, held until dropped.
 pub(super) struct Body {
@@ -46,7 +48,7 @@ pub(super) async fn read(
         Err(too_large(max_bytes))
     } else {
         let pieces = (&mut stream).map_err(|e| Error::bad_request(format!("the request body is truncated: {e}")));
-        Upload { payer, declared, max_bytes, max_wait }.receive(pieces).await
+        Upload { payer, declared, max_bytes, max_wait: max_wait.min(MAX_UNREAD_WAIT) }.receive(pieces).await
     };
 
     if received.as_ref().is_err_and(|error| error.code() != ErrorCode::BadRequest) {

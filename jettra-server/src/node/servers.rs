@@ -16,7 +16,7 @@ use crate::net::acceptor::Acceptor;
 use crate::net::listener::Listener;
 use crate::net::slots::ConnectionSlots;
 use crate::service::Service;
-use crate::service::budgets::work::measure_periodically;
+use crate::service::budgets::monitor;
 use crate::sys::environment::Network;
 
 /// The bound ports.
@@ -72,7 +72,7 @@ impl Servers {
         let counted = slots.clone();
         cluster.samples.traffic.count_connections_with(move || counted.clients());
         let counted = slots.clone();
-        cluster.keep("the measurement of memory", measure_periodically(service.clone(), move || counted.clients()));
+        cluster.keep("the measurement of memory", monitor::run(service.clone(), move || counted.clients()));
         let file_limit = service.environment().host.file_limit();
         let acceptor = |listener| Acceptor::new(listener, slots.clone(), config.send_timeout, file_limit);
 

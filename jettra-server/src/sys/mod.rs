@@ -1,6 +1,7 @@
 //! Operating system services and small utilities with no knowledge of the database.
 
 pub mod age_key;
+pub mod allocator;
 pub mod blocking;
 pub mod checksummed;
 pub mod clock;

@@ -132,7 +132,7 @@ async fn idle_scans_keep_only_their_position() {
     let collation = doc! { "locale": "en", "strength": 2 };
     let finds = [
         doc! {},
-        doc! { "filter": { "n": { "$mod": [3, 1] } }, "projection": { "pad": 0 } },
+        doc! { "filter": { "name": { "$regex": "^[aD]" } }, "projection": { "pad": 0 } },
         doc! { "skip": 17, "limit": 333 },
         doc! { "sort": { "_id": -1 } },
         doc! { "sort": { "n": -1 }, "projection": { "_id": 0, "n": 1 } },

@@ -17,6 +17,7 @@ pub struct SmallCluster {
     pub cluster: Cluster,
     total: u64,
     peaks: Arc<Vec<AtomicU64>>,
+    _backups: tempfile::TempDir,
 }
 
 pub async fn connect(node: &Node) -> Connection {
@@ -34,7 +35,16 @@ impl SmallCluster {
     pub async fn start(size: usize, total_mib: u64) -> Self {
         let total = total_mib * MIB;
         // Other tests share the cores, and no test here depends on a deadline.
-        let settings = || json!({ "MongoPort": free_ports(1), "MemoryBytes": total, "RequestTimeoutMs": 120_000 });
+        let timeout_ms = 120_000;
+        let backups = tempfile::tempdir().unwrap();
+        let settings = || {
+            json!({
+                "MongoPort": free_ports(1),
+                "MemoryBytes": total,
+                "RequestTimeoutMs": timeout_ms,
+                "BackupDir": backups.path(),
+            })
+        };
         let cluster = Cluster::start_each_with(size, settings).await;
         cluster.nodes[0].put("/api/backup/schedule", json!({ "every": "1h", "continuous": true })).await.ok();
         cluster.nodes[0].post("/api/dbs", json!({ "name": "shop", "model": "bson" })).await.ok();
@@ -55,7 +65,7 @@ impl SmallCluster {
                 std::thread::sleep(Duration::from_millis(2));
             }
         });
-        SmallCluster { cluster, total, peaks }
+        SmallCluster { cluster, total, peaks, _backups: backups }
     }
 
     pub fn node(&self, place: usize) -> &Node {

@@ -68,7 +68,12 @@ async fn the_writes_of_clients_that_left_still_run() {
     };
     connect(&node).await.run("shop", doc! { "create": "items" }).await.ok();
 
-    let abandon = async |round| connect(&node).await.send(&insert(round)).await.unwrap();
+    let abandon = async |round| {
+        // Protected mode can identify the user of a socket only while it is open.
+        let mut connection = connect(&node).await;
+        connection.run("shop", doc! { "count": "items" }).await.ok();
+        connection.send(&insert(round)).await.unwrap();
+    };
     futures_util::future::join_all((0..ROUNDS).map(abandon)).await;
     eventually(LIMIT, "all documents are stored", async || {
         let count = node.get("/api/count?db=shop&col=items").await.ok()["count"].clone();
@@ -86,7 +91,7 @@ async fn a_busy_document_shortens_only_the_window_of_its_collection() {
     node.put("/api/doc?db=shop&col=orders&id=a", json!({ "n": 1 })).await.ok();
     let before = node.get("/api/doc?db=shop&col=orders&id=a").await.header("etag").unwrap();
     let before: u64 = before.trim_matches('"').parse().unwrap();
-    node.post("/api/command?db=shop", json!({ "command": "DROP TABLE orders" })).await.ok();
+    node.post("/api/command?db=shop", json!({ "command": "db.orders.drop()" })).await.ok();
     assert_eq!(node.figure::<u8>("jettra_recovery_window_shortened").await, Ok(0));
 
     for n in 0..100 {
@@ -105,7 +110,7 @@ async fn a_busy_document_shortens_only_the_window_of_its_collection() {
     assert!(versions < 50);
     assert!(node.get("/api/versions?db=busy&col=c&id=a").await.ok().as_array().unwrap().len() < 50);
 
-    node.post("/api/undo", json!({ "db": "shop", "col": "orders", "at": before })).await.ok();
+    node.post("/api/undo", json!({ "db": "shop", "col": "orders", "at": before, "as": "orders" })).await.ok();
     assert_eq!(node.get("/api/doc?db=shop&col=orders&id=a").await.ok()["n"], 1);
     let refused = node.post("/api/undo", json!({ "db": "busy", "col": "c", "at": before, "as": "old" })).await;
     assert!(refused.body.contains("have filled recoveryWindowBytes"), "{}", refused.shown());

@@ -48,8 +48,11 @@ impl Resumable {
     pub fn start(plan: Plan, executor: &Executor, database: Option<&Database>) -> Result<Resumable> {
         let stored =
             |name: &str| database.filter(|database| !database.is_view(name)).map(|database| database.source(name));
-        let seek = Seek::of(&plan, executor, stored).map(Box::new);
         let plan_bytes = plan.memory();
+
+        // A position is of no use without its plan, whereas spilled rows are.
+        let is_small = POSITION_BYTES + plan_bytes <= SMALL_CURSOR_BYTES;
+        let seek = is_small.then(|| Seek::of(&plan, executor, stored)).flatten().map(Box::new);
 
         let remaining = Remaining::Running { rows: run(plan, executor)?.peekable(), seek, returned: 0 };
         Ok(Resumable { remaining, budget: executor.budget.clone(), plan_bytes, is_suspended: false })

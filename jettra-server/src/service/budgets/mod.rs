@@ -4,10 +4,12 @@
 //! - [`parsing`], `constants`: parsed requests; [`work`]: the documents and expressions that a request works on
 //! - [`permit`], [`quotas`]: a charge, and the part that one user may take
 //! - `query_slots`, `query_pool`, `inline`: the queries that may run, and their threads
+//! - [`monitor`]: the memory that grows without a charge
 //! - [`overload`]: the order of bulk writes while they arrive faster than they are applied
 
 pub(super) mod constants;
 pub(super) mod inline;
+pub mod monitor;
 pub mod outgoing;
 pub mod overload;
 pub mod parsing;

@@ -1,6 +1,5 @@
 //! The memory and the cores for the documents and expressions that a request works on.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -21,9 +20,6 @@ pub const COMMAND_COPIES: usize = 4;
 pub(in crate::service) const SMALL_WORK_BYTES: usize = 64 << 10;
 /// Evaluating a simple expression on a larger document is too slow for an async worker.
 pub const MAX_INLINE_DOCUMENT_BYTES: usize = 256 << 10;
-/// The memory of an idle connection and its task.
-const CONNECTION_BYTES: usize = 24 << 10;
-const MEASURING_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Service {
     /// Waits for the memory of a request's documents. A request holds one such charge at a time.
@@ -91,14 +87,4 @@ impl Service {
 
 fn timed_out() -> Error {
     Error::timeout("the evaluation of an expression timed out")
-}
-
-/// Charges the consumers that grow without asking.
-pub async fn measure_periodically(service: Arc<Service>, connections: impl Fn() -> usize) {
-    let mut meter = service.memory().meter(Class::Measured);
-    loop {
-        let vectors = service.cluster.state().map_or(0, |state| state.vector_cache_bytes());
-        meter.set(vectors + connections() * CONNECTION_BYTES);
-        tokio::time::sleep(MEASURING_INTERVAL).await;
-    }
 }

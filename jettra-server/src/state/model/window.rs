@@ -97,6 +97,11 @@ impl Window {
         own.map_or(self.floor, |(_, floor)| *floor)
     }
 
+    /// The oldest point at which every collection is restorable.
+    pub fn common_floor(&self) -> RestorePoint {
+        self.own_floors().iter().fold(self.floor, |floor, (_, own)| if own.rev > floor.rev { *own } else { floor })
+    }
+
     /// The collections whose large documents have shortened their own window, with its start.
     pub fn own_floors(&self) -> &[(CollectionId, RestorePoint)] {
         self.rewrites.floors()
@@ -186,8 +191,7 @@ impl Window {
     pub fn changes_floor(&mut self, limit: u64, settings: &Settings) -> u64 {
         self.changes_limit = self.changes_limit.max(limit);
         // All collections share one change log, so the change records of a busy document take the others with them.
-        let floor = self.own_floors().iter().fold(self.floor.rev, |floor, (_, own)| floor.max(own.rev));
-        let protected = if settings.lowers_changes() { u64::MAX } else { floor + 1 };
+        let protected = if settings.lowers_changes() { u64::MAX } else { self.common_floor().rev + 1 };
         self.changes_limit.min(protected)
     }
 

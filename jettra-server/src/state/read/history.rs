@@ -19,8 +19,8 @@ impl State {
     pub fn recovery_window(&self) -> Option<RecoveryWindow> {
         let view = self.view();
         view.meta.window.as_ref().map(|window| RecoveryWindow {
-            oldest_restorable_time: window.floor.time_ms,
-            oldest_restorable_rev: window.floor.rev,
+            oldest_restorable_time: window.common_floor().time_ms,
+            oldest_restorable_rev: window.common_floor().rev,
             length_ms: view.core.settings.window_ms(),
             bytes: window.bytes(),
             max_bytes: view.core.settings.window_bytes(),

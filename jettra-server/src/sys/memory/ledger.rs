@@ -187,8 +187,12 @@ impl<T> Ledger<T> {
 
         let is_large = wanted.size == Size::Large;
         let is_first = if is_large { account.large == 0 } else { account.counted == 0 };
+
+        // Charges are estimates. The first one of a class needs no real room unless it can wait for a later class, whose
+        // holder never waits for it.
+        let has_room = || !is_large || (is_first && !self.has_large_after(wanted.class)) || can_grow(wanted.cost);
         if is_first && wanted.class.is_started() {
-            return Some(wanted);
+            return has_room().then_some(wanted);
         }
 
         let usable = |limit: usize| if is_large { limit - limit / HEADROOM_DIVISOR } else { limit };
@@ -198,10 +202,13 @@ impl<T> Ledger<T> {
         let fits_node = held + wanted.cost <= usable(self.limits.shared);
         let may_pass = !is_passing || self.passing + wanted.cost <= self.limits.shared / PASSING_DIVISOR;
 
-        // Charges are estimates, and the allocator keeps some of the freed memory. The first charge of a class is exempt,
-        // because an idle process need not shrink.
-        let fits = fits_class && fits_node && may_pass && (!is_large || is_first || can_grow(wanted.cost));
-        fits.then_some(Grant { is_passing, ..wanted })
+        (fits_class && fits_node && may_pass && has_room()).then_some(Grant { is_passing, ..wanted })
+    }
+
+    /// Whether a request that is further along holds a large charge. Watchers keep theirs for too long to wait for.
+    fn has_large_after(&self, class: Class) -> bool {
+        let mut later = Class::ALL.into_iter().filter(|other| *other > class && other.is_started());
+        later.any(|other| other != Class::Events && self.accounts[other as usize].large > 0)
     }
 
     /// The memory that does not shrink while requests wait. An open transaction needs requests to end.

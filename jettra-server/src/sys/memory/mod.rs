@@ -28,6 +28,8 @@ use crate::limits;
 
 /// A [`Meter`] reports its value in multiples of this size, so that it rarely locks the ledger.
 const METER_STEP_BYTES: usize = 256 << 10;
+/// More memory for watchers would only be filled by slow ones.
+const MAX_EVENT_BYTES: usize = 64 << 20;
 
 /// The sizes of a node's memory, in bytes.
 #[derive(Debug, Clone, Copy)]
@@ -56,7 +58,8 @@ impl Limits {
             Class::Control | Class::Request | Class::Forwarded | Class::Growth => self.requests,
             Class::Parsed => self.parsed,
             Class::Response => self.responses,
-            Class::Events | Class::LongQuery => self.shared / 4,
+            Class::Events => MAX_EVENT_BYTES.min(self.shared / 4),
+            Class::LongQuery => self.shared / 4,
             _ => self.shared,
         }
     }
