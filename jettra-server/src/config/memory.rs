@@ -15,8 +15,6 @@ pub(super) const MIN_TOTAL_BYTES: usize = 512 * MIB;
 const PROCESS_BYTES: usize = 32 * MIB;
 /// Recent and unapplied entries, the newest segment of the log, and the messages to other members.
 const LOG_BYTES: usize = 32 * MIB;
-/// The blocks that checkpoints and compactions work on.
-const COMPACTION_BYTES: usize = 48 * MIB;
 const MIN_SHARED_BYTES: usize = 128 * MIB;
 
 /// The total of a node that does not set one.
@@ -38,7 +36,7 @@ impl Config {
     }
 
     fn fixed_bytes(&self) -> usize {
-        let storage = LOG_BYTES + COMPACTION_BYTES + self.cache_bytes + self.write_buffer_bytes;
+        let storage = LOG_BYTES + limits::COMPACTION_RESERVE + self.cache_bytes + self.write_buffer_bytes;
         PROCESS_BYTES + limits::APPLY_RESERVE + storage
     }
 }

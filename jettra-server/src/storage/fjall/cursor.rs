@@ -3,6 +3,7 @@
 use std::ops::{Bound, Range};
 
 use bytes::Bytes;
+use lsm_tree::table::BlockHandle;
 use lsm_tree::{InternalValue, Result, ValueType};
 
 use super::block::{Block, Entry};
@@ -13,8 +14,6 @@ use crate::storage::Order;
 /// The usual number of entries from one restart point to the next, and room for a usual key.
 const GROUP_ENTRIES: usize = 16;
 pub(super) const KEY_BYTES: usize = 64;
-/// A cursor that waits for other runs keeps no larger block, because a merge can have dozens of runs.
-const MAX_WAITING_BLOCK_BYTES: usize = 256 << 10;
 
 /// Whether `key` has not passed `end`, in the given direction.
 #[inline(always)]
@@ -53,8 +52,14 @@ struct Cursor<'a> {
     /// Whether all of `entries` are known to precede the end of the range.
     is_group_within: bool,
     key: Vec<u8>,
-    /// The position of the value that [`Cursor::shrink`] has removed from the data block.
-    omitted: Option<Range<usize>>,
+    /// The last value of the data block, if `path` has only the outline of that block.
+    large: Option<LargeValue>,
+}
+
+struct LargeValue {
+    position: Range<usize>,
+    /// Absent unless the cursor has just read the block.
+    bytes: Option<Bytes>,
 }
 
 impl<'a> Cursor<'a> {
@@ -79,7 +84,7 @@ impl<'a> Cursor<'a> {
             entries,
             is_group_within: false,
             key,
-            omitted: None,
+            large: None,
         };
 
         let is_wanted = |key: &[u8]| is_within(key, start, !is_ascending);
@@ -111,6 +116,9 @@ impl<'a> Cursor<'a> {
         loop {
             let block = match self.path.last() {
                 None => self.table().root(self.caching)?.into_owned(),
+                Some((index, n)) if self.path.len() == self.table().index_levels() => {
+                    self.data_block(index.child(*n))?
+                }
                 Some((index, n)) if index.is_index => {
                     self.table().block(index.child(*n), self.path.len(), self.caching)?
                 }
@@ -125,6 +133,21 @@ impl<'a> Cursor<'a> {
             let position = choose(&block);
             self.path.push((block, position));
         }
+    }
+
+    /// Reads a data block, or its outline if it has one.
+    #[inline]
+    fn data_block(&mut self, handle: BlockHandle) -> Result<Block> {
+        let table = self.table();
+        if let Some(outline) = table.outlines().get(handle) {
+            self.large = Some(LargeValue { position: outline.value, bytes: None });
+            return Ok(outline.block);
+        }
+
+        let block = table.block(handle, table.index_levels(), self.caching)?;
+        let Some(outline) = table.outlines().add(handle, &block) else { return Ok(block) };
+        self.large = Some(LargeValue { bytes: Some(block.data.slice(outline.value.clone())), position: outline.value });
+        Ok(outline.block)
     }
 
     /// Moves to the next entry. Returns false at the end of the range.
@@ -146,7 +169,7 @@ impl<'a> Cursor<'a> {
                 break;
             }
             self.path.pop();
-            self.omitted = None;
+            self.large = None;
         }
         if self.path.is_empty() {
             self.tables = if is_ascending { &self.tables[1..] } else { &self.tables[..self.tables.len() - 1] };
@@ -182,31 +205,29 @@ impl<'a> Cursor<'a> {
     #[inline]
     fn version(&self) -> Result<Version> {
         let data = &self.path[self.path.len() - 1].0.data;
-        let value = match (&self.entries[self.entries.len() - 1].value, &self.omitted) {
-            (Some(value), Some(omitted)) if value.start == omitted.start => Some(self.read_again(omitted.clone())?),
+        let value = match (&self.entries[self.entries.len() - 1].value, &self.large) {
+            (Some(value), Some(large)) if value.start == large.position.start => Some(self.read_large(large)?),
             (value, _) => value.clone().map(|value| data.slice(value)),
         };
         Ok(Version { seqno: self.seqno(), hides_older: false, value })
     }
 
-    /// Drops the large value at the end of the data block, if it has one.
-    #[inline]
-    fn shrink(&mut self) {
-        if let Some((block, _)) = self.path.last_mut()
-            && block.data.len() > MAX_WAITING_BLOCK_BYTES
-            && self.omitted.is_none()
-            && let Some((small, omitted)) = block.without_last_value()
-        {
-            *block = small;
-            self.omitted = Some(omitted);
-        }
-    }
-
     #[cold]
-    fn read_again(&self, value: Range<usize>) -> Result<Bytes> {
+    fn read_large(&self, large: &LargeValue) -> Result<Bytes> {
+        if let Some(bytes) = &large.bytes {
+            return Ok(bytes.clone());
+        }
         let depth = self.path.len() - 1;
         let (index, n) = &self.path[depth - 1];
-        Ok(self.table().block(index.child(*n), depth, self.caching)?.data.slice(value))
+        Ok(self.table().block(index.child(*n), depth, self.caching)?.data.slice(large.position.clone()))
+    }
+
+    /// Drops a large value while other runs are ahead, because a merge can have dozens of them.
+    #[inline]
+    fn shrink(&mut self) {
+        if let Some(large) = &mut self.large {
+            large.bytes = None;
+        }
     }
 }
 
@@ -266,6 +287,15 @@ impl<'a> MergedCursor<'a> {
     /// and a scan can then return different versions.
     pub fn is_misordered(&self) -> bool {
         self.is_misordered
+    }
+
+    /// Returns the next key, and reads no value.
+    pub fn next_key(&mut self) -> Result<Option<Vec<u8>>> {
+        let Some(key) = self.cursors.last().map(|cursor| cursor.key.clone()) else { return Ok(None) };
+        while self.cursors.last().is_some_and(|cursor| cursor.key == key) {
+            self.advance()?;
+        }
+        Ok(Some(key))
     }
 
     /// Appends the next key to `keys`, and returns its newest version.

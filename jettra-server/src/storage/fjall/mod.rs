@@ -7,7 +7,7 @@
 //! - `block`, `cursor`: decode blocks and merge runs; `split`: cuts a range into parts for a parallel scan
 //! - `table`, `run`, `tables`: one table, a run, and reads over all runs; `extents`: the runs that a read can skip
 //! - `pinning`: filters and indexes that are too large for the cache; `key_index`: the index for point lookups
-//! - `gather`: several point lookups together
+//! - `gather`: several point lookups together; `outlines`: blocks without their large values
 //! - `verify`: checks the files
 //! - `tree`, [`manifest`]: the current list of tables, in memory and on disk
 //! - `writer`: writes tables; `checkpoint`: writes a batch
@@ -39,6 +39,7 @@ mod gather;
 mod key_index;
 mod manifest;
 mod merge;
+mod outlines;
 mod pace;
 mod pinning;
 mod policy;

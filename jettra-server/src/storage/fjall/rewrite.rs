@@ -155,12 +155,12 @@ pub(super) fn without_garbage(
     let from = Bound::Included(table.first_key());
     let to = Bound::Included(table.last_key());
     let mut newer = tables::scan(located.newer.iter().copied(), from, to)?;
-    let mut next_newer = newer.next().transpose()?;
+    let mut next_newer = newer.next_key()?;
     let mut keep = |item: InternalValue| -> lsm_tree::Result<Option<InternalValue>> {
-        while next_newer.as_ref().is_some_and(|newer| newer.key.user_key < item.key.user_key) {
-            next_newer = newer.next().transpose()?;
+        while next_newer.as_ref().is_some_and(|newer| newer[..] < item.key.user_key[..]) {
+            next_newer = newer.next_key()?;
         }
-        let is_hidden = next_newer.as_ref().is_some_and(|newer| newer.key.user_key == item.key.user_key);
+        let is_hidden = next_newer.as_ref().is_some_and(|newer| newer[..] == item.key.user_key[..]);
         let is_cleared = item.is_tombstone()
             && cleared.is_some_and(|(first, last)| (first..=last).contains(&&item.key.user_key[..]));
         Ok((!is_hidden && !is_cleared && !located.is_spent_tombstone(&item)?).then_some(item))

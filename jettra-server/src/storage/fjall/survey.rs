@@ -132,9 +132,8 @@ fn sample_next(tables: &Tables, position: u64) -> lsm_tree::Result<u64> {
 fn garbage_bytes(located: &Located<'_>) -> lsm_tree::Result<u64> {
     // The tables of a load with ascending ids are not read at all.
     let table = located.table;
-    let mut newer =
-        tables::scan(located.newer.iter().copied(), Included(table.first_key()), Included(table.last_key()))?;
-    if table.tombstone_count() == 0 && newer.next().transpose()?.is_none() {
+    let newer = tables::scan(located.newer.iter().copied(), Included(table.first_key()), Included(table.last_key()))?;
+    if table.tombstone_count() == 0 && newer.is_exhausted() {
         return Ok(0);
     }
 

@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use super::block::Block;
 use super::key_index::KeyIndex;
 use super::manifest::{self, TableEntry};
+use super::outlines::Outlines;
 use super::pinning::{PinBudget, PinnedBlocks};
 use crate::storage::probe::{Point, Probe};
 use crate::sys::fd_limit;
@@ -70,6 +71,7 @@ pub(super) struct TableFile {
     is_listed: AtomicBool,
     /// See [`Table::garbage_bytes`].
     garbage_bytes: AtomicU64,
+    outlines: Outlines,
 }
 
 impl TableFile {
@@ -80,6 +82,7 @@ impl TableFile {
             id,
             is_listed: AtomicBool::new(false),
             garbage_bytes: AtomicU64::new(0),
+            outlines: Outlines::default(),
         })
     }
 
@@ -180,6 +183,10 @@ impl Table {
                 Ok(Cow::Borrowed(self.0.root.get_or_init(|| root)))
             }
         }
+    }
+
+    pub fn outlines(&self) -> &Outlines {
+        &self.0.file.outlines
     }
 
     pub fn cached_block(&self, handle: BlockHandle) -> Option<Block> {

@@ -139,8 +139,7 @@ pub(super) fn seek<'a>(
     to: Bound<&[u8]>,
     order: Order,
 ) -> lsm_tree::Result<Option<Vec<u8>>> {
-    let first = MergedCursor::seek(runs.into_iter(), from, to, order, Caching::Cached)?.next().transpose()?;
-    Ok(first.map(|item| item.key.user_key.to_vec()))
+    MergedCursor::seek(runs.into_iter(), from, to, order, Caching::Cached)?.next_key()
 }
 
 /// The first and the last key of `run` from one key on and before another, tombstones included.

@@ -34,6 +34,8 @@ pub(super) struct Grant {
     pub cost: usize,
     is_reserved: bool,
     is_passing: bool,
+    /// See [`Ledger::insist`].
+    is_insistent: bool,
 }
 
 #[derive(Default, Clone, Copy)]
@@ -136,6 +138,14 @@ impl<T> Ledger<T> {
         position
     }
 
+    /// Ends the wait of a charge for later classes, which a slow client or a stream of requests can keep busy.
+    pub fn insist(&mut self, position: Position) {
+        let Some(queue) = self.queues.get_mut(&position.queue) else { return };
+        if let Ok(found) = queue.binary_search_by_key(&position.number, |waiter| waiter.number) {
+            queue[found].grant.is_insistent = true;
+        }
+    }
+
     /// Removes a charge, if it is still waiting.
     pub fn withdraw(&mut self, position: Position) -> Option<T> {
         let queue = self.queues.get_mut(&position.queue)?;
@@ -176,7 +186,7 @@ impl<T> Ledger<T> {
             _ => Size::Large,
         };
         let counted = bytes.min(self.limits.of(class)).max(1);
-        Grant { class, size, counted, cost, is_reserved: false, is_passing: false }
+        Grant { class, size, counted, cost, is_reserved: false, is_passing: false, is_insistent: false }
     }
 
     fn fit(&self, wanted: Grant, passes: bool, can_grow: CanGrow<'_>) -> Option<Grant> {
@@ -190,7 +200,8 @@ impl<T> Ledger<T> {
 
         // Charges are estimates. The first one of a class needs no real room unless it can wait for a later class, whose
         // holder never waits for it.
-        let has_room = || !is_large || (is_first && !self.has_large_after(wanted.class)) || can_grow(wanted.cost);
+        let is_exempt = || is_first && (wanted.is_insistent || !self.has_large_after(wanted.class));
+        let has_room = || !is_large || is_exempt() || can_grow(wanted.cost);
         if is_first && wanted.class.is_started() {
             return has_room().then_some(wanted);
         }

@@ -28,6 +28,8 @@ use crate::limits;
 
 /// A [`Meter`] reports its value in multiples of this size, so that it rarely locks the ledger.
 const METER_STEP_BYTES: usize = 256 << 10;
+/// The longest time for which the first charge of a class waits for other classes to free real memory.
+const PATIENCE: Duration = Duration::from_secs(4);
 /// More memory for watchers would only be filled by slow ones.
 const MAX_EVENT_BYTES: usize = 64 << 20;
 
@@ -120,7 +122,14 @@ impl Memory {
         let position = self.change(|ledger| ledger.push(class, bytes, sender));
         let mut waiting = Waiting { memory: self, position, granted };
 
-        match tokio::time::timeout(timeout, &mut waiting.granted).await {
+        let patience = PATIENCE.min(timeout / 2);
+        let mut result = tokio::time::timeout(patience, &mut waiting.granted).await;
+        if result.is_err() {
+            self.change(|ledger| ledger.insist(position));
+            result = tokio::time::timeout(timeout - patience, &mut waiting.granted).await;
+        }
+
+        match result {
             Ok(Ok(grant)) => Ok(Charge { memory: self.clone(), grant }),
             _ => Err(exhausted(class)),
         }
@@ -158,10 +167,11 @@ impl Memory {
         Demand(self)
     }
 
-    /// Whether the process would still leave the reserve of `apply` after it has grown by `bytes`.
+    /// Whether the process would still leave the reserves of `apply` and of the storage after it has grown by `bytes`.
     pub fn can_grow(&self, bytes: usize) -> bool {
         let used = self.host.as_ref().and_then(|host| host.anonymous_bytes());
-        used.is_none_or(|used| used as usize + bytes + limits::APPLY_RESERVE <= self.limits.total)
+        let reserves = limits::APPLY_RESERVE + limits::COMPACTION_RESERVE;
+        used.is_none_or(|used| used as usize + bytes + reserves <= self.limits.total)
     }
 
     /// Changes the ledger, and wakes the charges that fit afterwards.
