@@ -13,6 +13,8 @@ impl Http {
     /// A client whose requests end after `limit`.
     pub fn new(limit: Duration) -> Self {
         let client = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).timeout(limit);
+        // By default, reqwest ends an upload that is not read for 30 s, whatever its limit is.
+        let client = client.tcp_user_timeout(limit);
         // Loading the system's certificates would cost more than most tests.
         Http(client.tls_certs_only([]).build().unwrap())
     }
