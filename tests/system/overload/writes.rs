@@ -94,7 +94,7 @@ async fn a_busy_document_shortens_only_the_window_of_its_collection() {
     node.post("/api/command?db=shop", json!({ "command": "db.orders.drop()" })).await.ok();
     assert_eq!(node.figure::<u8>("jettra_recovery_window_shortened").await, Ok(0));
 
-    for n in 0..100 {
+    for n in 0..150 {
         node.patch("/api/doc?db=busy&col=c&id=a", json!({ "n": n })).await.ok();
     }
     let notices = node.get("/api/cluster/doctor").await.ok()["notices"].to_string();
@@ -107,8 +107,8 @@ async fn a_busy_document_shortens_only_the_window_of_its_collection() {
     cluster.nodes[1].restart().await;
     cluster.settled().await;
     let node = &cluster.nodes[1];
-    assert!(versions < 50);
-    assert!(node.get("/api/versions?db=busy&col=c&id=a").await.ok().as_array().unwrap().len() < 50);
+    assert_eq!(versions, 100, "beyond its window, the default of maxVersions applies");
+    assert_eq!(node.get("/api/versions?db=busy&col=c&id=a").await.ok().as_array().unwrap().len(), versions);
 
     node.post("/api/undo", json!({ "db": "shop", "col": "orders", "at": before, "as": "orders" })).await.ok();
     assert_eq!(node.get("/api/doc?db=shop&col=orders&id=a").await.ok()["n"], 1);
