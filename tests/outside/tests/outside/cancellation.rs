@@ -66,7 +66,8 @@ async fn calls_with_borrowed_arguments_and_closures_can_be_spawned() {
     assert_eq!(tokio::spawn(task).await.unwrap().unwrap(), 2);
 }
 
-#[tokio::test(flavor = "multi_thread")]
+// With a second thread, a response can arrive before its first poll, and that await would be skipped.
+#[tokio::test]
 async fn a_future_that_is_dropped_at_any_await_leaves_nothing_behind() {
     let node = node().await;
     let client = client_of(&node);
