@@ -196,8 +196,7 @@ impl Writer {
             return self.commit_large(call, command).boxed().await;
         }
 
-        let may_split = call.may_split || matches!(command.op, Op::Load { .. });
-        let allowance = if may_split { Allowance::Splittable } else { Allowance::Ordinary };
+        let allowance = if call.may_split { Allowance::Splittable } else { Allowance::Ordinary };
 
         let done = self.commit_once(call, command, allowance).await?;
         if needs_memory(&done) { self.commit_large(call, command).boxed().await } else { Ok(done) }

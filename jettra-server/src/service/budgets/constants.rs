@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use crate::dialect::ConstantBudget;
 use crate::error::{Cause, Error, Result};
 use crate::service::Service;
-use crate::sys::memory::{Charge, Class};
+use crate::sys::memory::{Charge, Class, exhausted};
 
 /// A constant is copied into the filter, the index keys and the lowered expression.
 const COPIES: usize = 6;
@@ -75,7 +75,7 @@ impl ConstantBudget for Constants<'_> {
         }
 
         let memory = self.service.memory();
-        let limit = memory.limits().max_charge();
+        let limit = memory.limits().max_growth();
         if total > limit {
             return Err(Error::too_large(format!(
                 "the constants of the statement have more than {} MiB together: compute smaller values, or raise \
@@ -89,12 +89,23 @@ impl ConstantBudget for Constants<'_> {
             return Ok(());
         }
 
-        charge.take();
-        *charge = memory.try_acquire(Class::Constants, total);
-        if charge.is_none() {
+        let max_charge = memory.limits().max_charge();
+        if charge.as_ref().is_none_or(|charge| charge.bytes() < total.min(max_charge)) {
+            charge.take();
+            *charge = memory.try_acquire(Class::Constants, total);
+        }
+        let Some(charge) = &mut *charge else {
             // Doubling limits the number of attempts.
-            self.lacked.set(Some(limit.min(2 * total)));
+            self.lacked.set(Some(max_charge.min(2 * total)));
             return Err(Error::busy("the constants of the statement wait for memory"));
+        };
+
+        // The ledger grants no larger charge, so the memory that the process has left decides.
+        if total > max_charge {
+            if !memory.can_grow(total - total / COPIES) {
+                return Err(exhausted(Class::Constants));
+            }
+            charge.resize(total);
         }
         Ok(())
     }

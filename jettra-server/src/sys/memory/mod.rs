@@ -52,6 +52,11 @@ impl Limits {
         self.shared / 2
     }
 
+    /// The most that the process may use beside the reserves of `apply` and of the storage.
+    pub fn max_growth(&self) -> usize {
+        self.total.saturating_sub(limits::APPLY_RESERVE + limits::COMPACTION_RESERVE)
+    }
+
     fn of(&self, class: Class) -> usize {
         match class {
             // It has only its reserve.
@@ -170,8 +175,7 @@ impl Memory {
     /// Whether the process would still leave the reserves of `apply` and of the storage after it has grown by `bytes`.
     pub fn can_grow(&self, bytes: usize) -> bool {
         let used = self.host.as_ref().and_then(|host| host.anonymous_bytes());
-        let reserves = limits::APPLY_RESERVE + limits::COMPACTION_RESERVE;
-        used.is_none_or(|used| used as usize + bytes + reserves <= self.limits.total)
+        used.is_none_or(|used| used as usize + bytes <= self.limits.max_growth())
     }
 
     /// Changes the ledger, and wakes the charges that fit afterwards.

@@ -126,7 +126,7 @@ impl<T> Lane<T> {
         self.running -= 1;
     }
 
-    /// Moves a waiting write behind the others. Returns the oldest such writes beyond `max_bytes`, which must fail.
+    /// Moves a waiting write behind the others. Starts and returns the oldest such writes beyond `max_bytes`.
     pub fn depart(
         &mut self,
         number: u64,
@@ -143,13 +143,14 @@ impl<T> Lane<T> {
         self.departed_bytes += bytes;
         self.departed.insert(number, Departed { handle, bytes, footprint });
 
-        let mut evicted = Vec::new();
+        let mut started = Vec::new();
         while self.departed_bytes > max_bytes
             && let Some(&oldest) = self.departed.keys().next()
         {
-            evicted.extend(self.withdraw(oldest));
+            started.extend(self.withdraw(oldest));
         }
-        evicted
+        self.running += started.len();
+        started
     }
 
     /// Removes a write, if it is still waiting.

@@ -41,7 +41,7 @@ const MAX_IDLE_LANES: usize = 256;
 type Tenant = (String, String);
 
 struct Handle {
-    /// Receives the number of running writes when this one starts. Closed if it must fail.
+    /// Receives the number of running writes when this one starts.
     start: oneshot::Sender<usize>,
     ended: CancellationToken,
 }
@@ -49,7 +49,7 @@ struct Handle {
 pub(in crate::service) struct Gate {
     state: Mutex<State>,
     min_running: usize,
-    /// The most that the writes of departed clients may hold, so that new requests can still be read.
+    /// The writes of departed clients wait only while they hold less, so that new requests can still be read.
     max_departed_bytes: usize,
 }
 
@@ -165,7 +165,10 @@ impl Pass<'_> {
             }
             let footprint = (applicant.footprint)();
             gate.change(&self.tenant, |lane, _| {
-                lane.depart(self.number, applicant.bytes, footprint, gate.max_departed_bytes, Instant::now())
+                let now = Instant::now();
+                for handle in lane.depart(self.number, applicant.bytes, footprint, gate.max_departed_bytes, now) {
+                    handle.start.send(lane.running()).ok();
+                }
             });
             start.await
         };

@@ -86,9 +86,10 @@ fn a_write_passes_only_departed_ones_on_other_documents() {
 }
 
 #[test]
-fn departed_writes_are_limited_by_their_memory() {
+fn departed_writes_start_when_they_hold_too_much_memory() {
     let now = Instant::now();
     let mut lane = crowded(3, false, now);
-    let evicted: Vec<_> = (0..3).flat_map(|number| lane.depart(number, 10, touching("c", None), 20, now)).collect();
-    assert_eq!(evicted, [0]);
+    let started: Vec<_> = (0..3).flat_map(|number| lane.depart(number, 10, touching("c", None), 20, now)).collect();
+    assert_eq!(started, [0]);
+    assert_eq!(lane.running(), 2);
 }
