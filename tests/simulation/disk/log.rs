@@ -7,6 +7,7 @@ use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use jettra_server::environment::{Entry, LogId, SyncDriver, SyncWaiters, Wal, WalBackend, WalRecord, WalState};
+use openraft::EntryPayload;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -88,7 +89,14 @@ impl Wal for OpenLog {
             WalRecord::Vote(vote) => handle.record("vote", vote),
             WalRecord::Truncate(index) => handle.record("truncate", format_args!("from {index}")),
             WalRecord::Purge(id) => handle.record("purge", format_args!("up to {id}")),
-            WalRecord::Append(entry) => handle.member().into_iter().for_each(|member| member.ledger.note_append(entry)),
+            WalRecord::Append(entry) => {
+                if let EntryPayload::Membership(membership) = &entry.payload
+                    && membership.get_joint_config().len() > 1
+                {
+                    handle.record("joint-configuration", entry.log_id);
+                }
+                handle.member().into_iter().for_each(|member| member.ledger.note_append(entry));
+            }
             WalRecord::Commit(id) => self.check_commit(committed_before.map_or(0, |id| id.index + 1)..id.index + 1),
         }
         log_file(&mut volume, self.writer.inode).push(record);

@@ -209,6 +209,7 @@ async fn inject(injection: Injection) {
         Effect::ReturnedMachines => finale::directories::returned_machines(cx).await,
         Effect::LostZone => finale::autopilot::lost_zone(cx).await,
         Effect::UnreachedVoter => finale::autopilot::unreached_voter(cx).await,
+        Effect::InterruptedChange => processes::interrupted_change(cx).await,
         Effect::Operator(action) => operate(cx, action).await,
     };
 

@@ -13,6 +13,7 @@ pub enum Effect {
     ClusterPowerLoss,
     ZoneOutage,
     RestartedVoters,
+    InterruptedChange,
     Freeze,
     Starvation,
     BusyHost,
@@ -54,8 +55,11 @@ pub enum Effect {
 impl Effect {
     /// Whether the effect needs no members, and so can hit a cluster that is still forming.
     pub fn suits_formation(self) -> bool {
-        use Effect::{ClockJump, Emptied, LargeWrites, NeighbourCluster, Operator, RolledBack};
-        !matches!(self, ClockJump | Emptied | RolledBack | NeighbourCluster | LargeWrites | Operator(_))
+        use Effect::{ClockJump, Emptied, InterruptedChange, LargeWrites, NeighbourCluster, Operator, RolledBack};
+        !matches!(
+            self,
+            ClockJump | Emptied | InterruptedChange | RolledBack | NeighbourCluster | LargeWrites | Operator(_)
+        )
     }
 }
 
@@ -109,6 +113,7 @@ const FAULTS: &[Kind] = &[
     transient("cluster-power-loss", Effect::ClusterPowerLoss, 2),
     transient("zone-outage", Effect::ZoneOutage, 2),
     transient("restarted-voters", Effect::RestartedVoters, 2),
+    transient("interrupted-change", Effect::InterruptedChange, 4),
     transient("freeze", Effect::Freeze, 5),
     transient("starvation", Effect::Starvation, 4),
     transient("clock-skew", Effect::ClockSkew, 3),

@@ -1,10 +1,13 @@
 //! Crashes and starvation.
 
-use futures_util::future::join_all;
-use tokio::time::sleep;
+use std::time::Duration;
 
-use super::injection::{Injection, names, restart};
+use futures_util::future::{join, join_all};
+use tokio::time::{sleep, timeout};
+
+use super::injection::{Injection, Resource, names, restart};
 use super::links::partition;
+use crate::operator::{self, Action};
 use crate::world::Machine;
 
 pub async fn kill(cx: &Injection) -> Option<()> {
@@ -76,6 +79,25 @@ pub async fn restarted_voters(cx: &Injection) -> Option<()> {
     join_all(restarts).await;
     cx.pause(election_timeout).await;
     Some(())
+}
+
+/// The operator changes the voters, and the leader loses power soon after it has appended the joint configuration.
+pub async fn interrupted_change(cx: &Injection) -> Option<()> {
+    let _membership = cx.claim(Resource::Membership)?;
+    let action = *cx.rng.pick(&[Action::Demote, Action::Promote, Action::Register, Action::Deregister]);
+
+    let interruption = async {
+        let appended = timeout(Duration::from_secs(5), cx.world.trace().next("joint-configuration"));
+        let leader = cx.world.machine(appended.await.ok()??);
+        sleep(cx.rng.millis(1..=3 * cx.world.settings().sync_latency.end())).await;
+
+        let _process = cx.claim_process(&leader)?;
+        leader.power_off().await;
+        cx.hold(format!("{} during {}", leader.name(), action.name())).await;
+        restart(&leader).await;
+        Some(())
+    };
+    join(interruption, operator::perform(&cx.world, action, cx.rng.clone())).await.0
 }
 
 /// The process is not scheduled at all.
