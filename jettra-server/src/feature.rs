@@ -42,6 +42,10 @@ pub const ENTRY_MEMORY: u64 = 12;
 pub const BUSY_DOCUMENTS: u64 = 12;
 /// The level from which on the steps of a bulk insert do not depend on the timestamps that the server fills in.
 pub const STABLE_STEPS: u64 = 12;
+/// From this level on, the owner of a transaction heeds `strict`, `columns` and `format` of a forwarded statement.
+pub const STATEMENT_OPTIONS: u64 = 12;
+/// From this level on, a request with a cache buster has a second hash, which leaves it out.
+pub const SECOND_HASHES: u64 = 12;
 /// From this level on, members have a placement, and there are the autopilot's settings and its status call.
 pub const AUTOPILOT: u64 = 11;
 /// From this level on, `apply` finds and changes a single document itself.

@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use super::command::Indexes;
-use super::diagnostics::{AliasCandidate, AliasDecisions, CaseGuard, References};
+use super::diagnostics::{AliasCandidate, AliasDecisions, GuardLevel, References, WriteGuard};
 use super::operation::Statement;
-use crate::document::{CollectionName, ValueModel};
+use super::scalar::ConstantBudget;
+use crate::document::{CollectionName, Notations, ValueModel};
 
 /// A parsed statement, and the facts from which its warnings follow.
 pub struct Parsed {
@@ -16,15 +17,19 @@ pub struct Parsed {
 }
 
 impl Parsed {
-    /// Gives an SQL `UPDATE` or `DELETE` its [`CaseGuard`].
-    pub fn guard_case(&mut self) {
+    /// Gives an SQL write that reads documents its [`WriteGuard`].
+    pub fn add_guard(&mut self, level: GuardLevel) {
         let Action::Operation(statement, _) = &mut self.value else { return };
         let write = match &mut **statement {
             Statement::Returning(write, _) => &mut **write,
             other => other,
         };
-        if let Statement::Modify { collection, modification } = write {
-            modification.condition.case_guard = CaseGuard::new(&self.references, collection);
+        match write {
+            Statement::Modify { collection, modification } => {
+                modification.condition.guard = WriteGuard::new(&self.references, Some(collection), level);
+            }
+            Statement::InsertSelect(insert) => insert.guard = WriteGuard::new(&self.references, None, level),
+            _ => {}
         }
     }
 }
@@ -77,11 +82,13 @@ pub struct Catalog<'a> {
     pub constants: Option<&'a dyn ConstantBudget>,
 }
 
-/// Limits the values that a statement computes while it is parsed.
-pub trait ConstantBudget {
-    /// Precedes a computation whose result may be far larger than its text.
-    fn begin_expansion(&self) -> crate::error::Result<()>;
-
-    /// Counts the result of such a computation.
-    fn retain(&self, bytes: usize) -> crate::error::Result<()>;
+/// The inputs of the parser other than a statement and its parameters.
+#[derive(Debug, Clone, Copy)]
+pub struct Environment {
+    /// The value of `new Date()`, in milliseconds since 1970.
+    pub now_ms: u64,
+    pub model: ValueModel,
+    /// Whether SQL computes with exact decimals in a `bson` database too.
+    pub has_exact_arithmetic: bool,
+    pub notations: Notations,
 }

@@ -6,7 +6,7 @@
 //! - `command`: the arguments of MongoDB's commands, for shell text and for drivers
 //! - `action`, `operation`, `change`, `insert`: what they all become; `ambiguity`: words whose meaning depends on the documents
 //! - `diagnostics`: SQL that probably misreads a name or an operand
-//! - `select`: turns a `SELECT` into a plan, `scalar`: its expressions
+//! - `select`: turns a `SELECT` into a plan, `scalar`: its expressions; `data_type`: their types
 //!
 //! Pure: what a statement reads comes through the query engine, and what it writes is done by
 //! who asked for it. Nothing is ignored: what is not supported is refused by name.
@@ -16,6 +16,7 @@ mod ambiguity;
 mod change;
 pub mod command;
 mod conversions;
+mod data_type;
 pub mod diagnostics;
 mod insert;
 mod jql;
@@ -33,16 +34,19 @@ mod text;
 
 use serde_json::value::RawValue;
 
-pub use action::{Action, Catalog, ConstantBudget, DatabaseCommand, Parsed, Settings};
+pub use action::{Action, Catalog, DatabaseCommand, Environment, Parsed, Settings};
 pub use change::Change;
+pub use data_type::ResultColumn;
 pub use insert::InsertSelect;
 pub use operation::{
     BulkOperation, BulkOperations, CollectionChange, Condition, Find, Index, IndexChoice, Modification, Operation,
     ParseCost, Returning, Statement,
 };
+pub use relaxed::literal;
+pub use scalar::ConstantBudget;
 pub use select::Select;
 
-use crate::document::{DatabaseName, Notations, Value, ValueModel, json};
+use crate::document::{DatabaseName, Value, ValueModel, json};
 use crate::error::{Error, Result};
 use diagnostics::References;
 use parameters::Dollars;
@@ -70,17 +74,6 @@ const UNSUPPORTED: [(&str, &str); 11] = [
     ("CALL", "there are no stored procedures"),
 ];
 
-/// The inputs of the parser other than a statement and its parameters.
-#[derive(Debug, Clone, Copy)]
-pub struct Environment {
-    /// The value of `new Date()`, in milliseconds since 1970.
-    pub now_ms: u64,
-    pub model: ValueModel,
-    /// Whether SQL computes with exact decimals in a `bson` database too.
-    pub has_exact_arithmetic: bool,
-    pub notations: Notations,
-}
-
 /// A result for a text that may contain typed values.
 #[derive(Debug)]
 pub struct Converted<T> {
@@ -92,7 +85,8 @@ pub struct Converted<T> {
 /// [`parse_in`] with the default configuration, for a statement that is an operation.
 #[cfg(any(test, feature = "fuzzing"))]
 pub fn parse(text: &str, parameters: &[Box<RawValue>], now_ms: u64, model: ValueModel) -> Result<Statement> {
-    let environment = Environment { now_ms, model, has_exact_arithmetic: false, notations: Notations::Common };
+    let environment =
+        Environment { now_ms, model, has_exact_arithmetic: false, notations: crate::document::Notations::Common };
     match parse_in(text, parameters, environment, Catalog::default())?.value {
         Action::Operation(statement, _) => Ok(*statement),
         _ => Err(Place::START.error("the statement needs a node")),
@@ -195,18 +189,6 @@ fn converted(action: Action, reader: &Reader<'_>) -> Parsed {
     let stores_types =
         matches!(&action, Action::Operation(statement, _) if statement.writes() && reader.conversions.are_in_data());
     Parsed { value: action, loses_types: reader.model.is_json() && stores_types, references: References::default() }
-}
-
-/// Parses one value in mongosh text, such as `{_id: ObjectId("…")}`, and returns its Extended JSON.
-///
-/// # Errors
-/// `bad_request` with `line` and `column`.
-pub fn literal(text: &str) -> Result<Vec<u8>> {
-    let mut reader = Reader::new(text, &[], ValueModel::Bson);
-    reader.computes = false;
-    let dates = relaxed::Dates { position: relaxed::Position::Document, now_ms: crate::sys::clock::now_ms() };
-    let json = relaxed::value(&mut reader, dates)?;
-    reader.end().map(|()| json)
 }
 
 /// Converts one value in mongosh text to JSON: a filter or a pipeline if `is_query`, and otherwise data to store.

@@ -7,7 +7,8 @@ use bytes::Bytes;
 
 use super::ambiguity::Ambiguity;
 use super::change::Change;
-use super::diagnostics::CaseGuard;
+use super::data_type::{DataType, ResultColumn, result_columns};
+use super::diagnostics::WriteGuard;
 use super::insert::InsertSelect;
 use super::scalar::{Scalar, superset};
 use super::select::{Select, Subqueries};
@@ -142,11 +143,11 @@ impl Operation<'_> {
         Operation::Aggregate { scan: Scan::new(collection.as_str(), Filter::all(pipeline.model)), pipeline }
     }
 
-    /// The names of the columns of a `SELECT` or `RETURNING`, unless they depend on the documents.
-    pub fn column_names(&self) -> Option<Vec<&str>> {
+    /// The columns of a `SELECT` or `RETURNING`, unless they depend on the documents.
+    pub fn columns(&self) -> Option<Vec<ResultColumn>> {
         match self {
-            Operation::Select(select) => select.column_names(),
-            Operation::Returning(_, returning) => returning.output.names(),
+            Operation::Select(select) => select.columns(),
+            Operation::Returning(_, returning) => Some(result_columns(returning.output.names()?, &returning.types)),
             _ => None,
         }
     }
@@ -340,7 +341,7 @@ pub struct Condition {
     pub(super) ambiguities: Vec<Ambiguity>,
     pub(super) subqueries: Subqueries,
     /// Checks the documents that the statement changes.
-    pub case_guard: CaseGuard,
+    pub guard: WriteGuard,
     /// The name of the index to search, if it can serve the filter.
     pub hint: Option<String>,
     /// The collation of the whole statement; `None` for the collection's default.
@@ -448,7 +449,7 @@ impl From<Filter> for Condition {
             lowered: None,
             ambiguities: Vec::new(),
             subqueries: Subqueries::default(),
-            case_guard: CaseGuard::default(),
+            guard: WriteGuard::default(),
             collation: None,
             hint: None,
         }
@@ -459,6 +460,8 @@ impl From<Filter> for Condition {
 #[derive(Debug, Clone)]
 pub struct Returning {
     pub(super) output: Output,
+    /// The types of its named columns.
+    pub(super) types: Vec<DataType>,
 }
 
 impl Collate for Returning {

@@ -9,6 +9,8 @@ use axum::http::HeaderMap;
 use serde_json::value::RawValue;
 use sha2::{Digest, Sha256};
 
+use crate::feature;
+use crate::state::RequestKey;
 use crate::sys::random::to_hex;
 
 /// The parameters that may differ between the attempts of a request.
@@ -16,7 +18,11 @@ const ATTEMPT_PARAMETERS: [&str; 3] = ["timeout", "forward", "here"];
 /// In a session, these may differ too. A client library may derive them from the responses to other requests.
 const READ_PARAMETERS: [&str; 3] = ["consistency", "min_index", "max_lag"];
 
+/// A cache buster. It has no effect, but the hashes of releases before 0.6.0 cover it.
+const CACHE_BUSTER: &str = "_";
+
 /// The parts of a request that identify it.
+#[derive(Clone)]
 pub(super) struct Fingerprint<'a> {
     pub method: &'a str,
     pub path: &'a str,
@@ -27,6 +33,17 @@ pub(super) struct Fingerprint<'a> {
 }
 
 impl Fingerprint<'_> {
+    /// The hashes by which a retry is recognized at a feature level. A retry may be that of an earlier release's request.
+    pub fn hashes(mut self, level: u64, hash: fn(Self) -> String) -> String {
+        if level < feature::SECOND_HASHES || self.parameters.iter().all(|(name, _)| *name != CACHE_BUSTER) {
+            return hash(self);
+        }
+
+        let first = hash(self.clone());
+        self.parameters.retain(|(name, _)| *name != CACHE_BUSTER);
+        format!("{first}{}{}", RequestKey::HASH_SEPARATOR, hash(self))
+    }
+
     /// The hash for an `Idempotency-Key`.
     pub fn for_key(self) -> String {
         let mut hasher = Sha256::new();

@@ -171,7 +171,8 @@ impl Exchange<'_> {
 
         // A HEAD request is served as a GET, and the HTTP library drops the body.
         let head = RequestHead { method: route.method.clone(), path, query, headers };
-        let mut request = Request::new(head, bytes, origin, principal, call);
+        let mut request =
+            Request::new(head, bytes, origin, principal, call).with_key(self.app.service.cluster.feature_level());
         *request.upload.get_mut() = upload;
         request.context.departure = parts.extensions.remove();
         Ok((request, whole))

@@ -186,9 +186,14 @@ impl Request {
             session: None,
             max_bson_bytes: None,
         };
-        let mut request = Request { method, path, query, headers, body, upload: Mutex::default(), origin, context };
-        request.context.idempotency_key = request.key();
-        request
+        Request { method, path, query, headers, body, upload: Mutex::default(), origin, context }
+    }
+
+    /// Reads the headers that identify a retry, for a cluster at a feature level.
+    #[must_use]
+    pub fn with_key(mut self, level: u64) -> Self {
+        self.context.idempotency_key = self.key(level);
+        self
     }
 
     /// A copy, for a handler that changes the request or keeps it beyond its response.
@@ -272,7 +277,7 @@ impl Request {
     ///
     /// # Errors
     /// `bad_request` for a malformed header or both.
-    fn key(&self) -> Result<Option<RequestKey>> {
+    fn key(&self, level: u64) -> Result<Option<RequestKey>> {
         let key = self.header(IDEMPOTENCY_KEY)?;
         let session = self.header(SESSION)?;
         let principal = || self.context.principal.name.clone();
@@ -282,7 +287,7 @@ impl Request {
             (Some(key), None) if (1..=128).contains(&key.chars().count()) => Ok(Some(RequestKey::Key {
                 principal: principal(),
                 key: key.to_owned(),
-                hash: self.fingerprint().for_key(),
+                hash: self.fingerprint().hashes(level, Fingerprint::for_key),
             })),
             (Some(_), None) => Err(Error::bad_request("Idempotency-Key: must be 1 to 128 characters long")),
             (None, Some(text)) => {
@@ -305,7 +310,7 @@ impl Request {
                     session: id.to_owned(),
                     sequence: n.parse().map_err(|_| wrong())?,
                     acked: acked.parse().map_err(|_| wrong())?,
-                    hash: self.fingerprint().for_session(),
+                    hash: self.fingerprint().hashes(level, Fingerprint::for_session),
                 }))
             }
         }
@@ -452,6 +457,7 @@ mod tests {
         let head = RequestHead { method: Method::PUT, path: "/api/doc".to_owned(), query, headers };
         let call = Call::internal(Duration::ZERO);
         let request = Request::new(head, Bytes::from_static(b"{}"), Origin::internal(), Principal::nobody(), call);
+        let request = request.with_key(crate::feature::LEVEL);
         let hash = "f89d01edd509a9e3d3ab6b4dfa949637".to_owned();
         assert_eq!(
             request.context.key(),

@@ -112,6 +112,10 @@ impl Response {
         Ok(Self::json(&why.into_body())?.status(StatusCode::NOT_FOUND).index(index))
     }
 
+    pub(super) fn is_success(&self) -> bool {
+        self.status.is_success()
+    }
+
     /// Its body, where it is all there.
     pub(super) fn whole(&self) -> Option<&Bytes> {
         if let Content::Whole(body) = &self.content { Some(body) } else { None }

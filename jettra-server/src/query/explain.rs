@@ -11,7 +11,7 @@ use serde_json::{Map, Value, json};
 
 use super::advice::{Advice, is_wasteful};
 use super::exec::scan::{self, Choice, Work};
-use super::exec::{self, Collections, Executor, is_indexed};
+use super::exec::{self, Collections, Executor, is_indexed, is_search_indexed};
 use super::logical::{Foreign, Join, JoinKind, Operator, Plan, Scan};
 use super::memory::Budget;
 use super::optimize::access::{Access, IndexAccess, Sortedness, tiebreaker_order};
@@ -288,9 +288,12 @@ pub fn explain_select(
 /// How a join finds its documents: by an `index`, or by one `scan` of the collection.
 fn join_access(join: &Join<Plan>, executor: &Executor) -> Result<Option<Value>> {
     let Foreign::Collection(collection) = &join.foreign else { return Ok(None) };
-    let access =
-        if join.kind != JoinKind::Full && is_indexed(collection, &join.keys, executor)? { "index" } else { "scan" };
-    let field = join.keys.iter().find_map(|key| key.field.as_ref()).map_or("", Path::text);
+    let has_index = match join.searches.is_empty() {
+        true => is_indexed(collection, &join.keys, executor)?,
+        false => is_search_indexed(collection, &join.searches, executor)?,
+    };
+    let access = if join.kind != JoinKind::Full && has_index { "index" } else { "scan" };
+    let field = join.fields().into_iter().flatten().next().map_or("", Path::text);
     Ok(Some(json!({ "collection": collection.name.as_str(), "field": field, "access": access })))
 }
 

@@ -61,7 +61,7 @@ impl Outline {
             JoinKind::Full => "FULL JOIN",
         };
         let keys: Vec<_> =
-            join.keys.iter().map(|key| key.field.as_ref().map_or("an expression", |field| field.text())).collect();
+            join.fields().into_iter().map(|field| field.map_or("an expression", |field| field.text())).collect();
         let method = if keys.is_empty() { "as a nested loop".to_owned() } else { format!("on {}", keys.join(", ")) };
 
         match &join.foreign {

@@ -23,8 +23,10 @@ use super::sql_names::warnings::NameCheck;
 use super::stream::Output;
 use super::{access, indexes};
 use crate::dialect::ConstantBudget;
-use crate::dialect::diagnostics::AliasDecisions;
-use crate::dialect::{self, Action, Catalog, Converted, DatabaseCommand, Environment, Parsed, Settings, Statement};
+use crate::dialect::diagnostics::{AliasDecisions, GuardLevel};
+use crate::dialect::{
+    self, Action, Catalog, Converted, DatabaseCommand, Environment, Parsed, ResultColumn, Settings, Statement,
+};
 use crate::document::{DatabaseName, ValueModel};
 use crate::error::{Error, Result};
 use crate::limits;
@@ -47,9 +49,48 @@ pub enum Execution {
         result: Converted<StatementResult>,
         /// The names and operands that the statement probably misreads.
         warnings: Vec<String>,
+        /// The columns of the rows, if they were requested and the statement determines them.
+        columns: Option<Vec<ResultColumn>>,
     },
     /// The statement is a database command, which the caller must run.
     Delegated(DatabaseCommand),
+}
+
+/// The options of one statement. With any but the defaults, a transaction must belong to this node.
+#[derive(Clone, Copy, Default)]
+pub struct Options {
+    pub layout: Layout,
+    /// Whether a warning about SQL is an error.
+    pub is_strict: bool,
+    pub wants_columns: bool,
+}
+
+/// The form of the rows of a result.
+#[derive(Clone, Copy, Default)]
+pub enum Layout {
+    #[default]
+    Json,
+    /// The first of several batches of this size.
+    Batches(usize),
+    /// `is_raw` leaves formulas unescaped.
+    Csv { is_raw: bool },
+}
+
+impl Layout {
+    fn delivery(self, statement: &Statement) -> Result<Delivery<'static>> {
+        Ok(match self {
+            Layout::Json => Delivery::Whole,
+            Layout::Batches(size) => Delivery::Batches { size, at: None },
+            Layout::Csv { is_raw } if matches!(statement, Statement::Select(_) | Statement::Returning(..)) => {
+                Delivery::Csv { is_raw }
+            }
+            Layout::Csv { .. } => return Err(needs_rows()),
+        })
+    }
+}
+
+fn needs_rows() -> Error {
+    Error::bad_request("format=csv requires SELECT, FIND or a write with RETURNING; nothing was run")
 }
 
 /// A statement that has not been parsed.
@@ -154,15 +195,14 @@ impl Source {
     }
 }
 
-/// Parses `text`, binds `parameters` to its placeholders, and executes it on a database. With a `batch` size, a query
-/// opens a cursor; a transaction must then belong to this node.
+/// Parses `text`, binds `parameters` to its placeholders, and executes it on a database.
 pub async fn run(
     service: &Service,
     context: &Context,
     db: DatabaseName,
     text: String,
     parameters: Vec<Box<RawValue>>,
-    batch: Option<usize>,
+    options: Options,
 ) -> Result<Execution> {
     let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
     let sibling = cost.run(|| dialect::sibling_database(&text))?;
@@ -174,27 +214,34 @@ pub async fn run(
     let model = service.model(context, &source.db).await.unwrap_or(ValueModel::Json);
     let _permit = service.admit_parse(cost, context.call.left()).await?;
     let (mut parsed, _constants) = source.resolve(service, context, model).await?;
-    if service.config.sql_case_guard {
-        parsed.guard_case();
-    }
+    parsed.add_guard(match service.config.sql_case_guard {
+        _ if options.is_strict => GuardLevel::Strict,
+        true => GuardLevel::Case,
+        false => GuardLevel::Sources,
+    });
 
+    let mut columns = None;
     let (value, warnings) = match parsed.value {
         Action::Operation(statement, settings) => {
             let context = with_settings(context, written_database(&statement, &source.db), settings);
-            let check = NameCheck { service, context: &context, db: &source.db, model, references: &parsed.references };
-            let writes = statement.writes();
-            let execution = pin!(execute(
+            let check = NameCheck {
                 service,
-                &context,
-                (source.db.clone(), model),
-                *statement,
-                Delivery::of_batch_size(batch)
-            ));
+                context: &context,
+                db: &source.db,
+                model,
+                references: &parsed.references,
+                writes: statement.writes(),
+                is_strict: options.is_strict,
+            };
+            columns = options.wants_columns.then(|| statement.columns()).flatten();
+            let delivery = options.layout.delivery(&statement)?;
+            let execution = pin!(execute(service, &context, (source.db.clone(), model), *statement, delivery));
 
-            let checked = check.around(writes, execution).await;
+            let checked = check.around(execution).await;
             let (outcome, warnings) = checked.map_err(|error| name_time_limit(error, settings.time_limit))?;
             (result_of(outcome).map_err(|error| name_time_limit(error, settings.time_limit))?, warnings)
         }
+        _ if matches!(options.layout, Layout::Csv { .. }) => return Err(needs_rows()),
         Action::Constant(json) => {
             let constant = QueryResult { value: Output::Complete(json.into()), position: None, next: None };
             (StatementResult::Value(constant), Vec::new())
@@ -202,17 +249,17 @@ pub async fn run(
         Action::Command(command) => return Ok(Execution::Delegated(command)),
         Action::NeedsIndexes(_) | Action::NeedsAliases(_) => return Err(Error::internal("a name was not resolved")),
     };
-    Ok(Execution::Done { result: Converted { value, loses_types: parsed.loses_types }, warnings })
+    Ok(Execution::Done { result: Converted { value, loses_types: parsed.loses_types }, warnings, columns })
 }
 
-/// The names of the columns that [`run`] would return, if the statement determines them. Nothing is executed.
-pub async fn column_names(
+/// The columns that [`run`] would return, if the statement determines them. Nothing is executed.
+pub async fn columns(
     service: &Service,
     context: &Context,
     db: DatabaseName,
     text: String,
     parameters: Vec<Box<RawValue>>,
-) -> Result<Option<Vec<String>>> {
+) -> Result<Option<Vec<ResultColumn>>> {
     context.principal.check(access::INSPECT, db.as_str())?;
     let cost = ParseCost::of_statement(&text, parameters.iter().map(|json| json.get()));
     let source = Source { db, text, parameters, cost };
@@ -222,7 +269,7 @@ pub async fn column_names(
     let Action::Operation(statement, _) = source.parse(service, context, model, Facts::default()).await?.0.value else {
         return Ok(None);
     };
-    Ok(statement.column_names().map(|names| names.into_iter().map(str::to_owned).collect()))
+    Ok(statement.columns())
 }
 
 /// A pipeline may write to another database than its own.
@@ -278,7 +325,7 @@ async fn run_on_owner(service: &Service, context: &Context, owner: &Owner, sourc
         RelayedStatement { write: Some(summary), .. } => StatementResult::Write(summary),
         _ => return Err(Outcome::unexpected()),
     };
-    Ok(Execution::Done { result: Converted { value, loses_types }, warnings })
+    Ok(Execution::Done { result: Converted { value, loses_types }, warnings, columns: None })
 }
 
 fn result_of(outcome: Outcome) -> Result<StatementResult> {

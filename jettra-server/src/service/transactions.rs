@@ -373,3 +373,14 @@ async fn may_be_forgotten(service: &Service, id: &str) -> Result<bool> {
 pub fn is_idle(service: &Service, id: &str) -> bool {
     service.transactions.is_idle(id)
 }
+
+/// Whether an earlier attempt of a write was applied, in its transaction or on this node.
+pub(super) async fn was_applied(service: &Service, context: &Context) -> Result<bool> {
+    let Some(key) = context.key()? else { return Ok(false) };
+    match enter(service, &context.renewed(service)).await {
+        // A failed attempt is not recorded.
+        Ok(Some(entered)) => Ok(entered.session().once(Some(&key), || Err(Error::not_found("no attempt"))).is_ok()),
+        Ok(None) => service.was_applied(context).await,
+        Err(_) => Ok(false),
+    }
+}

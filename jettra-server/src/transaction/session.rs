@@ -142,7 +142,7 @@ impl Session {
             Some((before, _)) if is_numbered && RequestKey::is_other_request(&before, hash) => {
                 return Err(KeyRejection::reused_number());
             }
-            Some((before, answer)) if is_numbered || before == hash => return Ok(answer),
+            Some((before, answer)) if is_numbered || RequestKey::is_same_request(&before, hash) => return Ok(answer),
             Some(_) => return Err(KeyRejection::reused()),
             None => {}
         }

@@ -1,84 +1,214 @@
-//! Rejects an `UPDATE` or `DELETE` that reads a field in the wrong case.
+//! Rejects a write that misreads a field. It runs only when the write is about to change a document.
 //!
-//! Three conditions must hold. They are tested from the cheapest to the most expensive:
+//! For a field in the wrong case, these conditions must hold. They are tested from the cheapest to the most expensive:
 //!
-//! 1. The statement does not assign the field.
-//! 2. A document that it changes has the field in another case. The statement has read that document anyway.
-//! 3. No document has the field as it is written. Only this condition needs a search.
+//! 1. The statement neither assigns the field nor also reads its stored spelling.
+//! 2. A document has the field in another case. For a field of the target, it must be one that the statement changes.
+//! 3. No document has the field as it is written.
+//!
+//! In strict mode the second condition is dropped. No search here adds to the reads of a transaction.
 
 use std::sync::Arc;
 
-use super::references::{References, Role};
-use super::spelling::{is_stored, stored_spelling};
+use super::references::{References, Role, SourceField};
+use super::spelling::{equals_ignoring_case, first_match, is_stored, stored_spelling};
+use super::warning::strict_error;
 use crate::dialect::text::Place;
 use crate::document::names::shown;
 use crate::document::path::Path;
-use crate::document::{CollectionName, Value};
-use crate::error::Result;
+use crate::document::{CollectionName, Filter, Value, ValueModel};
+use crate::error::{Error, Result};
+use crate::query::exec::Executor;
 use crate::query::{Budget, Database};
 
-/// The fields that a write reads without assigning them, and that no document is known to have so far.
-#[derive(Debug, Clone, Default)]
-pub struct CaseGuard(Vec<(Path, Place)>);
+/// A search of another collection reads as many documents as the statement has, and at least this many.
+const MIN_SEARCHED: usize = 10_000;
 
-impl CaseGuard {
-    /// The guard of a statement that writes to `collection`.
-    pub(in crate::dialect) fn new(references: &References, collection: &CollectionName) -> CaseGuard {
-        let with_role = |role: Role| {
-            let fields = references.fields.iter();
-            fields.filter(move |(field, _)| field.role == role && field.collection == *collection)
-        };
-        let assigned: Vec<&Path> = with_role(Role::Assigned).map(|(field, _)| &field.path).collect();
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum GuardLevel {
+    /// Only a path that begins with a source's name is checked.
+    #[default]
+    Sources,
+    Case,
+    Strict,
+}
+
+/// The doubtful fields of a write that no document is known to have so far.
+#[derive(Debug, Clone, Default)]
+pub struct WriteGuard {
+    /// The fields of the documents that the statement changes.
+    own: Vec<Field>,
+    /// The fields of the sources of its queries.
+    others: Vec<Field>,
+    /// The qualifiers of enclosing sources, as fields of a subquery's collection.
+    hidden: Vec<Field>,
+    level: GuardLevel,
+}
+
+#[derive(Debug, Clone)]
+struct Field {
+    collections: Vec<CollectionName>,
+    path: Path,
+    place: Place,
+    /// The spellings in which the statement reads it, including its own.
+    spellings: Vec<String>,
+}
+
+impl WriteGuard {
+    /// `updated` is the collection of an `UPDATE` or a `DELETE`.
+    pub(in crate::dialect) fn new(
+        references: &References,
+        updated: Option<&CollectionName>,
+        level: GuardLevel,
+    ) -> WriteGuard {
+        let mut guard = WriteGuard { level, ..WriteGuard::default() };
+        for (field, place) in &references.hidden {
+            let collections = vec![field.collection.clone()];
+            guard.hidden.push(Field { collections, path: field.path.clone(), place: *place, spellings: Vec::new() });
+        }
+        if level == GuardLevel::Sources {
+            return guard;
+        }
 
         // Assigning a path also assigns its parents and its children.
         let overlaps = |one: &Path, other: &Path| one.names().zip(other.names()).all(|(a, b)| a == b);
-        let guarded =
-            with_role(Role::Read).filter(|(field, _)| !assigned.iter().any(|path| overlaps(path, &field.path)));
-        CaseGuard(guarded.map(|(field, place)| (field.path.clone(), *place)).collect())
+        let assigned: Vec<_> = references.fields.iter().filter(|field| field.role == Role::Assigned).collect();
+        for (read, place) in &references.reads {
+            let is_updated = updated.is_some_and(|updated| read.collections == std::slice::from_ref(updated));
+            let is_assigned = is_updated && assigned.iter().any(|field| overlaps(&field.path, &read.path));
+            // An `INSERT` reads its own documents only for `RETURNING`.
+            if is_assigned || (read.is_own && updated.is_none()) {
+                continue;
+            }
+
+            let spellings = references.spellings(read);
+            let field =
+                Field { collections: read.collections.clone(), path: read.path.clone(), place: *place, spellings };
+            if read.is_own { guard.own.push(field) } else { guard.others.push(field) }
+        }
+        guard
     }
 
     /// Whether the write can no longer be rejected.
     pub fn is_satisfied(&self) -> bool {
-        self.0.is_empty()
+        self.own.is_empty() && self.others.is_empty() && self.hidden.is_empty()
     }
 
-    /// Accepts the fields that a stored document has.
+    /// Accepts the fields that a document of the target has.
     pub fn accept_fields_of(&mut self, document: Value<'_>) {
-        self.0.retain(|(path, _)| path.value(document).is_none());
+        self.own.retain(|field| field.path.value(document).is_none());
     }
 
-    /// Whether a document has one of the remaining fields in any case.
+    /// Whether a change of this document may be rejected.
     pub fn suspects(&self, document: Value<'_>) -> bool {
-        self.0.iter().any(|(path, _)| stored_spelling(path, document).is_some())
+        self.own.iter().any(|field| self.level == GuardLevel::Strict || field.other_spelling(document).is_some())
     }
 
-    /// Checks a document that the statement is about to change, without adding to a transaction's reads. Blocks.
+    /// Checks a document that the statement is about to change. Blocks.
     ///
     /// # Errors
     /// `bad_request` with the stored spelling; those of a scan.
-    pub fn check(
-        &mut self,
-        document: Value<'_>,
-        collection: &CollectionName,
-        database: &Arc<Database>,
-        budget: &Budget,
-    ) -> Result<()> {
+    pub fn check_document(&mut self, document: Value<'_>, database: &Arc<Database>, budget: &Budget) -> Result<()> {
+        self.check_sources(database, budget)?;
         self.accept_fields_of(document);
 
         // A field leaves the list here, so the collection is searched at most once for it.
-        for (path, place) in self.0.extract_if(.., |(path, _)| stored_spelling(path, document).is_some()) {
-            let executor = database.unobserved().executor(budget.clone());
-            if is_stored(&path, collection, &executor, document.model())? {
-                continue;
+        let is_strict = self.level == GuardLevel::Strict;
+        for field in self.own.extract_if(.., |field| is_strict || field.other_spelling(document).is_some()) {
+            if !field.is_stored(&database.unobserved().executor(budget.clone()), document.model())? {
+                return Err(field.error(field.other_spelling(document), "change", is_strict));
             }
-
-            let written = shown(path.text());
-            let stored = shown(&stored_spelling(&path, document).unwrap_or_default());
-            return Err(place.error(format!(
-                "no document in {collection} has a field {written}, and the statement would change documents that have \
-                 {stored}: names are case-sensitive, so write {stored}, or set SqlCaseGuard to false"
-            )));
         }
         Ok(())
+    }
+
+    /// Checks the fields that the queries of the statement have read. Blocks.
+    ///
+    /// # Errors
+    /// As [`Self::check_document`].
+    pub fn check_sources(&mut self, database: &Arc<Database>, budget: &Budget) -> Result<()> {
+        if self.others.is_empty() && self.hidden.is_empty() {
+            return Ok(());
+        }
+        let executor = &database.unobserved().executor(budget.clone());
+        let model = database.model();
+        let limit = MIN_SEARCHED.max(budget.documents_examined() as usize);
+
+        for field in self.hidden.drain(..) {
+            let embedded = |document: Value<'_>| field.path.value(document).filter(|value| value.is_object()).map(drop);
+            if field.search(limit, executor, model, embedded)?.is_some() {
+                return Err(field.place.error(format!(
+                    "{} is both a source of the enclosing statement and a field of {}: give the source another alias",
+                    field.path, field.collections[0]
+                )));
+            }
+        }
+
+        let is_strict = self.level == GuardLevel::Strict;
+        for field in self.others.drain(..) {
+            let spelling = field.search(limit, executor, model, |document| stored_spelling(&field.path, document))?;
+            let is_doubtful = match &spelling {
+                Some(stored) => !field.spellings.contains(stored),
+                None => is_strict && field.search(1, executor, model, |_| Some(()))?.is_some(),
+            };
+            if is_doubtful && !field.is_stored(executor, model)? {
+                return Err(field.error(spelling, "read", is_strict));
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Field {
+    fn other_spelling(&self, document: Value<'_>) -> Option<String> {
+        stored_spelling(&self.path, document).filter(|stored| !self.spellings.contains(stored))
+    }
+
+    /// The first result for one of the first documents of each collection.
+    fn search<T>(
+        &self,
+        limit: usize,
+        executor: &Executor,
+        model: ValueModel,
+        examine: impl Fn(Value<'_>) -> Option<T>,
+    ) -> Result<Option<T>> {
+        let search = |name: &CollectionName| first_match(name.as_str(), &Filter::all(model), limit, executor, &examine);
+        self.collections.iter().find_map(|name| search(name).transpose()).transpose()
+    }
+
+    fn is_stored(&self, executor: &Executor, model: ValueModel) -> Result<bool> {
+        for collection in &self.collections {
+            if is_stored(&self.path, collection, executor, model)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// `verb` says what the statement would do to the documents with the `stored` spelling.
+    fn error(&self, stored: Option<String>, verb: &str, is_strict: bool) -> Error {
+        let collections = self.collections.iter().map(CollectionName::as_str).collect::<Vec<_>>().join(" or ");
+        let absence = format!("no document in {collections} has a field {}", shown(self.path.text()));
+        let Some(stored) = stored.as_deref().map(shown) else {
+            return self.place.named_in(strict_error(vec![format!("{absence}, so it is read as NULL")]));
+        };
+
+        let problem = format!(
+            "{absence}, and the statement would {verb} documents that have {stored}: names are case-sensitive, so write {stored}"
+        );
+        match is_strict {
+            true => self.place.named_in(strict_error(vec![problem])),
+            false => self.place.error(format!("{problem}, or set SqlCaseGuard to false")),
+        }
+    }
+}
+
+impl References {
+    /// The paths that a write reads from the same collections, and that equal the field's if case is ignored.
+    fn spellings(&self, field: &SourceField) -> Vec<String> {
+        let is_evidence =
+            |read: &&SourceField| read.collections == field.collections && (field.is_returned || !read.is_returned);
+        let paths = self.reads.keys().filter(is_evidence).map(|read| read.path.text());
+        paths.filter(|other| equals_ignoring_case(other, field.path.text())).map(str::to_owned).collect()
     }
 }

@@ -1,9 +1,9 @@
 //! Detects SQL that probably misreads a name or an operand.
 //!
-//! A collection has no schema, so a name in the wrong case is a missing field, and the statement succeeds. The binder
-//! records how each name is used, and these modules compare the record with documents. They do not depend on the binder.
+//! A collection has no schema, so a misspelt name is a missing field, and the statement succeeds. The binder records how
+//! each name is used, and these modules compare the record with documents. They do not depend on the binder.
 //!
-//! - `references`: the record; `spelling`: names that differ only in case
+//! - `references`: the record; `spelling`: names that are nearly the same
 //! - `guard`: rejects a write; `alias`: an alias in another case. Both affect results, so they may search a collection
 //! - `probe`: questions about a sample of a collection; `warning`: the messages that follow from the evidence
 
@@ -15,8 +15,9 @@ mod spelling;
 mod warning;
 
 pub use alias::{AliasCandidate, AliasDecisions};
-pub use guard::CaseGuard;
+pub use guard::{GuardLevel, WriteGuard};
 pub use probe::{Evidence, Probe};
 pub use references::References;
-pub(super) use references::{FieldReference, Role};
-pub(super) use spelling::{equals_ignoring_case, is_stored, sampled_spelling};
+pub(super) use references::{FieldReference, Guess, Role, SourceField};
+pub(super) use spelling::{equals_ignoring_case, is_misspelling, is_stored, sampled_spelling};
+pub use warning::strict_error;

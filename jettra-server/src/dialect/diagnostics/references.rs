@@ -13,26 +13,43 @@ pub struct References {
     pub collections: BTreeSet<CollectionName>,
     /// Whether the statement searches its collections. Otherwise it creates a missing one.
     pub is_search: bool,
+    /// The warnings that need no documents.
+    pub warnings: BTreeSet<String>,
     /// The collection of an `INSERT`, which is created even if the statement searches others.
     pub(in crate::dialect) target: Option<CollectionName>,
-    /// Each use of a field, with the place of its first occurrence.
-    pub(in crate::dialect) fields: BTreeMap<FieldReference, Place>,
-    /// Whether an operand of `LIKE` is a constant or a computed value that is never text.
-    pub(in crate::dialect) has_non_text_like: bool,
+    pub(in crate::dialect) fields: BTreeSet<FieldReference>,
+    pub(in crate::dialect) guesses: BTreeSet<Guess>,
+    /// For a write, the fields that it reads, each with the place of its first occurrence.
+    pub(in crate::dialect) reads: BTreeMap<SourceField, Place>,
+    /// The references with [`Role::HiddenBySource`], each with the place of its first occurrence.
+    pub(in crate::dialect) hidden: BTreeMap<FieldReference, Place>,
 }
 
-impl References {
-    /// Whether there is nothing to check, as for a statement in another language.
-    pub fn is_empty(&self) -> bool {
-        self.collections.is_empty() && !self.has_non_text_like
-    }
-}
-
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct FieldReference {
     pub collection: CollectionName,
     pub path: Path,
     pub role: Role,
+}
+
+/// A field of a source, whose rows may be documents of several collections.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct SourceField {
+    pub collections: Vec<CollectionName>,
+    pub path: Path,
+    /// Whether the source is the target of the write, rather than a source of a query inside it.
+    pub is_own: bool,
+    /// Whether `RETURNING` reads it, which decides nothing about the write.
+    pub is_returned: bool,
+}
+
+/// An unqualified field of a join.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Guess {
+    pub path: Path,
+    pub collections: Vec<CollectionName>,
+    /// Whether a derived table of the join has such a column.
+    pub is_column: bool,
 }
 
 /// A way in which a statement uses a field. One occurrence may have several roles.
@@ -43,6 +60,24 @@ pub enum Role {
     Assigned,
     /// A double-quoted word that is read as a field.
     Quoted,
+    /// A double-quoted word that is read as text.
+    DoubleQuotedText,
+    /// Text that is tested although no field is.
+    SingleQuotedText,
+    /// In a write, text in a place where a field is more usual. Only strict mode warns.
+    LoneText,
+    /// A target of `SET` or `INSERT` with several names. Only strict mode warns.
+    AssignedPath,
+    /// A word that has a meaning of its own in other databases.
+    Keyword,
+    /// The name of a source, which is read as a field.
+    SourceName,
+    /// A path whose first name resembles a qualifier.
+    LikelyQualifier,
+    /// Any other path with several names.
+    PossibleQualifier,
+    /// The first name of a path is read as a source of an enclosing query.
+    HiddenBySource,
     /// The name is read as a column of the `SELECT`, where SQLite prefers a field.
     HiddenByAlias,
     /// The name is read as a field, where SQLite prefers an alias in another case.
@@ -50,7 +85,25 @@ pub enum Role {
     /// The name is an alias in another case, in a clause that sees no aliases.
     InvisibleAlias,
     LikeOperand,
+    ArrayOperand,
+    /// An interval is added to it or subtracted from it.
+    BesideInterval,
     ComparedWithText,
     ComparedWithNumber,
     ComparedWithDate,
+}
+
+impl Role {
+    /// Whether it concerns the type of a field rather than its name.
+    pub fn is_about_type(self) -> bool {
+        matches!(
+            self,
+            Role::LikeOperand
+                | Role::ArrayOperand
+                | Role::BesideInterval
+                | Role::ComparedWithText
+                | Role::ComparedWithNumber
+                | Role::ComparedWithDate
+        )
+    }
 }

@@ -1,5 +1,7 @@
 //! Finds the spelling that documents have for a path.
 
+use std::ops::RangeInclusive;
+
 use crate::document::filter::{Condition, Filter, Test};
 use crate::document::path::{Path, place};
 use crate::document::path_set::PathSet;
@@ -11,6 +13,8 @@ use crate::query::logical::Scan;
 
 /// The documents that [`sampled_spelling`] examines.
 const MAX_SAMPLE: usize = 10_000;
+/// The names that are compared for a typing error. Any two shorter ones are that near.
+const COMPARED_BYTES: RangeInclusive<usize> = 3..=64;
 
 pub fn equals_ignoring_case(one: &str, other: &str) -> bool {
     if one.is_ascii() && other.is_ascii() {
@@ -19,22 +23,41 @@ pub fn equals_ignoring_case(one: &str, other: &str) -> bool {
     one.chars().flat_map(char::to_uppercase).eq(other.chars().flat_map(char::to_uppercase))
 }
 
+/// Whether one name may be the other with a typing error. Names that differ in their digits are meant to differ.
+pub fn is_misspelling(one: &str, other: &str) -> bool {
+    if one.len().abs_diff(other.len()) > size_of::<char>() || !COMPARED_BYTES.contains(&one.len().max(other.len())) {
+        return false;
+    }
+
+    let letters = |name: &str| name.replace(|c: char| c.is_ascii_digit(), "").to_lowercase();
+    jettra_client::edit_distance(&one.to_lowercase(), &other.to_lowercase()) == 1 && letters(one) != letters(other)
+}
+
 /// The first path of a document that equals `path` if case is ignored.
 pub fn stored_spelling(path: &Path, document: Value<'_>) -> Option<String> {
-    find(path.text(), document)
+    find(path.text(), document, equals_ignoring_case)
+}
+
+/// The first path of a document of which `path` may be a misspelling.
+pub fn similar_spelling(path: &Path, document: Value<'_>) -> Option<String> {
+    find(path.text(), document, |stored, name| stored == name || is_misspelling(stored, name))
 }
 
 /// Recursion is limited by the number of names in a path.
-fn find(path: &str, parent: Value<'_>) -> Option<String> {
+fn find(path: &str, parent: Value<'_>, matches: fn(&str, &str) -> bool) -> Option<String> {
     let (name, rest) = path.split_once('.').unwrap_or((path, ""));
     let descend = |stored: &str, child: Value<'_>| {
-        if rest.is_empty() { Some(stored.to_owned()) } else { Some(format!("{stored}.{}", find(rest, child)?)) }
+        if rest.is_empty() {
+            Some(stored.to_owned())
+        } else {
+            Some(format!("{stored}.{}", find(rest, child, matches)?))
+        }
     };
 
     match parent.kind() {
         Kind::Object => parent
             .members()
-            .filter(|(stored, _)| equals_ignoring_case(stored, name))
+            .filter(|(stored, _)| matches(stored, name))
             .find_map(|(stored, child)| descend(&stored, child)),
         Kind::Array => descend(name, parent.elements().nth(place(name)?)?),
         _ => None,
@@ -43,10 +66,21 @@ fn find(path: &str, parent: Value<'_>) -> Option<String> {
 
 /// The [`stored_spelling`] in the first documents that match `scope`, for the message of a rejected statement.
 pub fn sampled_spelling(path: &Path, collection: &str, scope: &Filter, executor: &Executor) -> Result<Option<String>> {
-    let scan = Scan { limit: Some(MAX_SAMPLE), reads: PathSet::Nothing, ..Scan::new(collection, scope.clone()) };
+    first_match(collection, scope, MAX_SAMPLE, executor, |document| stored_spelling(path, document))
+}
+
+/// The first result of `examine` for up to `limit` documents that match `scope`.
+pub fn first_match<T>(
+    collection: &str,
+    scope: &Filter,
+    limit: usize,
+    executor: &Executor,
+    examine: impl Fn(Value<'_>) -> Option<T>,
+) -> Result<Option<T>> {
+    let scan = Scan { limit: Some(limit), reads: PathSet::Nothing, ..Scan::new(collection, scope.clone()) };
     for found in executor.scan(&scan)? {
-        if let Some(stored) = stored_spelling(path, scope.model().value(&found?.body)) {
-            return Ok(Some(stored));
+        if let Some(result) = examine(scope.model().value(&found?.body)) {
+            return Ok(Some(result));
         }
     }
     Ok(None)

@@ -3,33 +3,81 @@
 use std::collections::BTreeMap;
 
 use super::probe::{Evidence, Probe};
-use super::references::{FieldReference, References, Role};
-use super::spelling::equals_ignoring_case;
+use super::references::{FieldReference, Guess, References, Role};
+use super::spelling::{equals_ignoring_case, is_misspelling};
 use crate::document::names::shown;
+use crate::document::value::Kind;
 use crate::document::{CollectionName, DatabaseName};
+use crate::error::Error;
 
 /// The uses of fields that are checked for one statement.
-const MAX_PROBES: usize = 256;
+const MAX_FIELDS: usize = 1_024;
+/// The unqualified fields of joins that are checked, each in all collections of its join.
+const MAX_GUESSES: usize = 64;
 /// The collections whose names are compared with a missing one by edit distance.
 const MAX_SUGGESTION_CANDIDATES: usize = 256;
 
+/// The error of a statement that has these warnings in strict mode.
+pub fn strict_error(warnings: Vec<String>) -> Error {
+    Error::bad_request(format!("strict mode: {}", warnings.join(". "))).with("warnings", warnings)
+}
+
 impl References {
-    /// The probes whose evidence [`Self::field_warnings`] needs. They may repeat.
+    /// The probes whose evidence the warnings need. They may repeat.
     pub fn probes(&self) -> impl Iterator<Item = Probe> {
-        self.fields.keys().take(MAX_PROBES).map(Probe::of)
+        let of_fields = self.fields.iter().take(MAX_FIELDS).map(Probe::of);
+        of_fields.chain(self.guesses.iter().take(MAX_GUESSES).flat_map(probes_of))
     }
 
     /// The warnings about fields and operands. A field that is merely absent gets none.
     pub fn field_warnings(&self, evidence: &BTreeMap<Probe, Evidence>) -> Vec<String> {
-        let fields = self.fields.keys().take(MAX_PROBES);
         let mut warnings: Vec<String> =
-            fields.filter_map(|field| of_field(field, evidence.get(&Probe::of(field))?)).collect();
+            self.with_evidence(evidence).filter_map(|(field, evidence)| of_field(field, evidence)).collect();
+        warnings.extend(self.guesses.iter().filter_map(|guess| of_guess(guess, evidence)));
         warnings.dedup();
-
-        if self.has_non_text_like {
-            warnings.push("LIKE matches only text, and an operand is not text: use CAST(... AS TEXT)".to_owned());
-        }
         warnings
+    }
+
+    /// The warnings that only a strict write gets, because optional fields, new fields and labels may look the same.
+    pub fn strict_warnings(&self, evidence: &BTreeMap<Probe, Evidence>) -> Vec<String> {
+        let mut warnings: Vec<String> =
+            self.with_evidence(evidence).filter_map(|(field, evidence)| self.strict_warning(field, evidence)).collect();
+        warnings.dedup();
+        warnings
+    }
+
+    fn strict_warning(&self, field: &FieldReference, evidence: &Evidence) -> Option<String> {
+        let FieldReference { collection, path, role } = field;
+        let name = || shown(path.text());
+        let is_assigned = |stored: &str| {
+            let mut others = self.fields.iter().filter(|other| other.collection == *collection);
+            others.any(|other| other.role == Role::Assigned && other.path.text() == stored)
+        };
+
+        match role {
+            _ if evidence.is_found => None,
+            Role::Read | Role::Assigned if evidence.other_spelling.is_none() => {
+                let stored = evidence.similar_spelling.as_ref();
+                let stored = stored.filter(|stored| *role == Role::Read || !is_assigned(stored))?;
+                Some(format!("{}; did you mean {}?", absence(field), shown(stored)))
+            }
+            Role::LoneText if evidence.names.contains(path.text()) => Some(format!(
+                "{} is read as text, but {collection} has such a field: remove the single quotes, or cast it to TEXT",
+                name()
+            )),
+            Role::AssignedPath if evidence.has_later_names => Some(format!(
+                "{} creates an embedded document in {collection}: its first name is not a qualifier",
+                name()
+            )),
+            _ => None,
+        }
+    }
+
+    fn with_evidence<'r>(
+        &'r self,
+        evidence: &'r BTreeMap<Probe, Evidence>,
+    ) -> impl Iterator<Item = (&'r FieldReference, &'r Evidence)> {
+        self.fields.iter().take(MAX_FIELDS).filter_map(|field| Some((field, evidence.get(&Probe::of(field))?)))
     }
 
     /// The warning about a collection that is not among the `existing` ones. The shell and the web UI recognize its
@@ -39,42 +87,95 @@ impl References {
         db: &DatabaseName,
         name: &CollectionName,
         existing: &[CollectionName],
+        is_strict: bool,
     ) -> Option<String> {
         let existing = existing.iter().filter(|known| *known != name).map(|known| known.as_str());
         let other_case = existing.clone().find(|known| equals_ignoring_case(known, name.as_str()));
-        let is_search = self.is_search && self.target.as_ref() != Some(name);
-        if other_case.is_none() && !is_search {
-            return None;
-        }
+        let mut candidates = existing.take(MAX_SUGGESTION_CANDIDATES);
 
-        let nearest = || jettra_client::nearest(name.as_str(), existing.take(MAX_SUGGESTION_CANDIDATES));
-        let suggestion = other_case.or_else(nearest).map(|known| format!("; did you mean {}?", shown(known)));
-        let problem = if is_search { "does not exist" } else { "did not exist" };
-        Some(format!("collection {} {problem} in {db}{}", shown(name.as_str()), suggestion.unwrap_or_default()))
+        let is_search = self.is_search && self.target.as_ref() != Some(name);
+        let meant = match other_case {
+            None if is_search => jettra_client::nearest(name.as_str(), candidates),
+            None => Some(candidates.find(|known| is_strict && is_misspelling(name.as_str(), known))?),
+            found => found,
+        };
+
+        let suggestion = meant.map(|known| format!("; did you mean {}?", shown(known))).unwrap_or_default();
+        let problem = if is_search || is_strict { "does not exist" } else { "did not exist" };
+        Some(format!("collection {} {problem} in {db}{suggestion}", shown(name.as_str())))
     }
 }
 
-fn of_field(FieldReference { collection, path, role }: &FieldReference, evidence: &Evidence) -> Option<String> {
+fn probes_of(guess: &Guess) -> impl Iterator<Item = Probe> {
+    guess.collections.iter().map(|collection| Probe::for_field(collection, &guess.path))
+}
+
+/// The sample also has the last documents, which may show that the field has been added to a second collection.
+fn of_guess(guess: &Guess, evidence: &BTreeMap<Probe, Evidence>) -> Option<String> {
+    let has_field = |probe: &Probe| evidence.get(probe).is_some_and(|evidence| evidence.is_found);
+    let mut owners: Vec<String> =
+        probes_of(guess).filter(has_field).map(|probe| probe.collection.to_string()).collect();
+    owners.extend(guess.is_column.then(|| "a subquery".to_owned()));
+
+    let [one, other, ..] = &owners[..] else { return None };
+    let name = shown(guess.path.text());
+    Some(format!(
+        "{name} occurs in {one} and in {other}, and the first documents have decided between them: qualify it"
+    ))
+}
+
+fn absence(field: &FieldReference) -> String {
+    format!("no sampled document in {} has a field {}", field.collection, shown(field.path.text()))
+}
+
+fn of_field(field: &FieldReference, evidence: &Evidence) -> Option<String> {
+    if field.role.is_about_type() { of_type(field, evidence) } else { of_name(field, evidence) }
+}
+
+fn of_name(field: &FieldReference, evidence: &Evidence) -> Option<String> {
+    let FieldReference { collection, path, role } = field;
     let name = || shown(path.text());
-    let absence = || format!("no sampled document in {collection} has a field {}", name());
-    let mismatch = |stored: &str, given: &str| {
-        format!(
-            "{} has {stored} in {collection}, but is compared with {given}: use CAST or a value of its type",
-            name()
-        )
-    };
+    let first = path.names().next().unwrap_or_default();
     let is_in_any_case = evidence.is_found || evidence.other_spelling.is_some();
     let is_unknown = evidence.examined > 0 && !is_in_any_case;
-    let has_only_other_type = evidence.has_other_type && !evidence.is_found;
+    let stored_name = || evidence.names.iter().find(|stored| equals_ignoring_case(stored, first));
 
     Some(match role {
         Role::Read | Role::Assigned if !evidence.is_found => {
             let stored = shown(evidence.other_spelling.as_ref()?);
-            format!("{}, and names are case-sensitive; did you mean {stored}?", absence())
+            format!("{}, and names are case-sensitive; did you mean {stored}?", absence(field))
         }
-        Role::Quoted if is_unknown => format!("{}, so it is read as NULL: write text in single quotes", absence()),
+        Role::Quoted if is_unknown => format!("{}, so it is read as NULL: write text in single quotes", absence(field)),
+        Role::DoubleQuotedText => {
+            let stored = shown(stored_name()?);
+            format!("{} is read as text, but {collection} has a field {stored}: use single quotes or backticks", name())
+        }
+        Role::SingleQuotedText if stored_name().is_some() => {
+            format!("{} is read as text, but {collection} has such a field: remove the single quotes", name())
+        }
+        Role::Keyword if is_unknown => {
+            format!("{}, and the word is not a keyword here: it is read as NULL", absence(field))
+        }
+        Role::SourceName if is_unknown => {
+            format!("{}, so it is read as NULL and not as a row: name a field, such as {path}._id", absence(field))
+        }
+        Role::LikelyQualifier | Role::PossibleQualifier
+            if is_unknown && (*role == Role::LikelyQualifier || evidence.has_later_names) =>
+        {
+            let first = shown(first);
+            format!(
+                "{first} is neither a source of the statement nor a sampled field of {collection}, so {} is NULL",
+                name()
+            )
+        }
+        Role::HiddenBySource if evidence.is_found => {
+            format!(
+                "{} is read as the enclosing source, which hides a field of {collection}: rename the source",
+                name()
+            )
+        }
         Role::InvisibleAlias if is_unknown => {
-            format!("{}, and its clause cannot see a column alias: repeat the expression", absence())
+            format!("{}, and its clause cannot see a column alias: repeat the expression", absence(field))
         }
         Role::HiddenByAlias if is_in_any_case => {
             format!("{} is read as the column alias, which hides a field of {collection}: rename the alias", name())
@@ -82,12 +183,38 @@ fn of_field(FieldReference { collection, path, role }: &FieldReference, evidence
         Role::HidesAlias => {
             format!("{} is read as a field of {collection}, not as the alias in another case: rename the alias", name())
         }
-        Role::LikeOperand if evidence.is_found => {
-            format!("LIKE matches only text, and {} has other values in {collection}: use CAST(... AS TEXT)", name())
-        }
-        Role::ComparedWithText if has_only_other_type => mismatch("numbers", "text"),
-        Role::ComparedWithNumber if has_only_other_type => mismatch("text", "a number"),
-        Role::ComparedWithDate if has_only_other_type => mismatch("text", "a date"),
         _ => return None,
     })
+}
+
+fn of_type(FieldReference { collection, path, role }: &FieldReference, evidence: &Evidence) -> Option<String> {
+    let name = || shown(path.text());
+    let stored = evidence.other_type.filter(|_| !evidence.is_found);
+    let stored = stored.map(|kind| if kind == Kind::Number { "numbers" } else { "text" });
+    let mismatch = |given: &str| {
+        let stored = stored?;
+        Some(format!(
+            "{} has {stored} in {collection}, but is compared with {given}: use CAST or a value of its type",
+            name()
+        ))
+    };
+
+    match role {
+        Role::LikeOperand if evidence.is_found => Some(format!(
+            "LIKE matches only text, and {} has other values in {collection}: use CAST(... AS TEXT)",
+            name()
+        )),
+        Role::BesideInterval if evidence.is_found => Some(format!(
+            "{} has numbers in {collection}, to which an interval is added as days: convert seconds since 1970 with \
+             TO_TIMESTAMP, or days with CAST(... AS INTERVAL)",
+            name()
+        )),
+        Role::ArrayOperand => {
+            Some(format!("ANY matches only the elements of an array, and {} has {} in {collection}", name(), stored?))
+        }
+        Role::ComparedWithText => mismatch("text"),
+        Role::ComparedWithNumber => mismatch("a number"),
+        Role::ComparedWithDate => mismatch("a date"),
+        _ => None,
+    }
 }

@@ -65,6 +65,18 @@ impl Position {
     }
 }
 
+/// Parses one value in mongosh text, such as `{_id: ObjectId("…")}`, and returns its Extended JSON.
+///
+/// # Errors
+/// `bad_request` with `line` and `column`.
+pub fn literal(text: &str) -> Result<Vec<u8>> {
+    let mut reader = Reader::new(text, &[], ValueModel::Bson);
+    reader.computes = false;
+    let dates = Dates { position: Position::Document, now_ms: crate::sys::clock::now_ms() };
+    let json = value(&mut reader, dates)?;
+    reader.end().map(|()| json)
+}
+
 /// Reads one value.
 ///
 /// # Errors

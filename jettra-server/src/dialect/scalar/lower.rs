@@ -4,7 +4,7 @@ use super::{Function, Scalar, Test};
 use crate::document::ValueModel;
 use crate::document::expression::Expression;
 use crate::document::expression::sql::{
-    ARRAY, CAST, CHRONOLOGICAL, DATE_ARITHMETIC, Definition, LIKE, LISTING, Parameter, Term, compare, logic, numbers,
+    ARRAY, CAST, Conversion, DATE_ARITHMETIC, Definition, LIKE, LISTING, Parameter, Term, compare, logic, numbers,
 };
 
 impl Scalar {
@@ -19,7 +19,9 @@ impl Scalar {
             (Scalar::Literal(json), _) => return Term::literal(json.as_deref()),
             (Scalar::Field { place, path }, _) => return Term::field(*place, path.clone()),
             (Scalar::Whole(place), _) => return Term::column(*place),
-            (Scalar::Call(Function::AsId, _), [operand]) if model.is_bson() => return operand.term(model),
+            (Scalar::Call(Function::Convert(Conversion::Id), _), [operand]) if model.is_bson() => {
+                return operand.term(model);
+            }
             (Scalar::Call(function, _), _) => function.operator(),
             (Scalar::Window { .. } | Scalar::Outer { .. }, _) => (&logic::UNRESOLVED, Parameter::None),
             (Scalar::Test(test, _), _) => test.operator(),
@@ -41,14 +43,14 @@ impl Function {
             Function::Arithmetic(ref operators) => (&numbers::ARITHMETIC, Parameter::Arithmetic(operators.clone())),
             Function::Exact { ref function, .. } => function.operator(),
             Function::DateArithmetic(ref operators) => (&DATE_ARITHMETIC, Parameter::DateArithmetic(operators.clone())),
-            Function::Chronological => (&CHRONOLOGICAL, Parameter::None),
+            Function::Convert(conversion) => (conversion.definition(), Parameter::None),
+            Function::Grouping(_) => (&logic::UNRESOLVED, Parameter::None),
             Function::Array => (&ARRAY, Parameter::None),
             Function::Listing(ref listing) => (&LISTING, Parameter::Listing(listing.clone())),
             Function::Negated => (&numbers::NEGATE, Parameter::None),
             Function::Case => (&logic::CASE, Parameter::None),
             Function::Switch => (&logic::SWITCH, Parameter::None),
             Function::Named(function) => (&function.value, Parameter::None),
-            Function::AsId => (&compare::AS_ID, Parameter::None),
             Function::Cast { to, is_lenient } => (&CAST, Parameter::Cast { to, is_lenient }),
         }
     }

@@ -11,16 +11,26 @@ mod superset;
 #[allow(clippy::unwrap_used)]
 mod tests;
 
-pub(super) use crate::document::expression::sql::{Arithmetic as Operator, Constants, FUNCTIONS, Like, Relation, Type};
+pub(super) use crate::document::expression::sql::{
+    Arithmetic as Operator, Constants, Conversion, FUNCTIONS, Like, Relation, Type,
+};
 pub(super) use superset::superset;
 
-use crate::dialect::ConstantBudget;
 use crate::document::expression::sql::{Definition, Listing, similarity_of};
 use crate::document::path::Path;
-use crate::document::table::Entry;
+use crate::document::table::{self, Entry};
 use crate::document::vector::Similarity;
 use crate::document::{Value, ValueModel};
-use crate::error::Result;
+use crate::error::{Error, Result};
+
+/// Limits the values that a statement computes while it is parsed.
+pub trait ConstantBudget {
+    /// Precedes a computation whose result may be far larger than its text.
+    fn begin_expansion(&self) -> Result<()>;
+
+    /// Counts the result of such a computation.
+    fn retain(&self, bytes: usize) -> Result<()>;
+}
 
 /// An expression whose names are resolved. A row has a value for each place: a document, or what was worked out for a
 /// group; an empty one is NULL.
@@ -42,7 +52,6 @@ pub(super) enum Scalar {
     /// A parameter of a correlated query: a value of an enclosing row. The planner replaces it by a field.
     Outer {
         number: usize,
-        is_id: bool,
     },
     Call(Function, Vec<Scalar>),
     Test(Test, Vec<Scalar>),
@@ -55,8 +64,9 @@ pub(super) enum Function {
     Arithmetic(Vec<Operator>),
     /// Like `Arithmetic`, but the operands may also be times and intervals.
     DateArithmetic(Vec<Operator>),
-    /// The operand as it is compared with a time or an interval. The binder inserts it.
-    Chronological,
+    Convert(Conversion),
+    /// `GROUPING` of the keys at these positions. The planner replaces it by a constant for each grouping set.
+    Grouping(Vec<usize>),
     /// The array of the operands, including NULL.
     Array,
     /// The result of `ARRAY_AGG` or `STRING_AGG`, from the collected entries.
@@ -68,8 +78,6 @@ pub(super) enum Function {
     Switch,
     /// A function of the library.
     Named(&'static Entry<Definition>),
-    /// The operand as it is compared with `_id`. The binder inserts it; it has no name in SQL.
-    AsId,
     Cast {
         to: Type,
         /// Whether the result is NULL if the conversion fails.
@@ -84,18 +92,25 @@ pub(super) enum Function {
 }
 
 impl Function {
+    /// A function of the library that the binder itself calls.
+    pub fn named(name: &str) -> Result<Function> {
+        table::find(FUNCTIONS, name)
+            .map(Function::Named)
+            .ok_or_else(|| Error::internal(format!("{name} is not a function")))
+    }
+
     /// Whether it computes a number that depends on the value model.
     pub fn is_numeric(&self) -> bool {
         match self {
             Function::Arithmetic(_) | Function::DateArithmetic(_) | Function::Negated => true,
-            Function::Chronological | Function::Array | Function::Listing(_) => false,
+            Function::Convert(_) | Function::Grouping(_) | Function::Array | Function::Listing(_) => false,
             Function::Named(function) => {
                 matches!(function.name, "ROUND" | "FLOOR" | "CEILING" | "ABS" | "TRUNC" | "MOD" | "DIV" | "JULIANDAY")
             }
             Function::Cast { to, .. } => {
                 matches!(to, Type::Whole | Type::Long | Type::Number | Type::Double | Type::Decimal { .. })
             }
-            Function::Case | Function::Switch | Function::AsId | Function::Exact { .. } => false,
+            Function::Case | Function::Switch | Function::Exact { .. } => false,
         }
     }
 }
@@ -134,9 +149,7 @@ pub(super) enum SubqueryForm {
     /// `IN` or `ANY`.
     Any,
     /// The only column of its only row.
-    Value {
-        is_id: bool,
-    },
+    Value,
 }
 
 impl Scalar {
@@ -202,12 +215,16 @@ impl Scalar {
         if let Scalar::Call(Function::Named(function), _) = self { similarity_of(function.name) } else { None }
     }
 
-    /// Whether it is the `_id` of a document.
-    pub fn is_id(&self) -> bool {
-        match self {
-            Scalar::Field { path, .. } => path.is_id(),
-            Scalar::Outer { is_id, .. } | Scalar::Test(Test::Subquery(_, SubqueryForm::Value { is_id }), _) => *is_id,
-            _ => false,
+    /// Its path, if it is a field.
+    pub fn field_name(&self) -> Option<&str> {
+        if let Scalar::Field { path, .. } = self { Some(path.text()) } else { None }
+    }
+
+    #[must_use]
+    pub fn converted(self, conversion: impl Into<Option<Conversion>>) -> Scalar {
+        match conversion.into() {
+            Some(conversion) => Scalar::Call(Function::Convert(conversion), vec![self]),
+            None => self,
         }
     }
 

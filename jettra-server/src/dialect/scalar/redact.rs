@@ -35,7 +35,8 @@ fn call(function: &Function, operands: Vec<String>) -> String {
             return operands.into_iter().zip(signs).map(|(operand, sign)| operand + &sign).collect();
         }
         Function::Exact { function, .. } => return call(function, operands),
-        Function::AsId | Function::Chronological | Function::Listing(_) => return operands.concat(),
+        Function::Convert(_) | Function::Listing(_) => return operands.concat(),
+        Function::Grouping(_) => "GROUPING",
         Function::Array => "ARRAY",
         Function::Negated => "-",
         Function::Case | Function::Switch => "CASE",
@@ -64,7 +65,7 @@ fn predicate(test: &Test, mut operands: Vec<String>) -> String {
         Test::IsDistinct => format!("{first} IS DISTINCT FROM {second}"),
         Test::IsNull => format!("{first} IS NULL"),
         Test::Is(_) => format!("{first} IS ?"),
-        Test::Subquery(_, SubqueryForm::Value { .. }) => "(SELECT …)".to_owned(),
+        Test::Subquery(_, SubqueryForm::Value) => "(SELECT …)".to_owned(),
         Test::Subquery(_, SubqueryForm::Exists) => "EXISTS (SELECT …)".to_owned(),
         Test::Subquery(_, SubqueryForm::Any) => format!("{first} IN (SELECT …)"),
     }

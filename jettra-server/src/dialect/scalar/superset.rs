@@ -5,7 +5,7 @@
 //! the elements of the last one. So what is true in SQL also passes `$eq`, `$in` and the comparisons, whose way
 //! includes SQL's; but not their negations, nor "it is null" below an array.
 
-use super::{Constants, Function, Relation, Scalar, Test};
+use super::{Constants, Conversion, Function, Relation, Scalar, Test};
 use crate::document::expression::sql::compare::typed_text;
 use crate::document::expression::sql::date_arithmetic::day_after;
 use crate::document::filter::{Comparison, Condition, Filter, Operand, Test as FilterTest};
@@ -82,13 +82,13 @@ fn test(condition: &Scalar, at: usize, model: ValueModel) -> Option<FilterTest> 
             }
             Some(FilterTest::Any(branches))
         }
-        (Test::Compare(relation), [Scalar::Call(Function::Chronological, time), bound]) => {
+        (Test::Compare(relation), [Scalar::Call(Function::Convert(Conversion::Chronological), time), bound]) => {
             days_around(field(time.first()?)?, *relation, bound.constant(model)?)
         }
-        (Test::Compare(relation), [bound, Scalar::Call(Function::Chronological, time)]) => {
+        (Test::Compare(relation), [bound, Scalar::Call(Function::Convert(Conversion::Chronological), time)]) => {
             days_around(field(time.first()?)?, relation.turned(), bound.constant(model)?)
         }
-        (Test::Between, [Scalar::Call(Function::Chronological, time), low, high]) => {
+        (Test::Between, [Scalar::Call(Function::Convert(Conversion::Chronological), time), low, high]) => {
             let path = field(time.first()?)?;
             let bounds = [(Relation::GreaterOrEqual, low), (Relation::LessOrEqual, high)].into_iter();
             conjunction(bounds.filter_map(|(relation, bound)| days_around(path, relation, bound.constant(model)?)))

@@ -1,7 +1,7 @@
 //! The parts of a condition, and the sources on which they depend.
 
 use super::tree::{Item, Member, Source};
-use crate::dialect::scalar::{Function, Relation, Scalar, Test};
+use crate::dialect::scalar::{Conversion, Function, Relation, Scalar, Test};
 use crate::document::path::Path;
 
 /// A set of the sources of one `SELECT`, with a bit for each place.
@@ -29,7 +29,7 @@ pub(super) fn has_subquery(scalar: &Scalar) -> bool {
 /// Whether some row could make it fail. Otherwise it may be evaluated for rows that the statement would never reach.
 pub(super) fn can_fail(scalar: &Scalar) -> bool {
     scalar.has(&|part| match part {
-        Scalar::Call(function, _) => !matches!(function, Function::AsId | Function::Chronological),
+        Scalar::Call(function, _) => !matches!(function, Function::Convert(_)),
         Scalar::Test(Test::Like(_), operands) => operands.last().is_some_and(Scalar::reads_row),
         Scalar::Test(Test::Subquery(..), _) => true,
         _ => false,
@@ -103,6 +103,11 @@ impl<'a> Equality<'a> {
     pub fn of(condition: &'a Scalar, foreign: Places) -> Option<Equality<'a>> {
         let Scalar::Test(Test::Compare(Relation::Equal), sides) = condition else { return None };
         let [a, b] = &sides[..] else { return None };
+        Equality::between(a, b, foreign)
+    }
+
+    /// Like [`Self::of`], for the operands of any comparison.
+    pub fn between(a: &'a Scalar, b: &'a Scalar, foreign: Places) -> Option<Equality<'a>> {
         let is_within = |side: &Scalar, allowed: Places| places(side) != 0 && places(side) & !allowed == 0;
 
         let both = [Equality { foreign: a, local: b }, Equality { foreign: b, local: a }];
@@ -130,7 +135,7 @@ impl<'a> Equality<'a> {
 
 fn without_id_conversion(scalar: &Scalar) -> &Scalar {
     match (scalar, scalar.operands()) {
-        (Scalar::Call(Function::AsId, _), [operand]) => operand,
+        (Scalar::Call(Function::Convert(Conversion::Id), _), [operand]) => operand,
         _ => scalar,
     }
 }

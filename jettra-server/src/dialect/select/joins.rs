@@ -8,8 +8,9 @@ use super::conjuncts::{self, Equality, OUTER, Places, can_fail, has_subquery};
 use super::join_order::{self, unreachable_source};
 use super::layout::{Layout, Slot, Stream};
 use super::planner::Planner;
+use super::sides::Sides;
 use super::tree::{Block, Item, Member, Source, Subqueries};
-use crate::dialect::scalar::{Function, Scalar, Test, superset};
+use crate::dialect::scalar::{Scalar, Test, superset};
 use crate::document::field_set::FieldSet;
 use crate::document::path::Path;
 use crate::document::{CollectionName, Sort};
@@ -227,10 +228,15 @@ impl<'s> Joiner<'_, '_, 's> {
         required: &Scalar,
     ) -> Result<()> {
         let (foreign, slots) = self.foreign(&mut stream.layout, item, &mut conditions, required)?;
-        let keys = match foreign {
-            Foreign::Collection(_) | Foreign::Plan(_) => self.keys(&mut stream.layout, &slots, item, &conditions)?,
-            Foreign::Lateral(_) | Foreign::Elements(_) => Vec::new(),
-        };
+        let mut keys = Vec::new();
+        let mut searches = Vec::new();
+        if matches!(foreign, Foreign::Collection(_) | Foreign::Plan(_)) {
+            let mut sides = Sides { local: &mut stream.layout, foreign: Layout::new(slots.clone(), self.subqueries) };
+            keys = self.keys(&mut sides, item, &conditions)?;
+            if keys.is_empty() {
+                searches = sides.searches(&conditions, item.member.places(), self.planner)?;
+            }
+        }
 
         stream.flush();
         let input_width = stream.layout.slots.len();
@@ -254,6 +260,7 @@ impl<'s> Joiner<'_, '_, 's> {
             foreign,
             kind: item.kind,
             keys,
+            searches,
             extensions: pair.pending,
             condition,
             input_width,
@@ -314,13 +321,7 @@ impl<'s> Joiner<'_, '_, 's> {
         Ok((Foreign::Plan(Arc::new(plan)), layout.slots))
     }
 
-    fn keys(
-        &mut self,
-        input: &mut Layout<'s>,
-        slots: &[Slot],
-        item: &Item,
-        conditions: &[Scalar],
-    ) -> Result<Vec<JoinKey>> {
+    fn keys(&mut self, sides: &mut Sides<'_, 's>, item: &Item, conditions: &[Scalar]) -> Result<Vec<JoinKey>> {
         let mut equalities: Vec<_> =
             conditions.iter().filter_map(|part| Equality::of(part, item.member.places())).collect();
         // A key is evaluated for rows that another condition may exclude, so a computed one serves only if it must.
@@ -329,21 +330,13 @@ impl<'s> Joiner<'_, '_, 's> {
             equalities.retain(|equality| equality.is_plain() || Some(*equality) == written);
         }
 
-        let mut foreign = Layout::new(slots.to_vec(), self.subqueries);
         let mut keys = Vec::new();
         for (position, equality) in equalities.iter().enumerate().take(MAX_KEYS) {
             if equalities[..position].iter().any(|earlier| earlier.foreign == equality.foreign) {
                 continue;
             }
-            keys.push(JoinKey {
-                local: input.lower(equality.local.clone(), self.planner)?,
-                foreign: foreign.lower(equality.foreign.clone(), self.planner)?,
-                field: equality.field().cloned(),
-                is_local_id: matches!(equality.foreign, Scalar::Call(Function::AsId, _)),
-                converts_text: self.block.model.is_bson() && !equality.is_plain() && !self.has_written_order,
-            });
+            keys.push(sides.key(*equality, self.planner)?);
         }
-        debug_assert!(foreign.pending.is_empty());
         Ok(keys)
     }
 }

@@ -206,7 +206,7 @@ impl<'s> Layout<'s> {
         planner: &mut Planner<'_>,
     ) -> Result<Scalar> {
         let table = &subquery.table;
-        let inherited = table.parameters.iter().map(|number| Scalar::Outer { number: *number, is_id: false });
+        let inherited = table.parameters.iter().map(|number| Scalar::Outer { number: *number });
         let source = Source::Derived(table.clone(), inherited.collect());
         let block =
             Block { condition: Some(condition), is_correlated: true, ..Block::new(vec![source], planner.model) };

@@ -7,6 +7,7 @@ use super::fields::FieldFinder;
 use super::joins::Joiner;
 use super::layout::{Slot, Stream};
 use super::planner::Planner;
+use super::stars;
 use super::subquery::Resolver;
 use super::terms::Groups;
 use super::tree::{Block, Column, EXPANSION, Output, Source, Subqueries};
@@ -37,6 +38,7 @@ impl Planner<'_> {
             block.order.clear();
         }
 
+        stars::name_fields(&mut block, &self.executor)?;
         let mut width = block.width_before_windows();
         if let Some(groups) = block.groups.take() {
             self.group(&mut stream, groups)?;
@@ -94,7 +96,7 @@ impl Planner<'_> {
             };
             // Only a grouping without keys has a row for an empty input.
             let key_count = if set.is_empty() { 0 } else { groups.keys.len() };
-            let accumulators = groups.aggregates.iter().map(|aggregate| aggregate.lower(model)).collect();
+            let accumulators = groups.aggregates.iter().map(|aggregate| aggregate.in_set(set).lower(model)).collect();
             plan.push(
                 "GROUP BY",
                 Operator::Group(Arc::new(Group::sql((0..key_count).map(key).collect(), accumulators))),
@@ -122,6 +124,7 @@ impl Planner<'_> {
             foreign,
             kind: JoinKind::Inner,
             keys: Vec::new(),
+            searches: Vec::new(),
             extensions: Vec::new(),
             condition: conjuncts::all(Vec::new()).lower(self.model),
             input_width: stream.layout.slots.len(),
@@ -145,7 +148,7 @@ impl Planner<'_> {
         let keys: Arc<[OrderKey]> = block.order.iter().map(|term| term.lower(self.model)).collect();
         stream.push("SELECT", Operator::Output(Arc::new(block.output.map(|value| value.lower(self.model))), keys));
         if block.is_distinct {
-            stream.push("SELECT DISTINCT", Operator::Distinct);
+            stream.push("SELECT DISTINCT", Operator::Distinct(block.row_key.clone()));
         }
         if !block.order.is_empty() {
             stream.push("ORDER BY", Operator::Sort { key: SortKey::Appended, limit: None });

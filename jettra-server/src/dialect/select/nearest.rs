@@ -37,7 +37,9 @@ impl Block {
         let is_nearest_first =
             first.is_descending == (distance.similarity == Similarity::DotProduct) && !first.has_nulls_first;
         let has_stored_tiebreaker = later.first().is_none_or(|term| {
-            term.by.is_id() && !term.is_descending && executor.default_collation(&scan.collection).is_simple()
+            term.by.field_name() == Some("_id")
+                && !term.is_descending
+                && executor.default_collation(&scan.collection).is_simple()
         });
         let has_row_per_document =
             self.sources.len() == 1 && self.having.is_none() && self.expansion.is_none() && !self.is_distinct;

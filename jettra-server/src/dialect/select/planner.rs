@@ -46,9 +46,9 @@ impl<'a> Planner<'a> {
             Query::Block(block) => self.block(*block),
             Query::Compound(first, others) => self.compound(*first, others),
             Query::Recursive(number, anchor, step) => {
-                let Combination { is_distinct, query, .. } = *step;
+                let Combination { is_distinct, query, key, .. } = *step;
                 let recursion =
-                    Recursion { number, anchor: self.query(*anchor)?, step: self.query(query)?, is_distinct };
+                    Recursion { number, anchor: self.query(*anchor)?, step: self.query(query)?, is_distinct, key };
                 Ok(self.computed(Computed::Recursive(Arc::new(recursion))))
             }
         })
@@ -65,18 +65,18 @@ impl<'a> Planner<'a> {
 
         let mut plan = self.query(first)?;
         let mut others = others.into_iter().peekable();
-        while let Some(Combination { operator, is_distinct, query }) = others.next() {
+        while let Some(Combination { operator, is_distinct, query, key }) = others.next() {
             let other = self.query(query)?;
             if operator != SetOperator::Union {
                 let operation =
-                    SetOperation { other, is_intersection: operator == SetOperator::Intersect, is_distinct };
+                    SetOperation { other, is_intersection: operator == SetOperator::Intersect, is_distinct, key };
                 plan.push(operator.name(), Operator::SetOperation(Arc::new(operation)));
                 continue;
             }
 
             plan.push("UNION", Operator::Union(Arc::new(other)));
             if is_distinct && others.peek().is_none_or(|next| !next.is_distinct) {
-                plan.push("DISTINCT", Operator::Distinct);
+                plan.push("DISTINCT", Operator::Distinct(key));
             }
         }
         Ok(plan)

@@ -70,7 +70,7 @@ fn column_value(columns: &[Column], path: &Path) -> Option<Scalar> {
                 return (name == path.text()).then(|| value.clone());
             }
             Column::Named(..) => {}
-            Column::Members(document) => documents.push(document),
+            Column::Members(document) | Column::Joined(document, _) => documents.push(document),
         }
     }
     if let [Scalar::Whole(place)] = documents[..] {

@@ -18,7 +18,7 @@ impl Query {
         };
 
         let mut parts = vec![first.redacted(shown)];
-        for Combination { operator, is_distinct, query } in others {
+        for Combination { operator, is_distinct, query, .. } in others {
             let quantifier = if *is_distinct { "" } else { " ALL" };
             parts.push(format!("{}{quantifier} SELECT {}", operator.name(), query.redacted(shown)));
         }

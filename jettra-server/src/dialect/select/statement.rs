@@ -7,6 +7,7 @@ use super::conjuncts::{self, Equality};
 use super::fields::FieldFinder;
 use super::planner::Planner;
 use super::tree::{Block, Item, Member, Query, Source};
+use crate::dialect::data_type::{DataType, ResultColumn, result_columns};
 use crate::dialect::scalar::superset;
 use crate::document::{Sort, ValueModel};
 use crate::error::Result;
@@ -28,6 +29,8 @@ pub struct Select {
     pub(in crate::dialect) query: Arc<Query>,
     pub(in crate::dialect) text: Option<Arc<dyn Rebind>>,
     pub(in crate::dialect) model: ValueModel,
+    /// The types of its named columns.
+    pub(in crate::dialect) types: Vec<DataType>,
 }
 
 impl Select {
@@ -83,9 +86,9 @@ impl Select {
         names
     }
 
-    /// The names of the columns; `None` if they depend on the documents.
-    pub fn column_names(&self) -> Option<Vec<&str>> {
-        self.query.blocks().into_iter().next()?.output.names()
+    /// `None` if the columns depend on the documents.
+    pub fn columns(&self) -> Option<Vec<ResultColumn>> {
+        Some(result_columns(self.query.blocks().into_iter().next()?.output.names()?, &self.types))
     }
 
     /// The statement after the word `SELECT`, with `?` in place of each value.

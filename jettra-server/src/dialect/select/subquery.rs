@@ -8,8 +8,9 @@ use jettra_client::wire::ErrorCode;
 
 use super::conjuncts::has_subquery;
 use super::planner::Planner;
-use super::tree::{Block, Column, Output, Query, Source, Subqueries, Subquery};
-use crate::dialect::scalar::{Constants, Scalar, SubqueryForm, Test};
+use super::tree::{Block, Column, Membership, Output, Query, Source, Subqueries, Subquery};
+use crate::dialect::scalar::{Constants, Conversion, Scalar, SubqueryForm, Test};
+use crate::document::expression::sql::compare::typed_text;
 use crate::document::path::Path;
 use crate::document::{CollectionName, ValueModel, numeric_id};
 use crate::error::Result;
@@ -65,7 +66,8 @@ impl Subqueries {
             subqueries: self.clone(),
             ..Block::new(vec![Source::Stored(collection.clone())], model)
         })))?;
-        let ids = list(exec::run(plan, executor)?, false, executor, model)?;
+        let unconverted = Membership { conversion: None, has_numbers: false };
+        let ids = list(exec::run(plan, executor)?, unconverted, executor, model)?;
         executor.budget.take(COPIES * list_bytes(&ids), CONSUMER)?;
         *condition = Scalar::Test(Test::In(ids), vec![id]);
         Ok(())
@@ -109,7 +111,7 @@ impl<'s> Resolver<'s> {
             }
             Outcome::List(list) => {
                 planner.base.budget.take(COPIES * list_bytes(list), CONSUMER)?;
-                membership(operands.remove(0), list, planner.model)
+                membership(operands.remove(0), list)
             }
         };
         Ok(true)
@@ -122,7 +124,9 @@ impl Planner<'_> {
     }
 
     fn evaluate(&mut self, subquery: &Subquery, form: SubqueryForm) -> Result<Outcome> {
-        if !subquery.table.parameters.is_empty() || subquery.quantified.as_ref().is_some_and(|any| !any.is_membership) {
+        if !subquery.table.parameters.is_empty()
+            || subquery.quantified.as_ref().is_some_and(|any| any.membership.is_none())
+        {
             return Ok(Outcome::Deferred);
         }
 
@@ -144,8 +148,8 @@ impl Planner<'_> {
 
     fn run(&self, plan: Plan, subquery: &Subquery, form: SubqueryForm) -> Result<Outcome> {
         let mut rows = exec::run(plan, self.base)?;
-        Ok(match &subquery.quantified {
-            Some(any) => Outcome::List(list(rows, any.columns.iter().any(Scalar::is_id), self.base, self.model)?),
+        Ok(match subquery.quantified.as_ref().and_then(|any| any.membership) {
+            Some(membership) => Outcome::List(list(rows, membership, self.base, self.model)?),
             None if form == SubqueryForm::Exists => {
                 Outcome::Value(rows.next().transpose()?.is_some().to_string().into())
             }
@@ -154,17 +158,25 @@ impl Planner<'_> {
     }
 }
 
-/// The values of the first column. With `are_ids`, it also has the numbers that stand for them.
-fn list(rows: Items<Bytes>, are_ids: bool, executor: &Executor, model: ValueModel) -> Result<Constants> {
+/// The values of the first column, in each form in which the operand of the `IN` may have them.
+fn list(rows: Items<Bytes>, membership: Membership, executor: &Executor, model: ValueModel) -> Result<Constants> {
     let mut memory = executor.budget.reservation(Consumer::Named(CONSUMER));
     let mut values = Vec::new();
     for row in rows {
         let row = row?;
-        let found = model.value(&row).members().next().map(|(_, value)| value).filter(|value| *value != b"null");
-        let number = found.filter(|_| are_ids).and_then(numeric_id::number);
-        for value in std::iter::once(found).chain(number.map(Some)) {
-            memory.grow(value.map_or(0, |value| value.len()) + VALUE_BYTES)?;
-            values.push(value.map(Box::from));
+        let found = model.value(&row).members().next().map(|(_, value)| value).filter(|value| !value.is_null());
+        let converted = match membership.conversion {
+            Some(conversion) => found.and_then(|value| conversion.apply(value)),
+            None => found.map(|value| value.bytes().into()),
+        };
+
+        let value = converted.as_deref().map(|json| model.value(json));
+        let number = value.filter(|_| membership.has_numbers).and_then(numeric_id::number);
+        let typed = value.filter(|_| membership.conversion == Some(Conversion::Computed)).and_then(typed_text);
+        let other_forms = [number.map(|number| number.bytes()), typed.as_deref()].into_iter().filter(Option::is_some);
+        for form in std::iter::once(converted.as_deref()).chain(other_forms) {
+            memory.grow(form.map_or(0, <[u8]>::len) + VALUE_BYTES)?;
+            values.push(form.map(Box::from));
         }
     }
 
@@ -178,16 +190,10 @@ fn list_bytes(list: &Constants) -> usize {
     list.values.iter().map(|value| value.len() + VALUE_BYTES).sum()
 }
 
-fn membership(operand: Scalar, list: &Constants, model: ValueModel) -> Scalar {
+fn membership(operand: Scalar, list: &Constants) -> Scalar {
     // Nothing is in an empty result, not even NULL.
     if list.values.is_empty() && !list.has_null {
         return Scalar::literal(b"false".to_vec());
     }
-
-    let mut list = list.clone();
-    if operand.is_id() {
-        let ids = list.values.iter().map(|value| Some(numeric_id::of(model.value(value)).into()));
-        list.values = Constants::new(ids.collect(), model).values;
-    }
-    Scalar::Test(Test::In(list), vec![operand])
+    Scalar::Test(Test::In(list.clone()), vec![operand])
 }

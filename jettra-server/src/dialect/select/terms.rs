@@ -1,6 +1,9 @@
 //! The terms of `GROUP BY` and `ORDER BY`, and aggregates.
 
-use crate::dialect::scalar::Scalar;
+use std::borrow::Cow;
+
+use crate::dialect::scalar::{Function, Scalar};
+use crate::document::expression::sql::Direction;
 use crate::document::{Collation, ValueModel};
 use crate::query::logical::{Accumulator, OrderBy, OrderKey, Summary};
 
@@ -49,12 +52,27 @@ impl Aggregate {
         Aggregate { summary: Summary::Single, of, is_distinct: false, counts_truth: false, column: name.to_owned() }
     }
 
+    pub fn least(of: Scalar) -> Aggregate {
+        Aggregate { summary: Summary::Least, ..Aggregate::single(of, "") }
+    }
+
     pub(super) fn lower(&self, model: ValueModel) -> Accumulator {
         Accumulator::sql(self.summary, self.of.lower(model), self.is_distinct, self.counts_truth).named(&self.column)
+    }
+
+    /// The aggregate for a grouping set, which has the keys at these positions.
+    pub(super) fn in_set(&self, set: &[usize]) -> Cow<'_, Aggregate> {
+        let Scalar::Call(Function::Grouping(keys), _) = &self.of else { return Cow::Borrowed(self) };
+        let omitted = keys.iter().fold(0_u32, |bits, key| bits << 1 | u32::from(!set.contains(key)));
+        Cow::Owned(Aggregate::least(Scalar::literal(omitted.to_string().into_bytes())))
     }
 }
 
 impl Order {
+    pub fn new(by: Scalar, Direction { is_descending, has_nulls_first }: Direction) -> Order {
+        Order { by, is_descending, has_nulls_first }
+    }
+
     pub(super) fn lower(&self, model: ValueModel) -> OrderKey {
         let by = match &self.by {
             Scalar::Field { place, path } => OrderBy::Field(*place, path.clone()),

@@ -7,9 +7,9 @@ use super::fields::Unqualified;
 use super::terms::{Groups, Order};
 use super::window::Window;
 use crate::dialect::ambiguity::Ambiguity;
-use crate::dialect::scalar::Scalar;
+use crate::dialect::scalar::{Conversion, Scalar};
 use crate::document::{CollectionName, ValueModel};
-use crate::query::logical::{self, JoinKind};
+use crate::query::logical::{self, JoinKind, RowKey, StarReads};
 
 pub(in crate::dialect) type Output = logical::Output<Scalar>;
 pub(in crate::dialect) type Column = logical::Column<Scalar>;
@@ -33,6 +33,7 @@ pub(in crate::dialect) struct Combination {
     pub operator: SetOperator,
     pub is_distinct: bool,
     pub query: Query,
+    pub key: RowKey,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -59,6 +60,8 @@ pub(in crate::dialect) struct Block {
     pub expansion: Option<Scalar>,
     pub output: Output,
     pub is_distinct: bool,
+    /// The key of `DISTINCT`.
+    pub row_key: RowKey,
     pub order: Vec<Order>,
     pub offset: usize,
     pub limit: Option<usize>,
@@ -67,6 +70,8 @@ pub(in crate::dialect) struct Block {
     pub subqueries: Subqueries,
     /// Whether it reads an enclosing row or a working table, and therefore runs many times.
     pub is_correlated: bool,
+    /// All blocks of a statement share it.
+    pub star_reads: Arc<StarReads>,
     pub model: ValueModel,
 }
 
@@ -115,8 +120,6 @@ pub(in crate::dialect) struct Subqueries(pub Vec<Subquery>);
 pub(in crate::dialect) struct Subquery {
     pub table: Arc<Derived>,
     pub quantified: Option<Quantified>,
-    /// Whether its value is known to be a date.
-    pub is_temporal: bool,
 }
 
 /// The comparison of `IN` or `ANY`.
@@ -124,12 +127,20 @@ pub(in crate::dialect) struct Subquery {
 pub(in crate::dialect) struct Quantified {
     /// The number of the [`Scalar::Outer`] for each operand on the left.
     pub operands: Vec<usize>,
-    /// The columns of the subquery, as fields at place 0.
+    /// The columns of the subquery as they are compared. They read place 0.
     pub columns: Vec<Scalar>,
     /// Compares both.
     pub condition: Scalar,
-    /// Whether it is a plain `IN` with one operand, for which a list of constants can stand.
-    pub is_membership: bool,
+    /// Set for a plain `IN` with one operand, for which a list of constants can stand.
+    pub membership: Option<Membership>,
+}
+
+/// How the rows of a subquery become the list of an `IN`.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::dialect) struct Membership {
+    pub conversion: Option<Conversion>,
+    /// Whether the list also has the number that stands for each id.
+    pub has_numbers: bool,
 }
 
 impl SetOperator {
@@ -192,6 +203,7 @@ impl Block {
             expansion: None,
             output: Output::Columns(Vec::new()),
             is_distinct: false,
+            row_key: RowKey::default(),
             order: Vec::new(),
             offset: 0,
             limit: None,
@@ -199,6 +211,7 @@ impl Block {
             unqualified: Vec::new(),
             subqueries: Subqueries::default(),
             is_correlated: false,
+            star_reads: Arc::default(),
             model,
         }
     }

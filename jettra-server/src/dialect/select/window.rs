@@ -24,24 +24,6 @@ impl WindowKeys {
     }
 }
 
-/// The operand of `OVER`.
-#[derive(Debug, Clone, Default)]
-pub(in crate::dialect) struct WindowDefinition {
-    pub keys: WindowKeys,
-    pub frame: Option<Frame>,
-}
-
-impl WindowDefinition {
-    /// The default frame ends with the last peer of the current row. Without `ORDER BY`, all rows are peers.
-    pub fn frame_or_default(&self) -> Frame {
-        match self.frame {
-            Some(frame) => frame,
-            None if self.keys.order.is_empty() => Frame::PARTITION,
-            None => Frame { start: FrameBound::Unbounded, end: FrameBound::Groups(0) },
-        }
-    }
-}
-
 #[derive(Debug, Clone)]
 pub(in crate::dialect) struct WindowCall {
     pub name: &'static str,

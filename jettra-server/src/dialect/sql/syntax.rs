@@ -7,8 +7,9 @@ use sqlparser::ast::Statement;
 use sqlparser::dialect::{Dialect, Precedence};
 use sqlparser::keywords::Keyword;
 use sqlparser::parser::{Parser, ParserError};
-use sqlparser::tokenizer::{Token, TokenWithSpan, Tokenizer};
+use sqlparser::tokenizer::{Location, Token, TokenWithSpan, Tokenizer};
 
+use super::tokens::{join_digit_groups, words_after_numbers};
 use crate::dialect::text::{Place, without_comments};
 use crate::error::{Error, Result};
 
@@ -79,25 +80,34 @@ pub(in crate::dialect) enum Way {
     Find,
 }
 
+/// A parsed statement.
+pub(super) struct Syntax {
+    pub tree: Statement,
+    /// The words that the parser probably misreads.
+    pub warnings: Vec<String>,
+}
+
 /// Parses one statement.
 ///
 /// # Errors
 /// `bad_request`, with line and column.
-pub(super) fn parse(text: &str, way: Way) -> Result<Statement> {
+pub(super) fn parse(text: &str, way: Way) -> Result<Syntax> {
     let mut tokens = tokens(text)?;
     check(&tokens)?;
+    let warnings = words_after_numbers(&tokens);
     if way == Way::Find {
         turn_into_select(text, &mut tokens)?;
     }
     expand_replace(&mut tokens);
     let end = Place::after(text.trim_end());
-    parse_tokens(tokens.clone(), end).map_err(|error| {
+    let tree = parse_tokens(tokens.clone(), end).map_err(|error| {
         // At its recursion limit the parser retries keywords such as NOT and CASE as names, and then reports a syntax error.
         match parser(&Sql { reserves_keywords: true }, tokens).parse_statement() {
             Err(limit @ ParserError::RecursionLimitExceeded) => of_parser(limit, end),
             _ => error,
         }
-    })
+    })?;
+    Ok(Syntax { tree, warnings })
 }
 
 fn parser(dialect: &Sql, tokens: Vec<TokenWithSpan>) -> Parser<'_> {
@@ -124,12 +134,23 @@ pub(super) fn place_of(text: &str, keyword: &str) -> Option<Place> {
     tokens(text).ok()?.iter().find(|token| is_it(token)).and_then(|token| Place::of(token.span.start))
 }
 
+/// Whether the keyword `AS` precedes the token at a location.
+pub(super) fn follows_as(text: &str, location: Location) -> bool {
+    let tokens = tokens(text).unwrap_or_default();
+    let earlier = tokens.iter().take_while(|token| token.span.start < location).map(|token| &token.token);
+    let previous = earlier.filter(|token| !matches!(token, Token::Whitespace(_))).last();
+    matches!(previous, Some(Token::Word(word)) if word.keyword == Keyword::AS)
+}
+
 /// The tokens of a text. Each `?` becomes `$1`, `$2` and so on, and numbers in paths become names.
 fn tokens(text: &str) -> Result<Vec<TokenWithSpan>> {
     let tokenized = Tokenizer::new(&SQL, &without_comments(text)?).tokenize_with_location();
-    let mut tokens = tokenized
+    let tokens = tokenized
         .map_err(|error| Place::of(error.location).unwrap_or(Place::START).error(in_our_words(&error.message)))?;
-    let (mut parameters, mut is_after_point) = (0, false);
+    let mut tokens = join_digit_groups(tokens);
+
+    let mut parameters = 0;
+    let mut is_after_point = false;
     for token in &mut tokens {
         match &token.token {
             Token::Placeholder(name) if name == "?" => {

@@ -106,6 +106,8 @@ pub struct TableWriter {
     paths: HashMap<String, Target>,
     /// Whether the columns are given rather than found.
     is_fixed: bool,
+    /// Whether the documents are rows of SQL, in which NULL is an empty cell and empty text is `""`.
+    is_sql: bool,
     needs_order: bool,
     header_bytes: usize,
     documents: u64,
@@ -120,6 +122,7 @@ impl TableWriter {
             columns: Vec::new(),
             paths: HashMap::new(),
             is_fixed: !paths.is_empty(),
+            is_sql: false,
             needs_order: false,
             header_bytes: 0,
             documents: 0,
@@ -134,6 +137,11 @@ impl TableWriter {
             }
         }
         writer
+    }
+
+    /// Like [`TableWriter::new`], for the rows of an SQL statement.
+    pub fn for_rows(columns: Vec<String>, raw: bool, model: ValueModel) -> Self {
+        TableWriter { is_sql: true, ..TableWriter::new(columns, ExportOptions { typed: false, raw }, model) }
     }
 
     /// Whether the columns were given to [`TableWriter::new`].
@@ -193,7 +201,7 @@ impl TableWriter {
             self.columns.iter().map(name).chain(self.needs_order.then(|| ORDER_COLUMN.to_owned())).collect();
         // Quotes keep a name from being mistaken for a byte order mark, for JSON, or for several names.
         let is_mistakable = |name: &str| name.starts_with(['\u{feff}', '{', '[']) || name.contains([';', '\t', '|']);
-        write_record(names.iter().map(String::as_str), is_mistakable, out);
+        write_record(names.iter().map(String::as_str), |_, name| is_mistakable(name), out);
     }
 
     /// The second pass: appends the row of a document to `out`.
@@ -208,6 +216,7 @@ impl TableWriter {
             let is_json = self.options.typed && self.columns[*index].kind == Some(Type::Json);
             row[*index] = match json.kind() {
                 Kind::String if !is_json => self.escaped(json.text()),
+                Kind::Null if self.is_sql => Cow::Borrowed(""),
                 _ if self.options.typed => String::from_utf8_lossy(json.bytes()),
                 _ => plain_cell(json),
             };
@@ -217,7 +226,10 @@ impl TableWriter {
             let order = if is_in_column_order(&cells) { String::new() } else { numbers.collect::<Vec<_>>().join(" ") };
             row.push(Cow::Owned(order));
         }
-        write_record(row.iter().map(|cell| &**cell), |_| false, out);
+        let is_empty_text = |column: usize, cell: &str| {
+            self.is_sql && cell.is_empty() && cells.iter().any(|(index, json)| *index == column && **json == *b"\"\"")
+        };
+        write_record(row.iter().map(|cell| &**cell), is_empty_text, out);
         Ok(())
     }
 
@@ -358,14 +370,14 @@ fn is_in_column_order(cells: &[(usize, Cow<'_, [u8]>)]) -> bool {
 /// Appends a row with the quoting of RFC 4180. A row without cells is omitted.
 fn write_record<'c>(
     cells: impl ExactSizeIterator<Item = &'c str>,
-    needs_quotes: impl Fn(&str) -> bool,
+    needs_quotes: impl Fn(usize, &str) -> bool,
     out: &mut Vec<u8>,
 ) {
     let width = cells.len();
     for (index, cell) in cells.enumerate() {
         // A single empty cell without quotes would be an empty line.
         let is_special = cell.bytes().any(|byte| matches!(byte, b',' | b'"' | b'\r' | b'\n'));
-        if is_special || needs_quotes(cell) || (width == 1 && cell.is_empty()) {
+        if is_special || needs_quotes(index, cell) || (width == 1 && cell.is_empty()) {
             out.push(b'"');
             out.extend_from_slice(cell.replace('"', "\"\"").as_bytes());
             out.push(b'"');

@@ -2,14 +2,16 @@
 
 use std::sync::Arc;
 
-use futures_util::FutureExt as _;
+use bytes::Bytes;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use super::cursors;
-use crate::dialect::DatabaseCommand;
+use crate::dialect::{DatabaseCommand, ResultColumn};
 use crate::document::{DatabaseName, type_loss};
-use crate::error::Result;
+use crate::error::{Error, Result};
+use crate::formats::Format;
 use crate::http::app::App;
 use crate::http::body_fields::BodyKind;
 use crate::http::proxy::client as proxy;
@@ -22,12 +24,13 @@ use crate::service::access::READ;
 use crate::service::bulk::bulk_write::BulkSummary;
 use crate::service::indexes::{CreationStatus, IndexCreation};
 use crate::service::relay::Owner;
-use crate::service::statements::{self, Execution, StatementResult, WriteSummary};
+use crate::service::statements::{self, Execution, Layout, Options, StatementResult, WriteSummary};
+use crate::service::stream::{Chunk, Output};
 use crate::service::updates::update_spec::UpdateResult;
 use crate::sys::plural::count_of;
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(POST "/api/command", Access::Role(READ), Read, ["db", "batch_rows?", "columns?", "tx?"], command, BodyKind::lenient::<CommandRequest>()),
+    route!(POST "/api/command", Access::Role(READ), Read, ["db", "batch_rows?", "columns?", "strict?", "format?", "raw?", "tx?"], command, BodyKind::lenient::<CommandRequest>()),
     route!(POST "/api/parse", Access::Role(READ), Read, ["db"], parse, BodyKind::strict::<ParseRequest>()),
 ];
 
@@ -42,19 +45,27 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
     let db = request.query.database()?;
     let CommandRequest { command, params } = request.json()?;
     let text = required(command, "command")?;
-    match request.query.get("columns") {
-        None => {}
-        Some("only") => return describe(app, request, db, text, params.0).boxed().await,
-        Some(other) => return Err(not_one_of("columns", other, "only")),
+    if request.query.get("columns") == Some("only") {
+        return describe(app, request, db, text, params.0).boxed().await;
     }
 
     let batch = cursors::batch_size(request)?;
-    let (result, warnings) = match statements::run(&app.service, &request.context, db, text, params.0, batch).await? {
-        Execution::Done { result, warnings } => (result, warnings),
-        Execution::Delegated(command) => return database_command(app, request, &command).boxed().await,
-    };
+    let options = options(request, batch)?;
+    let needs_owner = options.is_strict || options.wants_columns || matches!(options.layout, Layout::Csv { .. });
+    if let Some(owner) = other_owner(app, request).filter(|_| needs_owner) {
+        return on_owner(app, request, &owner, options).boxed().await;
+    }
+
+    let (result, warnings, columns) =
+        match statements::run(&app.service, &request.context, db, text, params.0, options).await? {
+            Execution::Done { result, warnings, columns } => (result, warnings, columns),
+            Execution::Delegated(command) => return database_command(app, request, &command).boxed().await,
+        };
 
     let response = match result.value {
+        StatementResult::Rows(rows) if options.wants_columns => {
+            cursors::respond(rows.map(|rows| with_columns(rows, columns)), batch)
+        }
         StatementResult::Rows(output) | StatementResult::Value(output) => cursors::respond(output, batch),
         StatementResult::Count(count) => {
             Response::query(count, |count| Response::json(&json!({ "message": count.to_string(), "count": count })))
@@ -64,7 +75,60 @@ async fn command(app: &Arc<App>, request: &Request) -> Result<Response> {
             Ok(index.into_iter().fold(Response::json(&body)?, Response::index))
         }
     }?;
-    Ok(with_warning(response, result.loses_types, &warnings))
+    Ok(with_warning(with_media_type(response, options), result.loses_types, &warnings))
+}
+
+fn options(request: &Request, batch: Option<usize>) -> Result<Options> {
+    let query = &request.query;
+    let wants_columns = match query.get("columns") {
+        None | Some("false") => false,
+        Some("true") => true,
+        Some(other) => return Err(not_one_of("columns", other, "true, false, only")),
+    };
+
+    let is_raw = query.flag("raw")?;
+    let layout = match query.get("format").unwrap_or("json") {
+        "json" if is_raw => return Err(Error::bad_request("raw applies only to format=csv")),
+        "json" => batch.map_or(Layout::Json, Layout::Batches),
+        "csv" if wants_columns || batch.is_some() => {
+            return Err(Error::bad_request("format=csv returns one file with a header: remove columns and batch_rows"));
+        }
+        "csv" => Layout::Csv { is_raw },
+        other => return Err(not_one_of("format", other, "json, csv")),
+    };
+    Ok(Options { layout, is_strict: query.flag("strict")?, wants_columns })
+}
+
+/// The node of the request's transaction, unless it is this one.
+fn other_owner(app: &App, request: &Request) -> Option<Box<Owner>> {
+    request.context.transaction.as_deref().and_then(|id| Owner::of(&app.service, id))
+}
+
+/// Forwards the whole request, because a relayed statement has no options.
+async fn on_owner(app: &App, request: &Request, owner: &Owner, options: Options) -> Result<Response> {
+    Ok(with_media_type(proxy::to_owner(&app.service, owner, request).await?, options))
+}
+
+fn with_media_type(mut response: Response, options: Options) -> Response {
+    if matches!(options.layout, Layout::Csv { .. }) && response.is_success() {
+        (_, response.content_type) = Format::Csv.names();
+    }
+    response
+}
+
+/// Makes an array of rows the last member of an object that names their columns.
+fn with_columns(rows: Output, columns: Option<Vec<ResultColumn>>) -> Output {
+    let start = Bytes::from(format!(r#"{{"columns":{},"rows":"#, json!(columns)));
+    let chunks = match rows {
+        Output::Complete(rows) => return Output::Complete([&start[..], &rows, b"}"].concat().into()),
+        Output::Stream(chunks) => chunks,
+    };
+
+    let closed = chunks.flat_map(|chunk| {
+        let end = matches!(chunk, Chunk::End).then(|| Chunk::Bytes(Bytes::from_static(b"}")));
+        stream::iter(end.into_iter().chain([chunk]))
+    });
+    Output::Stream(stream::iter([Chunk::Bytes(start)]).chain(closed).boxed())
 }
 
 async fn describe(
@@ -74,13 +138,12 @@ async fn describe(
     text: String,
     parameters: Vec<Box<RawValue>>,
 ) -> Result<Response> {
-    let names = statements::column_names(&app.service, &request.context, db, text, parameters).await?;
-    let columns: Option<Vec<Value>> = names.map(|names| names.iter().map(|name| json!({ "name": name })).collect());
+    let columns = statements::columns(&app.service, &request.context, db, text, parameters).await?;
     Response::json(&json!({ "columns": columns }))
 }
 
 async fn database_command(app: &App, request: &Request, command: &DatabaseCommand) -> Result<Response> {
-    if let Some(owner) = request.context.transaction.as_deref().and_then(|id| Owner::of(&app.service, id)) {
+    if let Some(owner) = other_owner(app, request) {
         return proxy::to_owner(&app.service, &owner, request).await;
     }
 

@@ -106,9 +106,9 @@ fn build(mut plan: Plan, executor: &Executor) -> Result<Rows> {
         }
         Input::Scan(scan) => {
             // These operators have no `$meta`, and would take the metadata of a view's search for a field.
-            scan.has_metadata = !stages
-                .iter()
-                .any(|stage| matches!(stage.operator, Operator::Output(..) | Operator::Join(_) | Operator::Distinct));
+            scan.has_metadata = !stages.iter().any(|stage| {
+                matches!(stage.operator, Operator::Output(..) | Operator::Join(_) | Operator::Distinct(_))
+            });
             scan.has_index_keys |= plan.pipeline.metadata.has(Meta::IndexKey);
             if scan.has_index_keys {
                 scan.demand = Demand::Documents;
@@ -179,7 +179,7 @@ fn operator(stage: Stage, mut input: Rows, facet_input: &Plan, model: ValueModel
         Operator::Documents(expression) => documents::run(&expression, memory)?,
         // It has replaced the scan.
         Operator::Report(_) => input,
-        Operator::Distinct => distinct::run(input, model, executor.collation().clone(), memory),
+        Operator::Distinct(key) => distinct::run(input, key, model, executor.collation().clone(), memory),
         Operator::Sort { key, limit } => {
             sort::run(key, limit, input, model, executor, memory, facet_input.pipeline.metadata)?
         }

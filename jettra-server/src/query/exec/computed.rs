@@ -109,7 +109,7 @@ impl Iteration {
     }
 
     fn is_new(&mut self, row: &Row) -> Result<bool> {
-        let key = self.executor.collation().key(self.spec.step.pipeline.model.value(row.document()));
+        let key = self.spec.key.of(self.spec.step.pipeline.model.value(row.document()), self.executor.collation());
         let bytes = key.len() + ENTRY_BYTES;
         let is_new = self.seen.insert(key.into());
         if is_new && !self.memory.try_grow(bytes)? {

@@ -8,24 +8,32 @@ use std::collections::HashSet;
 use super::row::{self, Row, Rows};
 use crate::document::{Collation, ValueModel};
 use crate::error::Result;
+use crate::query::logical::RowKey;
 use crate::query::memory::{Record, Reservation, Sorter};
 
 /// The memory of an entry in the set, beyond its key.
 const ENTRY_BYTES: usize = 64;
 
-pub(super) fn run(mut input: Rows, model: ValueModel, collation: Collation, mut memory: Reservation) -> Rows {
+pub(super) fn run(
+    mut input: Rows,
+    row_key: RowKey,
+    model: ValueModel,
+    collation: Collation,
+    mut memory: Reservation,
+) -> Rows {
+    let key_of = move |row: &Row| row_key.of(model.value(row.document()), &collation);
     let mut seen = Some(HashSet::new());
     row::from_fn(move || {
         while let Some(row) = input.next().transpose()? {
             let Some(keys) = &mut seen else { return Ok(Some(row)) };
-            let key = collation.key(model.value(row.document()));
+            let key = key_of(&row);
             if keys.contains(&key) {
                 continue;
             }
             let fits = memory.try_grow(key.capacity() + ENTRY_BYTES)?;
             keys.insert(key);
             if !fits {
-                input = remaining(&mut input, keys, model, &collation, &memory)?;
+                input = remaining(&mut input, keys, &key_of, &memory)?;
                 seen = None;
                 memory.clear();
             }
@@ -39,14 +47,13 @@ pub(super) fn run(mut input: Rows, model: ValueModel, collation: Collation, mut 
 fn remaining(
     input: &mut Rows,
     seen: &HashSet<Vec<u8>>,
-    model: ValueModel,
-    collation: &Collation,
+    key_of: &dyn Fn(&Row) -> Vec<u8>,
     memory: &Reservation,
 ) -> Result<Rows> {
     let mut by_value = Sorter::new(memory.sibling(), None);
     for (position, row) in input.enumerate() {
         let row = row?;
-        let key = collation.key(model.value(row.document()));
+        let key = key_of(&row);
         if !seen.contains(&key) {
             let mut payload = position.to_be_bytes().to_vec();
             row.pack(&mut payload);

@@ -54,6 +54,6 @@ pub(super) use build::results;
 pub(super) use build::run_as_written;
 pub use build::{run, run_on_documents, with_stack};
 pub use context::{Access, Collections, Executor, Sources};
-pub use join::is_indexed;
+pub use join::{is_indexed, is_search_indexed};
 pub use subquery::only_value;
 pub use suspended::Resumable;

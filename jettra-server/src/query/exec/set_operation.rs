@@ -15,7 +15,7 @@ pub(super) fn run(
     start: StartPlan,
     memory: Reservation,
 ) -> Result<Rows> {
-    let key_of = |row: &Row| executor.collation().key(spec.other.pipeline.model.value(row.document()));
+    let key_of = |row: &Row| spec.key.of(spec.other.pipeline.model.value(row.document()), executor.collation());
 
     // The sort is stable, so among equal rows those of the other side come first. They have no payload.
     let mut sorter = Sorter::new(memory, None);

@@ -43,7 +43,7 @@ impl Collate for Operator {
             // These compare nothing, or take the collation from their executor.
             Operator::Sort { .. }
             | Operator::Values(_)
-            | Operator::Distinct
+            | Operator::Distinct(_)
             | Operator::Narrow(_)
             | Operator::SetOperation(_)
             | Operator::Report(_)
@@ -63,6 +63,9 @@ impl Collate for Join<Plan> {
         for key in &mut self.keys {
             key.local.collate(collation);
             key.foreign.collate(collation);
+        }
+        for search in &mut self.searches {
+            search.expressions_mut().into_iter().for_each(|expression| expression.collate(collation));
         }
         self.extensions.collate(collation);
         self.condition.collate(collation);

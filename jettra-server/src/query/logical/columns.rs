@@ -1,9 +1,11 @@
 //! The select list of SQL.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
+use super::joined_names::JoinedNames;
 use crate::document::compose::ObjectWriter;
 use crate::document::expression::Expression;
 use crate::document::json::Fields;
@@ -24,6 +26,8 @@ pub enum Column<E = Expression> {
     Named(String, E),
     /// The fields of a document, except those with the name of a column.
     Members(E),
+    /// Like `Members`, for one of several documents. Fields of the same name are numbered.
+    Joined(E, Arc<JoinedNames>),
 }
 
 impl<E> Output<E> {
@@ -35,12 +39,12 @@ impl<E> Output<E> {
 
     pub fn values(&self) -> impl Iterator<Item = &E> {
         let columns = if let Output::Columns(columns) = self { &columns[..] } else { &[] };
-        columns.iter().map(|(Column::Named(_, value) | Column::Members(value))| value)
+        columns.iter().map(|(Column::Named(_, value) | Column::Members(value) | Column::Joined(value, _))| value)
     }
 
     pub fn values_mut(&mut self) -> impl Iterator<Item = &mut E> {
         let columns = if let Output::Columns(columns) = self { &mut columns[..] } else { &mut [] };
-        columns.iter_mut().map(|(Column::Named(_, value) | Column::Members(value))| value)
+        columns.iter_mut().map(|(Column::Named(_, value) | Column::Members(value) | Column::Joined(value, _))| value)
     }
 
     /// Converts the expressions.
@@ -49,6 +53,7 @@ impl<E> Output<E> {
         let columns = columns.iter().map(|column| match column {
             Column::Named(name, value) => Column::Named(name.clone(), lower(value)),
             Column::Members(document) => Column::Members(lower(document)),
+            Column::Joined(document, names) => Column::Joined(lower(document), names.clone()),
         });
         Output::Columns(columns.collect())
     }
@@ -63,14 +68,13 @@ impl Output {
         let Output::Columns(columns) = self else { return Ok(row.first().cloned().unwrap_or_default()) };
         let is_column =
             |key: &str| columns.iter().any(|column| matches!(column, Column::Named(name, _) if name == key));
-        let has_many_documents = columns.iter().filter(|column| matches!(column, Column::Members(_))).count() > 1;
-        let mut written = has_many_documents.then(HashSet::new);
+        let mut written = HashSet::new();
 
         let mut out = Vec::new();
         let mut object = ObjectWriter::new(&mut out);
-        for column in columns {
+        for (position, column) in columns.iter().enumerate() {
             let document = match column {
-                Column::Members(document) => document.evaluate_row(row)?,
+                Column::Members(document) | Column::Joined(document, _) => document.evaluate_row(row)?,
                 Column::Named(name, value) => {
                     append(object.key(name), value.evaluate_row(row)?.as_deref().unwrap_or(b"null"))?;
                     continue;
@@ -79,11 +83,11 @@ impl Output {
 
             let fields = document.as_deref().and_then(|document| Fields::of_object(document).ok());
             for field in fields.into_iter().flatten().map_while(Result::ok).filter(|field| !is_column(&field.key())) {
-                let Some(written) = &mut written else {
+                let Column::Joined(_, names) = column else {
                     object.raw_key(field.raw_key()).extend_from_slice(field.value);
                     continue;
                 };
-                let name = unused_name(&field.key(), |name| written.contains(name) || is_column(name));
+                let name = names.name(position, &field.key(), |name| written.contains(name) || is_column(name))?;
                 append(object.key(&name), field.value)?;
                 written.insert(name);
             }
@@ -100,15 +104,4 @@ fn append(out: &mut Vec<u8>, value: &[u8]) -> Result<()> {
         return Err(Error::too_large(format!("a row takes more than {limit} MiB: name fewer columns")));
     }
     Ok(())
-}
-
-/// The first of `name`, `name_2`, `name_3` and so on that is not taken. A row is an object, so its names must differ.
-pub fn unused_name(name: &str, is_taken: impl Fn(&str) -> bool) -> String {
-    let mut candidate = name.to_owned();
-    let mut number = 1;
-    while is_taken(&candidate) {
-        number += 1;
-        candidate = format!("{name}_{number}");
-    }
-    candidate
 }

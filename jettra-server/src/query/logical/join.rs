@@ -11,7 +11,7 @@ use crate::document::field_set::FieldSet;
 use crate::document::filter::{Condition, Operand, Test, sorted};
 use crate::document::path::Path;
 use crate::document::{CollectionName, Filter, Value, numeric_id};
-use crate::query::memory::Table;
+use crate::query::memory::{RangeTable, Table};
 
 /// The field of a row of [`Foreign::Elements`] that has the element.
 pub const ELEMENT: &str = "element";
@@ -25,6 +25,8 @@ pub struct Join<P> {
     pub kind: JoinKind,
     /// Equalities that `condition` implies. They only narrow the search.
     pub keys: Vec<JoinKey>,
+    /// Without keys: searches of which each matching pair satisfies one. They too only narrow the search.
+    pub searches: Vec<JoinSearch>,
     /// Columns that a pair has while `condition` is evaluated.
     pub extensions: Vec<Extension<P>>,
     pub condition: Expression,
@@ -82,6 +84,9 @@ pub struct JoinState {
     pub table: OnceLock<Option<Arc<Table>>>,
     pub hasher: RandomState,
     pub is_indexed: OnceLock<bool>,
+    /// The table for [`Join::searches`]; `None` if it did not fit into memory.
+    pub range_table: OnceLock<Option<Arc<RangeTable>>>,
+    pub is_search_indexed: OnceLock<bool>,
     pub lookups: AtomicU64,
     /// The documents that those index lookups have read.
     pub examined: AtomicU64,
@@ -99,6 +104,54 @@ pub struct JoinKey {
     pub is_local_id: bool,
     /// Whether text may equal the date or the ObjectId that it spells.
     pub converts_text: bool,
+}
+
+#[derive(Debug, Clone)]
+pub enum JoinSearch {
+    /// The sides are equal, or the side that is an array contains the other.
+    Equal(JoinKey, Option<ArraySide>),
+    /// One or two foreign values are within their limits.
+    Ranges(Vec<JoinRange>),
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ArraySide {
+    Local,
+    Foreign,
+}
+
+/// The limits are inclusive, and read the input row.
+#[derive(Debug, Clone)]
+pub struct JoinRange {
+    pub foreign: Expression,
+    /// The stored field that `foreign` reads, if an index can find its values.
+    pub field: Option<Path>,
+    pub lower: Option<Expression>,
+    pub upper: Option<Expression>,
+}
+
+impl<P> Join<P> {
+    /// The foreign fields of its keys or searches; `None` for a computed value.
+    pub fn fields(&self) -> Vec<Option<&Path>> {
+        let mut fields: Vec<_> = self.keys.iter().map(|key| key.field.as_ref()).collect();
+        for search in &self.searches {
+            match search {
+                JoinSearch::Equal(key, _) => fields.push(key.field.as_ref()),
+                JoinSearch::Ranges(ranges) => fields.extend(ranges.iter().map(|range| range.field.as_ref())),
+            }
+        }
+        fields
+    }
+}
+
+impl JoinSearch {
+    pub(super) fn expressions_mut(&mut self) -> Vec<&mut Expression> {
+        let ranges = match self {
+            JoinSearch::Equal(key, _) => return vec![&mut key.local, &mut key.foreign],
+            JoinSearch::Ranges(ranges) => ranges.iter_mut(),
+        };
+        ranges.flat_map(|range| range.lower.iter_mut().chain(&mut range.upper).chain([&mut range.foreign])).collect()
+    }
 }
 
 impl JoinKey {

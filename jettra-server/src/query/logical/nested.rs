@@ -4,6 +4,7 @@ use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 
+use super::row_key::RowKey;
 use crate::document::expression::Expression;
 use crate::query::memory::Table;
 
@@ -49,6 +50,7 @@ pub struct Recursion<P> {
     pub step: P,
     /// Whether a row that has occurred before is dropped.
     pub is_distinct: bool,
+    pub key: RowKey,
 }
 
 /// `INTERSECT` or `EXCEPT`.
@@ -58,4 +60,5 @@ pub struct SetOperation<P> {
     pub is_intersection: bool,
     /// Whether duplicates count once. Otherwise each row of `other` pairs with one equal row of the input.
     pub is_distinct: bool,
+    pub key: RowKey,
 }

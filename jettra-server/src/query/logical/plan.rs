@@ -18,6 +18,7 @@ use super::nested::{Computed, Extension, SetOperation};
 use super::order::{OrderKey, SortKey};
 use super::projection::FindProjection;
 use super::report::Report;
+use super::row_key::RowKey;
 use super::target::Target;
 use super::unwind::Unwind;
 use super::window::Window;
@@ -147,7 +148,7 @@ pub enum Operator {
     /// Statistics on the collection, in place of its documents.
     Report(Arc<Report>),
     /// Keeps the first of equal rows.
-    Distinct,
+    Distinct(RowKey),
     /// A stable sort, of which only the first `limit` rows are needed.
     Sort {
         key: SortKey,
@@ -267,9 +268,11 @@ impl Plan {
     /// The distinct values at a path, in ascending order.
     pub fn distinct(scan: Scan, path: Path) -> Plan {
         let mut plan = Plan::scan(scan);
-        for operator in
-            [Operator::Values(path), Operator::Distinct, Operator::Sort { key: SortKey::Value, limit: None }]
-        {
+        for operator in [
+            Operator::Values(path),
+            Operator::Distinct(RowKey::default()),
+            Operator::Sort { key: SortKey::Value, limit: None },
+        ] {
             plan.push("collecting the distinct values", operator);
         }
         plan

@@ -1,6 +1,6 @@
 //! The parts of its input on which the result of a plan depends. A transaction validates only those.
 
-use super::columns::{Column, Output};
+use super::columns::Output;
 use super::join::Foreign;
 use super::nested::{Extension, Invocation};
 use super::order::{OrderBy, OrderKey};
@@ -63,12 +63,9 @@ impl Operator {
 impl Output {
     /// The paths that it reads from the first document of a row.
     pub fn reads(&self) -> PathSet {
-        let Output::Columns(columns) = self else { return PathSet::All };
+        let Output::Columns(_) = self else { return PathSet::All };
         let mut paths = PathSet::Nothing;
-        for column in columns {
-            let (Column::Named(_, value) | Column::Members(value)) = column;
-            paths.add_expression(value);
-        }
+        self.values().for_each(|value| paths.add_expression(value));
         paths
     }
 }

@@ -57,7 +57,7 @@ impl Operator {
             | Operator::Replace(_)
             | Operator::Values(_)
             | Operator::Group(_)
-            | Operator::Distinct
+            | Operator::Distinct(_)
             | Operator::Skip(_)
             | Operator::Limit(_)
             | Operator::Unwind(_)

@@ -49,7 +49,7 @@ fn visit<'a>(operator: &'a Operator, names: &mut Vec<String>, pending: &mut Vec<
         | Operator::AutoBuckets(..)
         | Operator::Window(_)
         | Operator::Documents(_)
-        | Operator::Distinct
+        | Operator::Distinct(_)
         | Operator::Sort { .. }
         | Operator::SortNullRuns { .. }
         | Operator::Skip(_)

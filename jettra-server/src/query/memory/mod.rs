@@ -5,9 +5,11 @@
 //! - `time_slices`: the cores that long queries take in turns
 //! - `spill`: the node's temporary file
 //! - `record`, `sorter`, `table`, `spool`: an external sort, a lookup table and a queue, for the operators that spill
+//! - `range_table`: rows that a join looks up by ranges
 
 mod budget;
 mod pool;
+mod range_table;
 mod record;
 mod row;
 mod shapes;
@@ -22,6 +24,7 @@ mod time_slices;
 
 pub use budget::{Budget, Consumer, Reservation};
 pub use pool::{MAX_REQUIRED_BYTES, Pool};
+pub use range_table::{KeyRange, RangeEntry, RangeTable};
 pub(crate) use record::{Record, pack, unpack};
 pub(super) use row::{LARGE_ROW_BYTES, RowMemory};
 pub(super) use shapes::ShapeMemory;

@@ -33,7 +33,7 @@ fn goal(stages: &[Stage]) -> Option<usize> {
 
 fn demand(stages: &[Stage]) -> Option<Demand> {
     let (first, later) = stages.split_first()?;
-    let is_distinct = later.first().is_some_and(|stage| matches!(stage.operator, Operator::Distinct));
+    let is_distinct = later.first().is_some_and(|stage| matches!(stage.operator, Operator::Distinct(_)));
     match &first.operator {
         Operator::Count(_) => Some(Demand::Count),
         Operator::Group(group) => group.demand(),

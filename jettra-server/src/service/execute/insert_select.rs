@@ -8,11 +8,11 @@ use bytes::Bytes;
 use crate::dialect::{InsertSelect, Returning};
 use crate::document::{Collate, CollectionName, DatabaseName, Document, DocumentId, ValueModel};
 use crate::error::{Error, Result};
-use crate::query::exec::{self, Executor};
+use crate::query::exec;
 use crate::service::activity::subject::Subject;
 use crate::service::context::{Context, ReadOptions};
 use crate::service::documents::{self, Written};
-use crate::service::query::view::{self, Scope};
+use crate::service::query::view::{self, Scope, View};
 use crate::service::shared::Service;
 use crate::service::updates::update_writes;
 use crate::service::{access, transactions};
@@ -54,7 +54,8 @@ pub(super) async fn run(
     let batch = read(service, context, insertion).await;
 
     // The read has waited for all earlier writes. Under the same key, an empty batch gets the stored result.
-    let Batch { writes, rows } = if was_applied(service, context).await? { Batch::default() } else { batch? };
+    let Batch { writes, rows } =
+        if transactions::was_applied(service, context).await? { Batch::default() } else { batch? };
 
     // An empty batch is written too, so that a retry cannot insert rows that have appeared since.
     let context = context.renewed(service);
@@ -82,23 +83,13 @@ async fn read(service: &Service, context: &Context, insertion: Insertion) -> Res
     let subject = Subject::Select(insertion.statement.select.clone());
 
     let environment = service.environment().clone();
-    let batch =
-        view::compute(service, &context, scope, subject, move |_, executor| insertion.batch(executor, &environment));
+    let batch = view::compute(service, &context, scope, subject, move |view, _| insertion.batch(view, &environment));
     Ok(batch.await?.value)
 }
 
-async fn was_applied(service: &Service, context: &Context) -> Result<bool> {
-    let Some(key) = context.key()? else { return Ok(false) };
-    match transactions::enter(service, &context.renewed(service)).await {
-        // A failed attempt is not recorded.
-        Ok(Some(entered)) => Ok(entered.session().once(Some(&key), || Err(Error::not_found("no attempt"))).is_ok()),
-        Ok(None) => service.was_applied(context).await,
-        Err(_) => Ok(false),
-    }
-}
-
 impl Insertion {
-    fn batch(mut self, executor: &Executor, environment: &Environment) -> Result<Batch> {
+    fn batch(mut self, view: &View, environment: &Environment) -> Result<Batch> {
+        let executor = &view.executor;
         let col = &self.statement.collection;
         let condition = (!self.statement.is_replacing).then_some(Condition::Absent);
         if let Some(returning) = &mut self.returning {
@@ -125,6 +116,10 @@ impl Insertion {
                 action: Action::Save(document),
                 condition,
             });
+        }
+
+        if !batch.writes.is_empty() {
+            self.statement.guard.check_sources(&view.database, &executor.budget)?;
         }
         Ok(batch)
     }

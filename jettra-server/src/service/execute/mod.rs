@@ -1,5 +1,6 @@
 //! Executes an [`Operation`], whichever entry point has parsed it.
 
+mod csv;
 mod explain;
 mod insert_select;
 mod outcome;
@@ -38,6 +39,12 @@ pub async fn execute(
         } else {
             Outcome::no_rows(index)
         });
+    }
+    if let (Delivery::Csv { is_raw }, true) = (&delivery, operation.writes()) {
+        let columns = operation.columns();
+        let model = database.1;
+        let outcome = write::execute(service, context, database, operation).boxed().await?;
+        return csv::of_write(outcome, columns, *is_raw, model);
     }
     if operation.writes() {
         write::execute(service, context, database, operation).boxed().await

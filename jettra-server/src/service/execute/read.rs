@@ -3,8 +3,8 @@
 use bytes::{Bytes, BytesMut};
 use futures_util::FutureExt as _;
 
-use super::explain;
 use super::outcome::Outcome;
+use super::{csv, explain};
 use crate::dialect::Operation;
 use crate::document::compose::ObjectWriter;
 use crate::document::json::push_string;
@@ -38,6 +38,8 @@ pub enum Delivery<'a> {
     Cursor(FirstBatch<'a>),
     /// Up to `size` rows as JSON, and the token of a cursor for the others. `at` is as in `Page`.
     Batches { size: usize, at: Option<u64> },
+    /// All rows of a `SELECT` or of `RETURNING` as CSV. `is_raw` leaves formulas unescaped.
+    Csv { is_raw: bool },
 }
 
 impl Delivery<'_> {
@@ -90,6 +92,10 @@ pub(super) async fn execute(
             let mut plan = Plan { input, pipeline: Pipeline::empty(model) };
             plan.push("the filter", Operator::Match(filter.into()));
             rows(|_| Ok(plan))
+        }
+        (Operation::Select(select), Delivery::Csv { is_raw }) => {
+            let write: Producer = Box::new(move |sink, view| csv::write_query(&select, is_raw, sink, view));
+            (Outcome::Rows as fn(_) -> _, write)
         }
         (operation, Delivery::Cursor(batch)) => {
             return cursors::open(service, context, scope, operation.into_plan()?, subject, batch)

@@ -86,9 +86,9 @@ pub async fn execute(service: &Service, request: Request) -> Result<Vec<u8>> {
         }
         Operation::Statement { db, text, parameters, accepts_warnings } => {
             let db = DatabaseName::parse(&db)?;
-            let execution = statements::run(service, context, db, text, parameters, None).await?;
+            let execution = statements::run(service, context, db, text, parameters, Default::default()).await?;
             // Only a node of an earlier release relays a database command in this way.
-            let Execution::Done { result, warnings } = execution else {
+            let Execution::Done { result, warnings, .. } = execution else {
                 return Err(Error::bad_request("send this statement to the node that began the transaction"));
             };
 

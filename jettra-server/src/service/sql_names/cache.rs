@@ -49,6 +49,13 @@ impl EvidenceCache {
         (entry.mark == version.mark || is_throttled).then(|| entry.evidence.clone())
     }
 
+    /// Like [`Self::get`], but never outdated.
+    pub fn get_current(&self, version: &Version, probe: &Probe) -> Option<Evidence> {
+        let entries = self.0.lock();
+        let entry = entries.get(&(version.collection, probe.clone())).filter(|entry| entry.mark == version.mark)?;
+        Some(entry.evidence.clone())
+    }
+
     pub fn insert(&self, version: &Version, probe: Probe, evidence: Evidence, now: Instant) {
         let key = (version.collection, probe);
         let spent = evidence.examined + if evidence.is_found { CONFIRMATION_COST } else { START_COST };

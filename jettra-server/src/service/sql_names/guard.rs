@@ -1,9 +1,9 @@
-//! The [`CaseGuard`] of a write by id. `apply` evaluates such a write, and does not know the guard.
+//! The [`WriteGuard`] of a write by id. `apply` evaluates such a write, and does not know the guard.
 
 use bytes::Bytes;
 
 use crate::cluster::Consistency;
-use crate::dialect::diagnostics::CaseGuard;
+use crate::dialect::diagnostics::WriteGuard;
 use crate::document::DocumentId;
 use crate::error::Result;
 use crate::service::context::Context;
@@ -11,7 +11,7 @@ use crate::service::shared::Service;
 use crate::state::{Access, Modify};
 
 /// Whether the guard may reject the command. If so, this node must evaluate the statement.
-pub async fn may_reject(service: &Service, context: &Context, guard: &CaseGuard, command: &Modify) -> Result<bool> {
+pub async fn may_reject(service: &Service, context: &Context, guard: &WriteGuard, command: &Modify) -> Result<bool> {
     let ids = match &command.access {
         Access::Id(id) => vec![id],
         Access::EitherId(first, second) => vec![first, second],

@@ -1,4 +1,5 @@
-//! Collects the warnings of an SQL statement. They are advice: a failure to compute them never fails the statement.
+//! Collects the warnings of an SQL statement. Outside strict mode they are advice, and a failure to compute them never
+//! fails the statement.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,7 +10,7 @@ use tokio::time::Instant;
 use super::cache::Version;
 use super::sample::{self, Findings};
 use crate::cluster::Consistency;
-use crate::dialect::diagnostics::{Evidence, Probe, References};
+use crate::dialect::diagnostics::{Evidence, Probe, References, strict_error};
 use crate::document::{CollectionName, DatabaseName, ValueModel};
 use crate::error::Result;
 use crate::query::Database;
@@ -28,6 +29,9 @@ pub struct NameCheck<'a> {
     pub db: &'a DatabaseName,
     pub model: ValueModel,
     pub references: &'a References,
+    pub writes: bool,
+    /// Whether a warning is an error.
+    pub is_strict: bool,
 }
 
 /// The facts about a statement's names.
@@ -39,21 +43,17 @@ struct Observations {
 
 impl NameCheck<'_> {
     /// Runs the statement's `execution`, and returns its result with the warnings.
-    pub async fn around<T>(
-        &self,
-        writes: bool,
-        execution: impl Future<Output = Result<T>>,
-    ) -> Result<(T, Vec<String>)> {
-        // Warnings name stored fields, and some roles may insert or create indexes without reading.
-        if self.references.is_empty()
-            || self.db.is_system()
-            || access::check_read(&self.context.principal, self.db).is_err()
-        {
+    pub async fn around<T>(&self, execution: impl Future<Output = Result<T>>) -> Result<(T, Vec<String>)> {
+        if self.is_strict {
+            self.check_strictly().boxed().await?;
             return Ok((execution.await?, Vec::new()));
+        }
+        if !self.may_sample() {
+            return Ok((execution.await?, self.warnings(&Observations::default())?));
         }
 
         // A write changes the evidence, and a streamed result occupies its transaction until it has been sent.
-        if writes || self.context.transaction.is_some() {
+        if self.writes || self.context.transaction.is_some() {
             let warnings = self.before_execution().boxed().await.unwrap_or_default();
             return Ok((execution.await?, warnings));
         }
@@ -62,6 +62,35 @@ impl NameCheck<'_> {
         let result = execution.await?;
         let observed = self.observe(None).boxed().await;
         Ok((result, observed.and_then(|observed| self.warnings(&observed)).unwrap_or_default()))
+    }
+
+    /// Warnings name stored fields, and some roles may insert or create indexes without reading.
+    fn may_sample(&self) -> bool {
+        !self.references.collections.is_empty()
+            && !self.db.is_system()
+            && access::check_read(&self.context.principal, self.db).is_ok()
+    }
+
+    /// Fails if the statement has a warning. The evidence includes every acknowledged write that the statement would see.
+    async fn check_strictly(&self) -> Result<()> {
+        let observed = if !self.may_sample() {
+            Observations::default()
+        } else if self.context.transaction.is_some() {
+            self.observe_transaction().await?
+        } else {
+            match self.writes {
+                true => self.service.cluster.ready_to_read(&self.context.call, Consistency::Lease, None).await?,
+                false => self.service.wait_until_readable(self.context).await?,
+            };
+            self.observe(None).await?
+        };
+
+        // An earlier attempt may have changed the evidence, and a retry must get its result.
+        let warnings = self.warnings(&observed)?;
+        if warnings.is_empty() || (self.writes && transactions::was_applied(self.service, self.context).await?) {
+            return Ok(());
+        }
+        Err(strict_error(warnings))
     }
 
     /// This node may be behind, and its state lacks a transaction's writes. Only a doubtful statement pays for more.
@@ -89,14 +118,19 @@ impl NameCheck<'_> {
     }
 
     fn warnings(&self, observed: &Observations) -> Result<Vec<String>> {
+        let references = self.references;
         let mut warnings = Vec::new();
         if !observed.missing.is_empty() {
             let existing = self.service.cluster.state()?.list_collections(self.db);
-            let missing = observed.missing.iter().take(MAX_WARNINGS);
-            warnings.extend(missing.filter_map(|name| self.references.collection_warning(self.db, name, &existing)));
+            let warning = |name| references.collection_warning(self.db, name, &existing, self.is_strict);
+            warnings.extend(observed.missing.iter().take(MAX_WARNINGS).filter_map(warning));
         }
 
-        warnings.extend(self.references.field_warnings(&observed.evidence));
+        warnings.extend(references.field_warnings(&observed.evidence));
+        if self.is_strict && self.writes {
+            warnings.extend(references.strict_warnings(&observed.evidence));
+        }
+        warnings.extend(references.warnings.iter().cloned());
         warnings.truncate(MAX_WARNINGS);
         Ok(warnings)
     }
@@ -120,7 +154,9 @@ impl NameCheck<'_> {
 
             let mut uncached = Findings::new();
             for (probe, evidence) in observed.evidence.iter_mut().filter(|(probe, _)| probe.collection == *name) {
-                match self.service.name_evidence.get(&version, probe, now) {
+                let cache = &self.service.name_evidence;
+                match if self.is_strict { cache.get_current(&version, probe) } else { cache.get(&version, probe, now) }
+                {
                     Some(cached) => *evidence = cached,
                     None => uncached.push((probe.clone(), Evidence::default())),
                 }

@@ -22,8 +22,8 @@ pub(in crate::service) async fn run(
 ) -> Result<Option<UpdateResult>> {
     let Some(command) = prepare(service, context, namespace, spec)? else { return Ok(None) };
 
-    let case_guard = &spec.modification.condition.case_guard;
-    if !case_guard.is_satisfied() && guard::may_reject(service, context, case_guard, &command).boxed().await? {
+    let write_guard = &spec.modification.condition.guard;
+    if !write_guard.is_satisfied() && guard::may_reject(service, context, write_guard, &command).boxed().await? {
         return Ok(None);
     }
 

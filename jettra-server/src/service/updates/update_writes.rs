@@ -118,7 +118,7 @@ impl UpdateSpec {
         source.options().map_or(Ok(()), |options| options.check_stored(col.as_str()))?;
         let database = Arc::new(database.with_notations(self.notations));
         let executor = database.executor(budget.clone());
-        let mut case_guard = self.modification.condition.case_guard.clone();
+        let mut guard = self.modification.condition.guard.clone();
         let (mut gathered, mut bytes) = (Gathered::default(), 0);
         // The cap lets the reservation delay a statement, but not fail it. `RETURNING` reserves memory itself.
         let max_reserved = if self.returning.is_some() { 0 } else { budget.max_required_bytes() / 4 };
@@ -166,7 +166,7 @@ impl UpdateSpec {
             if matches!(write.action, Action::Check { .. }) {
                 gathered.unchanged.push((write, found.body.len() as u64));
             } else {
-                case_guard.check(self.model.value(&found.body), col, &database, budget)?;
+                guard.check_document(self.model.value(&found.body), &database, budget)?;
                 bytes += write.action.document().map_or(64, Bytes::len);
                 if bytes > max_bytes && !gathered.writes.is_empty() {
                     if let Some(last) = &last {

@@ -65,7 +65,7 @@ impl RequestHash<'_> {
     /// Rejects a request other than the one that has stored `first`.
     fn check(self, first: &str) -> Result<(), Error> {
         match self {
-            Self::OfKey(hash) if hash != first => Err(KeyRejection::reused()),
+            Self::OfKey(hash) if !RequestKey::is_same_request(first, hash) => Err(KeyRejection::reused()),
             Self::OfStep(hash) if RequestKey::is_other_request(first, hash) => Err(KeyRejection::reused_number()),
             Self::OfKey(_) | Self::OfStep(_) => Ok(()),
         }

@@ -156,10 +156,18 @@ pub enum RequestKey {
 }
 
 impl RequestKey {
+    /// Separates the hashes of a request that has two, from [`crate::feature::SECOND_HASHES`] on.
+    pub const HASH_SEPARATOR: char = '|';
+
+    /// Whether two requests have a hash in common.
+    pub fn is_same_request(first_hash: &str, hash: &str) -> bool {
+        first_hash.split(Self::HASH_SEPARATOR).any(|first| hash.split(Self::HASH_SEPARATOR).any(|hash| hash == first))
+    }
+
     /// Whether two uses of a session's number are different requests. A use without a hash counts as a retry, because
     /// it may have preceded an upgrade.
     pub fn is_other_request(first_hash: &str, hash: &str) -> bool {
-        !first_hash.is_empty() && !hash.is_empty() && first_hash != hash
+        !first_hash.is_empty() && !hash.is_empty() && !Self::is_same_request(first_hash, hash)
     }
 
     /// The key of a further command of the same request. Every attempt must give that command the same `label`, and every

@@ -25,10 +25,6 @@ pub(crate) static DATE_ARITHMETIC: Definition = Definition::new("DATE ARITHMETIC
     })
 });
 
-/// A time or an interval in the one form that sorts chronologically. Other text gives NULL.
-pub(crate) static CHRONOLOGICAL: Definition =
-    Definition::new("CHRONOLOGICAL", 1, 1, |args| unless_null("a comparison", args, chronological));
-
 /// A time, and whether it was written as a date only.
 #[derive(Clone, Copy)]
 pub(super) struct Time {
@@ -74,19 +70,6 @@ impl Time {
     }
 }
 
-fn chronological(args: &Operands<'_>) -> Returned {
-    let value = args.value(0);
-    if let Some(time) = Time::of(value) {
-        return owned(Time { is_date: false, ..time }.to_json(args.model));
-    }
-    match Interval::of(value) {
-        // Rounding to milliseconds makes three times ten minutes equal to half an hour.
-        Some(interval) => owned(interval.flattened().to_json(args.model)),
-        _ if value.kind() == Kind::String => Ok(None),
-        _ => owned(value.to_vec()),
-    }
-}
-
 /// Like [`numbers::calculate`], but operands may also be times and intervals.
 pub(super) fn calculate(operators: &[Arithmetic], args: &Operands<'_>, is_literal: impl Fn(usize) -> bool) -> Returned {
     let error = match numbers::calculate(operators, args, is_literal) {
@@ -104,13 +87,16 @@ pub(super) fn calculate(operators: &[Arithmetic], args: &Operands<'_>, is_litera
     owned(result)
 }
 
-/// Whether a value is a time or the text of an interval.
-pub(crate) fn is_temporal(value: Value<'_>) -> bool {
-    value.kind() != Kind::Number && (Time::of(value).is_some() || Interval::of(value).is_some())
+pub(crate) fn is_time(value: Value<'_>) -> bool {
+    value.kind() != Kind::Number && Time::of(value).is_some()
+}
+
+pub(crate) fn is_interval_text(value: Value<'_>) -> bool {
+    value.kind() == Kind::String && Interval::of(value).is_some()
 }
 
 pub(super) fn has_times(args: &Operands<'_>) -> bool {
-    (0..args.values.len()).any(|n| is_temporal(args.value(n)))
+    (0..args.values.len()).any(|n| is_time(args.value(n)) || is_interval_text(args.value(n)))
 }
 
 /// The date so many days after the day of a time.

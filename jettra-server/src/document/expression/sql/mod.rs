@@ -4,7 +4,7 @@
 //!
 //! - `logic`: three-valued logic and `CASE`; `compare`: comparisons; `like`: patterns
 //! - `numbers`: literals and arithmetic; `cast`: conversions; `exact`: both with exact decimals in a `bson` database
-//! - `interval`, `date_arithmetic`: operators on times
+//! - `interval`, `date_arithmetic`: operators on times; `conversions`: the forms in which values are compared
 //! - `library`: the named functions, from `strings`, `mathematics`, `arrays`, `dates`, `calendar`, `templates` and `vectors`
 //! - `operands`: the arguments of a strict function
 //! - `replicated`: the subset that `apply` evaluates, with its form in the log and its cost
@@ -13,6 +13,7 @@ mod arrays;
 mod calendar;
 mod cast;
 pub(crate) mod compare;
+mod conversions;
 pub(crate) mod date_arithmetic;
 mod dates;
 mod exact;
@@ -35,7 +36,8 @@ use std::sync::Arc;
 pub(crate) use arrays::{ARRAY, Direction, LISTING, Listing};
 pub(crate) use cast::{CAST, Type};
 pub(crate) use compare::{Constants, Relation};
-pub(crate) use date_arithmetic::{CHRONOLOGICAL, DATE_ARITHMETIC};
+pub(crate) use conversions::Conversion;
+pub(crate) use date_arithmetic::DATE_ARITHMETIC;
 pub(crate) use library::{FROM_TIMEZONE, FUNCTIONS, REGEXP_LIKE};
 pub(crate) use like::{LIKE, Like};
 pub(crate) use numbers::Arithmetic;

@@ -25,8 +25,11 @@ pub enum CommandResponse {
     Name(String),
     Flag(bool),
     Columns {
-        /// The answer to `columns=only`. It is null if the columns depend on the documents.
+        /// The answer to `columns=`. It is null if the columns depend on the documents.
         columns: Option<Vec<ResultColumn>>,
+        /// Only with `columns=true`.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        rows: Option<Vec<serde_json::Value>>,
     },
 }
 
@@ -35,6 +38,8 @@ pub enum CommandResponse {
 pub struct ResultColumn {
     /// The name of the column's field in each row.
     name: String,
+    /// `id`, `number`, `text`, `boolean`, `date`, `interval` or `array`; null if it depends on the documents.
+    r#type: Option<String>,
 }
 
 /// The cluster as one node sees it.

@@ -56,7 +56,7 @@ pub(super) struct Candidates {
     pub memory: Reservation,
     pub is_indexed: bool,
     start: StartPlan,
-    state: Arc<JoinState>,
+    pub state: Arc<JoinState>,
     /// The buffer for the keys of a row.
     key: Vec<u8>,
 }
@@ -87,17 +87,21 @@ impl Candidates {
         }
 
         let Some(hash) = self.hash(row, |key| &key.local)? else { return Ok(Box::new(std::iter::empty())) };
-        if self.state.table.get().is_none() && self.needs_table() {
+        if self.state.table.get().is_none() && (!self.is_indexed || self.has_paid_for_table()) {
             self.build_table(None, None)?;
         }
         match self.state.table.get() {
             Some(Some(table)) => Ok(table.get(hash)),
-            _ => self.look_up(row),
+            _ => self.look_up(self.probe(row)?),
         }
     }
 
     /// Every foreign row of a full join.
     pub fn all(&mut self) -> Result<Items<Bytes>> {
+        // A second scan of a view may return other rows.
+        if let Some(Some(table)) = self.state.range_table.get().cloned() {
+            return Ok(Box::new((0..table.row_count()).map(move |number| Ok(table.row(number)))));
+        }
         if self.state.table.get().is_none() {
             self.build_table(None, None)?;
         }
@@ -119,8 +123,9 @@ impl Candidates {
         Ok(Some((self.state.hasher.hash_one(&self.key) | (1 << 63)).to_be_bytes()))
     }
 
-    fn needs_table(&self) -> bool {
-        let (Foreign::Collection(collection), true) = (&self.join.foreign, self.is_indexed) else { return true };
+    /// Whether the lookups so far have cost as much as a table would.
+    pub fn has_paid_for_table(&self) -> bool {
+        let Foreign::Collection(collection) = &self.join.foreign else { return true };
         let lookups = self.state.lookups.load(Relaxed);
         let cost = lookups * LOOKUP_COST + self.state.examined.load(Relaxed);
         let is_frequent = lookups >= MIN_LOOKUPS;
@@ -128,20 +133,25 @@ impl Candidates {
             return false;
         }
 
+        // The scan for a table would make a transaction conflict with every write to the collection.
         let name = collection.name.as_str();
         match self.executor.collections.for_estimates(name) {
-            Some(source) => cost >= source.about() || (is_frequent && self.executor.collections.is_observed(name)),
-            None => is_frequent,
+            Some(source) if !self.executor.collections.is_observed(name) => cost >= source.about(),
+            _ => is_frequent,
         }
     }
 
-    fn look_up(&self, row: &[Bytes]) -> Result<Items<Bytes>> {
+    /// The filter for the keys of a row.
+    fn probe(&self, row: &[Bytes]) -> Result<Filter> {
         let mut probe = Filter::all(self.join.condition.model());
         for key in &self.join.keys {
             let value = key.local.evaluate_row(row)?;
             probe = probe.and(key.probe(value.as_deref().map(|json| key.local.model().value(json))));
         }
+        Ok(probe)
+    }
 
+    pub fn look_up(&self, probe: Filter) -> Result<Items<Bytes>> {
         // Other operators read documents between two candidates, so each call is measured by itself.
         let state = self.state.clone();
         let budget = self.executor.budget.clone();
@@ -159,7 +169,7 @@ impl Candidates {
         })))
     }
 
-    fn rows(&self, probe: Option<Filter>) -> Result<Rows> {
+    pub fn rows(&self, probe: Option<Filter>) -> Result<Rows> {
         match &self.join.foreign {
             Foreign::Collection(collection) => {
                 let name = collection.name.as_str();
@@ -203,7 +213,7 @@ impl Candidates {
         Ok(())
     }
 
-    fn encode(&self, number: u64, row: &Row, payload: &mut Vec<u8>) {
+    pub fn encode(&self, number: u64, row: &Row, payload: &mut Vec<u8>) {
         payload.clear();
         if self.join.kind == JoinKind::Full {
             payload.extend(number.to_be_bytes());
@@ -221,7 +231,7 @@ impl Candidates {
 }
 
 /// The foreign row, if it passes the condition of its collection.
-fn accepted(join: &Join<Plan>, row: Row) -> Result<Option<Row>> {
+pub(super) fn accepted(join: &Join<Plan>, row: Row) -> Result<Option<Row>> {
     let Foreign::Collection(collection) = &join.foreign else { return Ok(Some(row)) };
     Ok(collection.condition.holds_for_row(row.columns())?.then_some(row))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::{Buf, Bytes};
 
 use super::candidates::Candidates;
-use super::reduce;
+use super::{reduce, search};
 use crate::error::Result;
 use crate::query::exec::context::{Executor, StartPlan};
 use crate::query::exec::row::{self, Row, Rows};
@@ -106,7 +106,10 @@ impl Pairs {
         }
 
         debug_assert_eq!(self.columns.len(), self.join.input_width);
-        Ok(Phase::Matching { candidates: self.candidates.of(&self.columns)?, has_match: false })
+        Ok(Phase::Matching {
+            candidates: search::candidates_of(&mut self.candidates, &self.columns)?,
+            has_match: false,
+        })
     }
 
     /// Leaves the next matching pair in `columns`, if there is one.

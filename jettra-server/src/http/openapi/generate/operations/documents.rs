@@ -92,13 +92,18 @@ pub fn queries() -> Vec<Operation> {
             .parameter(
                 choice(
                     "columns",
-                    &["only"],
-                    "With `only`, the statement is not run. The response is `{\"columns\": [{\"name\": …}, …]}` for the list of a \
-                     `SELECT` or `RETURNING`, and has `null` if the statement does not determine its columns.",
+                    &["only", "true", "false"],
+                    "With `true`, rows are returned as `{\"columns\": [{\"name\": …, \"type\": …}, …], \"rows\": […]}`. With \
+                     `only`, the statement is not run, and the response has only `columns`. They are `null` if the \
+                     statement does not determine them.",
                 ),
             )
+            .parameter(flag("strict", true, "Fail with `bad_request`, before anything is written, if SQL has a warning."))
+            .parameter(choice("format", &["json", "csv"], "With `csv`, the rows of `SELECT` or `RETURNING` are a CSV file."))
+            .parameter(flag("raw", false, "In CSV, do not escape text that a spreadsheet would run as a formula."))
             .body::<CommandRequest>(json!({"command": "SELECT name FROM users WHERE city = ?", "params": ["London"]}))
             .returns::<CommandResponse>(json!([{"name": "Ada"}]))
+            .produces(Content::text("text/csv", "name\nAda\n"))
             .headers(&["X-Jettra-Rev", "X-Jettra-Cursor", "X-Jettra-Warning"]).idempotency_key(true)
             .statuses(&[422]),
         operation("POST /api/cursor", "readCursor", "Return the next batch of a query")

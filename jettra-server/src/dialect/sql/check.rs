@@ -1,0 +1,141 @@
+//! The third pass: finds operands that give a plausible result instead of an error if they have the wrong type.
+//!
+//! A known type gives a warning at once. The use of a field is recorded, and is later compared with some documents.
+
+use super::infer;
+use super::names::Resolver;
+use super::term::{AggregateCall, AggregateForm, Kind, Term};
+use crate::dialect::data_type::DataType;
+use crate::dialect::diagnostics::Role;
+use crate::dialect::scalar::{Function, Operator, Relation, Test};
+use crate::dialect::select::Summary;
+use crate::document::ValueModel;
+use crate::error::Result;
+
+const NON_TEXT_LIKE: &str = "LIKE matches only text, and an operand is not text: use CAST(... AS TEXT)";
+const NON_ARRAY_ANY: &str =
+    "ANY matches only the elements of an array, and its operand is not one: use IN or ARRAY[...]";
+const NUMBER_BESIDE_INTERVAL: &str =
+    "an interval is added to a number as days: convert seconds since 1970 with TO_TIMESTAMP";
+const ORDERED_ID: &str = "an id is text, so it is neither less nor greater than a number: use CAST(... AS INTEGER)";
+
+pub(super) fn operands(term: &Term, model: ValueModel, names: &mut Resolver<'_>) -> Result<()> {
+    term.operands.iter().try_for_each(|operand| operands(operand, model, names))?;
+
+    let mut checker = Checker { model, names };
+    match (&term.kind, &term.operands[..]) {
+        (Kind::Like { .. }, operands) => operands.iter().for_each(|operand| checker.like_operand(operand)),
+        (Kind::Test(test @ (Test::Compare(_) | Test::Between)), [first, others @ ..]) => {
+            let is_order = !matches!(test, Test::Compare(Relation::Equal | Relation::NotEqual));
+            for other in others {
+                checker.comparison(first, other, is_order);
+                checker.comparison(other, first, is_order);
+            }
+        }
+        (Kind::In, [value, first, others @ ..]) => {
+            // A list with several types already allows for either.
+            let mut known = others.iter().filter(|item| item.data_type != DataType::Null);
+            if known.all(|item| item.data_type == first.data_type && !item.reads_row()) {
+                checker.comparison(value, first, false);
+            }
+        }
+        (Kind::Test(Test::AnyOf(_)), [_, array]) => checker.array_operand(array)?,
+        (Kind::Arithmetic(operators), operands) => checker.arithmetic(operators, operands),
+        _ => {}
+    }
+    Ok(())
+}
+
+struct Checker<'n, 'a> {
+    model: ValueModel,
+    names: &'n mut Resolver<'a>,
+}
+
+impl Checker<'_, '_> {
+    /// Records the fields whose value the term may have.
+    fn record(&mut self, term: &Term, role: Role) {
+        match &term.kind {
+            Kind::Value(scalar) => self.names.record_use(scalar, role, term.place),
+            Kind::Call(Function::Named(function))
+                if matches!(function.name, "COALESCE" | "IFNULL" | "NULLIF" | "GREATEST" | "LEAST") =>
+            {
+                term.operands.iter().for_each(|operand| self.record(operand, role));
+            }
+            Kind::Call(Function::Case) => {
+                let results = term.operands.iter().skip(1).step_by(2).chain(term.operands.last());
+                results.for_each(|result| self.record(result, role));
+            }
+            Kind::Aggregate(AggregateCall {
+                form: AggregateForm::Value(Summary::Least | Summary::Greatest), ..
+            }) => {
+                self.record(&term.operands[0], role);
+            }
+            _ => {}
+        }
+    }
+
+    fn comparison(&mut self, operand: &Term, other: &Term, is_order: bool) {
+        let is_text_id = operand.data_type == DataType::Id && self.model.is_json();
+        if is_order && is_text_id && other.data_type == DataType::Number {
+            self.names.warn(ORDERED_ID);
+        }
+
+        let role = match other.data_type {
+            _ if other.reads_row() || operand.as_value().is_none() => return,
+            DataType::Number => Role::ComparedWithNumber,
+            DataType::Date | DataType::Time if self.model.is_bson() => Role::ComparedWithDate,
+            DataType::Text | DataType::TimeText | DataType::Time => Role::ComparedWithText,
+            _ => return,
+        };
+        self.record(operand, role);
+    }
+
+    fn like_operand(&mut self, operand: &Term) {
+        let is_never_text = match operand.data_type {
+            DataType::Boolean | DataType::Number | DataType::Array(_) | DataType::Arithmetic | DataType::Days => true,
+            DataType::Date | DataType::Time => self.model.is_bson(),
+            _ => false,
+        };
+        if is_never_text {
+            self.names.warn(NON_TEXT_LIKE);
+        }
+        self.record(operand, Role::LikeOperand);
+    }
+
+    fn array_operand(&mut self, array: &Term) -> Result<()> {
+        let constant = array.as_value().and_then(|value| value.constant(self.model));
+        let text = constant.filter(|_| array.data_type == DataType::Text).map(|constant| constant.text());
+        if text.is_some_and(|text| text.starts_with('{') && text.ends_with('}')) {
+            return Err(array
+                .place
+                .error("an array in text is not supported; write ARRAY[1, 2], or pass a JSON array"));
+        }
+
+        match array.data_type {
+            DataType::Unknown => self.record(array, Role::ArrayOperand),
+            DataType::Null | DataType::Array(_) => {}
+            _ => self.names.warn(NON_ARRAY_ANY),
+        }
+        Ok(())
+    }
+
+    fn arithmetic(&mut self, operators: &[Operator], operands: &[Term]) {
+        let first = &operands[0];
+        let mut left = infer::arithmetic_operand(first, self.model);
+        for (position, (operator, operand)) in operators.iter().zip(&operands[1..]).enumerate() {
+            let right = infer::arithmetic_operand(operand, self.model);
+            match (&left, operator, &right) {
+                (_, Operator::Multiply | Operator::Divide | Operator::Remainder, _) => {}
+                (DataType::Number, _, DataType::Interval) | (DataType::Interval, _, DataType::Number) => {
+                    self.names.warn(NUMBER_BESIDE_INTERVAL);
+                }
+                (_, _, DataType::Interval) if position == 0 || left == DataType::Arithmetic => {
+                    self.record(first, Role::BesideInterval);
+                }
+                (DataType::Interval, _, _) => self.record(operand, Role::BesideInterval),
+                _ => {}
+            }
+            left = infer::of_operator(&left, *operator, &right);
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! The operands of comparisons, and the meaning of a word in double quotes.
+//!
+//! In SQL such a word is a name, unless it stands alone against a field. In JQL it is always text.
+
+use sqlparser::ast::{Expr, Ident, Value};
+
+use super::walker::Walker;
+use crate::dialect::ambiguity::Usage;
+use crate::dialect::diagnostics::Role;
+use crate::dialect::scalar::Scalar;
+use crate::dialect::sql::clause::Clause;
+use crate::dialect::sql::term::Term;
+use crate::error::Result;
+
+impl Walker<'_, '_> {
+    /// The two sides of a comparison.
+    pub(super) fn sides(&mut self, left: &Expr, right: &Expr) -> Result<Vec<Term>> {
+        if let (Some(word), None) = (self.quoted_word(left), self.quoted_word(right)) {
+            let right = self.expression(right)?;
+            if right.reads_row() {
+                // On the left, a double-quoted word is usually a name.
+                self.context.names.add_ambiguity(word, Usage::QuotedOperand);
+            }
+            return Ok(vec![self.compared_with(left, &right)?, right]);
+        }
+
+        let sides = self.subject_and_others(left, [right])?;
+        self.check_correlation(left, &sides[1]);
+        Ok(sides)
+    }
+
+    /// A correlation or the condition of a join usually compares two fields.
+    fn check_correlation(&mut self, operand: &Expr, other: &Term) {
+        if matches!(other.as_value(), Some(Scalar::Outer { .. })) || (self.clause == Clause::On && other.reads_row()) {
+            self.context.names.record_lone_text(operand);
+        }
+    }
+
+    /// A value, followed by those that it is compared with.
+    pub(super) fn subject_and_others<'e>(
+        &mut self,
+        subject: &Expr,
+        others: impl IntoIterator<Item = &'e Expr>,
+    ) -> Result<Vec<Term>> {
+        let mut operands = vec![self.expression(subject)?];
+        for other in others {
+            operands.push(self.compared_with(other, &operands[0])?);
+        }
+
+        // A test of constants, such as `'status' = 'open'`, probably has the wrong quotes.
+        if let Expr::Value(constant) = without_brackets(subject)
+            && let Value::SingleQuotedString(text) = &constant.value
+            && !operands.iter().any(Term::reads_row)
+        {
+            self.context.names.record_text(text, Role::SingleQuotedText);
+        }
+        Ok(operands)
+    }
+
+    /// An operand that is compared with `other`.
+    pub(super) fn compared_with(&mut self, operand: &Expr, other: &Term) -> Result<Term> {
+        if let Some(word) = self.quoted_word(operand).filter(|_| other.reads_row()) {
+            if self.context.names.quotes_names() {
+                self.context.names.add_ambiguity(word, Usage::QuotedOperand);
+            }
+            return Ok(self.quoted_text(word));
+        }
+
+        self.check_correlation(operand, other);
+        if let (Some(Scalar::Field { path, .. }), Clause::Where) = (other.as_value(), self.clause)
+            && let Some(word) = unquoted_word(operand)
+        {
+            self.context.names.add_ambiguity(word, Usage::BareOperand(path.clone()));
+        }
+        self.expression(operand)
+    }
+
+    /// The value of an assignment in `SET`.
+    pub fn assigned_value(&mut self, value: &Expr) -> Result<Term> {
+        if let Some(word) = self.quoted_word(value) {
+            self.context.names.add_ambiguity(word, Usage::QuotedValue);
+            return Ok(self.quoted_text(word));
+        }
+
+        if let Some(word) = unquoted_word(value) {
+            self.context.names.add_ambiguity(word, Usage::BareValue);
+        }
+        self.expression(value)
+    }
+
+    /// A value in the `VALUES` of an `INSERT`, where both kinds of quotes mean text.
+    pub fn inserted_value(&mut self, value: &Expr) -> Result<Scalar> {
+        match self.quoted_word(value) {
+            Some(word) => Ok(Scalar::text(&word.value)),
+            None => self.constant(value),
+        }
+    }
+
+    fn quoted_text(&mut self, word: &Ident) -> Term {
+        self.context.names.record_text(&word.value, Role::DoubleQuotedText);
+        self.literal(Scalar::text(&word.value))
+    }
+
+    /// Values that replace each other or are concatenated. Among unquoted names, some authors mean a double-quoted word as
+    /// text and others as a name, so it is rejected. `has_unquoted` says that such names precede the values.
+    pub(super) fn alternatives(&mut self, expressions: &[&Expr], has_unquoted: bool) -> Result<Vec<Term>> {
+        let before = self.unquoted_names;
+        let terms = self.expressions(expressions.iter().copied())?;
+
+        let is_ambiguous = (has_unquoted || self.unquoted_names > before) && !self.input.is_jql();
+        let Some(word) = expressions.iter().find_map(|one| self.quoted_word(one)).filter(|_| is_ambiguous) else {
+            return Ok(terms);
+        };
+        let word = &word.value;
+        let source = self.context.names.scope().sources.first().map_or("c", |source| &source.name);
+        Err(self.input.error(format!("\"{word}\" could be text or a field: write '{word}', or {source}.\"{word}\"")))
+    }
+
+    /// A double-quoted word that stands alone, unless the statement defines that name.
+    fn quoted_word<'e>(&self, expression: &'e Expr) -> Option<&'e Ident> {
+        let Expr::Identifier(word) = without_brackets(expression) else { return None };
+        (word.quote_style == Some('"') && !self.context.names.is_defined(&word.value)).then_some(word)
+    }
+}
+
+fn unquoted_word(expression: &Expr) -> Option<&Ident> {
+    let Expr::Identifier(word) = without_brackets(expression) else { return None };
+    word.quote_style.is_none().then_some(word)
+}
+
+pub(super) fn without_brackets(mut expression: &Expr) -> &Expr {
+    while let Expr::Nested(inside) = expression {
+        expression = inside;
+    }
+    expression
+}
