@@ -160,6 +160,13 @@ impl Error {
         matches!(self, Error::Server { details, .. } if details.contains_key(LOST_LOCK))
     }
 
+    /// The warnings for which a [strict](crate::ReadOptions::strict) statement was rejected. Empty for other errors.
+    pub fn warnings(&self) -> Vec<&str> {
+        let Error::Server { details, .. } = self else { return Vec::new() };
+        let warnings = details.get("warnings").and_then(Value::as_array);
+        warnings.into_iter().flatten().filter_map(Value::as_str).collect()
+    }
+
     /// Corrects [`outcome_unknown`](Error::outcome_unknown), if the caller knows more than the request has revealed.
     pub(crate) fn with_outcome_unknown(mut self, is_unknown: bool) -> Error {
         match &mut self {

@@ -183,7 +183,7 @@ pub mod values;
 #[cfg(feature = "client")]
 pub use api::{
     AuditQuery, BatchOperation, BulkOperation, Change, Changes, Collection, CommandOutput, Database, Download, Find,
-    FindAndModifyOptions, Found, RowStream, Scored, StatementOutput, TypedChange, Upserted, VectorCounts,
+    FindAndModifyOptions, Found, ResultColumn, RowStream, Scored, StatementOutput, TypedChange, Upserted, VectorCounts,
     VectorIndexStatus, Watch,
 };
 #[cfg(all(feature = "bson", feature = "client"))]

@@ -91,6 +91,7 @@ pub struct ReadOptions {
     pub(crate) min_index: Option<u64>,
     pub(crate) max_lag: Option<u64>,
     pub(crate) timeout: Option<Duration>,
+    pub(crate) strict: bool,
 }
 
 impl ReadOptions {
@@ -108,6 +109,9 @@ impl ReadOptions {
         max_lag = Some(u64);
         /// How long the call may take in all, in place of the client's deadline.
         timeout = Some(Duration);
+        /// Makes each warning about an SQL statement an error, before anything is written. It applies to commands,
+        /// also to those that write; see [`Error::warnings`](crate::Error::warnings). A server before 0.6.0 rejects it.
+        strict = true;
     }
 }
 

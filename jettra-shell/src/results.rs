@@ -88,8 +88,8 @@ impl Shell {
         let names = match columns {
             Columns::Projected(names) => names,
             Columns::Query(query) => {
-                match self.outside().column_names(self.database()?, &query.text, &query.values).await {
-                    Ok(names) => names,
+                match self.outside().result_columns(self.database()?, &query.text, &query.values).await {
+                    Ok(columns) => columns.map(|columns| columns.into_iter().map(|column| column.name).collect()),
                     // The statement has succeeded, and may have written.
                     Err(error) => {
                         output::note(&format!(

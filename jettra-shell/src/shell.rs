@@ -35,6 +35,8 @@ pub struct Settings {
     pub layout: Option<Layout>,
     /// Whether `--script` was given.
     pub is_script: bool,
+    /// Whether `--no-strict` was given.
+    pub allows_warnings: bool,
     /// Whether the terminal is to have colours.
     pub has_colors: bool,
     /// Whether to tell how long each command took.
@@ -237,6 +239,14 @@ impl Shell {
         if !self.is_interactive || self.is_confirmed {
             return Ok(());
         }
+        Self::ask(question)
+    }
+
+    /// Asks the person at the terminal whether to continue.
+    ///
+    /// # Errors
+    /// Unless the answer is yes.
+    pub fn ask(question: &str) -> Result<(), Failure> {
         let question = text::plain_lines(question);
         let asked = rustyline::DefaultEditor::new().and_then(|mut line| line.readline(&format!("{question} [y/N] ")));
         let is_yes = asked.is_ok_and(|answer| matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"));

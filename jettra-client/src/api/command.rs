@@ -29,12 +29,18 @@ struct Body<'a, P> {
 
 #[derive(Deserialize)]
 struct StatementDescription {
-    columns: Option<Vec<ColumnDescription>>,
+    columns: Option<Vec<ResultColumn>>,
 }
 
-#[derive(Deserialize)]
-struct ColumnDescription {
-    name: String,
+/// A column of a statement's result.
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[non_exhaustive]
+pub struct ResultColumn {
+    /// The name of the column's field in each row.
+    pub name: String,
+    /// `id`, `number`, `text`, `boolean`, `date`, `interval` or `array`. `None` if it depends on the documents.
+    #[serde(rename = "type")]
+    pub type_name: Option<String>,
 }
 
 /// What a command answered: rows, one document, or what became of it.
@@ -123,7 +129,7 @@ impl JettraClient {
     }
 
     /// As [`command`](JettraClient::command), with the values of `?` or `$1`, `$2`, … in it, and options. Of these,
-    /// a command that writes heeds only the timeout.
+    /// a command that writes heeds only the timeout and [`strict`](ReadOptions::strict).
     ///
     /// Prefer [`Database::command`](crate::Database::command) with [`Database::reading`](crate::Database::reading).
     ///
@@ -139,22 +145,22 @@ impl JettraClient {
         self.call_for_output(command_request(database, command, params, options)?).await
     }
 
-    /// The names of the columns that an SQL or JQL statement would return. The statement is not run. Returns `None` if it
-    /// has no columns, or if they depend on the documents, as those of `SELECT *` do.
+    /// The columns that an SQL or JQL statement would return. The statement is not run. Returns `None` if it has no
+    /// columns, or if they depend on the documents, as those of `SELECT *` do.
     ///
     /// # Errors
     /// Code `bad_request` for an invalid statement, and from a server before 0.6.0.
-    pub async fn column_names<P: Serialize + Sync>(
+    pub async fn result_columns<P: Serialize + Sync>(
         &self,
         database: &str,
         command: &str,
         params: &[P],
-    ) -> Result<Option<Vec<String>>> {
+    ) -> Result<Option<Vec<ResultColumn>>> {
         let body = DocumentBody::of(&Body { command, params })?.into_bytes();
         let request = Request::post(COMMAND, Safety::Read).param("db", database).param("columns", "only").bytes(body);
 
         let description: StatementDescription = self.call_json(request).await?;
-        Ok(description.columns.map(|columns| columns.into_iter().map(|column| column.name).collect()))
+        Ok(description.columns)
     }
 
     pub(super) async fn call_for_output(&self, request: Request) -> Result<CommandOutput> {
@@ -203,6 +209,8 @@ pub(super) fn command_request<P: Serialize>(
     } else {
         Request { deadline: options.timeout, ..Request::write(Method::POST, COMMAND) }
     };
+
+    let request = if options.strict { request.param("strict", "true") } else { request };
 
     let body = DocumentBody::of(&Body { command, params })?.into_bytes();
     Ok(request.param("db", database).bytes(body).at_length())

@@ -50,7 +50,7 @@ pub(crate) use batch::batch_request;
 pub use bson_collection::BsonCollection;
 pub use bulk_write::BulkOperation;
 pub use collection::Collection;
-pub use command::CommandOutput;
+pub use command::{CommandOutput, ResultColumn};
 pub use database::Database;
 pub use find::{Find, Found};
 pub use find_and_modify::FindAndModifyOptions;

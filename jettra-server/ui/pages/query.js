@@ -31,6 +31,8 @@ const EXAMPLES = [
 ];
 // Never one press of a key away.
 const DESTROYS = /^\s*(?:DELETE|DROP)\b|\.\s*(?:drop\w*|deleteMany|deleteOne|findOneAndDelete|remove)\s*\(|\{\s*["']?delete(?:One|Many)["']?\s*:|Command\s*\(\s*\{?\s*["']?(?:drop|delete)/i;
+const SQL_WRITES = /^\s*(?:INSERT|REPLACE|UPDATE|DELETE)\b|^\s*WITH\b[^]*\b(?:INTO|UPDATE|DELETE)\b/i;
+const isCommand = ({ kind }) => kind !== "filter" && kind !== "pipeline";
 const UPDATES = /^\s*(?:UPDATE|REPLACE|INSERT\s+OR\s+REPLACE)\b|\.\s*(?:updateMany|updateOne|replaceOne|findOneAndUpdate|findOneAndReplace|findAndModify)\s*\(|\{\s*["']?(?:updateMany|updateOne|replaceOne)["']?\s*:/i;
 const WRITES = /^\s*(?:INSERT|REPLACE|UPDATE|DELETE|DROP|CREATE)\b|\.\s*(?:insert|update|replace|delete|drop|create|remove|save|findOneAnd|findAndModify|bulkWrite|runCommand|adminCommand|ensureIndex|convertToCapped|changeUser|grant|revoke)\w*\s*\(/i;
 // While the tab is open.
@@ -138,11 +140,16 @@ export function queryPage(main, { route }) {
   async function start(isExplained, here = kept.tx ? { tx: kept.tx } : {}) {
     if (running) return;
     const asked = { ...kept, kind: kindOf(kept.text), here };
-    const isCommand = asked.kind !== "filter" && asked.kind !== "pipeline";
     const code = codeOf(asked.text);
     const warning = DESTROYS.test(code) ? "This statement deletes data." : UPDATES.test(code) ? "This statement modifies the documents that it matches." : null;
-    if (!isExplained && isCommand && warning
+    if (!isExplained && isCommand(asked) && warning
       && !await confirm({ title: "Run this statement?", text: warning, content: h("pre", { class: "query-asked" }, asked.text.trim()), confirm: "Run", danger: true })) return;
+    await send({ ...asked, isStrict: asked.kind === "sql" && SQL_WRITES.test(code) }, isExplained);
+  }
+
+  async function send(asked, isExplained) {
+    if (running) return;
+    const { here } = asked;
     const mine = new AbortController();
     running = mine;
     busy(true);
@@ -164,8 +171,9 @@ export function queryPage(main, { route }) {
     } catch (error) {
       clearTimeout(showing);
       if (mine.signal.aborted) fill(result, h("p", { class: "callout" }, "Stopped."));
+      else if (asked.isStrict && error.details?.warnings) offerToRun(asked, error.details.warnings);
       else refused(asked, error, () => start(isExplained, LOCAL));
-      if ((mine.signal.aborted || error.isUnreachable) && isCommand && !isExplained && WRITES.test(code)) result.append(h("p", { class: "callout" }, "The statement may still have been applied. Check the data before you run it again."));
+      if ((mine.signal.aborted || error.isUnreachable) && isCommand(asked) && !isExplained && WRITES.test(codeOf(asked.text))) result.append(h("p", { class: "callout" }, "The statement may still have been applied. Check the data before you run it again."));
       if (here.tx && error.code === "not_found" && error.details.txID !== undefined) {
         kept.tx = null;
         drawTransaction();
@@ -175,6 +183,12 @@ export function queryPage(main, { route }) {
       running = null;
       busy(false);
     }
+  }
+
+  // The button runs the rejected text, even if the editor has changed since.
+  function offerToRun(asked, warnings) {
+    fill(result, h("div", { id: "query-strict", role: "alert" }, warnings.map((text) => h("p", { class: "callout warn" }, text)),
+      h("p", { class: "row" }, "The statement was not run.", button("Run anyway", () => send({ ...asked, isStrict: false }, false), "danger"))));
   }
 
   function busy(is) {

@@ -143,6 +143,7 @@ impl Cli {
             format: self.format_name().map(FormatName::format),
             layout: self.format_name().and_then(FormatName::layout),
             is_script: self.scripts.script,
+            allows_warnings: self.scripts.no_strict,
             has_colors: !self.no_color && std::env::var_os("NO_COLOR").is_none_or(|set| set.is_empty()),
             ..settings(&self.connection, self.url())?
         })
@@ -173,6 +174,7 @@ pub fn settings(options: &ConnectionOptions, url: Option<&str>) -> Result<Settin
         format: None,
         layout: None,
         is_script: false,
+        allows_warnings: false,
         has_colors: false,
         timeout: timeout(5.0),
         query_timeout: timeout(30.0),

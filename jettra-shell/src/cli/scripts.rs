@@ -24,9 +24,13 @@ pub struct ScriptOptions {
     #[arg(short = 'f', value_name = "FILE")]
     file_or_format: Vec<PathBuf>,
 
-    /// Print only results, run -c and -f in the given order, and use the exit codes 5 to 8
+    /// Print only results, run -c and -f in the given order, use strict SQL, and use the exit codes 5 to 8
     #[arg(short, long)]
     pub script: bool,
+
+    /// Run SQL that has warnings, also with --script and for writes at the prompt
+    #[arg(long)]
+    pub no_strict: bool,
 
     /// Define $NAME as a string; may be repeated
     #[arg(long, num_args = 2, value_names = ["NAME", "TEXT"], allow_hyphen_values = true)]

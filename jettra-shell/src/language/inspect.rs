@@ -18,6 +18,16 @@ pub fn is_select(query: &str) -> bool {
     first.is_some_and(|first| first.is("select") || first.is("with") || first.is("values"))
 }
 
+/// Whether a statement is an SQL write of documents, which may also begin with `WITH`.
+pub fn is_sql_write(query: &str) -> bool {
+    let has = |word: &str| syntax::tokens(query, Language::Sql).any(|token| token.is(word));
+    match first_word(query).as_str() {
+        "insert" | "replace" | "update" | "delete" => true,
+        "with" => ["into", "update", "delete"].into_iter().any(has),
+        _ => false,
+    }
+}
+
 /// The methods that a mongosh query calls.
 pub fn methods(query: &str) -> Vec<&str> {
     let tokens = tokens(query, Language::of(query));

@@ -2,7 +2,7 @@
 //
 //   run(asked, { signal, after, limit })   { rows: [text], next, isWhole } | { message, count } | { plan }, as text
 //   explain(asked, { signal })             { plan }
-//       asked: { text, kind, db, col, sort, fields, here }; the text goes as it is written, so that its numbers stay;
+//       asked: { text, kind, db, col, sort, fields, here, isStrict }; the text goes as it is written, so that its numbers stay;
 //       here: LOCAL to read what this node has, old as it may be; or { tx }: the transaction that it is within
 
 import { api, ApiError } from "../../api.js";
@@ -34,7 +34,12 @@ export async function run(asked, { signal, after, limit = PAGE }) {
     if (kind === "filter") return readRows("POST", "/api/query", { query: here, body: filterBody({ ...asked, text: json }, { limit, after }), signal }, MOST);
     return readRows("POST", "/api/aggregate", { query: { db, col, ...here }, body: json, signal }, MOST);
   }
-  const answer = await readRows("POST", "/api/command", { query: { db, ...here }, body: { command: text }, signal }, MOST);
+  const send = (options) => readRows("POST", "/api/command", { query: { db, ...here, ...options }, body: { command: text }, signal }, MOST);
+  const answer = await send(asked.isStrict ? { strict: true } : {}).catch((error) => {
+    // During an upgrade, a node may reject strict mode before it runs anything.
+    if (asked.isStrict && error.message.startsWith("POST /api/command takes no parameter")) return send({});
+    throw error;
+  });
   if (answer.rows) return answer;
   // One document, or none: everything else that is no array tells something.
   if (/\.\s*(?:findOne(?:And\w+)?|findAndModify)\s*\(/.test(codeOf(text))) return { rows: answer.text === "null" ? [] : [answer.text], isWhole: true, next: null, warning: answer.warning };

@@ -9,4 +9,5 @@ pub mod find;
 pub mod it;
 mod missing_collection;
 pub mod sql;
+mod strict;
 mod warnings;

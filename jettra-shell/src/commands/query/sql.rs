@@ -4,7 +4,7 @@ use jettra_client::wire::{CommandAnswer, PlanReport};
 use jettra_client::{CommandOutput, Document, StatementOutput};
 use serde_json::{Value, json};
 
-use super::explain;
+use super::{explain, strict};
 use crate::commands::command::{Command, exactly};
 use crate::commands::documents;
 use crate::commands::users::create_user::new_password;
@@ -44,8 +44,8 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     let is_about_cluster = shell.database.is_none() && inspect::first_word(query) == "rs";
     let database = if is_about_cluster { "admin" } else { shell.database()? };
     bind_prompted_passwords(&mut bound)?;
-    let output = shell.client.stream_command_with(database, &bound.text, &bound.values, &shell.reading()).await;
-    let output = output.map_err(|error| with_line_hint(bound.failure(error), query))?;
+    let response = strict::send(shell, database, &bound).await.map_err(|failure| with_line_hint(failure, query))?;
+    let output = response.output;
 
     let is_empty = match &output {
         StatementOutput::Rows(rows) => rows.buffered().is_empty(),
@@ -53,7 +53,9 @@ async fn run(shell: &mut Shell, arguments: &[&str]) -> Result<Report, Failure> {
     };
     let collections = inspect::collections(query);
     let warning = output.warning();
-    shell.note_warnings(warning, &collections, is_empty).await;
+    if !response.are_warnings_accepted {
+        shell.note_warnings(warning, &collections, is_empty).await;
+    }
 
     // The node's warning about a field replaces the shell's advice.
     let is_reported = |field: &str| warning.is_some_and(|warning| warning.contains(&format!("a field {field:?}, and")));
