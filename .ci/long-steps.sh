@@ -138,6 +138,10 @@ step_differential() {
     for script in sql sql_windows sql_nested mongo mongo_{series,search,shapes,collations,collections}; do
         python3 "tests/differential/$script.py" --seed "$seed" --server "$JETTRA_SERVER" || status=1
     done
+
+    use_tools sql postgresql=17 python=3.11 psycopg pandas python-duckdb
+    python3 tests/differential/sql_postgresql.py --seed "$seed" --server "$JETTRA_SERVER" || status=1
+    python3 tests/differential/data_frames.py --server "$JETTRA_SERVER" || status=1
     return "$status"
 }
 

@@ -72,6 +72,19 @@ def lookup(join: str) -> Workload:
     return prepare
 
 
+def sql_join(condition: str, is_indexed: bool) -> Workload:
+    """A join in which each document of `a` matches two of `b`."""
+
+    def prepare(node: Client, size: int) -> Callable[[], None]:
+        node.load("a", [{"n": n, "refs": [f"{n:06}", f"{n + 1:06}"]} for n in range(size)])
+        node.load("b", [{"_id": f"{n:06}", "n": n, "m": n - 1} for n in range(size + 1)])
+        for field in "nm" if is_indexed else "":
+            node.command(f"CREATE INDEX ON b ({field})")
+        return lambda: expect(node.command(f"SELECT COUNT(*) AS n FROM a JOIN b ON {condition}"), [{"n": 2 * size}])
+
+    return prepare
+
+
 def updates_in_transaction(node: Client, size: int) -> Callable[[], None]:
     node.load("c", [{"_id": str(n), "n": 0} for n in range(size)])
 
@@ -93,6 +106,10 @@ WORKLOADS: dict[str, tuple[str, int, Workload]] = {
         1000,
         lookup('let: {v: "$k"}, pipeline: [{$match: {$expr: {$eq: ["$k", "$$v"]}}}]'),
     ),
+    "join-any": ("SQL join on `ANY`, rows per side", 2000, sql_join("b._id = ANY(a.refs)", False)),
+    "join-range": ("SQL join on an indexed range", 2000, sql_join("b.n BETWEEN a.n AND a.n + 1", True)),
+    "join-scan": ("SQL join on a range without an index", 2000, sql_join("b.n BETWEEN a.n AND a.n + 1", False)),
+    "join-or": ("SQL join on `OR`", 2000, sql_join("b.n = a.n OR b.m = a.n", True)),
     "transaction": ("`UPDATE`s by `_id` in one transaction", 1000, updates_in_transaction),
 }
 

@@ -25,3 +25,52 @@ async fn each_warning_is_one_note_on_standard_error() {
         assert!(!String::from_utf8_lossy(&output.stdout).contains("Email"), "{script}");
     }
 }
+
+const MISSPELT: &str = "UPDATE staff SET zip = 2 WHERE mail IS NULL";
+
+async fn zip(node: &Node) -> serde_json::Value {
+    node.get("/api/doc?db=shop&col=staff&id=a").await.ok()["zip"].take()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_switch_for_scripts_makes_a_warning_an_error() {
+    let node = Node::standalone(json!({})).await;
+    for (flags, statement, is_run) in [
+        (&["--script"][..], MISSPELT, false),
+        (&["--script", "--atomic"], MISSPELT, false),
+        (&["--script"], "SELECT email FROM staff; UPDATE staff SET zip = 2 WHERE TRUE", false),
+        (&["--script"], "UPDATE staff SET zip = 2 WHERE Email IS NOT NULL", true),
+        (&["--script", "--no-strict"], MISSPELT, true),
+        (&[], MISSPELT, true),
+    ] {
+        node.put("/api/doc?db=shop&col=staff&id=a", json!({ "Email": "a", "zip": 1 })).await.ok();
+        let mut shell = assert_cmd::Command::new(shell_program());
+        shell.env_clear().timeout(3 * LIMIT).arg(node.url()).args(flags);
+        let output = shell.args(["-c", &format!("use shop; {statement}")]).output().unwrap();
+
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert_eq!(output.status.success(), is_run, "{flags:?} {statement}: {errors}");
+        assert_eq!(errors.contains("strict mode"), !is_run, "{flags:?} {statement}: {errors}");
+        assert_eq!(zip(&node).await, if is_run { 2 } else { 1 });
+    }
+}
+
+#[cfg(unix)]
+#[tokio::test(flavor = "multi_thread")]
+async fn a_write_at_the_prompt_shows_its_warnings_before_it_runs() {
+    let node = Node::standalone(json!({})).await;
+    node.put("/api/doc?db=shop&col=staff&id=a", json!({ "Email": "a", "zip": 1 })).await.ok();
+    let mut person = crate::person::Person::sits_down(&[&node.url()]);
+    person.sees("> ");
+    person.types("use shop\r");
+    person.sees(":shop> ");
+
+    for (reply, expected) in [("n", 1), ("y", 2)] {
+        person.types(&format!("{MISSPELT} --yes\r"));
+        assert!(person.sees("anyway? [y/N] ").contains("has a field \"mail\""));
+        person.types(&format!("{reply}\r"));
+        person.sees(":shop> ");
+        assert_eq!(zip(&node).await, expected);
+    }
+    person.leaves();
+}

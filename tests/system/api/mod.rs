@@ -33,6 +33,7 @@ mod session_numbers;
 mod settings;
 mod size_limits;
 mod sql_by_id;
+mod sql_columns;
 mod sql_names;
 mod sql_reports;
 mod sql_scopes;

@@ -99,3 +99,18 @@ async fn a_retry_of_returning_reports_that_it_was_applied() {
     assert!(error.contains(r#""applied":true"#), "{error}");
     assert_eq!(node.get("/api/doc?db=d&col=c&id=a").await.ok()["n"], 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_retry_may_have_another_cache_buster() {
+    let node = Node::standalone(json!({})).await;
+    for (col, header, value) in [("a", "Jettra-Session", "s;1;0"), ("b", "Idempotency-Key", "k")] {
+        let mut responses = Vec::new();
+        for buster in ["&_=1", "&_=2", ""] {
+            let request = node.request("POST", &format!("/api/doc?db=d&col={col}{buster}")).header(header, value);
+            responses.push(node.send(request.body("{}")).await.ok());
+        }
+
+        assert!(responses.iter().all(|response| *response == responses[0]), "{header}: {responses:?}");
+        assert_eq!(node.get(&format!("/api/query?db=d&col={col}")).await.ok().as_array().unwrap().len(), 1);
+    }
+}

@@ -33,9 +33,32 @@ async fn rows_and_plans_show_each_warning_once() {
     browser.shows("#query-warning", "did you mean \"zip\"?").await;
 }
 
+async fn run_misread_write(browser: &Browser) {
+    browser.fill("#query", "INSERT INTO Staff (_id) VALUES ('b')").await;
+    browser.press("main", "Run").await;
+    browser.shows("#query-strict", "did you mean \"staff\"?").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn a_write_with_a_warning_runs_only_on_request() {
+    let node = Node::standalone(json!({})).await;
+    let browser = run_misread_query(&node).await;
+    let stored = async || node.get("/api/doc?db=shop&col=Staff&id=b").await.status;
+    run_misread_write(&browser).await;
+    assert_eq!(stored().await, 404);
+
+    browser.press("#query-strict", "Run anyway").await;
+    browser.shows("#query-warning", "did not exist").await;
+    assert_eq!(stored().await, 200);
+}
+
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "writes screenshots to target/screenshots"]
 async fn manual_pictures_of_sql_warnings() {
     let node = Node::standalone(json!({})).await;
-    run_misread_query(&node).await.pictures("sql-warnings", true).await;
+    let browser = run_misread_query(&node).await;
+    browser.pictures("sql-warnings", true).await;
+    run_misread_write(&browser).await;
+    browser.pictures("sql-strict", true).await;
 }

@@ -2,6 +2,9 @@
 
 mod aliases;
 mod guard;
+mod misspellings;
+mod shop;
+mod strict;
 mod warnings;
 
 use serde_json::{Value, json};

@@ -1,5 +1,8 @@
 //! The names of nested SQL queries, and the work of their plans.
 
+mod equivalence;
+mod searches;
+
 use serde_json::{Value, json};
 
 use crate::api::collections::{DATABASES, begin, query, run, run_all, start};
@@ -9,13 +12,28 @@ const ROWS: u64 = 400;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_case_has_its_rows_or_its_error() {
-    let cases = std::fs::read_to_string("../tests/system/api/sql_scopes/cases.txt").unwrap();
+    check_cases("cases.txt").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn ids_dates_and_intervals_compare_alike_in_every_construct() {
+    check_cases("types.txt").await;
+}
+
+/// The literal of a numeric id. A `json` database has only ids of text.
+fn id_in(db: &str, number: u64) -> String {
+    if db == "plain" { format!("'{number}'") } else { number.to_string() }
+}
+
+async fn check_cases(file: &str) {
+    let cases = std::fs::read_to_string(format!("../tests/system/api/sql_scopes/{file}")).unwrap();
+    let with_ids = |db: &str| (1..=3).fold(cases.clone(), |text, n| text.replace(&format!("ID({n})"), &id_in(db, n)));
     let values = |row: &Value| row.as_object().unwrap().values().cloned().collect::<Value>();
     let (node, _) = start().await;
 
     let mut wrong = Vec::new();
     for db in DATABASES {
-        for case in cases.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
+        for case in with_ids(db).lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
             let Some((statement, expected)) = case.split_once(" → ") else {
                 run(&node, db, case).await.ok();
                 continue;

@@ -1,0 +1,57 @@
+#!/usr/bin/env python3
+"""Runs the examples of docs/guide/data-frames.md in both value models. Needs pandas and duckdb."""
+from __future__ import annotations
+
+import argparse
+import contextlib
+import re
+import tempfile
+from pathlib import Path
+from typing import Any
+
+import pandas
+import servers
+
+GUIDES = Path(__file__).resolve().parents[2] / "docs" / "guide"
+
+
+def examples(page: str, language: str) -> list[str]:
+    return re.findall(f"```{language}\n(.*?)```", (GUIDES / page).read_text(), re.DOTALL)
+
+
+def check(node: servers.Node, model: str) -> None:
+    node.post("/api/dbs", {"name": "reports", "model": model})
+    awkward = "db.orders.insertOne({_id: '007', customer: '=NA', total: 0.5})"
+    for command in [*examples("sql-reports.md", "js"), awkward]:
+        node.post("/api/command?db=reports", {"command": command})
+
+    names: dict[str, Any] = {}
+    with tempfile.TemporaryDirectory() as folder, contextlib.chdir(folder):
+        for example in examples("data-frames.md", "python"):
+            exec(example.replace(":8080", f":{node.port}"), names)
+        assert names["table"].filter("shipped IS NULL").count("*").fetchall() == [(2,)]
+
+    orders = names["orders"]
+    assert list(orders["_id"]) == ["007", "o1", "o2", "o3"]
+    assert list(orders["total"]) == [0.5, 26, 40, 54]
+    assert orders["shipped"][1] == pandas.Timestamp("2024-01-06T21:00Z")
+    assert names["revenue"] == [("=NA", 0.5), ("ann", 80), ("bob", 40)]
+
+    assert list(names["read_frame"]("SELECT _id FROM orders WHERE total < 1")["_id"]) == ["007"]
+    assert list(names["read_frame"]("SELECT _id, total FROM orders WHERE FALSE").columns) == ["_id", "total"]
+    assert len(names["read_frame"]("SELECT * FROM customers")) == 3
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--server", default="target/debug/jettra-server")
+    options = parser.parse_args()
+
+    for model in ("json", "bson"):
+        with servers.jettra(options.server) as node:
+            check(node, model)
+    print("the examples work in both value models")
+
+
+if __name__ == "__main__":
+    main()
