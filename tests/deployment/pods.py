@@ -1,123 +1,164 @@
-"""Runs the pods of a rendered StatefulSet as processes, each with its own network namespace and root directory.
+"""Runs the containers of a pod as processes, with the pod's own network namespace and root directory.
 
 The caller must be root, in network, mount and process namespaces of its own.
 """
 
 import base64
 import http.client
+import itertools
 import os
 import re
-import shutil
 import subprocess
-from contextlib import contextmanager
 from pathlib import Path
 
 SUBNET = "10.77.0"
+BRIDGE_ADDRESS = f"{SUBNET}.254"
+# Stands in for the image's ENV and ENTRYPOINT.
+IMAGE_ENVIRONMENT = {"PATH": "/programs:/usr/sbin:/usr/bin:/bin", "JETTRA_DATA_DIR": "/data/jettra"}
+ENTRYPOINT = ["jettra-server"]
+
+# As in Kubernetes, a pod that is created again gets another address.
+numbers = itertools.count(1)
 
 
 def run(*command):
     return subprocess.run([str(word) for word in command], check=True, text=True, stdout=subprocess.PIPE).stdout
 
 
-def create_network(count):
-    """Connects the namespaces pod0, pod1, ... to a bridge."""
-    run("mount", "-t", "tmpfs", "tmpfs", "/run")
-    commands = ["link set lo up", "link add pods up type bridge", f"addr add {SUBNET}.254/24 dev pods"]
-    for n in range(count):
-        commands += [
-            f"netns add pod{n}",
-            f"link add veth{n} type veth peer name eth0 netns pod{n}",
-            f"link set veth{n} master pods up",
-            f"-n pod{n} addr add {SUBNET}.{n + 1}/24 dev eth0",
-            f"-n pod{n} link set eth0 up",
-            f"-n pod{n} link set lo up",
-        ]
+def ip(*commands):
     for command in commands:
         run("ip", *command.split())
 
 
-@contextmanager
-def published_names(pods, directory):
-    """Stands in for the DNS records of the headless Service."""
-    hosts = directory / "hosts"
-    hosts.write_text("127.0.0.1 localhost\n" + "".join(f"{pod.address} {pod.host}\n" for pod in pods))
-    run("mount", "--bind", hosts, "/etc/hosts")
-    try:
-        yield
-    finally:
-        run("umount", "--lazy", "/etc/hosts")
+def create_network():
+    run("mount", "-t", "tmpfs", "tmpfs", "/run")
+    # Without a fixed hardware address, a bridge takes that of a pod and changes it when the pod goes.
+    ip("link set lo up", "link add pods address 02:00:00:00:00:01 up type bridge")
+    ip(f"addr add {BRIDGE_ADDRESS}/24 dev pods")
 
 
 class Pod:
-    def __init__(self, objects, release, namespace, ordinal, directory):
-        stateful_set = objects["StatefulSet", release]["spec"]
-        self.objects, self.ordinal, self.process = objects, ordinal, None
-        self.spec = stateful_set["template"]["spec"]
-        (self.container,) = self.spec["containers"]
-        self.name = f"{release}-{ordinal}"
-        self.host = f"{self.name}.{stateful_set['serviceName']}.{namespace}.svc.cluster.local"
-        self.address = f"{SUBNET}.{ordinal + 1}"
-        self.ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
-        self.directory = directory / self.name
+    def __init__(self, manifest, api, directory, images):
+        """`images` maps the tag of an image to a folder with its programs."""
+        self.metadata = manifest["metadata"]
+        self.spec = manifest["spec"]
+        self.name = self.metadata["name"]
+        self.api = api
+        self.images = images
+        self.container = self.spec["containers"][0]
+        self.ports = {port["name"]: port["containerPort"] for port in self.container.get("ports", [])}
+        self.host = f"{self.name}.{self.spec.get('subdomain')}.{self.metadata['namespace']}.svc.cluster.local"
+        self.claims = directory / "claims"
+        self.directory = directory / self.metadata["uid"]
         self.directory.mkdir()
         self.log = self.directory / "log"
+        self.log.touch()
+        self.volumes = {}
+        self.environments = {}
+
+        self.number = n = next(numbers)
+        self.address = f"{SUBNET}.{n}"
+        ip(f"netns add pod{n}", f"link add veth{n} type veth peer name eth0 netns pod{n}")
+        ip(f"link set veth{n} master pods up", f"-n pod{n} addr add {self.address}/24 dev eth0")
+        ip(f"-n pod{n} link set eth0 up", f"-n pod{n} link set lo up")
+
+    def disconnect(self):
+        ip(f"link delete veth{self.number}", f"netns delete pod{self.number}")
 
     def secret(self, name):
-        return {key: base64.b64decode(value) for key, value in self.objects["Secret", name]["data"].items()}
+        data = self.api.get(f"secrets/{name}").get("data", {})
+        return {key: base64.b64decode(value) for key, value in data.items()}
 
-    def value_of(self, variable):
-        if "value" in variable:
-            return variable["value"]
-        if reference := variable["valueFrom"].get("secretKeyRef"):
-            return self.secret(reference["name"])[reference["key"]].decode()
-        return {"metadata.name": self.name}[variable["valueFrom"]["fieldRef"]["fieldPath"]]
+    def value_of(self, source):
+        if reference := source.get("secretKeyRef"):
+            secret = self.secret(reference["name"])
+            if reference.get("optional") and reference["key"] not in secret:
+                return None
+            return secret[reference["key"]].decode()
+        fields = {f"metadata.labels['{name}']": value for name, value in self.metadata["labels"].items()}
+        return (fields | {"metadata.name": self.name})[source["fieldRef"]["fieldPath"]]
 
-    def volume(self, name):
-        """Creates a volume with the owner and mode that fsGroup gives it."""
-        path = self.directory / name
-        path.mkdir(exist_ok=True)
-        os.chown(path, 0, self.spec["securityContext"]["fsGroup"])
-        path.chmod(0o2775)
-        for secret in (volume["secret"] for volume in self.spec.get("volumes", []) if volume["name"] == name):
-            for key, content in self.secret(secret["secretName"]).items():
-                (path / key).write_bytes(content)
-                (path / key).chmod(secret["defaultMode"])
-        return path
+    def refresh_volumes(self):
+        """Creates the volumes with the owner and mode that fsGroup gives them, and updates their projected files."""
+        for volume in self.spec.get("volumes", []):
+            if volume["name"] not in self.volumes:
+                path = self.directory / volume["name"]
+                if claim := volume.get("persistentVolumeClaim"):
+                    path = self.claims / self.api.get(f"persistentvolumeclaims/{claim['claimName']}")["metadata"]["uid"]
+                path.mkdir(parents=True, exist_ok=True)
+                os.chown(path, 0, self.spec["securityContext"]["fsGroup"])
+                path.chmod(0o2775)
+                self.volumes[volume["name"]] = path
 
-    def start(self, server):
-        environment = {variable["name"]: self.value_of(variable) for variable in self.container["env"]}
-        arguments = [re.sub(r"\$\((\w+)\)", lambda match: environment[match[1]], arg) for arg in self.container["args"]]
-        system = [Path("/", name) for name in ("usr", "lib", "lib64", "etc", "dev", "proc")]
-        mounts = {path: path for path in system if path.exists()} | {Path("/jettra-server"): server}
-        mounts |= {Path(mount["mountPath"]): self.volume(mount["name"]) for mount in self.container["volumeMounts"]}
-        # Only the pod's mount namespace has these mounts, so removing the directory later cannot reach their sources.
-        root, pairs = self.directory / "root", []
-        root.mkdir(exist_ok=True)
+            if source := volume.get("secret"):
+                files = self.secret(source["secretName"])
+            elif source := volume.get("configMap"):
+                data = self.api.get(f"configmaps/{source['name']}").get("data", {})
+                files = {key: text.encode() for key, text in data.items()}
+            else:
+                continue
+            paths = {item["key"]: item["path"] for item in source.get("items", [])} or {key: key for key in files}
+            for key in paths.keys() & files.keys():
+                temporary = self.volumes[volume["name"]] / ".new"
+                temporary.write_bytes(files[key])
+                temporary.chmod(source["defaultMode"])
+                temporary.rename(temporary.with_name(paths[key]))
+
+    def start(self, container):
+        environment = dict(IMAGE_ENVIRONMENT)
+
+        def expand(text):
+            return re.sub(r"\$\((\w+)\)", lambda match: environment.get(match[1], match[0]), text)
+
+        for variable in container["env"]:
+            source = variable.get("valueFrom")
+            value = self.value_of(source) if source else expand(variable.get("value", ""))
+            if value is not None:
+                environment[variable["name"]] = value
+        self.environments[container["name"]] = environment
+
+        command = [expand(word) for word in container.get("command", ENTRYPOINT) + container.get("args", [])]
+        with self.log.open("a") as log:
+            return self.spawn(container, command, log)
+
+    def spawn(self, container, command, output):
+        """Starts a command in a container that has been started."""
+        system = [Path("/", name) for name in ("usr", "bin", "lib", "lib64", "etc", "dev", "proc")]
+        mounts = {path: path for path in system if path.exists()}
+        mounts[Path("/programs")] = self.images[container["image"].split(":")[-1]]
+        mounts |= {Path(mount["mountPath"]): self.volumes[mount["name"]] for mount in container["volumeMounts"]}
+
+        # Only the process's mount namespace has these mounts, so removing the directory cannot reach their sources.
+        root = self.directory / f"root-{container['name']}"
+        (root / "data").mkdir(parents=True, exist_ok=True)
+        pairs = []
         for target, source in mounts.items():
             point = root / target.relative_to("/")
-            point.mkdir(exist_ok=True) if source.is_dir() else point.touch()
+            point.mkdir(parents=True, exist_ok=True)
             pairs += [source, point]
+
         mount = 'while [ "$1" != -- ]; do mount --rbind "$1" "$2" || exit; shift 2; done; shift; exec "$@"'
-        user = "--userspec={runAsUser}:{runAsGroup}".format(**self.spec["securityContext"])
-        command = ["nsenter", f"--net=/run/netns/pod{self.ordinal}", "unshare", "--mount", "sh", "-c", mount, "sh"]
-        command += [*pairs, "--", "chroot", user, root, "/jettra-server", *arguments]
-        with self.log.open("a") as log:
-            self.process = subprocess.Popen(command, env=environment | {"PATH": os.environ["PATH"]}, stderr=log)
+        user = "--userspec={runAsUser}:{runAsGroup} --groups={fsGroup}".format(**self.spec["securityContext"])
+        prefix = ["nsenter", f"--net=/run/netns/pod{self.number}", "unshare", "--mount", "sh", "-c", mount, "sh"]
+        prefix += [*pairs, "--", "chroot", *user.split(), root, "env", "--chdir=/data"]
+        return subprocess.Popen(
+            [*prefix, *command],
+            env=self.environments[container["name"]],
+            stdin=subprocess.DEVNULL,
+            stdout=output,
+            stderr=subprocess.STDOUT,
+            text=True,
+        )
 
-    def kill(self):
-        if self.process:
-            self.process.kill()
-            self.process.wait()
-
-    def lose_volume(self):
-        shutil.rmtree(self.directory / "data")
-
-    def get(self, port, path):
+    def get(self, port, path, **_):
         """Calls the pod as the kubelet does: by address, without TLS or credentials."""
-        connection = http.client.HTTPConnection(self.address, self.ports[port], timeout=10)
+        connection = http.client.HTTPConnection(self.address, self.ports[port], timeout=5)
         connection.request("GET", path)
         response = connection.getresponse()
         return response.status, response.read()
 
     def passes(self, probe):
-        return self.get(**self.container[probe]["httpGet"])[0] == 200
+        try:
+            return self.get(**self.container[probe]["httpGet"])[0] == 200
+        except (OSError, http.client.HTTPException):
+            return False

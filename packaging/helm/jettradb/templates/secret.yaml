@@ -1,6 +1,6 @@
 {{- if not .Values.auth.existingSecret }}
-{{- $password := toString .Values.auth.adminPassword }}
-{{- $secret := toString .Values.auth.clusterSecret }}
+{{- $password := include "jettradb.authValue" (list . "adminPassword") }}
+{{- $secret := include "jettradb.authValue" (list . "clusterSecret") }}
 {{- if or (lt (len $password) 8) (lt (len $secret) 16) }}
 {{- fail "set auth.existingSecret, or auth.adminPassword (at least 8 bytes) and auth.clusterSecret (at least 16)" }}
 {{- end }}
@@ -10,6 +10,11 @@ metadata:
   name: {{ .Release.Name }}
   labels: {{- include "jettradb.labels" . | nindent 4 }}
 data:
-  admin-password: {{ b64enc .Values.auth.adminPassword | quote }}
-  cluster-secret: {{ b64enc .Values.auth.clusterSecret | quote }}
+  admin-password: {{ b64enc $password | quote }}
+  cluster-secret: {{ b64enc $secret | quote }}
+  {{- with include "jettradb.clusterSecretBefore" . }}
+  cluster-secret-before: {{ b64enc . | quote }}
+  {{- end }}
+{{- else if .Values.auth.clusterSecretBefore }}
+{{- fail "with auth.existingSecret, put the previous secret in that Secret's key cluster-secret-before" }}
 {{- end }}
