@@ -44,7 +44,10 @@ class Api:
     def call(self, method, path, body=None):
         if not path.startswith("/"):
             path = f"/api/v1/namespaces/{NAMESPACE}/{path}"
-        if not hasattr(self.local, "connection"):
+        # The server closes a connection that has been idle for 90 s.
+        is_idle = time.monotonic() > getattr(self.local, "last_use", 0) + 30
+        self.local.last_use = time.monotonic()
+        if is_idle or not hasattr(self.local, "connection"):
             context = ssl.create_default_context(cafile=self.certificate)
             self.local.connection = http.client.HTTPSConnection("127.0.0.1", 6443, timeout=60, context=context)
         content_type = "application/merge-patch+json" if method == "PATCH" else "application/json"
