@@ -12,10 +12,13 @@ RUN RUSTFLAGS= cargo build --profile dist --locked -p jettra-server \
 FROM debian:bookworm-slim
 RUN dpkg --status ca-certificates curl >/dev/null 2>&1 \
     || { apt-get update && apt-get install -y --no-install-recommends ca-certificates curl && rm -rf /var/lib/apt/lists/*; }
+# A new volume gets the mode of /data, so every user id must be able to write there. The node closes its own directory,
+# /data/jettra, to other users. With the sticky bit, it would reject /data itself as a data directory.
 RUN useradd --system --uid 10001 --home-dir /data --no-create-home jettra \
-    && install -d -m 0700 -o jettra -g jettra /data
+    && install -d -m 0777 -o jettra -g jettra /data
 COPY --from=build /out/ /usr/
-USER jettra
+# Kubernetes can verify runAsNonRoot only for a number.
+USER 10001
 WORKDIR /data
 VOLUME /data
 EXPOSE 8080

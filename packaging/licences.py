@@ -22,9 +22,9 @@ def cargo(*arguments: str) -> str:
     return subprocess.check_output(["cargo", *arguments, "--locked"], cwd=ROOT, env=environment, text=True)
 
 
-def packages() -> list[Any]:
-    """Cargo's description of the workspace's crates and of all their dependencies."""
-    return json.loads(cargo("metadata", "--format-version=1", "--filter-platform=host-tuple", *FEATURES))["packages"]
+def packages(target: str) -> list[Any]:
+    """Cargo's description of the workspace's crates and of all their dependencies on a Rust target."""
+    return json.loads(cargo("metadata", "--format-version=1", f"--filter-platform={target}", *FEATURES))["packages"]
 
 
 def licence_texts(package: Any) -> set[str]:
@@ -34,14 +34,15 @@ def licence_texts(package: Any) -> set[str]:
     return {path.read_text(errors="replace").strip() for path in files if path.is_file()}
 
 
-def third_party_notices() -> str:
+def third_party_notices(target: str) -> str:
     """A list of the crates, then each distinct text with the crates that have it."""
-    tree = cargo("tree", "--workspace", "--edges=normal,no-proc-macro", "--prefix=none", *FEATURES)
+    selection = ["--workspace", f"--target={target}", "--edges=normal,no-proc-macro", *FEATURES]
+    tree = cargo("tree", "--prefix=none", *selection)
     linked = {" ".join(line.split()[:2]) for line in tree.splitlines()}
 
     lines = ["JettraDB's programs contain these crates. Their licence files follow the list.", ""]
     crates_by_text: dict[str, list[str]] = defaultdict(list)
-    for package in packages():
+    for package in packages(target):
         name = f"{package['name']} v{package['version']}"
         if name not in linked or package["source"] is None:
             continue
