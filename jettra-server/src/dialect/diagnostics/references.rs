@@ -19,6 +19,8 @@ pub struct References {
     pub(in crate::dialect) target: Option<CollectionName>,
     pub(in crate::dialect) fields: BTreeSet<FieldReference>,
     pub(in crate::dialect) guesses: BTreeSet<Guess>,
+    /// For a write, the texts of [`Role::LoneText`] that are the names of columns of a derived table.
+    pub(in crate::dialect) texts_like_columns: BTreeSet<String>,
     /// For a write, the fields that it reads, each with the place of its first occurrence.
     pub(in crate::dialect) reads: BTreeMap<SourceField, Place>,
     /// The references with [`Role::HiddenBySource`], each with the place of its first occurrence.

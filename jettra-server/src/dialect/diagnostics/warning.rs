@@ -17,6 +17,8 @@ const MAX_GUESSES: usize = 64;
 /// The collections whose names are compared with a missing one by edit distance.
 const MAX_SUGGESTION_CANDIDATES: usize = 256;
 
+const LONE_TEXT_REMEDY: &str = "remove the single quotes, or cast it to TEXT";
+
 /// The error of a statement that has these warnings in strict mode.
 pub fn strict_error(warnings: Vec<String>) -> Error {
     Error::bad_request(format!("strict mode: {}", warnings.join(". "))).with("warnings", warnings)
@@ -43,6 +45,10 @@ impl References {
         let mut warnings: Vec<String> =
             self.with_evidence(evidence).filter_map(|(field, evidence)| self.strict_warning(field, evidence)).collect();
         warnings.dedup();
+
+        let of_text =
+            |text: &String| format!("{} is read as text, but there is such a column: {LONE_TEXT_REMEDY}", shown(text));
+        warnings.extend(self.texts_like_columns.iter().map(of_text));
         warnings
     }
 
@@ -61,10 +67,9 @@ impl References {
                 let stored = stored.filter(|stored| *role == Role::Read || !is_assigned(stored))?;
                 Some(format!("{}; did you mean {}?", absence(field), shown(stored)))
             }
-            Role::LoneText if evidence.names.contains(path.text()) => Some(format!(
-                "{} is read as text, but {collection} has such a field: remove the single quotes, or cast it to TEXT",
-                name()
-            )),
+            Role::LoneText if evidence.names.contains(path.text()) => {
+                Some(format!("{} is read as text, but {collection} has such a field: {LONE_TEXT_REMEDY}", name()))
+            }
             Role::AssignedPath if evidence.has_later_names => Some(format!(
                 "{} creates an embedded document in {collection}: its first name is not a qualifier",
                 name()

@@ -180,6 +180,9 @@ impl Resolver<'_> {
             && !self.is_returning
         {
             self.record_text(text, Role::LoneText);
+            if self.scope().has_column(&Ident::with_quote('"', text)) {
+                self.findings.references.texts_like_columns.insert(text.clone());
+            }
         }
     }
 
