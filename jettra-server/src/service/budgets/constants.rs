@@ -75,13 +75,8 @@ impl ConstantBudget for Constants<'_> {
         }
 
         let memory = self.service.memory();
-        let limit = memory.limits().max_growth();
-        if total > limit {
-            return Err(Error::too_large(format!(
-                "the constants of the statement have more than {} MiB together: compute smaller values, or raise \
-                 MemoryBytes",
-                (limit / COPIES) >> 20
-            )));
+        if total > memory.limits().max_growth() {
+            return Err(too_large());
         }
 
         let mut charge = self.charge.borrow_mut();
@@ -102,11 +97,20 @@ impl ConstantBudget for Constants<'_> {
 
         // The ledger grants no larger charge, so the memory that the process has left decides.
         if total > max_charge {
-            if !memory.can_grow(total - total / COPIES) {
-                return Err(exhausted(Class::Constants));
+            let growth = total - total / COPIES;
+            if !memory.can_grow(growth) {
+                let held_by_others = memory.held_bytes().saturating_sub(charge.bytes());
+                let may_fit_later = memory.can_grow(growth.saturating_sub(held_by_others));
+                return Err(if may_fit_later { exhausted(Class::Constants) } else { too_large() });
             }
             charge.resize(total);
         }
         Ok(())
     }
+}
+
+fn too_large() -> Error {
+    Error::too_large(
+        "the constants of the statement do not fit into the node's memory: compute smaller values, or raise MemoryBytes",
+    )
 }

@@ -155,6 +155,11 @@ impl Memory {
         self.limits.shared as isize - self.ledger.lock().held() as isize
     }
 
+    /// The shared bytes that charges hold.
+    pub fn held_bytes(&self) -> usize {
+        self.limits.shared.saturating_add_signed(-self.free_bytes())
+    }
+
     /// The bytes that a class holds.
     pub fn held_by(&self, class: Class) -> usize {
         self.ledger.lock().held_by(class)
