@@ -71,12 +71,20 @@ pub(super) fn leaderless(input: &HealthInput, found: &mut Vec<Found>) {
                  of the unreachable nodes are intact"
                 .to_owned(),
             next: format!(
-                "start {} on its machine: jettra-server --config config.json; if the disks of most voters are \
-                 permanently lost, run jettra-server recover --plan DIR with the remaining data directories",
-                silent.first().map_or("a voter", |m| m.id.as_str())
+                "{}; if the disks of most voters are permanently lost, run jettra-server recover --plan DIR with the \
+                 remaining data directories",
+                how_to_start(silent.first().map_or("a voter", |m| m.id.as_str()))
             ),
         }
     });
+}
+
+/// The members may be installed in different ways, and one that cannot be reached does not say how.
+fn how_to_start(node: &str) -> String {
+    format!(
+        "start {node} on its machine: with the package, sudo systemctl start jettra; with the image, start its container \
+         or check its pod; otherwise jettra-server --config config.json; if it is already running, read its log"
+    )
 }
 
 pub(super) fn silent(input: &HealthInput, found: &mut Vec<Found>) {
@@ -95,9 +103,8 @@ pub(super) fn silent(input: &HealthInput, found: &mut Vec<Found>) {
         let next = match member.other {
             Some(_) => split_brain::of_other(input, &member.url),
             None => format!(
-                "start {} on its machine: jettra-server --config config.json; if it is permanently lost, remove \
-                 it: {}",
-                member.id,
+                "{}; if it is permanently lost, remove it: {}",
+                how_to_start(member.id.as_str()),
                 shell(input, &format!("cluster deregister {}", member.id))
             ),
         };
@@ -138,8 +145,8 @@ pub(super) fn absent(input: &HealthInput, found: &mut Vec<Found>) {
             works: "everything; this node does not count toward a majority".to_owned(),
             at_risk: "this node adds no failure tolerance, and its name and URL cannot be reused".to_owned(),
             next: format!(
-                "start it on its machine: jettra-server --config config.json, and check that the leader can \
-                 reach {}; to cancel the registration: {}",
+                "{}; check that the leader can reach {}; to cancel the registration: {}",
+                how_to_start("it"),
                 member.url,
                 shell(input, &format!("cluster deregister {}", member.id))
             ),
@@ -157,9 +164,7 @@ pub(super) fn tolerance(input: &HealthInput, found: &mut Vec<Found>) {
     let since = silent.iter().filter_map(|m| m.silent_since).max();
     let next = match silent.first() {
         Some(member) if member.incompatible => FULL_STOP.to_owned(),
-        Some(member) => {
-            format!("start {} on its machine: jettra-server --config config.json", member.id)
-        }
+        Some(member) => how_to_start(member.id.as_str()),
         None => format!("register one more node: {}", shell(input, "cluster register http://<its host>:8080")),
     };
     found.push(Found {
