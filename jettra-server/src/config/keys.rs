@@ -42,6 +42,8 @@ macro_rules! keys {
 }
 
 const BYTES_MAX: u64 = 1 << 40;
+/// The least memory total. It holds the largest document on its way through the node.
+pub(super) const MIN_TOTAL_BYTES: usize = 512 << 20;
 const MS_MAX: u64 = 3_600_000;
 
 #[rustfmt::skip]
@@ -124,7 +126,7 @@ keys! {
         "Maximum number of concurrent connections [default: one per 160 KiB of MemoryBytes, within the limit on open files, from 1000 to 50000]";
     MAX_CONNECTIONS_PER_ADDRESS = "MaxConnectionsPerAddress", "JETTRA_MAX_CONNECTIONS_PER_ADDRESS", Some("max-connections-per-address"), Kind::Number(1..=1_000_000),
         "Maximum number of concurrent connections from one remote address [default: half of MaxConnections]";
-    MEMORY_BYTES = "MemoryBytes", "JETTRA_MEMORY_BYTES", Some("memory-bytes"), Kind::Number(super::memory::MIN_TOTAL_BYTES as u64..=64 * BYTES_MAX),
+    MEMORY_BYTES = "MemoryBytes", "JETTRA_MEMORY_BYTES", Some("memory-bytes"), Kind::Number(MIN_TOTAL_BYTES as u64..=64 * BYTES_MAX),
         "Memory of the whole node in bytes; the other memory settings limit parts of it [default: the container's or machine's memory, and at least 512 MiB]";
     MAX_IN_FLIGHT_BYTES = "MaxInFlightBytes", "JETTRA_MAX_IN_FLIGHT_BYTES", Some("max-in-flight-bytes"), Kind::Number(1_024..=BYTES_MAX),
         "Maximum size of all in-flight request bodies in bytes; further ones wait [default: 67108864]";

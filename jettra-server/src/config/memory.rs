@@ -3,14 +3,13 @@
 //! The process, the storage and `apply` have fixed parts. Clients share the rest, and the older settings limit what one
 //! kind of work takes of it.
 
+use super::keys::MIN_TOTAL_BYTES;
 use super::values::Values;
 use super::{Config, ConfigError, keys};
 use crate::limits;
 use crate::sys::memory::Limits;
 
 const MIB: usize = 1 << 20;
-/// The least total. It holds the largest document on its way through the node.
-pub(super) const MIN_TOTAL_BYTES: usize = 512 * MIB;
 /// The idle process, its threads, and the reserves for small requests.
 const PROCESS_BYTES: usize = 32 * MIB;
 /// Recent and unapplied entries, the newest segment of the log, and the messages to other members.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use metrics_exporter_prometheus::PrometheusHandle;
 
 use super::cluster_feed::ClusterFeed;
-use super::span::RequestIds;
+use super::request_ids::RequestIds;
 use super::sse;
 use crate::auth::host_of;
 use crate::mongo;

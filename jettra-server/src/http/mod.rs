@@ -7,7 +7,7 @@
 //! - `proxy`: requests that another node must serve
 //! - `probes`: the separate port for probes
 //! - `rpc`: calls from other nodes
-//! - `span`, `meter`: logging and metrics; `audit`: denials, logins and exports
+//! - `request_ids`, `span`, `meter`: logging and metrics; `audit`: denials, logins and exports
 //! - `cluster_feed`: the cluster status that the web UI follows
 //! - `openapi`: the description of the API
 
@@ -27,6 +27,7 @@ mod probes;
 mod proxy;
 mod request;
 mod request_bodies;
+mod request_ids;
 mod response;
 mod route;
 mod router;

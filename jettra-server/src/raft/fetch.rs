@@ -10,7 +10,8 @@ use futures_util::Stream;
 
 use super::consensus::Consensus;
 use super::log::{LogId, LogStore, Position, Vote};
-use super::machine::{apply_entries, log_id};
+use super::machine::apply_entries;
+use super::position::log_id;
 use super::snapshot::{Reader, Writer};
 use super::snapshot_producer::{self, Producer};
 use super::snapshot_receiver;
@@ -205,7 +206,7 @@ mod tests {
     fn state(term: u64, index: u64) -> State {
         let state = State::open(Arc::new(Store::in_memory())).unwrap();
         for index in 0..=index {
-            let position = super::super::machine::position(LogId::new_term_index(term, index));
+            let position = super::super::position::position(LogId::new_term_index(term, index));
             state.apply(&[LogEntry { index, position: &position, payload: Payload::Blank }]).unwrap();
         }
         state
@@ -253,7 +254,7 @@ mod tests {
     fn store(dir: &std::path::Path, index: u64) -> Arc<StateStore> {
         let store = StateStore::open(dir, &Options::default()).unwrap();
         for index in 0..=index {
-            let position = super::super::machine::position(LogId::new_term_index(1, index));
+            let position = super::super::position::position(LogId::new_term_index(1, index));
             store.state().apply(&[LogEntry { index, position: &position, payload: Payload::Blank }]).unwrap();
         }
         Arc::new(store)

@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 
 use super::history::History;
 use super::log::{Entry, LEADERSHIP_PREFIX, LogId, LogStore, Proposal};
-use super::machine::log_id;
+use super::position::log_id;
 use super::store::StateStore;
 use crate::feature;
 use crate::peers::EntryId;

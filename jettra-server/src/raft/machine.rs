@@ -18,6 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
 
 use super::log::{Entry, LogId, LogStore, Member, json};
+use super::position::{log_id, position};
 use super::store::{Fresh, StateStore};
 use super::types::{Reply, SnapshotMeta, StoredMembership, TypeConfig};
 use super::{deferred, leaderships, prefetch};
@@ -348,25 +349,6 @@ pub(super) fn members(membership: &openraft::Membership<u64, Member>) -> Vec<Mem
 /// The name that a member was registered with; a registration checks it, so the fallback is for tests.
 fn node_name(id: u64, name: &str) -> NodeName {
     NodeName::parse(name).unwrap_or_else(|_| NodeName::numbered(id))
-}
-
-/// A log id as the state keeps it: term and index, big-endian.
-pub(super) fn position(id: LogId) -> [u8; 16] {
-    let mut bytes = [0; 16];
-    bytes[..8].copy_from_slice(&id.committed_leader_id().term.to_be_bytes());
-    bytes[8..].copy_from_slice(&id.index.to_be_bytes());
-    bytes
-}
-
-pub(super) fn log_id(position: &[u8]) -> io::Result<Option<LogId>> {
-    if position.is_empty() {
-        return Ok(None);
-    }
-    let word = |range: std::ops::Range<usize>| -> io::Result<u64> {
-        let bytes = position.get(range).and_then(|b| b.try_into().ok());
-        bytes.map(u64::from_be_bytes).ok_or_else(|| io::Error::other("the state's log position is corrupt"))
-    };
-    Ok(Some(LogId::new_term_index(word(0..8)?, word(8..16)?)))
 }
 
 /// Decodes a state's last log id and membership.

@@ -26,7 +26,7 @@
 //! - `log`, `log_storage`, `types`: the log on disk, and openraft's traits and types for it
 //! - [`backend`]: opens the files of the log and the storage engine
 //! - `state_dir`, `store`: the state's directory, and the current state in it
-//! - `machine`: openraft's state machine over that state; `prefetch`: its parallel reads
+//! - `machine`: openraft's state machine over that state; `prefetch`: its parallel reads; `position`: its log id
 //! - `network`, [`incoming`]: outgoing and incoming calls; `wire`, `messages`: their encoding
 //! - `append_stream`, `appends`: the two ends of a replication stream; `batch_limit`, `followers`: its size and progress
 //! - `apply_backlog`: back-pressure from a follower that applies slowly; `deferred`: the memory limit of unapplied entries
@@ -65,6 +65,7 @@ mod machine;
 mod messages;
 mod network;
 pub mod offline;
+mod position;
 mod prefetch;
 #[cfg(test)]
 mod released_forms;

@@ -7,7 +7,8 @@ use bytes::Bytes;
 use openraft::{EntryPayload, Membership};
 
 use super::log::{LogId, LogStore, Member, Position, Vote, ends_and, entries_from, is_leadership, json};
-use super::machine::{apply_entries, log_id, members, position};
+use super::machine::{apply_entries, members};
+use super::position::{log_id, position};
 use super::types::StoredMembership;
 use crate::state::State;
 
