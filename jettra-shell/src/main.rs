@@ -24,6 +24,7 @@
 //! | `config` | connection options and `config.toml` |
 //! | `output` | results as tables, JSON or CSV; errors, notes and progress |
 //! | `signals` | Ctrl-C and SIGTERM |
+//! | `platform` | the directories and the command interpreter of Unix and Windows |
 //! | `failure` | the error type and its exit codes |
 //! | `text` | terminal-safe text, error carets, timestamps and file encodings |
 
@@ -43,6 +44,7 @@ mod migrate;
 mod output;
 mod parameters;
 mod parse;
+mod platform;
 mod read_ahead;
 mod repeat;
 mod results;

@@ -2,8 +2,10 @@
 
 use std::io::{self, IsTerminal};
 
+use jettra_client::RowStream;
 use serde_json::Value;
 
+use crate::cursor::{self, Cursor};
 use crate::failure::{ExitCodes, Failure};
 use crate::language::projection;
 use crate::output::{self, Format, Report, RowKind, RowStyle};
@@ -28,6 +30,29 @@ impl<'a> Columns<'a> {
 }
 
 impl Shell {
+    /// Returns the first page of a result at the prompt, and otherwise prints the whole result.
+    ///
+    /// # Errors
+    /// If the result is broken off, or cannot be written.
+    pub async fn list(&mut self, rows: RowStream, kind: RowKind, columns: Columns<'_>) -> Result<Report, Failure> {
+        // At the prompt, the format can change between pages.
+        let is_typed = if self.is_at_prompt() { self.is_bson().await } else { self.shows_constructors().await };
+        let style = RowStyle { kind, is_typed };
+        if self.is_at_prompt() {
+            return self.show_page(Cursor::new(rows, style)).await;
+        }
+
+        if let Some(layout) = self.layout() {
+            return cursor::print_pages(&self.output, rows, style, layout).await.map(|()| Report::Nothing);
+        }
+
+        let writer = cursor::write_rows(cursor::row_writer(&self.output, self.settings.format, style), rows).await?;
+        if writer.is_empty_csv() && self.prints_only_results() {
+            return self.empty_csv(columns).await;
+        }
+        writer.finish().map(|()| Report::Nothing)
+    }
+
     /// Whether confirmations stay out of the standard output.
     pub fn prints_only_results(&self) -> bool {
         (self.settings.is_script || self.settings.format == Some(Format::Value)) && !self.is_at_prompt()

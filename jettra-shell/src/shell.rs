@@ -5,14 +5,13 @@ use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
-use jettra_client::{JettraClient, ReadOptions, RowStream, Tls, Transaction, ValueModel};
+use jettra_client::{JettraClient, ReadOptions, Tls, Transaction, ValueModel};
 
-use crate::cursor::{self, Cursor};
+use crate::cursor::Cursor;
 use crate::failure::Failure;
-use crate::output::{Format, Header, Layout, Output, Report, RowKind, RowStyle};
+use crate::output::{Format, Header, Layout, Output, Report};
 use crate::parameters::Parameters;
 use crate::parse::Statement;
-use crate::results::Columns;
 use crate::signals::Signals;
 use crate::text;
 
@@ -188,29 +187,6 @@ impl Shell {
     /// Whether to spend requests on suggestions for a person.
     pub fn gives_advice(&self) -> bool {
         self.is_interactive || self.settings.layout.is_some()
-    }
-
-    /// Returns the first page of a result at the prompt, and otherwise prints the whole result.
-    ///
-    /// # Errors
-    /// If the result is broken off, or cannot be written.
-    pub async fn list(&mut self, rows: RowStream, kind: RowKind, columns: Columns<'_>) -> Result<Report, Failure> {
-        // At the prompt, the format can change between pages.
-        let is_typed = if self.is_at_prompt() { self.is_bson().await } else { self.shows_constructors().await };
-        let style = RowStyle { kind, is_typed };
-        if self.is_at_prompt() {
-            return self.show_page(Cursor::new(rows, style)).await;
-        }
-
-        if let Some(layout) = self.layout() {
-            return cursor::print_pages(&self.output, rows, style, layout).await.map(|()| Report::Nothing);
-        }
-
-        let writer = cursor::write_rows(cursor::row_writer(&self.output, self.settings.format, style), rows).await?;
-        if writer.is_empty_csv() && self.prints_only_results() {
-            return self.empty_csv(columns).await;
-        }
-        writer.finish().map(|()| Report::Nothing)
     }
 
     /// Returns the next page of a result, and keeps the rest for `it`.

@@ -20,7 +20,7 @@ use crate::document::names::shown;
 use crate::error::{Error, Result};
 use crate::state::State;
 use crate::sys::environment::Disk;
-use crate::sys::linux;
+use crate::sys::platform;
 use crate::sys::scheduler::{JobKind, Scheduler};
 use crate::sys::supervise::Waiting;
 
@@ -184,7 +184,7 @@ impl Shelf {
         *self.under_way.lock() = Some(name);
         self.records.store(0, Ordering::Relaxed);
         let write = move || {
-            linux::set_thread_niceness(NICENESS);
+            platform::set_thread_niceness(NICENESS);
             let job = shelf.scheduler.start(JobKind::Backup, &file);
             let mut rested = Instant::now();
             let mut code = ErrorCode::Internal;

@@ -16,7 +16,7 @@ use crate::offline::{recover, repair, salvage};
 use crate::raft::SystemBackend;
 use crate::sys::environment::Environment;
 use crate::sys::signals::Signals;
-use crate::sys::{fd_limit, linux, permissions, stdio};
+use crate::sys::{fd_limit, permissions, platform, stdio};
 use crate::{legacy, limits};
 use crate::{node, planted, raft, tls};
 use clap::{CommandFactory, Parser};
@@ -33,7 +33,7 @@ pub fn main() -> ExitCode {
     permissions::from_now_on();
     stdio::tell_of_panics();
     // Huge pages make 34 MiB more of an idle node and nothing faster.
-    if let Err(error) = linux::disable_huge_pages() {
+    if let Err(error) = platform::disable_huge_pages() {
         stdio::complain(format_args!("jettra-server: warning: cannot disable transparent huge pages: {error}"));
     }
     if let Err(error) = fd_limit::raise() {
@@ -211,7 +211,7 @@ fn restart() {
     tracing::warn!("restarting to repair the corruption");
     stdio::flush(LAST_LINES);
     // An upgrade may have replaced the file.
-    let program = linux::running_program();
+    let program = platform::running_program();
     let mut arguments = std::env::args_os();
     let error = std::process::Command::new(program).arg0(arguments.next().unwrap_or_default()).args(arguments).exec();
     tracing::error!(%error, "failed to restart");

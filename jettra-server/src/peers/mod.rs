@@ -53,7 +53,7 @@ mod sessions;
 mod slot;
 mod unauthenticated;
 
-pub use crate::sys::linux::socket_owner::{far_end_is_ours, far_end_is_trusted, listeners_at};
+pub use crate::sys::platform::socket_owner::{far_end_is_ours, far_end_is_trusted, listeners_at};
 pub use client::OwnLine;
 pub use directory::{Peer, Peers, Target};
 pub use failure::PeerError;

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::sys::blocking::off_runtime;
-use crate::sys::linux::thread_sleeps;
+use crate::sys::platform::thread_sleeps;
 
 /// A shorter wait does not justify a change of thread.
 const SLOW_READ: Duration = Duration::from_micros(80);

@@ -6,7 +6,7 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::sys::fd_limit::patiently;
-use crate::sys::linux::open_direct;
+use crate::sys::platform::open_direct;
 
 /// `O_DIRECT` needs the buffer, the offset and the length to be multiples of the sector size.
 const ALIGNMENT: usize = 4096;

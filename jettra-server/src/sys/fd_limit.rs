@@ -26,12 +26,14 @@ pub const SPARE: usize = 128;
 ///
 /// # Errors
 /// What the system says.
+#[allow(clippy::unnecessary_min_or_max, reason = "only some platforms have a limit of their own")]
 pub fn raise() -> io::Result<usize> {
     let (soft, hard) = getrlimit(Resource::RLIMIT_NOFILE)?;
-    if soft < hard {
-        setrlimit(Resource::RLIMIT_NOFILE, hard, hard)?;
+    let raised = hard.min(super::platform::MAX_OPEN_FILES).max(soft);
+    if soft < raised {
+        setrlimit(Resource::RLIMIT_NOFILE, raised, hard)?;
     }
-    Ok(usize::try_from(hard).unwrap_or(usize::MAX))
+    Ok(usize::try_from(raised).unwrap_or(usize::MAX))
 }
 
 /// How many files this process may have open; as many as one could wish where the system does not tell.

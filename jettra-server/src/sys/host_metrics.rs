@@ -86,9 +86,8 @@ impl HostMetrics {
 /// Total bytes of the disk that holds `dir`, and those that this user may still write; `None` where the system does not
 /// tell. May wait for the disk.
 pub fn disk_space(dir: &Path) -> Option<(u64, u64)> {
-    let disk = nix::sys::statvfs::statvfs(dir).ok()?;
-    let unit = disk.fragment_size();
-    Some((disk.blocks().saturating_mul(unit), disk.blocks_available().saturating_mul(unit)))
+    let disk = rustix::fs::statvfs(dir).ok()?;
+    Some((disk.f_blocks.saturating_mul(disk.f_frsize), disk.f_bavail.saturating_mul(disk.f_frsize)))
 }
 
 /// The memory that this process may use: the least of the machine's, its control group's and its `RLIMIT_DATA`.
@@ -105,30 +104,9 @@ pub fn memory_limit() -> Option<usize> {
     group.into_iter().chain(data).fold(system.total_memory(), u64::min).try_into().ok()
 }
 
-/// Bytes of this process in memory; `None` where the system does not tell.
-pub fn resident_bytes() -> Option<u64> {
-    status_bytes("VmRSS:")
-}
-
-/// The resident bytes of this process that no file backs, if the system reports them.
-pub fn anonymous_bytes() -> Option<u64> {
-    status_bytes("RssAnon:")
-}
-
-/// The size of this process's address space, if the system reports it.
-pub fn virtual_bytes() -> Option<u64> {
-    status_bytes("VmSize:")
-}
-
 /// The page faults of this process that have needed I/O.
 pub fn major_page_faults() -> Option<u64> {
     getrusage(UsageWho::RUSAGE_SELF).ok()?.major_page_faults().try_into().ok()
-}
-
-fn status_bytes(label: &str) -> Option<u64> {
-    let value = super::linux::process_status(label)?;
-    let kib: u64 = value.strip_suffix("kB")?.trim().parse().ok()?;
-    Some(kib << 10)
 }
 
 fn percent(part: u64, whole: u64) -> f64 {

@@ -23,7 +23,7 @@ const SHARED: u32 = 0o1000;
 
 /// From now on this process makes only files and directories that its own user can open. To be called first of all.
 pub fn from_now_on() {
-    umask(Mode::from_bits_truncate(OTHERS));
+    umask(Mode::S_IRWXG | Mode::S_IRWXO);
 }
 
 /// Makes the data directory `dir`, or closes the one that is there to all other users, with all that is in it.

@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use serde::Deserialize;
 
 use crate::failure::Failure;
+use crate::platform;
 
 /// A file to begin with: what `jettra-shell config` prints.
 pub const EXAMPLE: &str = r#"# Named connections for jettra-shell. Save this file as ~/.config/jettra/config.toml
@@ -99,11 +100,7 @@ impl Connections {
 }
 
 fn file() -> Option<PathBuf> {
-    let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    set("JETTRA_SHELL_CONFIG").or_else(|| {
-        let config = set("XDG_CONFIG_HOME").or_else(|| Some(set("HOME")?.join(".config")))?;
-        Some(config.join("jettra/config.toml"))
-    })
+    platform::path_in("JETTRA_SHELL_CONFIG").or_else(|| Some(platform::config_directory()?.join("jettra/config.toml")))
 }
 
 #[cfg(unix)]

@@ -1,7 +1,6 @@
 //! Follows the source until its writers are stopped, verifies the last changes, and releases the target.
 
 use std::collections::BTreeSet;
-use std::process::Command;
 use std::time::{Duration, Instant};
 
 use futures_util::{FutureExt, StreamExt, TryStreamExt, stream};
@@ -110,8 +109,8 @@ pub async fn stop_writers(context: &Context<'_>) -> Result<()> {
 }
 
 async fn run_script(script: &str) -> Result<()> {
-    let mut command = Command::new("/bin/sh");
-    command.args(["-c", script]).env_remove(SOURCE_VARIABLE).env_remove(TARGET_VARIABLE);
+    let mut command = crate::platform::command_line(script);
+    command.env_remove(SOURCE_VARIABLE).env_remove(TARGET_VARIABLE);
     let status = tokio::task::spawn_blocking(move || command.status()).await;
 
     match status.unwrap_or_else(|error| Err(error.into())) {

@@ -1,6 +1,5 @@
 //! Results that are longer than the terminal, shown by a pager.
 
-use std::ffi::OsString;
 use std::io::{ErrorKind, Write};
 use std::process::{Child, Command, Stdio};
 
@@ -8,6 +7,7 @@ use console::Term;
 
 use crate::failure::Failure;
 use crate::output::{self, Format, Report};
+use crate::platform;
 use crate::text;
 
 /// What `less` is told unless `LESS` is set: to leave at once what fits, to keep colours, and what was shown on the screen.
@@ -56,11 +56,7 @@ fn lines(text: &str, columns: usize) -> usize {
 fn pager() -> Option<Child> {
     let mut command = match std::env::var_os("PAGER") {
         Some(chosen) if chosen.is_empty() => return None,
-        Some(chosen) => {
-            let mut command = Command::new("sh");
-            command.args([OsString::from("-c"), chosen]);
-            command
-        }
+        Some(chosen) => platform::command_line(chosen),
         None => Command::new("less"),
     };
     if std::env::var_os("LESS").is_none() {

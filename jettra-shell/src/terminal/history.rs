@@ -6,6 +6,7 @@ use jettra_client::syntax;
 
 use crate::commands::begins_like_login;
 use crate::parse::{self, Statement, Word};
+use crate::platform;
 use crate::text;
 
 /// What stands in a text of a query language that does, in small letters.
@@ -45,11 +46,7 @@ fn is_user_and_host(word: &Word) -> bool {
 
 /// `JETTRA_HISTORY`, or a file in the user's state directory (XDG), or none.
 pub fn file() -> Option<PathBuf> {
-    let set = |name: &str| std::env::var_os(name).filter(|value| !value.is_empty()).map(PathBuf::from);
-    set("JETTRA_HISTORY").or_else(|| {
-        let state = set("XDG_STATE_HOME").or_else(|| Some(set("HOME")?.join(".local/state")))?;
-        Some(state.join("jettra/history"))
-    })
+    platform::path_in("JETTRA_HISTORY").or_else(|| Some(platform::state_directory()?.join("jettra/history")))
 }
 
 #[cfg(test)]

@@ -13,6 +13,7 @@ use super::history;
 use crate::failure::Failure;
 use crate::output;
 use crate::parse;
+use crate::platform;
 use crate::script;
 use crate::shell::Shell;
 use crate::signals::Signal;
@@ -104,18 +105,19 @@ async fn leave(shell: &mut Shell) {
 /// Lets a person write in an editor, beginning with `text`: in a file that nobody else reads, and that goes.
 fn edited(text: &str) -> Result<String, Failure> {
     let set = |name: &str| std::env::var(name).ok().filter(|value| !value.trim().is_empty());
-    let editor = set("VISUAL").or_else(|| set("EDITOR")).unwrap_or_else(|| "vi".into());
+    let editor = set("VISUAL").or_else(|| set("EDITOR")).unwrap_or_else(|| platform::DEFAULT_EDITOR.into());
     let mut file = tempfile::Builder::new().prefix("jettra-").suffix(".txt").tempfile()?;
     file.write_all(text.as_bytes())?;
-    // It may be several words.
-    let mut command = std::process::Command::new("sh");
-    let ended = command.args(["-c", &format!("{editor} \"$1\""), "sh"]).arg(file.path()).status()?;
+
+    // Windows lets an editor replace the file only if it is closed.
+    let path = file.into_temp_path();
+    let ended = platform::command_line_for(&editor, &path).status()?;
     if !ended.success() {
         return Err(Failure::Message(format!(
             "the editor {editor:?} failed ({ended}), so nothing was run; set VISUAL or EDITOR to use another"
         )));
     }
-    let written = crate::text::encoding::read_to_string(file.path())?;
+    let written = crate::text::encoding::read_to_string(&path)?;
     output::print_progress(written.trim_end());
     Ok(written)
 }

@@ -11,7 +11,8 @@ use crate::service::access::MONITOR;
 use crate::service::budgets::parsing::off_runtime;
 use crate::service::cursors;
 use crate::sys::clock::now_ms;
-use crate::sys::host_metrics::{major_page_faults, memory_limit, resident_bytes, virtual_bytes};
+use crate::sys::host_metrics::{major_page_faults, memory_limit};
+use crate::sys::platform::{resident_bytes, virtual_bytes};
 
 /// The address of this node's port.
 pub fn host(config: &Config) -> String {

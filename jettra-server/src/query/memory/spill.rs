@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use super::record::Record;
 use crate::error::{Error, Result};
 use crate::sys::host_metrics::disk_space;
-use crate::sys::linux::punch_hole;
+use crate::sys::platform::punch_hole;
 
 const BLOCK_BYTES: u64 = 256 << 10;
 const WRITE_BUFFER_BYTES: usize = 64 << 10;

@@ -22,7 +22,7 @@ use super::tombstones::{self, KeyRange};
 use super::tree::Tree;
 use crate::storage::{Garbage, Result, StorageError, Urgency};
 use crate::sys::fatal::Kind;
-use crate::sys::{fd_limit, linux};
+use crate::sys::{fd_limit, platform};
 
 /// How long optional work waits for a running merge.
 const MERGE_WAIT: Duration = Duration::from_secs(1);
@@ -106,7 +106,7 @@ impl Compactor {
     }
 
     fn run(&self, woken: &Receiver<()>) {
-        linux::set_thread_niceness(NICENESS);
+        platform::set_thread_niceness(NICENESS);
 
         // A store that is only read is left as it is.
         let mut event = woken.recv().map_err(RecvTimeoutError::from);

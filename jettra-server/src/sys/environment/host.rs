@@ -10,6 +10,7 @@ use jettra_client::wire::MachineMetrics;
 
 use crate::sys::fd_limit;
 use crate::sys::host_metrics::{self, HostMetrics};
+use crate::sys::platform;
 
 /// The resources of a machine, and their usage.
 pub trait Host: Send + Sync {
@@ -56,11 +57,11 @@ impl Host for SystemHost {
     }
 
     fn resident_bytes(&self) -> Option<u64> {
-        host_metrics::resident_bytes()
+        platform::resident_bytes()
     }
 
     fn anonymous_bytes(&self) -> Option<u64> {
-        host_metrics::anonymous_bytes()
+        platform::anonymous_bytes()
     }
 
     fn file_limit(&self) -> usize {

@@ -133,7 +133,7 @@ impl Socket for TcpStream {
         let socket = SockRef::from(self);
         self.set_nodelay(true)?;
         if let Some(bytes) = options.max_unsent_bytes {
-            crate::sys::linux::limit_unsent_bytes(&socket, bytes)?;
+            crate::sys::platform::limit_unsent_bytes(&socket, bytes)?;
         }
 
         let mut keepalive = TcpKeepalive::new().with_time(options.keepalive_idle);
@@ -141,7 +141,7 @@ impl Socket for TcpStream {
             keepalive = keepalive.with_interval(interval);
         }
         socket.set_tcp_keepalive(&keepalive)?;
-        crate::sys::linux::set_user_timeout(&socket, options.user_timeout)
+        crate::sys::platform::set_user_timeout(&socket, options.user_timeout)
     }
 
     fn poll_peek(&self, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<usize>> {

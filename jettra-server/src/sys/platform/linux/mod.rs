@@ -1,4 +1,4 @@
-//! The system calls and `/proc` files that only Linux has. A port to another system starts here.
+//! The system calls and `/proc` files that only Linux has.
 
 pub mod socket_owner;
 mod socket_table;
@@ -12,6 +12,9 @@ use std::time::Duration;
 use nix::fcntl::{FallocateFlags, OFlag, fallocate};
 use nix::sys::resource::{UsageWho, getrusage};
 
+/// The hard limit is the only one.
+pub const MAX_OPEN_FILES: u64 = u64::MAX;
+
 /// Disables transparent huge pages for this process.
 pub fn disable_huge_pages() -> nix::Result<()> {
     nix::sys::prctl::set_thp_disable(true)
@@ -22,14 +25,41 @@ pub fn running_program() -> PathBuf {
     std::env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into())
 }
 
+/// The bytes of this process in memory.
+pub fn resident_bytes() -> Option<u64> {
+    status_bytes("VmRSS:")
+}
+
+/// The resident bytes of this process that no file backs.
+pub fn anonymous_bytes() -> Option<u64> {
+    status_bytes("RssAnon:")
+}
+
+/// The size of this process's address space.
+pub fn virtual_bytes() -> Option<u64> {
+    status_bytes("VmSize:")
+}
+
+/// Whether this process ignores SIGHUP, as under `nohup`.
+pub fn ignores_hangup() -> bool {
+    let ignored = process_status("SigIgn:").and_then(|mask| u64::from_str_radix(&mask, 16).ok());
+    ignored.is_some_and(|mask| mask & 1 != 0)
+}
+
+fn status_bytes(label: &str) -> Option<u64> {
+    let value = process_status(label)?;
+    let kib: u64 = value.strip_suffix("kB")?.trim().parse().ok()?;
+    Some(kib << 10)
+}
+
 /// The value after `label`, such as `VmRSS:`, in the kernel's status of this process.
-pub fn process_status(label: &str) -> Option<String> {
+fn process_status(label: &str) -> Option<String> {
     let status = std::fs::read_to_string("/proc/self/status").ok()?;
     let value = status.lines().find_map(|line| line.strip_prefix(label))?;
     Some(value.trim().to_owned())
 }
 
-/// Sets the niceness of the calling thread, if permitted. On other systems, this call affects the whole process.
+/// Sets the niceness of the calling thread, if permitted.
 pub fn set_thread_niceness(niceness: i32) {
     rustix::process::setpriority_process(None, niceness).ok();
 }
