@@ -53,7 +53,9 @@ pub(super) fn conversions(operands: &[Typed], purpose: Purpose, model: ValueMode
         return each(&|_| Some(Conversion::ChronologicalKey));
     }
 
-    let compares_ids = purpose == Purpose::Equality && has(&[DataType::Id, DataType::IdOrOther]);
+    // The first operand is compared with each other one. An id among those must not convert the rest.
+    let compares_ids = purpose == Purpose::Equality
+        && operands.split_first().is_some_and(|(first, others)| is_id(first) || others.iter().all(is_id));
     let may_have_typed_values = model.is_bson() && has(&[DataType::Unknown, DataType::Date, DataType::Id]);
     each(&|operand| match operand.data_type {
         DataType::Text | DataType::TimeText if may_have_typed_values && operand.is_column() => {
@@ -124,6 +126,10 @@ fn has_one_form(scalar: &Scalar) -> bool {
 fn is_derived_time_text(operand: &Typed) -> bool {
     let is_direct = matches!(&operand.scalar, Scalar::Call(Function::Named(function), _) if matches!(function.name, "DATE" | "DATETIME"));
     operand.data_type == DataType::TimeText && operand.scalar.reads_row() && !is_direct
+}
+
+pub(super) fn is_id(operand: &Typed) -> bool {
+    matches!(operand.data_type, DataType::Id | DataType::IdOrOther)
 }
 
 fn is_stored_field(operand: &Typed) -> bool {

@@ -98,7 +98,20 @@ impl<'l, 'a> Lowering<'l, 'a> {
         Ok(Scalar::Test(test, operands))
     }
 
-    fn membership(&self, operands: Vec<Typed>) -> Result<Scalar> {
+    /// Ids in the list get a test of their own, because only they convert the value.
+    fn membership(&mut self, mut operands: Vec<Typed>) -> Result<Scalar> {
+        let items = &operands[1..];
+        if coerce::is_id(&operands[0]) || items.iter().all(coerce::is_id) || !items.iter().any(coerce::is_id) {
+            return self.uniform_membership(operands);
+        }
+
+        self.counters.add_copy(operands[0].scalar.size())?;
+        let mut ids = vec![operands[0].clone()];
+        ids.extend(operands.extract_if(1.., |item| coerce::is_id(item)));
+        Ok(Scalar::Test(Test::Or, vec![self.uniform_membership(operands)?, self.uniform_membership(ids)?]))
+    }
+
+    fn uniform_membership(&self, operands: Vec<Typed>) -> Result<Scalar> {
         let model = self.input.model();
         let mut operands = coerce::apply(self.fold_from(1, operands)?, Purpose::Equality, self.input)?;
 
