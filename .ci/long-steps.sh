@@ -2,7 +2,7 @@
 # The steps of .ci/long and their inputs. The step NAME:PART is the function step_NAME with the argument PART.
 
 fixed_steps=(dependencies rustdoc unattended injected-bugs:{simulation,power,faults} bench rolling-upgrade install artifacts
-    deployment released-tests:{system,shell,drivers} mongodb-applications application shell-soak)
+    guest deployment platforms:{aarch64,macos,portable,windows} released-tests:{system,shell,drivers} mongodb-applications application shell-soak)
 random_steps=(properties tree simulation determinism system-soak service-soak power-soak
     faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} bit-flips differential released openapi mongodb
     migrate)
@@ -12,7 +12,7 @@ exploring_steps=(fuzz advisories)
 # Prints the paths that a step does not read. Everything else is an input, so a new file or step errs towards a rerun.
 unread_paths() {
     local prose=(docs README.md CHANGELOG.md CONTRIBUTING.md .github .codespellrc .ci/run '.ci/lint*')
-    local script_suites=(bench tests/{applications,artifacts,deployment,differential,migrate,mongodb,openapi})
+    local script_suites=(bench tests/{applications,artifacts,deployment,differential,migrate,mongodb,openapi,platforms})
 
     case ${1%%:*} in
         dependencies | rustdoc | tree)
@@ -125,9 +125,29 @@ step_install() { packaging/test-install --quick --system; }
 
 step_artifacts() { packaging/release --fast; }
 
+step_guest() {
+    local old_server
+    .ci/prerequisites qemu-system-x86 e2fsprogs
+    old_server=$(tests/released/build b257d43f)
+    packaging/release --fast
+    as_root packaging/test-guest "$target/ship/artifacts" "$target/ship/base.tar" "$old_server"
+}
+
 step_deployment() {
+    .ci/prerequisites prometheus python3-yaml
+    use_tools kubernetes kubernetes-helm=4.2 kubernetes-server=1.34 kubernetes-client=1.34 etcd
     build
     as_root tests/deployment/run "$JETTRA_SERVER"
+}
+
+step_platforms() {
+    case $1 in
+        aarch64) .ci/prerequisites gcc-aarch64-linux-gnu libc6-dev-arm64-cross qemu-user ;;
+        portable) .ci/prerequisites lsof ;;
+        windows) .ci/prerequisites gcc-mingw-w64-x86-64 nasm wine wine64 ;;
+    esac
+    [[ $1 == macos || $1 == portable ]] || build
+    tests/platforms/run "$1"
 }
 
 step_differential() {

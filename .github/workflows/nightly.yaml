@@ -10,6 +10,16 @@ permissions:
   contents: read
 
 jobs:
+  platforms:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 300
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/setup
+      # Ubuntu denies user namespaces to ordinary users.
+      - run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/long platforms
+
   explore:
     runs-on: ubuntu-24.04
     timeout-minutes: 300

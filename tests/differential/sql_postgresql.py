@@ -45,7 +45,8 @@ class Generator(random.Random):
 
     def row(self, number: int) -> Row:
         """A missing field and null are both NULL. Only the last rows may have `rare`."""
-        values = {"n": self.randrange(5), "g": str(self.randrange(6)), "at": self.choice(TIMES), "due": self.choice(TIMES)}
+        values: Row = {"n": self.randrange(5), "g": str(self.randrange(6))}
+        values |= {"at": self.choice(TIMES), "due": self.choice(TIMES)}
         if number > 3:
             values["rare"] = self.randrange(3)
         kept = {name: value if self.random() < 0.85 else None for name, value in values.items() if self.random() < 0.9}
@@ -178,7 +179,8 @@ def load(node: servers.Node, model: str, database: Connection, generator: Genera
         database.execute(f"DROP TABLE IF EXISTS {table}")
         database.execute(f"CREATE TABLE {table} ({', '.join(map(' '.join, COLUMNS.items()))})")
         for row in data[table]:
-            database.execute(f"INSERT INTO {table} VALUES (%s, %s, %s, %s, %s, %s)", [row.get(name) for name in COLUMNS])
+            values = [row.get(name) for name in COLUMNS]
+            database.execute(f"INSERT INTO {table} VALUES (%s, %s, %s, %s, %s, %s)", values)
     database.commit()
     return data
 
