@@ -22,9 +22,10 @@ impl SmallDisk {
     }
 
     /// Free space in bytes.
+    #[allow(clippy::useless_conversion, reason = "the number of blocks has 32 bits on macOS")]
     pub fn free(&self) -> u64 {
         let disk = nix::sys::statvfs::statvfs(self.path()).unwrap();
-        disk.blocks_available() * disk.fragment_size()
+        u64::from(disk.blocks_available()) * disk.fragment_size()
     }
 
     /// Writes a filler file that leaves `left` KiB free.

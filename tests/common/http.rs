@@ -14,6 +14,7 @@ impl Http {
     pub fn new(limit: Duration) -> Self {
         let client = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).timeout(limit);
         // By default, reqwest ends an upload that is not read for 30 s, whatever its limit is.
+        #[cfg(target_os = "linux")]
         let client = client.tcp_user_timeout(limit);
         // Loading the system's certificates would cost more than most tests.
         Http(client.tls_certs_only([]).build().unwrap())
