@@ -24,6 +24,10 @@ def check(exe: str, url: str, folder: Path) -> None:
     # Wine would offer to download these.
     environment["WINEDLLOVERRIDES"] = "mscoree,mshtml="
 
+    # A library in the working directory is used only if Wine has none of that name.
+    source = Path(__file__).absolute().with_name("bcryptprimitives.c")
+    subprocess.run(["x86_64-w64-mingw32-gcc", "-shared", source, "-o", folder / "bcryptprimitives.dll"], check=True)
+
     def shell(*arguments: str, status: int = 0) -> str:
         command = ["wine", os.path.abspath(exe), *arguments]
         done = subprocess.run(command, cwd=folder, env=environment, input=b"", capture_output=True, timeout=600)
@@ -39,7 +43,7 @@ def check(exe: str, url: str, folder: Path) -> None:
         assert json.loads(shell(url, "--script", "--arg", "name", "Zoë", "-f", "script.txt")) == {"name": "Zoë"}
         shell(url, "--script", "--db", "shop", "-c", "get users nobody", status=5)
 
-        shell(url, "--db", "shop", "-c", "export users users.ndjson; import copy users.ndjson")
+        shell(url, "--db", "shop", "-c", "export users users.ndjson; import users.ndjson copy")
         assert shell(url, "--db", "shop", "--format", "value", "-c", "SELECT _id FROM copy").strip() == "ada"
 
         [settings] = (folder / "wine" / "drive_c" / "users").glob("*/AppData/Roaming")
