@@ -11,8 +11,8 @@ articles() {
 
 # Prints the HTTP status of one atomic write.
 save_articles() {
-    articles "$1" >/root/articles
-    { api "/api/docs?$articles" --data-binary @/root/articles --output /root/response --write-out '%{http_code}' || true; } 2>/dev/null
+    articles "$1" >"$HOME/articles"
+    { api "/api/docs?$articles" --data-binary "@$HOME/articles" --output "$HOME/response" --write-out '%{http_code}' || true; } 2>/dev/null
 }
 
 count_articles() { api "/api/count?$articles" | jq .count; }
@@ -41,7 +41,7 @@ check_memory() {
 
     say "10,000 documents in one write are rejected"
     expect 413 "$(save_articles 10000)"
-    cat /root/response
+    cat "$HOME/response"
     echo
     expect 0 "$(count_articles)"
     expect_survival

@@ -88,10 +88,10 @@ check_removal() {
 }
 
 # Tries the purge for several layouts without a reinstallation. Outside dpkg, it leaves the service enabled.
-purge_script() { /root/postrm purge; }
+purge_script() { "$HOME/postrm" purge; }
 
 check_purge() {
-    cp /var/lib/dpkg/info/jettradb.postrm /root/postrm
+    cp /var/lib/dpkg/info/jettradb.postrm "$HOME/postrm"
 
     say "policy-rc.d keeps the node running, and a purge then deletes nothing"
     printf '#!/bin/sh\nexit 101\n' | install /dev/stdin /usr/sbin/policy-rc.d
