@@ -6,7 +6,7 @@ use super::{FIRST_LEVEL, run};
 use crate::document::ValueModel;
 use crate::feature;
 
-const GUIDE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operate/upgrade.md");
+const GUIDE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/operate/compatibility.md");
 
 /// The section for the programs of the release that has this feature level.
 fn section(guide: &str, level: u64) -> &str {
