@@ -160,6 +160,11 @@ impl Node {
         kept.split_whitespace().next().unwrap().to_owned()
     }
 
+    /// Changes how long its requests wait for a response.
+    pub fn set_client_timeout(&mut self, timeout: Duration) {
+        self.http = Http::new(timeout);
+    }
+
     /// Another port for the next start.
     pub fn move_port(&mut self) {
         self.port = free_ports(1);
@@ -230,6 +235,12 @@ impl Node {
         // Only the tests of draining wait for it.
         if self.config["DrainMs"].is_null() {
             command.env("JETTRA_DRAIN_MS", "0");
+        }
+        // `.ci/long sled` selects the engine of the nodes whose tests name none.
+        if let Ok(engine) = std::env::var("JETTRA_TEST_ENGINE")
+            && self.config["StorageEngine"].is_null()
+        {
+            command.env("JETTRA_STORAGE_ENGINE", engine);
         }
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         command

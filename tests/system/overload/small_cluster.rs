@@ -45,7 +45,10 @@ impl SmallCluster {
                 "BackupDir": backups.path(),
             })
         };
-        let cluster = Cluster::start_each_with(size, settings).await;
+        let mut cluster = Cluster::start_each_with(size, settings).await;
+        for node in &mut cluster.nodes {
+            node.set_client_timeout(Duration::from_millis(timeout_ms + 10_000));
+        }
         cluster.nodes[0].put("/api/backup/schedule", json!({ "every": "1h", "continuous": true })).await.ok();
         cluster.nodes[0].post("/api/dbs", json!({ "name": "shop", "model": "bson" })).await.ok();
 

@@ -9,6 +9,8 @@ use crate::document::json::push_string;
 use crate::document::numeric::Numeric;
 use crate::document::value::{Kind, Value};
 
+const OBJECT_ID_DIGITS: usize = 24;
+
 /// Converts a value to the named type; `None` if that is impossible.
 pub(super) fn cast(json: Value<'_>, target: &str) -> Option<Vec<u8>> {
     let kind = json.kind();
@@ -35,6 +37,8 @@ pub(super) fn cast(json: Value<'_>, target: &str) -> Option<Vec<u8>> {
             Typed::Date(integer()?)
         }
         ("date", None) => Typed::Date(date_ms(&json)?),
+        // The parser decodes the whole text before it checks the length, and SQL tries each text constant.
+        ("objectId", Some(text)) if text.len() != OBJECT_ID_DIGITS => return None,
         ("objectId", Some(text)) => Typed::ObjectId(text.parse().ok()?),
         ("objectId", None) if kind == Kind::ObjectId => return Some(json.to_vec()),
         _ => return None,
