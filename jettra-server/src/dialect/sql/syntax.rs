@@ -17,6 +17,8 @@ use crate::error::{Error, Result};
 const LONGEST_RUN: usize = 4_000;
 /// How deep brackets, functions and operators may nest.
 const DEEPEST: usize = 50;
+/// The parser grows the stack when less than this is left. Unoptimized, one subquery takes more than its default.
+const STACK_MARGIN_BYTES: usize = 512 << 10;
 
 /// Our SQL. What it does not serve is read too where that is easy, so that it can be refused by name.
 #[derive(Debug)]
@@ -111,6 +113,7 @@ pub(super) fn parse(text: &str, way: Way) -> Result<Syntax> {
 }
 
 fn parser(dialect: &Sql, tokens: Vec<TokenWithSpan>) -> Parser<'_> {
+    recursive::set_minimum_stack_size(STACK_MARGIN_BYTES);
     Parser::new(dialect).with_recursion_limit(DEEPEST).with_tokens_with_locations(tokens)
 }
 

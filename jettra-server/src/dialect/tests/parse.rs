@@ -251,6 +251,27 @@ fn what_nests_deeply_or_is_long_is_an_error() {
     assert!(matches!(parsed(&rows, &[]), Ok(Statement::Insert { documents, .. }) if documents.len() == 10_000));
 }
 
+/// An overflow depends on how much stack is left at a level, so the size of the stack varies too.
+#[test]
+fn nested_queries_fit_any_stack() {
+    let forms = [
+        "SELECT (?) AS n",
+        "SELECT n FROM c WHERE n IN (?)",
+        "SELECT n FROM (?) t",
+        "SELECT n FROM c WHERE EXISTS (?)",
+    ];
+    for form in forms {
+        for kib in (1024..1280).step_by(32) {
+            let check = move || {
+                let text = (0..20).fold("SELECT n FROM c".to_owned(), |inner, _| form.replace('?', &inner));
+                run(&Memory::of(&[("c", &[r#"{"_id":"1","n":1}"#])]), &text, &[]).unwrap()
+            };
+            let rows = std::thread::Builder::new().stack_size(kib << 10).spawn(check).unwrap().join().unwrap();
+            assert_eq!(rows, r#"{"n":1}"#, "{form}");
+        }
+    }
+}
+
 #[test]
 fn the_default_name_of_a_nested_column_is_redacted() {
     let statement = parsed("SELECT * FROM (SELECT a, 'secret', 42 FROM c) x", &[]).unwrap();
