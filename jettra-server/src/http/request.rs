@@ -26,6 +26,9 @@ use crate::limits;
 use crate::service::{Context, Namespace, ReadLevel, ReadOptions};
 use crate::state::{Condition, RequestKey};
 
+/// The characters of an `Idempotency-Key`, and the bytes of the id in `Jettra-Session`.
+const MAX_KEY_LENGTH: usize = 128;
+
 /// What a handler gets.
 pub struct Request {
     /// GET, POST, …
@@ -284,12 +287,14 @@ impl Request {
         match (key, session) {
             (None, None) => Ok(None),
             (Some(_), Some(_)) => Err(Error::bad_request("send Idempotency-Key or Jettra-Session, not both")),
-            (Some(key), None) if (1..=128).contains(&key.chars().count()) => Ok(Some(RequestKey::Key {
+            (Some(key), None) if (1..=MAX_KEY_LENGTH).contains(&key.chars().count()) => Ok(Some(RequestKey::Key {
                 principal: principal(),
                 key: key.to_owned(),
                 hash: self.fingerprint().hashes(level, Fingerprint::for_key),
             })),
-            (Some(_), None) => Err(Error::bad_request("Idempotency-Key: must be 1 to 128 characters long")),
+            (Some(_), None) => {
+                Err(Error::bad_request(format!("Idempotency-Key: must be 1 to {MAX_KEY_LENGTH} characters long")))
+            }
             (None, Some(text)) => {
                 let wrong = || {
                     Error::bad_request(format!(
@@ -302,7 +307,7 @@ impl Request {
                 else {
                     return Err(wrong());
                 };
-                if !(1..=128).contains(&id.len()) {
+                if !(1..=MAX_KEY_LENGTH).contains(&id.len()) {
                     return Err(wrong());
                 }
                 Ok(Some(RequestKey::Session {
