@@ -15,6 +15,7 @@ use tower::ServiceExt as _;
 use crate::error::{Cause, Error};
 use crate::http::app::App;
 use crate::http::conn::info::ConnectionInfo;
+use crate::http::header_names::REQUEST_ID;
 use crate::http::meter::Meter;
 use crate::http::middleware::{finish, is_known, serve};
 use crate::http::response::{self, HttpResponse};
@@ -97,16 +98,22 @@ fn general_router(app: Arc<App>, table: &Table) -> axum::Router {
             async move {
                 let message = format!("{path} does not support {}: use {allowed}", request.method());
                 let error = Error::new(ErrorCode::Unsupported, message).because(Cause::MethodNotAllowed, allowed);
-                let known = is_known(&app, &request.into_parts().0).await;
-                finish(&app, response::rejection(error), known)
+                reject(&app, request, error).await
             }
         };
         router = router.route(path, methods.fallback(other));
     }
     let unknown = |State(app): State<Arc<App>>, request: axum::extract::Request| async move {
         let message = format!("there is no route {}: see GET /api/openapi.json", request.uri().path());
-        let known = is_known(&app, &request.into_parts().0).await;
-        finish(&app, response::rejection(Error::new(ErrorCode::Unsupported, message)), known)
+        reject(&app, request, Error::new(ErrorCode::Unsupported, message)).await
     };
     router.merge(rpc::router()).fallback(unknown).with_state(app)
+}
+
+/// Responds to a request that has no handler.
+async fn reject(app: &Arc<App>, request: axum::extract::Request, error: Error) -> HttpResponse {
+    let (parts, _) = request.into_parts();
+    let mut response = response::rejection(error);
+    response::insert_copy(response.headers_mut(), REQUEST_ID, &app.request_ids.assign(&parts.headers));
+    finish(app, response, is_known(app, &parts).await)
 }

@@ -276,3 +276,12 @@ async fn without_a_majority_the_reason_is_said_once() {
         assert!(matches!(answer.error_code().as_str(), "no_leader" | "timeout"), "{}", answer.shown());
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_unknown_route_or_method_has_a_request_id_too() {
+    let node = Node::standalone(json!({})).await;
+    for (method, path, status) in [("GET", "/api/nothing", 404), ("PATCH", "/api/dbs", 405)] {
+        let answer = node.send(node.request(method, path).header("X-Request-Id", "lost-1")).await;
+        assert_eq!((answer.status, answer.header("x-request-id").as_deref()), (status, Some("lost-1")));
+    }
+}
