@@ -25,6 +25,7 @@ fn alone(dir: &std::path::Path) -> Arc<Cluster> {
         url: "http://localhost:8080".to_owned(),
         port: 8080,
         zone: None,
+        driver_port: None,
         driver_address: None,
         allowed_hosts: Vec::new(),
         distributed: true,

@@ -27,6 +27,8 @@ pub(super) struct RequestAudit<'a> {
     route: &'static Route,
     uri: Uri,
     has_password: bool,
+    /// Whether the request only asks if it needs credentials, as the web UI does before it shows its sign-in page.
+    is_probe: bool,
     /// The client's address.
     pub address: Option<IpAddr>,
     /// Empty until the request is authenticated.
@@ -43,6 +45,7 @@ impl<'a> RequestAudit<'a> {
             route,
             uri: parts.uri.clone(),
             has_password: scheme.is_some_and(|scheme| scheme.eq_ignore_ascii_case(b"basic ")),
+            is_probe: route.path == "/api/whoami" && !parts.headers.contains_key(AUTHORIZATION),
             address: Some(peer.ip().to_canonical()),
             user: SmolStr::default(),
             outcome: None,
@@ -74,6 +77,9 @@ impl<'a> RequestAudit<'a> {
             return;
         };
         self.outcome = None;
+        if self.is_probe && denial.code() == ErrorCode::Unauthorized {
+            return;
+        }
 
         // A wrong password has been recorded as a failed login.
         let is_login = self.user.is_empty() && (self.has_password || self.route.access == Access::Public);

@@ -58,6 +58,7 @@ pub(super) fn cluster_options(config: &Config, backend: Arc<dyn Backend>, enviro
         url: config.advertise_url.as_str().to_owned(),
         port: config.port,
         zone: config.zone.clone(),
+        driver_port: config.mongo_port,
         driver_address: config.mongo_advertise.clone(),
         allowed_hosts: config.allowed_hosts.clone(),
         distributed: config.distributed,

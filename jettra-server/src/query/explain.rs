@@ -12,12 +12,12 @@ use serde_json::{Map, Value, json};
 use super::advice::{Advice, is_wasteful};
 use super::exec::scan::{self, Choice, Work};
 use super::exec::{self, Collections, Executor, is_indexed, is_search_indexed};
-use super::logical::{Foreign, Join, JoinKind, Operator, Plan, Scan};
+use super::logical::{Foreign, Input, Join, JoinKind, Operator, Plan, Scan};
 use super::memory::Budget;
 use super::optimize::access::{Access, IndexAccess, Sortedness, tiebreaker_order};
 use super::optimize::candidates::Planner;
 use super::optimize::range::Range;
-use super::outline;
+use super::outline::{self, FirstScan, Steps};
 use super::source::{Found, Items, Source};
 use super::view::Database;
 use crate::document::index::PRIMARY;
@@ -67,6 +67,10 @@ struct Report {
     subqueries: Vec<Value>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     fields: Vec<Value>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    operators: Steps,
+    #[serde(skip)]
+    first_scans: Vec<FirstScan>,
 }
 
 impl Report {
@@ -214,6 +218,13 @@ fn record(
     let rejected = choice.losers.iter().cloned().chain(untried).map(|(path, (keys_examined, documents_examined))| {
         Ok(RejectedPlan { plan: plan(&path, scan)?, keys_examined, documents_examined, sort_in_memory: sorts(&path) })
     });
+    let first_scans = scans.iter().map(|(scan, choice)| {
+        Ok(FirstScan {
+            collection: scan.collection.to_string(),
+            plan: chosen_plan(choice, scan)?,
+            sort_in_memory: !choice.path.is_ordered() && tiebreaker_order(&scan.sort).is_none(),
+        })
+    });
     let others = others.iter().map(|(scan, choice)| {
         Ok(OtherScan { collection: scan.collection.to_string(), plan: chosen_plan(choice, scan)? })
     });
@@ -235,11 +246,35 @@ fn record(
         advice: advice(&*source, scan, choice.work.examined().1, choice.work.returned()),
         rejected_plans: rejected.collect::<Result<_>>()?,
         scans: others.collect::<Result<_>>()?,
+        first_scans: first_scans.collect::<Result<_>>()?,
         ..Report::default()
     })
 }
 
-/// Like [`explain`] for the plan of a `SELECT`, which joins and sorts after its scan. `sorted` is the scan that would
+/// Like [`explain`] for a plan, with its operators.
+///
+/// # Errors
+/// As [`explain`].
+pub fn explain_plan(database: &Arc<Database>, budget: &Budget, revision: u64, plan: Plan) -> Result<Vec<u8>> {
+    record_plan(database, budget, revision, plan)?.to_json()
+}
+
+fn record_plan(database: &Arc<Database>, budget: &Budget, revision: u64, mut plan: Plan) -> Result<Report> {
+    let run = |executor: &Executor| exec::run(plan.clone(), executor)?.try_fold(0, |rows, row| row.map(|_| rows + 1));
+    let mut report = record(database, budget, revision, run)?;
+
+    // The access path alone describes a plain query.
+    exec::prepare(&mut plan, &database.executor(budget.clone()));
+    let is_projection =
+        |operator: &Operator| matches!(operator, Operator::Project(..) | Operator::Output(..) | Operator::Narrow(_));
+    let is_plain = plan.pipeline.stages.iter().all(|stage| is_projection(&stage.operator));
+    if !is_plain || !matches!(plan.input, Input::Scan(_)) {
+        report.operators = outline::tree(&plan, std::mem::take(&mut report.first_scans));
+    }
+    Ok(report)
+}
+
+/// Like [`explain_plan`] for the plan of a `SELECT`, which joins and sorts after its scan. `sorted` is the scan that would
 /// satisfy `ORDER BY`, given an index. `obstacles` are the reasons against vector indexes, by name.
 ///
 /// # Errors
@@ -253,10 +288,9 @@ pub fn explain_select(
     sorted: Option<Scan>,
     obstacles: &[(String, &str)],
 ) -> Result<Vec<u8>> {
-    let steps = if preparation.is_composite { outline::of(&plan) } else { Vec::new() };
+    let steps = if preparation.is_composite { outline::lines(&plan) } else { Vec::new() };
     let stages = plan.pipeline.stages.clone();
-    let run = |executor: &Executor| exec::run(plan, executor)?.try_fold(0, |rows, row| row.map(|_| rows + 1));
-    let mut report = record(database, budget, revision, run)?;
+    let mut report = record_plan(database, budget, revision, plan)?;
     for candidate in report.candidates.iter_mut().filter(|candidate| candidate["why"] == "no_condition") {
         if let Some((_, reason)) = obstacles.iter().find(|(index, _)| candidate["index"] == *index) {
             candidate["why"] = (*reason).into();
@@ -278,7 +312,7 @@ pub fn explain_select(
 
     report.steps = steps;
     for (plan, documents) in &preparation.subqueries {
-        report.subqueries.push(json!({ "steps": outline::of(plan), "documentsExamined": documents }));
+        report.subqueries.push(json!({ "steps": outline::lines(plan), "documentsExamined": documents }));
     }
     report.fields =
         preparation.fields.iter().map(|(field, source)| json!({ "field": field, "source": source })).collect();

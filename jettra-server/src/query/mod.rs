@@ -9,7 +9,7 @@
 //! - [`advice`]: the indexes that would serve a query
 //! - [`exec`]: resumable operators
 //! - [`views`]: stored pipelines that are read like collections
-//! - `explain`: a report on the scans of a query; `outline`: on the steps of an SQL plan
+//! - `explain`: a report on the scans of a query; `outline`: on the operators of its plan
 //! - `view`: the replicated state as a source
 
 pub mod advice;
@@ -32,7 +32,7 @@ pub mod views;
 
 pub use cursor::Cursor;
 pub use exec::scan::{count, count_vectors, find};
-pub use explain::{Preparation, explain, explain_select};
+pub use explain::{Preparation, explain, explain_plan, explain_select};
 pub use memory::Budget;
 pub use optimize::Search;
 pub use source::Held;

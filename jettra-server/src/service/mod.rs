@@ -18,6 +18,7 @@
 //! - [`users`], [`admin`], [`audit`], [`autopilot`], [`backup_schedule`], [`health`]: administration
 //! - [`activity`]: running operations, slow queries and index usage; [`statistics_source`]: statistics for pipelines
 //! - [`sessions`]: identifies and selects the sessions of drivers
+//! - [`driver_addresses`]: the parts of a connection string for drivers
 //! - [`history`]: the size, retention and erasure of history
 //! - [`relay`]: operations of a transaction that another node owns
 //! - [`budgets`], [`stream`], `snapshots`: the resources that requests share
@@ -40,6 +41,7 @@ pub mod cursors;
 pub mod database_options;
 pub mod describe;
 pub mod documents;
+pub mod driver_addresses;
 pub mod execute;
 pub mod export;
 pub mod health;

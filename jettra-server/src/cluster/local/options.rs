@@ -28,6 +28,8 @@ pub struct Options {
     pub port: u16,
     /// `Zone`.
     pub zone: Option<String>,
+    /// `MongoPort`.
+    pub driver_port: Option<u16>,
     /// `MongoAdvertise`, which the other members learn from this node's report.
     pub driver_address: Option<String>,
     /// Further names under which it is reached, as name or name:port.

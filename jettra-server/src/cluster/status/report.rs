@@ -36,6 +36,9 @@ pub struct Report {
     pub version: String,
     /// The highest feature level that it supports.
     pub feature_level: u64,
+    /// Its `MongoPort`. Versions before 0.6 do not send this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub driver_port: Option<u16>,
     /// Its `MongoAdvertise`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub driver_address: Option<String>,
@@ -186,6 +189,7 @@ impl Reports {
         Report {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             feature_level: self.local.environment.feature_level,
+            driver_port: self.local.options().driver_port,
             driver_address: self.local.options().driver_address.clone(),
             clock_ms: self.local.environment.clock.now_ms(),
             disk_free: machine.disk_free,

@@ -26,7 +26,7 @@ pub struct Sample {
     pub commit_ms: Option<Percentiles>,
     /// Log entries that each other member is behind, by `NodeID`.
     pub lag: BTreeMap<String, u64>,
-    /// The reads and connections of the members that report them, by `NodeID`.
+    /// The reads, connections and usage of the members that report them, by `NodeID`.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub nodes: BTreeMap<String, NodeTraffic>,
 }

@@ -1,4 +1,4 @@
-//! The reads and client connections of each member. Members report theirs when they fetch the leader's samples.
+//! The reads, client connections and resource usage of each member. Members report theirs when they fetch the leader's samples.
 
 use std::collections::BTreeMap;
 use std::sync::OnceLock;
@@ -22,6 +22,21 @@ pub struct NodeTraffic {
     /// The time until their first results; null if there were none.
     pub read_ms: Option<Percentiles>,
     pub connections: usize,
+    /// Versions before 0.6 do not send this.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub process: Option<ProcessUsage>,
+}
+
+/// The usage of a node's own process. `MachineMetrics` describes the whole machine.
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub struct ProcessUsage {
+    /// The CPU seconds per second.
+    pub used_cores: f64,
+    pub cores: usize,
+    pub used_bytes: Option<u64>,
+    /// The node's memory total.
+    pub total_bytes: usize,
 }
 
 /// The median and the 99th percentile, in milliseconds.
@@ -76,12 +91,13 @@ impl Traffic {
     }
 
     /// This node's figures for the `period` since the previous call.
-    pub fn take(&self, period: Duration) -> NodeTraffic {
+    pub fn take(&self, period: Duration, process: ProcessUsage) -> NodeTraffic {
         let reads = self.reads.take();
         NodeTraffic {
             reads_per_second: per_second(reads.count, period),
             read_ms: Percentiles::of(reads),
             connections: self.count_connections.get().map_or(0, |count| count()),
+            process: Some(process),
         }
     }
 

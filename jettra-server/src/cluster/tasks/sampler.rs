@@ -12,7 +12,7 @@ use super::context::TaskContext;
 use super::runner::{Due, PeriodicTask};
 use crate::cluster::membership::leadership::transfer_if_skewed;
 use crate::cluster::status::samples::Sample;
-use crate::cluster::status::traffic::{NodeTraffic, Percentiles, per_second};
+use crate::cluster::status::traffic::{NodeTraffic, Percentiles, ProcessUsage, per_second};
 use crate::cluster::status::view::lag;
 use crate::raft::{Consensus, Envelope, RaftStatus};
 
@@ -25,11 +25,31 @@ const ASK: Duration = Duration::from_secs(1);
 pub(super) struct Sampler {
     /// When commits were last counted.
     last: Instant,
+    /// The CPU time of the process at that moment.
+    cpu_time: Duration,
 }
 
 impl Default for Sampler {
     fn default() -> Self {
-        Sampler { last: Instant::now() }
+        Sampler { last: Instant::now(), cpu_time: Duration::ZERO }
+    }
+}
+
+impl Sampler {
+    /// The usage during the `period` since the previous call.
+    fn take_usage(&mut self, cx: &TaskContext, period: Duration) -> ProcessUsage {
+        let host = &cx.local.environment.host;
+        let cpu_time = cx.blocking().process_cpu_time();
+        let previous = std::mem::replace(&mut self.cpu_time, cpu_time);
+
+        // The first period does not include the start of the process.
+        let used_ms = if previous.is_zero() { 0 } else { cpu_time.saturating_sub(previous).as_millis() as u64 };
+        ProcessUsage {
+            used_cores: per_second(used_ms, period).round() / 1e3,
+            cores: host.cores(),
+            used_bytes: host.anonymous_bytes().or_else(|| host.resident_bytes()),
+            total_bytes: cx.local.options().memory.total,
+        }
     }
 }
 
@@ -44,7 +64,7 @@ impl PeriodicTask for Sampler {
     async fn run(&mut self, cx: &TaskContext, consensus: &Arc<Consensus>) {
         let taken = consensus.commits().take();
         let passed = std::mem::replace(&mut self.last, Instant::now()).elapsed();
-        let traffic = cx.samples.traffic.take(passed);
+        let traffic = cx.samples.traffic.take(passed, self.take_usage(cx, passed));
         let raft_status = consensus.raft_status();
         // One that no majority follows leads nobody, and the plots show a gap.
         if raft_status.live_leader == Some(raft_status.id) {

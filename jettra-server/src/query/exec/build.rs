@@ -55,6 +55,12 @@ pub fn run_on_documents(pipeline: &Pipeline, documents: &[Bytes], budget: Budget
 }
 
 fn start(mut plan: Plan, executor: &Executor) -> Result<Rows> {
+    let executor = prepare(&mut plan, executor);
+    build(plan, &executor)
+}
+
+/// Rewrites a plan into the form that runs, and returns the executor for it.
+pub(in crate::query) fn prepare(plan: &mut Plan, executor: &Executor) -> Executor {
     if let Input::Scan(Scan { time: Some(time), .. }) = &plan.input {
         executor.collections.fix_time(*time);
     }
@@ -67,14 +73,14 @@ fn start(mut plan: Plan, executor: &Executor) -> Result<Rows> {
     if !collation.is_simple() {
         plan.pipeline.collate(&collation);
     }
-    optimize(&mut plan);
+    optimize(plan);
 
-    let has_stable_sorts = has_stable_sorts(&plan, executor);
+    let has_stable_sorts = has_stable_sorts(plan, executor);
     let executor = Executor { collation: Some(collation), has_stable_sorts, ..executor.clone() };
-    window_order::rewrite(&mut plan, |scan, sort| {
+    window_order::rewrite(plan, |scan, sort| {
         executor.access(&scan.collection, &scan.filter, sort).is_ok_and(|access| access.is_ordered)
     });
-    build(plan, &executor)
+    executor
 }
 
 /// A sort must break ties as the scan would if the sort were pushed into it.

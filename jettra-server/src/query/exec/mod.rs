@@ -49,6 +49,7 @@ mod tests;
 mod unwind;
 mod window;
 
+pub(super) use build::prepare;
 pub(super) use build::results;
 #[cfg(test)]
 pub(super) use build::run_as_written;

@@ -111,9 +111,7 @@ impl View {
 
     /// Runs a plan, and returns its access paths and statistics as JSON.
     pub fn explain(&self, plan: Plan) -> Result<Vec<u8>> {
-        query::explain(&self.database, &self.executor.budget, self.pin.rev(), |executor| {
-            query::exec::run(plan, executor)?.try_fold(0, |rows, row| row.map(|_| rows + 1))
-        })
+        query::explain_plan(&self.database, &self.executor.budget, self.pin.rev(), plan)
     }
 
     /// Runs a plan and writes its rows.

@@ -1,5 +1,7 @@
 //! Renders the OpenAPI document as the reference page.
 
+use std::collections::BTreeSet;
+
 use serde_json::{Value, json};
 
 use super::headers;
@@ -20,6 +22,11 @@ const DESCRIBED_ELSEWHERE: [(&str, &str); 2] = [
     ),
     ("ErrorCode", "the [codes](errors.md)"),
 ];
+
+/// The tags whose responses are mostly reports for operators. The page leaves their fields to the OpenAPI document.
+const REPORT_TAGS: [&str; 5] = ["Activity", "Backups", "Cluster", "Federated", "Node"];
+/// The schemas of such responses to which other pages link.
+const LINKED_REPORTS: [&str; 4] = ["EventKind", "NodeFault", "TtlReport", "WriteUsage"];
 
 pub fn page(document: &Value) -> String {
     let recurring = recurring_parameters(document);
@@ -43,10 +50,40 @@ pub fn page(document: &Value) -> String {
         }
     }
     page.push(
-        "## Schemas\n\nA field marked with `?` may be absent. Later releases may add fields to responses.".to_owned(),
+        "## Schemas\n\nA field marked with `?` may be absent. Later releases may add fields to responses. The schemas that \
+         have no link above are described in `/api/openapi.json`."
+            .to_owned(),
     );
-    page.extend(members(&document["components"]["schemas"]).map(|(name, schema)| schema_section(name, schema)));
-    page.join("\n\n") + "\n"
+
+    let shown = shown_schemas(document);
+    let (described, omitted): (Vec<_>, Vec<_>) =
+        members(&document["components"]["schemas"]).partition(|(name, _)| shown.contains(name.as_str()));
+    page.extend(described.into_iter().map(|(name, schema)| schema_section(name, schema)));
+    omitted
+        .into_iter()
+        .fold(page.join("\n\n") + "\n", |page, (name, _)| page.replace(&link(name), &format!("`{name}`")))
+}
+
+/// The names of the schemas that requests and applications need, with those that they refer to.
+fn shown_schemas(document: &Value) -> BTreeSet<&str> {
+    let schemas = &document["components"]["schemas"];
+    let mut names = BTreeSet::from(LINKED_REPORTS);
+    let mut pending: Vec<&Value> = LINKED_REPORTS.iter().map(|name| &schemas[name]).collect();
+    for (_, operation) in operations(document) {
+        pending.push(&operation["requestBody"]);
+        if !REPORT_TAGS.contains(&text(&operation["tags"][0])) {
+            pending.push(&operation["responses"]);
+        }
+    }
+
+    while let Some(value) = pending.pop() {
+        let name = value["$ref"].as_str().and_then(|path| path.strip_prefix("#/components/schemas/"));
+        if let Some(name) = name.filter(|name| names.insert(name)) {
+            pending.push(&schemas[name]);
+        }
+        pending.extend(members(value).map(|(_, member)| member).chain(items(value)));
+    }
+    names
 }
 
 fn operations(document: &Value) -> impl Iterator<Item = (String, &Value)> {

@@ -9,7 +9,7 @@ use jettra_client::wire;
 use schemars::JsonSchema;
 use serde_json::{Map, Value};
 
-use super::schemas::{Document, Either};
+use super::schemas::{Document, Either, JsonObject};
 
 /// The result of a statement: rows, a summary, a plan, or the document of `findOne` or a `findOneAnd…` method, which is null
 /// if none matches. A mongosh helper returns the reply of its command, or one field of it.
@@ -18,7 +18,7 @@ use super::schemas::{Document, Either};
 pub enum CommandResponse {
     Rows(Vec<Value>),
     Summary(CommandSummary),
-    Plan(wire::PlanReport),
+    Plan(Explanation),
     Document(Document),
     NoDocument,
     Size(u64),
@@ -54,6 +54,20 @@ pub struct ClusterView {
     /// The stalled or full disks and the broken links, most severe first. Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     faults: Vec<wire::NodeFault>,
+    /// Only with `drivers=true`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    drivers: Option<crate::service::driver_addresses::DriverAddresses>,
+}
+
+/// The plan and the cost of an operation, with the alternatives. It is also the result of an `EXPLAIN` statement.
+#[derive(JsonSchema)]
+pub struct Explanation {
+    #[serde(flatten)]
+    report: wire::PlanReport,
+    /// The operators in the order in which rows pass them, unless one scan does all the work. Each has a `name`, and
+    /// may have a `collection` with its `plan`, a `limit`, and `inputs`, which are lists of operators.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    operators: Vec<JsonObject>,
 }
 
 /// The result of a statement that returns no rows.

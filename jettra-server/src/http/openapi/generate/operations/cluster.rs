@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{node, users};
 use crate::http::openapi::generate::operation::{Content, Operation, operation};
-use crate::http::openapi::generate::parameters::{choice, integer, text};
+use crate::http::openapi::generate::parameters::{choice, flag, integer, text};
 use crate::http::openapi::generate::requests::ClusterSettings;
 use crate::http::openapi::generate::responses::ClusterView;
 use crate::http::openapi::generate::responses::{FederatedStatus, MembershipResponse, SafeToStop, UpgradeResult};
@@ -48,10 +48,12 @@ fn autopilot_status() -> Value {
 
 pub fn operations() -> Vec<Operation> {
     vec![
-        operation("GET /api/cluster", "getCluster", "Get this node's view of the cluster").returns::<ClusterView>(json!({
-            "enabled": true, "nodeId": "node1", "state": "LEADER", "leaderId": "node1", "term": 2,
-            "nodes": [{"_id": "node1", "id": "node1", "url": URL, "status": "ACTIVE", "role": "LEADER", "voter": true}],
-        })),
+        operation("GET /api/cluster", "getCluster", "Get this node's view of the cluster")
+            .parameter(flag("drivers", false, "Also return the addresses for MongoDB's drivers."))
+            .returns::<ClusterView>(json!({
+                "enabled": true, "nodeId": "node1", "state": "LEADER", "leaderId": "node1", "term": 2,
+                "nodes": [{"_id": "node1", "id": "node1", "url": URL, "status": "ACTIVE", "role": "LEADER", "voter": true}],
+            })),
         operation("GET /api/cluster/doctor", "diagnoseCluster", "Check the cluster's health")
             .describe("Each finding says what is wrong and what to do next. The status is 200 even if there are findings.")
             .returns::<HealthReport>(json!({"healthy": true, "findings": []})),

@@ -1,11 +1,11 @@
 //! Documents, queries and transactions.
 
-use jettra_client::wire::{BatchWritten, BulkSaved, CountAnswer, PlanReport, Saved, StatusAnswer};
+use jettra_client::wire::{BatchWritten, BulkSaved, CountAnswer, Saved, StatusAnswer};
 use serde_json::{Value, json};
 
 use crate::http::openapi::generate::operation::{Content, Operation, operation};
 use crate::http::openapi::generate::parameters::{POSITION, TRANSACTION, VERSION, choice, flag, name, text};
-use crate::http::openapi::generate::responses::{CommandResponse, Transaction};
+use crate::http::openapi::generate::responses::{CommandResponse, Explanation, Transaction};
 use crate::http::openapi::generate::schemas::{Document, Either, JsonObject};
 use crate::http::request_bodies::{BatchRequest, CommandRequest, ParseRequest, QueryRequest, RestoreVersionRequest};
 
@@ -65,27 +65,27 @@ pub fn queries() -> Vec<Operation> {
     vec![
         operation("GET /api/query", "findDocuments", "Find documents")
             .describe("A collection that does not exist has no documents.")
-            .returns::<Either<Vec<Document>, PlanReport>>(json!([ada()]))
+            .returns::<Either<Vec<Document>, Explanation>>(json!([ada()]))
             .headers(PAGE),
         operation("POST /api/query", "queryDocuments", "Find documents with the query in the body")
             .describe("Use this form for filters that are too long for a URL.")
             .body::<QueryRequest>(json!({"db": "shop", "col": "users", "filter": {"city": "London"}, "sort": {"name": 1}}))
-            .returns::<Either<Vec<Document>, PlanReport>>(json!([ada()]))
+            .returns::<Either<Vec<Document>, Explanation>>(json!([ada()]))
             .headers(PAGE),
         operation("GET /api/explain", "explainQuery", "Run a query and return its plan and cost")
             .parameter(flag("explain", true, "Has no effect on this route."))
-            .returns::<PlanReport>(json!({
+            .returns::<Explanation>(json!({
                 "plan": {"stage": "fetch", "input": {"stage": "index", "index": "city"}}, "candidates": [],
                 "keysExamined": 2, "documentsExamined": 2, "returned": 2, "sortInMemory": false, "ms": 0.2, "revision": 816,
             }))
             .headers(&["X-Jettra-Rev"]),
-        operation("GET /api/count", "countDocuments", "Count documents").returns::<Either<CountAnswer, PlanReport>>(json!({"count": 3})).headers(&["X-Jettra-Rev"]),
+        operation("GET /api/count", "countDocuments", "Count documents").returns::<Either<CountAnswer, Explanation>>(json!({"count": 3})).headers(&["X-Jettra-Rev"]),
         operation("POST /api/aggregate", "aggregate", "Run an aggregation pipeline")
             .describe("The body is an array of MongoDB-style stages. With `$out` or `$merge` it writes, and returns no rows.")
             .idempotency_key(true)
             .statuses(&[404, 409, 422, 507])
             .body::<Vec<JsonObject>>(json!([{"$group": {"_id": "$city", "users": {"$sum": 1}}}]))
-            .returns::<Either<Vec<Document>, PlanReport>>(json!([{"_id": "London", "users": 2}]))
+            .returns::<Either<Vec<Document>, Explanation>>(json!([{"_id": "London", "users": 2}]))
             .headers(&["X-Jettra-Rev", "X-Jettra-Cursor"]),
         operation("POST /api/command", "runCommand", "Run a SQL, JQL or mongosh statement")
             .describe("Changing documents needs the role `writereader`; changing indexes or dropping a collection needs `owner`.")
