@@ -22,6 +22,8 @@ const TOKEN = storageKey("jettra-token");
 const USER = storageKey("jettra-user");
 const ROLE = storageKey("jettra-role");
 const ROLES = ["reader", "writereader", "owner", "admin"];
+// The node lists a user's permissions only if they differ between databases.
+const ROLE_PERMISSIONS = { reader: ["read"], writereader: ["read", "insert", "write"], owner: ["read", "insert", "write", "changeSchema"] };
 // Tokens live 15 minutes and are renewed by use.
 const KEEP_ALIVE_MS = 4 * 60 * 1000;
 
@@ -62,7 +64,7 @@ class Session extends EventTarget {
 
   // Asks the node who we are: without credentials first, since in protected mode it asks for none.
   async probe() {
-    const answer = await send("GET", "/api/federated/config", { anonymous: true });
+    const answer = await send("GET", "/api/whoami", { anonymous: true });
     const error = answer.ok ? null : await errorOf(answer);
     if (this.token && error?.status >= 500) throw error;
     if (error === null || (error.status !== 401 && error.status !== 403)) {
@@ -98,15 +100,18 @@ class Session extends EventTarget {
 
   async loadPermissions() {
     const user = await send("GET", "/api/whoami", { signal: AbortSignal.timeout(6_000) }).then((answer) => answer.json()).catch(() => ({}));
+    if (user.role) sessionStorage.setItem(ROLE, user.role);
     this.permissions = new Map(Object.entries(user.permissions ?? {}));
   }
 
   can(permission, db = "*") {
-    return this.may("admin") || [db, "*"].some((name) => this.permissions.get(name)?.includes(permission));
+    if (this.may("admin")) return true;
+    if (this.permissions.size === 0) return ROLE_PERMISSIONS[sessionStorage.getItem(ROLE)]?.includes(permission) ?? false;
+    return [db, "*"].some((name) => this.permissions.get(name)?.includes(permission));
   }
 
   mayChangeSchema(db) {
-    return this.permissions.size > 0 ? this.can("changeSchema", db) : this.may("owner");
+    return this.can("changeSchema", db);
   }
 
   may(role) {

@@ -15,6 +15,7 @@ import { auditPage } from "./pages/audit.js";
 import { storagePage } from "./pages/storage.js";
 import { backupsPage } from "./pages/backups.js";
 import { clusterPage } from "./pages/cluster.js";
+import { connectPage } from "./pages/connect.js";
 import { dataPage } from "./pages/data.js";
 import { queryPage } from "./pages/query.js";
 import { signInPage } from "./pages/sign-in.js";
@@ -24,6 +25,7 @@ const PAGES = [
   { path: "cluster", name: "Cluster", page: clusterPage },
   { path: "data", name: "Data", page: dataPage },
   { path: "query", name: "Query", page: queryPage },
+  { path: "connect", name: "Connect", page: connectPage },
   { path: "activity", name: "Activity", page: activityPage },
   { path: "storage", name: "Storage", page: storagePage },
   { path: "backups", name: "Backups", page: backupsPage },

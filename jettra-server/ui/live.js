@@ -2,6 +2,7 @@
 //
 //   live.cluster    the body of GET /api/cluster, or null before the first one
 //   live.samples    [{ time, writesPerSecond, commitMs: { p50, p99 } | null, lag: { node2: 0 } }], 15 minutes, oldest first
+//   live.sampledAt  when the newest sample arrived, by the browser's clock
 //   live.doctor     { healthy, findings, notices? } or null;   live.events   the journal, newest first
 //   live.faults     [{ kind, node, peer?, message }];   live.autopilot   the body of GET /api/cluster/autopilot, or null
 //   live.placement(id)    a member's zone, priority and so on, or {}
@@ -18,6 +19,7 @@ const SILENCE_MS = 5000;
 class Live extends EventTarget {
   cluster = null;
   samples = [];
+  sampledAt = 0;
   doctor = null;
   faults = [];
   autopilot = null;
@@ -77,6 +79,7 @@ class Live extends EventTarget {
       const from = data.time - KEEP_MS;
       this.samples = this.samples.filter((s) => s.time >= from && s.time < data.time);
       this.samples.push(data);
+      this.sampledAt = Date.now();
     } else if (event === "doctor") this.doctor = data;
     else if (event === "faults") this.faults = data;
     else if (event === "autopilot") this.autopilot = data;

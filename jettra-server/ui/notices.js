@@ -87,8 +87,8 @@ export function connectionNotice() {
 
 // A member's URL becomes a link only if this page was opened at the URL that its own node advertises. Behind a tunnel or
 // a mapped port, the link could lead to another cluster.
-export function isLinkable(url) {
-  const own = live.cluster?.nodes?.find((n) => n.id === live.cluster.nodeId);
+export function isLinkable(url, cluster = live.cluster) {
+  const own = cluster?.nodes?.find((n) => n.id === cluster.nodeId);
   const origin = (text) => new URL(text).origin.replace("//localhost:", "//127.0.0.1:");
   const isWeb = (text) => /^https?:\/\//.test(text);
   return isWeb(url) && isWeb(own?.url) && origin(own.url) === origin(location.href);

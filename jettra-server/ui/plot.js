@@ -154,7 +154,7 @@ function segments(times, values, begin) {
 }
 
 // From 0 to something round that is not below `most`, in two to four steps.
-function nice(most) {
+export function nice(most) {
   const power = 10 ** Math.floor(Math.log10(most));
   const step = [.5, 1, 2, 2.5, 5, 10].map((n) => n * power).find((s) => most / s <= 3) ?? 10 * power;
   const ticks = [];

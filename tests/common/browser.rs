@@ -185,6 +185,14 @@ impl Browser {
         .await;
     }
 
+    /// Submits the sign-in page, and waits for the page behind it.
+    pub async fn sign_in(&self, user: &str, password: &str) {
+        self.fill("input[name=username]", user).await;
+        self.fill("input[name=password]", password).await;
+        self.press("form", "Sign in").await;
+        self.shows("#top", "Sign out").await;
+    }
+
     /// Chooses a file of this machine in a field for one.
     pub async fn fill_file(&self, css: &str, path: &Path) {
         eventually(LIMIT, &format!("{css} takes a file"), async || {

@@ -113,7 +113,7 @@ function columns() {
     { name: "User", class: "activity-user", cell: ({ user, address, protocol, node }) => h("div", null,
       h("bdi", null, users.get(user) ?? seen(user)), note([address, protocol, node].filter(Boolean).join(" · "))) },
     { name: "Action", class: "activity-short", cell: ({ action }) => h("code", null, seen(action)) },
-    { name: "Target", cell: ({ target }) => value(target) },
+    { name: "Target", class: "activity-user", cell: ({ target }) => value(target) },
     { name: "Outcome", cell: ({ outcome }) => chip(outcome, tones.get(outcome) ?? "bad") },
     { name: "Details", class: "activity-query", cell: ({ changes = [], reason }) =>
       h("div", { class: "small-text" }, changes.map(change), reason && seen(reason)) },

@@ -50,7 +50,7 @@ export function clusterPage(main) {
   on("cluster", [verdict, self, autopilot, map, peers]);
   on("faults", [verdict, map]);
   on("autopilot", [autopilot, map]);
-  on("samples", [plots]);
+  on("samples", [plots, map]);
   on("doctor", [verdict]);
   on("events", [journal]);
   on("connection", [verdict]);

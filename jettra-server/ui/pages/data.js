@@ -7,9 +7,11 @@
 //   json, show, store              documents as text, to look at, and the API
 
 import { readParameters } from "../address.js";
+import { session } from "../api.js";
 import { button } from "../dialog.js";
 import { fill, h, setText } from "../dom.js";
 import { collectionView } from "./data/collection.js";
+import { consistencyPart } from "./data/consistency.js";
 import { documentView } from "./data/document.js";
 import { feedOf } from "./data/feed.js";
 import { indexesView } from "./data/indexes.js";
@@ -23,9 +25,10 @@ const TABS = new Map([["schema", schemaView], ["indexes", indexesView]]);
 export function dataPage(main, { route }) {
   const bar = outcomeBar();
   const [trail, content] = [h("nav", { class: "data-trail", "aria-label": "Breadcrumb" }), h("div")];
-  const context = { bar, known: null, refresh: () => places.refresh({}), turned };
+  const consistency = consistencyPart(() => [list, doc, tab].forEach((view) => view?.load?.()));
+  const context = { bar, consistency, known: null, refresh: () => places.refresh({}), turned };
   const places = placesPart(context);
-  const element = h("div", { class: "data" }, places.element, h("div", { class: "stack" }, trail, content));
+  const element = h("div", { class: "data" }, places.element, h("div", { class: "stack" }, trail, consistency.element, content));
   fill(main, element, bar.element);
   let at = {};
   let [feed, list, doc, tab] = [null, null, null, null];
@@ -46,7 +49,7 @@ export function dataPage(main, { route }) {
       leaveCollection();
       if (col) {
         feed = feedOf({ db, col });
-        Object.assign(context, { feed, isReadOnly: db === "_system" });
+        Object.assign(context, { feed, isReadOnly: db === "_system" || !session.can("write", db) });
         list = collectionView({ db, col }, context);
       }
     }

@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::import::choose;
 use crate::browser::Browser;
-use crate::common::Node;
+use crate::common::{LIMIT, Node, eventually};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Chromium and chromedriver"]
@@ -32,4 +32,25 @@ async fn the_audit_page_shows_changes_and_keeps_its_filters_in_the_address() {
     choose(&browser, "[name=until]", "2020-01-01 12:00").await;
     browser.shows("#audit", "No entry matches").await;
     assert_eq!(browser.complaints().await, Vec::<String>::new());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn opening_the_sign_in_page_is_not_a_denial() {
+    let node = Node::standalone(json!({})).await;
+    node.post("/api/change-password", json!({ "newPassword": "the admins" })).await.ok();
+    let browser = Browser::open(&node.url()).await;
+    browser.sign_in("admin", "the admins").await;
+
+    // Denials are written in order, so this one comes after any of the page's.
+    node.get("/api/dbs").await.error("unauthorized");
+    browser.click("a[href='#/audit']").await;
+    let entries = eventually(LIMIT, "the denial is listed", async || {
+        browser.press("main form", "Search").await;
+        let entries = browser.text("#audit").await?;
+        if entries.contains("GET /api/dbs") { Ok(entries) } else { Err(entries) }
+    })
+    .await;
+    assert_eq!(entries.matches("access_denied").count(), 1, "{entries}");
+    browser.pictures("audit-denial", false).await;
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::browser::Browser;
-use crate::common::Node;
+use crate::common::{LIMIT, Node, eventually};
 
 const FIRST_ROW: &str = "#documents tbody tr";
 
@@ -80,4 +80,38 @@ async fn the_schema_tab_plots_types_and_links_to_their_documents() {
     browser.click("[data-field=note] a[href*=null]").await;
     browser.shows("#range", "1–46 of 46 matching").await;
     assert_eq!(browser.complaints().await, Vec::<String>::new());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn the_filter_box_takes_comparisons() {
+    let node = Node::standalone(json!({})).await;
+    let browser = Browser::open(&node.url()).await;
+    for model in ["json", "bson"] {
+        node.post("/api/dbs", json!({ "name": model, "model": model })).await.ok();
+        let insert = "INSERT INTO c (_id, status, total, link) VALUES \
+            ('a', 'paid', 5, 'x?id=7'), ('b', 'paid', 20, NULL), ('c', 'it''s open', 30, NULL)";
+        node.post(&format!("/api/command?db={model}"), json!({ "command": insert })).await.ok();
+        browser.goto(&format!("{}/#/data/{model}/c", node.url())).await;
+        browser.shows("#range", "of 3").await;
+
+        for (filter, expected) in [
+            ("status = 'paid'", json!(["a", "b"])),
+            ("status = paid and total>10", json!(["b"])),
+            ("total <= 5 OR status = 'it''s open' AND total != 20", json!(["a", "c"])),
+            ("id=7", json!(["a"])),
+        ] {
+            browser.fill("#filter", filter).await;
+            browser.press(".data-filter", "Find").await;
+            eventually(LIMIT, filter, async || {
+                let ids =
+                    browser.run("return [...document.querySelectorAll('[data-doc]')].map((e) => e.dataset.doc)").await;
+                if ids == expected { Ok(()) } else { Err(ids.to_string()) }
+            })
+            .await;
+        }
+        browser.fill("#filter", "total > 1 AND status LIKE 'p%'").await;
+        browser.press(".data-filter", "Find").await;
+        browser.shows(".data-outcome", "use the Query page").await;
+    }
 }

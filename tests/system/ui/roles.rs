@@ -4,7 +4,7 @@ use serde_json::json;
 
 use super::import::choose;
 use crate::browser::Browser;
-use crate::common::Node;
+use crate::common::{Cluster, Node};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs Chromium and chromedriver"]
@@ -33,4 +33,48 @@ async fn editing_roles_preserves_a_concurrent_grant() {
     browser.is_gone("[data-user=eva] li:nth-child(3)").await;
     assert!(!node.get("/api/users").await.body.contains("shop"));
     assert_eq!(browser.complaints().await, Vec::<String>::new());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn each_role_is_offered_only_what_it_may_do() {
+    let cluster = Cluster::start(1).await;
+    let node = &cluster.nodes[0];
+    node.put("/api/doc?db=shop&col=orders&id=a", "{}").await.ok();
+    let operator = json!([{ "role": "read", "db": "shop" }, { "role": "hostManager" }]);
+    let users = [
+        (json!({ "role": "reader" }), &[][..]),
+        (json!({ "role": "writereader" }), &["New document"][..]),
+        (json!({ "role": "owner" }), &["New collection", "New document", "Drop"][..]),
+        (json!({ "roles": operator }), &["Stop"][..]),
+    ];
+    for (n, (roles, _)) in users.iter().enumerate() {
+        let mut user = roles.clone();
+        user["username"] = format!("user{n}").into();
+        if user["role"].is_string() {
+            user["allowed_dbs"] = json!(["shop"]);
+        }
+        user["password"] = "a long secret".into();
+        node.post("/api/users", user).await.ok();
+    }
+    node.post("/api/change-password", json!({ "newPassword": "the admins" })).await.ok();
+
+    let browser = Browser::open(&node.url()).await;
+    let guarded = ["Add a node", "Remove", "Stop", "New", "New collection", "New document", "Drop"];
+    for (n, (roles, expected)) in users.iter().enumerate() {
+        browser.sign_in(&format!("user{n}"), "a long secret").await;
+        let mut offered = Vec::new();
+        for (page, part, text) in
+            [("cluster", "#peers", "LEADER"), ("data/shop", "main", "Choose a"), ("data/shop/orders", "#range", "1")]
+        {
+            browser.goto(&format!("{}/#/{page}", node.url())).await;
+            browser.shows(part, text).await;
+            let labels = "return [...document.querySelectorAll('main button')] \
+                .filter((button) => !button.closest('[hidden]')).map((button) => button.textContent)";
+            offered.extend(serde_json::from_value::<Vec<String>>(browser.run(labels).await).unwrap());
+        }
+        offered.retain(|label| guarded.contains(&label.as_str()));
+        assert_eq!(offered, *expected, "{roles}");
+        browser.press("#top", "Sign out").await;
+    }
 }

@@ -24,3 +24,19 @@ async fn the_reads_and_connections_of_one_follower_are_plotted_on_another() {
     assert!(!connections.contains(&format!("{} 0 ", reader.id)), "{connections}");
     assert_eq!(browser.complaints().await, Vec::<String>::new());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "needs Chromium and chromedriver"]
+async fn a_card_shows_the_memory_of_the_node_instead_of_its_machine() {
+    let cluster = Cluster::start_with(3, serde_json::json!({ "MemoryBytes": 600 << 20 })).await;
+    let browser = Browser::open(&cluster.nodes[0].url()).await;
+
+    eventually(LIMIT, "each card has the node's own figures", async || {
+        let titles =
+            browser.run("return [...document.querySelectorAll('.cluster-meter-value')].map((e) => e.title)").await;
+        let titles = titles.to_string();
+        let counts = ["of the node's total of 600 MiB", " core"].map(|text| titles.matches(text).count());
+        if counts == [3, 3] { Ok(()) } else { Err(titles) }
+    })
+    .await;
+}

@@ -1,29 +1,32 @@
 // What can be done to a cluster. Each action shows first what it costs (its dry run), asks, reports, and shows the
 // same thing as a line for jettra-shell and for curl.
 //
-//   ACTIONS                what can be done to a member: { name, label, fits(node) }
+//   ACTIONS                what can be done to a member: { name, label, fits(node), permission }; by default, it needs manageCluster
 //   actOn(action, id)      the dialog for one
 //   addNode()              the dialog for a new node
 
 import { BASE_URL } from "../../address.js";
 import { api, session } from "../../api.js";
 import { button, failure, openDialog } from "../../dialog.js";
-import { copyButton, fill, h, say, setText, withCommand } from "../../dom.js";
+import { fill, h, say, setText, withCommand } from "../../dom.js";
 import { count, counted } from "../../format.js";
 import { live } from "../../live.js";
+import { commandView, quoted, shellWord } from "../../terminal.js";
 
 export const ACTIONS = [
-  { name: "pause", label: "Pause", fits: (n) => n.status === "ACTIVE" && n.voter,
-    about: "The node still votes but cannot be elected. If it is the leader, it transfers leadership first.", done: (id) => `${id} is paused.` },
-  { name: "resume", label: "Resume", fits: (n) => n.status === "PAUSED", about: "The node can be elected leader again.", done: (id) => `${id} can be elected again.` },
+  { name: "pause", label: "Pause", fits: (n) => n.status !== "PAUSED" && n.voter,
+    about: "The node still votes but cannot be elected, and the autopilot does not replace it. If it is the leader, it transfers leadership first.", done: (id) => `${id} is paused.` },
+  // The status of a node that is down does not show whether it is paused.
+  { name: "resume", label: "Resume", fits: (n) => n.status === "PAUSED" || (n.status === "INACTIVE" && n.voter), about: "The node can be elected leader again.", done: (id) => `${id} can be elected again.` },
   { name: "transfer", label: "Make leader", fits: (n) => n.role !== "LEADER" && n.voter && n.status === "ACTIVE",
     about: "Leadership is transferred to this node. Writes pause briefly.", done: (id) => `${id} is now the leader.` },
   { name: "promote", label: "Promote", fits: (n) => n.role === "REPLICA" && n.status !== "INACTIVE",
     about: "The node becomes a voter and can be elected leader.", done: (id) => `${id} is now a voter.` },
   { name: "demote", label: "Demote", fits: (n) => n.voter,
     about: "The node becomes a read replica. If it is the leader, it transfers leadership first.", done: (id) => `${id} is now a read replica.` },
-  { name: "stop", label: "Stop", fits: (n) => n.status !== "INACTIVE", danger: true,
-    about: "The node finishes its in-flight requests and exits, but remains a member. It must be restarted on its own machine.", done: (id) => `${id} is shutting down.` },
+  { name: "stop", label: "Stop", fits: () => true, danger: true, permission: "stopNodes",
+    about: "The node finishes its in-flight requests and exits, but remains a member, and the autopilot does not replace it. It must be restarted on its own machine.",
+    done: (id) => (live.cluster.nodes.some((n) => n.id === id && n.status === "INACTIVE") ? `${id} is marked as stopped.` : `${id} is shutting down.`) },
   { name: "deregister", label: "Remove", fits: () => true, danger: true,
     about: "The node is removed from the cluster. To use it again, delete its data directory and add it as a new node.", done: (id) => `${id} was removed from the cluster.` },
 ];
@@ -57,9 +60,10 @@ export function actOn(action, id) {
   async function run() {
     go.disabled = true;
     fill(outcome, busy("In progress"));
+    const success = action.done(id);
     try {
       await api.post(`/api/cluster/${action.name}`, { node: id });
-      succeed(dialog, outcome, action.done(id));
+      succeed(dialog, outcome, success);
     } catch (error) {
       fill(outcome, failure(error));
       // What was known before may not hold any more.
@@ -209,20 +213,7 @@ function planned({ allowed, before, after, reason, next }) {
 // The same as lines for a terminal.
 function commands(command, words, call, body) {
   const user = session.mode === "signed-in" ? ` -u ${quoted(session.user ?? "admin")}` : "";
-  const shell = `jettra-shell${BASE_URL === "http://localhost:8080" ? "" : ` ${BASE_URL}`}${user} -c ${quoted([command, ...words.map(word)].join(" "), true)}`;
+  const shell = `jettra-shell${BASE_URL === "http://localhost:8080" ? "" : ` ${BASE_URL}`}${user} -c ${quoted([command, ...words.map(shellWord)].join(" "), true)}`;
   const curl = `curl -X POST ${BASE_URL}/api/cluster/${call}${user} -d ${quoted(JSON.stringify(body), true)}`;
-  const line = (name, text) => h("div", { class: "command" }, h("span", null, name), h("pre", null, text), copyButton(text));
-  return h("div", { class: "cluster-commands" }, line("Equivalent shell command", shell), line("Equivalent curl command", curl));
-}
-
-// For a POSIX shell; double quotes where nothing in it is special in them.
-function quoted(text, always = false) {
-  if (!always && /^[\w.@%+=:,/-]+$/.test(text)) return text;
-  if (!/["$`\\!]/.test(text)) return `"${text}"`;
-  return `'${text.replaceAll("'", "'\\''")}'`;
-}
-
-// For jettra-shell.
-function word(text) {
-  return /^[^\s;'"{[#]+$/.test(text) ? text : `"${text.replaceAll("\\", "\\\\").replaceAll("\"", "\\\"")}"`;
+  return h("div", { class: "cluster-commands" }, commandView("Equivalent shell command", shell), commandView("Equivalent curl command", curl));
 }

@@ -4,7 +4,7 @@
 //   contact(node)    the time since the last contact, as a phrase
 
 import { h, keyed, setClass, setText, svg } from "../../dom.js";
-import { bytes, count, counted, duration, percent, UNKNOWN } from "../../format.js";
+import { bytes, count, counted, duration, percent, short, UNKNOWN } from "../../format.js";
 import { live } from "../../live.js";
 import { faultLabel, standing } from "./words.js";
 
@@ -15,6 +15,7 @@ import { faultLabel, standing } from "./words.js";
  */
 
 const METERS = [["cpu", "CPU"], ["ram", "Memory"], ["disk", "Disk"]];
+const MAX_SAMPLE_AGE_MS = 10_000;
 
 export function makeCard() {
   /** @type {Record<string, any>} */
@@ -54,10 +55,12 @@ export function updateCard(element, node) {
   setText(part.lag, node.joining ? `${count(node.joining.entries)} of ${count(node.joining.of)}` : node.lagEntries === undefined ? UNKNOWN : counted(node.lagEntries, "entry", "entries"));
   setText(part.contact, contact(node));
   const m = node.status === "INACTIVE" ? undefined : node.metrics;
+  // The metrics of a member describe its whole machine. The samples describe its process.
+  const own = m && Date.now() - live.sampledAt < MAX_SAMPLE_AGE_MS ? live.samples.at(-1)?.nodes?.[node.id]?.process : undefined;
   /** @type {Record<string, [number | undefined, string | undefined]>} */
   const figures = {
-    cpu: [m?.cpuUsage, ""],
-    ram: [m?.ramUsage, m && `${bytes(m.ramUsed)} of ${bytes(m.ramTotal)}`],
+    cpu: [own && Math.min(100, 100 * own.usedCores / own.cores), own && `${short(own.usedCores)} of ${counted(own.cores, "core")}`],
+    ram: [own && Math.min(100, 100 * own.usedBytes / own.totalBytes), own && `${bytes(own.usedBytes)} of the node's total of ${bytes(own.totalBytes)}`],
     disk: [m?.diskUsage, m && `${bytes(m.diskUsed)} of ${bytes(m.diskTotal)}`],
   };
   for (const [key, [used, title]] of Object.entries(figures)) {

@@ -2,6 +2,7 @@
 //
 //   peersPart()    { element, update() }
 
+import { session } from "../../api.js";
 import { button } from "../../dialog.js";
 import { h, keyed, setText } from "../../dom.js";
 import { count, UNKNOWN } from "../../format.js";
@@ -15,7 +16,7 @@ export function peersPart() {
   const body = h("tbody");
   const head = (label, kind = "") => h("th", { scope: "col", class: kind }, label);
   const element = h("section", { class: "panel", "aria-labelledby": "peers-title" },
-    h("div", { class: "panel-head" }, h("h2", { id: "peers-title" }, "Peers"), button("Add a node", addNode, "primary")),
+    h("div", { class: "panel-head" }, h("h2", { id: "peers-title" }, "Peers"), session.may("admin") && button("Add a node", addNode, "primary")),
     h("div", { class: "table-wrap" }, h("table", { class: "cards cluster-peers", id: "peers" },
       h("thead", null, h("tr", null, head("Node ID"), head("URL"), head("Role"), head("Status"), head("Lag", "number"), head("Last contact", "number"), head("Actions"))),
       body)));
@@ -52,5 +53,5 @@ function updateRow(row, node) {
   part.status.className = `chip ${node.status === "ACTIVE" ? "good" : standing(node).kind}`;
   setText(part.lag, node.lagEntries === undefined ? UNKNOWN : count(node.lagEntries));
   setText(part.contact, contact(node));
-  for (const action of ACTIONS) part.buttons[action.name].hidden = !action.fits(node);
+  for (const action of ACTIONS) part.buttons[action.name].hidden = !action.fits(node) || !session.can(action.permission ?? "manageCluster");
 }

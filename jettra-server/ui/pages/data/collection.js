@@ -2,12 +2,12 @@
 // The filter, order, columns and page are kept in the address.
 
 import { hasParameters, readParameters, writeParameters } from "../../address.js";
-import { button, failure } from "../../dialog.js";
+import { button } from "../../dialog.js";
 import { fill, h, keyed, setText } from "../../dom.js";
 import { count as figure } from "../../format.js";
 import { chooseColumns, columnsOf, rowOf } from "./columns.js";
 import { fileActions } from "./files.js";
-import { filterOf, passing } from "./filter.js";
+import { filterOf, isWordSearch, passing } from "./filter.js";
 import { compareIds } from "./ids.js";
 import { itemsOf, seen } from "../../json.js";
 import { typedAt } from "../../values.js";
@@ -28,7 +28,7 @@ const SLOW_MS = 500;
 const chosen = { size: 50, look: "Table", isLive: true };
 
 export function collectionView(place, context) {
-  const { feed, isReadOnly } = context;
+  const { feed, isReadOnly, consistency } = context;
   const leaving = new AbortController();
   const on = (target, event, then) => target.addEventListener(event, then, { signal: leaving.signal });
   const parameters = readParameters();
@@ -66,7 +66,7 @@ export function collectionView(place, context) {
     load();
   } }, [20, 50, 100, 200].map((n) => h("option", { value: n }, n)));
   sizes.value = chosen.size;
-  const box = h("input", { type: "search", id: "filter", value: page.typed, placeholder: "Words, or {\"total\": {\"$gt\": 10}}", "aria-label": "Filter" });
+  const box = h("input", { type: "search", id: "filter", value: page.typed, placeholder: "Words, total > 10, or JSON", "aria-label": "Filter" });
   const form = h("form", { class: "row data-filter", role: "search", onsubmit: (event) => {
     event.preventDefault();
     change({ typed: box.value.trim(), filter: undefined });
@@ -91,7 +91,7 @@ export function collectionView(place, context) {
   const liveControls = h("div", { class: "row" }, h("label", { class: "row" }, following, "Live"), heard);
   const drawActions = (isView) => fill(actions, isReadOnly || isView ? h("span", { class: "chip" }, isView ? "view" : "read-only")
     : button("New document", () => { location.hash = href(place.db, place.col, "", "new"); }, "primary"),
-  fileActions(place, isView ? { ...context, isReadOnly: true } : context, () => page.filter, () => load()), isReadOnly ? null : collectionActions(place, context, isView));
+  fileActions(place, isView ? { ...context, isReadOnly: true } : context, () => page.filter, () => load()), collectionActions(place, context, isView));
   drawActions(false);
   const element = h("section", { class: "panel", "aria-labelledby": "col-title" },
     h("div", { class: "panel-head" }, h("div", { class: "row" }, h("h1", { id: "col-title", tabindex: "-1" }, place.col), totalText),
@@ -116,7 +116,7 @@ export function collectionView(place, context) {
     try {
       await Promise.all([described, loadModel(place.db)]);
       const { typed, sort, filter = await filterOf(typed, place), findWay } = { ...page, ...wanted };
-      const query = { ...place, filter, sort, size: chosen.size, isById: isById(sort), signal: mine.signal };
+      const query = { ...place, consistency: consistency.level, filter, sort, size: chosen.size, isById: isById(sort), signal: mine.signal };
       const way = await findWay?.(query) ?? page.way;
       const found = await readPage(query, way.at(-1));
       if (mine !== asking) return;
@@ -133,7 +133,7 @@ export function collectionView(place, context) {
       recount();
     } catch (error) {
       if (mine !== asking || leaving.signal.aborted) return;
-      fill(outcome, mine.signal.aborted ? h("p", { class: "callout" }, "Search stopped. Showing the previous results.") : [failure(error), error.code === "bad_request" ? null : button("Try again", load)]);
+      fill(outcome, mine.signal.aborted ? h("p", { class: "callout" }, "Search stopped. Showing the previous results.") : consistency.failure(error, load));
       // What is shown is still of the one before.
       if (mine.signal.aborted || error.code === "bad_request") wanted = {};
       draw();
@@ -268,7 +268,7 @@ export function collectionView(place, context) {
       h("div", { class: "row spread" }, link(doc), h("span", { class: "row muted small-text" }, state(doc), sizeOf(doc.text))), view(doc.text)) };
   }
 
-  const empty = () => h("p", { class: "empty" }, page.filter && !page.typed.startsWith("{") ? "No matches. A word search covers only the fields found in the first and last documents of the collection." : page.filter || page.way.at(-1).before > 0 ? "No documents match." : "This collection is empty.");
+  const empty = () => h("p", { class: "empty" }, page.filter && isWordSearch(page.typed) ? "No matches. A word search covers only the fields found in the first and last documents of the collection." : page.filter || page.way.at(-1).before > 0 ? "No documents match." : "This collection is empty.");
 
   // --- following
   const compare = (a, b) => compareIds(a, b, isBson(place.db));
@@ -348,6 +348,7 @@ export function collectionView(place, context) {
 
   return {
     element,
+    load,
     shown,
     writeAddress,
     matchesAddress: () => hasParameters(address()),

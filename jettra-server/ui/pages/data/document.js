@@ -1,6 +1,6 @@
 // One document: to look at, to change, to delete, and what it was. `id` is null for a new one.
 
-import { button, confirm, failure } from "../../dialog.js";
+import { button, confirm } from "../../dialog.js";
 import { fill, h, setText } from "../../dom.js";
 import { draftOf, editor } from "./editor.js";
 import { historyView } from "./history.js";
@@ -11,7 +11,7 @@ import { href, isBson, nameOf, readDocument, remove, undo } from "./store.js";
 const EDITED = 2 << 20;
 
 export function documentView(place, id, context) {
-  const { feed, bar, isReadOnly } = context;
+  const { feed, bar, isReadOnly, consistency } = context;
   const leaving = new AbortController();
   const on = (target, event, then) => target.addEventListener(event, then, { signal: leaving.signal });
   let [doc, look, editing, isKnown] = [null, "JSON", null, false];
@@ -30,11 +30,11 @@ export function documentView(place, id, context) {
 
   async function load() {
     try {
-      doc = await readDocument(place, id);
+      doc = await readDocument({ ...place, consistency: consistency.level }, id);
       isKnown = true;
       draw();
     } catch (error) {
-      fill(content, failure(error), button("Try again", load));
+      fill(content, consistency.failure(error, load));
     }
   }
 
@@ -92,6 +92,7 @@ export function documentView(place, id, context) {
   else load();
   return {
     element,
+    load: () => editing ?? load(),
     leave() {
       leaving.abort();
       editing?.leave();

@@ -1,24 +1,28 @@
-// What the filter box means, as a filter that the node takes: one of its own, in JSON or mongosh text, or words that must all stand
-// somewhere in a document.
+// What the filter box means, as a filter that the node takes: one of its own, in JSON or mongosh text, comparisons, or words that must all
+// stand somewhere in a document.
 //
 //   filterOf(text, place)     its JSON, or null for an empty box
 //   passing(place, filter, ids, signal)     those of the documents that pass
 
+import { parseComparisons } from "./conditions.js";
 import { literalOf } from "./ids.js";
 import { pathsIn } from "./names.js";
-import { documentOf, isBson, jsonOf, readRows } from "./store.js";
+import { documentOf, isBson, jsonOf, LOCAL, readRows } from "./store.js";
 
 // So many conditions fit well into an address.
 const CONDITIONS = 120;
 
+export const isWordSearch = (typed) => typed[0] !== "{" && !parseComparisons(typed);
+
 export async function filterOf(text, place) {
   const typed = text.trim();
-  if (typed[0] === "{") return jsonOf(place.db, typed, true);
+  const source = typed[0] === "{" ? typed : parseComparisons(typed);
+  if (source) return jsonOf(place.db, source, true, LOCAL.consistency);
   const value = isBson(place.db) ? typedValue(typed) : null;
   const words = value ? [typed] : typed.split(/\s+/).filter(Boolean);
   if (words.length === 0) return null;
   const paths = [...new Set(["_id", ...await pathsIn(place)])].slice(0, Math.floor(CONDITIONS / words.length));
-  const literal = value && await jsonOf(place.db, value, true);
+  const literal = value && await jsonOf(place.db, value, true, LOCAL.consistency);
   return `{"$and":[${words.map((word) => `{"$or":[${paths.map((path) => conditions(path, word, literal)).join(",")}]}`).join(",")}]}`;
 }
 

@@ -26,13 +26,13 @@ const indexOf = (text) => ({ ...JSON.parse(text), filter: membersOf(text).filter
 const isVector = ({ types = {} }) => Object.values(types).includes("vector");
 
 export function indexesView(place, context) {
-  const mayChange = session.mayChangeSchema(place.db) && !context.isReadOnly && !isReserved(place.db, place.col);
+  const mayChange = session.mayChangeSchema(place.db) && !isReserved(place.db, place.col);
   const list = h("tbody");
   const outcome = h("div");
   const head = (name, kind = "") => h("th", { scope: "col", class: kind }, name);
   const element = h("section", { class: "panel", "aria-labelledby": "indexes-title", id: "indexes" },
     h("div", { class: "panel-head" }, h("h1", { id: "indexes-title", tabindex: "-1" }, `Indexes on ${place.col}`),
-      mayChange ? button("New index", make, "primary") : h("span", { class: "muted" }, context.isReadOnly ? "System indexes are read-only." : "Creating or dropping indexes requires the owner role.")),
+      mayChange ? button("New index", make, "primary") : h("span", { class: "muted" }, place.db === "_system" ? "System indexes are read-only." : "Creating or dropping indexes requires the owner role.")),
     outcome, h("div", { class: "table-wrap" }, h("table", { class: "cards" },
       h("thead", null, h("tr", null, head("Name"), head("Keys"), head("Properties"), head("Entries", "number"), head("State"), mayChange ? head("") : null)), list)));
   let [asked, waiting, left] = [0, null, false];

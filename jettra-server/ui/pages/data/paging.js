@@ -7,7 +7,7 @@ import { count, isBson, readDocuments } from "./store.js";
 /**
  * @typedef {{after: string, before: number}} Start The position before a page, and the number of earlier documents.
  * @typedef {{db: string, col: string, filter: string | null, sort: string, size: number, isById: boolean,
- *   signal: AbortSignal}} Query With `isById`, the order is that of ascending ids, and an id is a position.
+ *   signal: AbortSignal, consistency?: string}} Query With `isById`, the order is that of ascending ids, and an id is a position.
  */
 
 /** @type {Start} */
@@ -17,9 +17,9 @@ export const FIRST = { after: "", before: 0 };
  * @param {Query} query
  * @param {Start} start
  */
-export function readPage({ db, col, filter, sort, size, signal }, { after, before }) {
+export function readPage({ db, col, consistency, filter, sort, size, signal }, { after, before }) {
   const start = after ? { after } : { offset: before };
-  return readDocuments({ db, col, filter, sort: sortParameter(sort), limit: size, ...start }, signal);
+  return readDocuments({ db, col, consistency, filter, sort: sortParameter(sort), limit: size, ...start }, signal);
 }
 
 /**
@@ -32,8 +32,8 @@ function sortParameter(sort) {
 
 /** @type {(query: Query) => Promise<Start>} */
 export async function lastStart(query) {
-  const { db, col, filter, size } = query;
-  const total = await count({ db, col, filter });
+  const { db, col, consistency, filter, size } = query;
+  const total = await count({ db, col, consistency, filter });
   const before = Math.floor((total - 1) / size) * size;
   return stepBack(query, total - before, before);
 }
@@ -51,11 +51,11 @@ export async function previousStart(query, { after, before }) {
  * Reads ids backwards, which avoids an offset that grows with the collection.
  * @type {(query: Query, skipped: number, before: number) => Promise<Start>}
  */
-async function stepBack({ db, col, filter, isById, signal }, skipped, before) {
+async function stepBack({ db, col, consistency, filter, isById, signal }, skipped, before) {
   if (before <= 0) return FIRST;
   if (!isById) return { after: "", before };
 
-  const query = { db, col, filter, sort: "_id:desc", fields: "_id", limit: skipped + 1 };
+  const query = { db, col, consistency, filter, sort: "_id:desc", fields: "_id", limit: skipped + 1 };
   const { docs } = await readDocuments(query, signal);
   // A comparison matches only ids of one type, so the page may begin beyond its results.
   return { after: docs[skipped]?.id ?? "", before };

@@ -1,7 +1,7 @@
 // The databases and collections: the tree, and making, renaming and dropping them. What is dropped has its name typed first.
 
 import { BASE_URL } from "../../address.js";
-import { api } from "../../api.js";
+import { api, session } from "../../api.js";
 import { button, failure, prompt } from "../../dialog.js";
 import { copyButton, fill, h, keyed, setText } from "../../dom.js";
 import { count as figure } from "../../format.js";
@@ -16,11 +16,14 @@ const EVERY_MS = 5000;
 const COUNTED = 100;
 const SYSTEM = "_system";
 
+const mayCreate = () => ["*", ...session.permissions.keys()].some((db) => session.can("createDatabase", db));
+const mayUndo = (db) => ["changeSchema", "read", "insert"].every((permission) => session.can(permission, db));
+
 export function placesPart(context) {
   const list = h("ul", { id: "places" });
   const outcome = h("div");
   const element = h("nav", { class: "panel data-places", "aria-label": "Databases and collections" },
-    h("div", { class: "panel-head" }, h("h2", null, "Databases"), button("New", () => newDatabase(context), "small")), list, outcome);
+    h("div", { class: "panel-head" }, h("h2", null, "Databases"), mayCreate() && button("New", () => newDatabase(context), "small")), list, outcome);
   const open = new Set();
   let place = {};
   let asked = 0;
@@ -94,21 +97,21 @@ export function databaseView(db, context) {
     h("div", { class: "panel-head" }, h("h1", { tabindex: "-1" }, db ?? "Data"), h("div", { class: "row" }, actions)), h("div", { class: "empty data-first" }, content));
   if (db) {
     return known && !known.includes(db) ? panel(null, "This database does not exist.") : panel(db === SYSTEM ? h("span", { class: "chip" }, "read-only") : [
-      button("New collection", () => newCollection(db, context), "primary"),
+      session.mayChangeSchema(db) && button("New collection", () => newCollection(db, context), "primary"),
       isBson(db) ? null : button("Rules", () => editRules(db, context)),
-      button("Rename", () => rename(context, db, "/api/dbs/rename", {}, (name) => [name])),
-      button("Undo", () => undoDialog({ db }).then(() => context.refresh())),
-      button("Drop", () => drop(context, db, "all its collections", "/api/dbs", { name: db }, []))], isBson(db) ? "Choose a collection. This is a bson database: its values have MongoDB's types." : "Choose a collection. This is a json database: it stores a driver's dates and ObjectIds as strings.");
+      session.may("admin") && button("Rename", () => rename(context, db, "/api/dbs/rename", {}, (name) => [name])),
+      mayUndo(db) && button("Undo", () => undoDialog({ db }).then(() => context.refresh())),
+      session.can("dropDatabase", db) && button("Drop", () => drop(context, db, "all its collections", "/api/dbs", { name: db }, []))], isBson(db) ? "Choose a collection. This is a bson database: its values have MongoDB's types." : "Choose a collection. This is a json database: it stores a driver's dates and ObjectIds as strings.");
   }
-  if (!known || known.some((name) => name !== SYSTEM)) return panel(null, "Choose a database or a collection.");
+  if (!known || !mayCreate() || known.some((name) => name !== SYSTEM)) return panel(null, "Choose a database or a collection.");
   const curl = `curl ${BASE_URL}/api/dbs -d '{"name":"shop"}'`;
   return panel(null, h("p", { id: "no-databases" }, "There are no databases yet. Create one with curl or with the button below."),
     h("div", { class: "command" }, h("pre", null, curl), copyButton(curl)), button("Create a database", () => newDatabase(context), "primary"));
 }
 
-export const collectionActions = (place, context, isView) => (isReserved(place.db, place.col) ? null : [
+export const collectionActions = (place, context, isView) => (isReserved(place.db, place.col) || !session.mayChangeSchema(place.db) ? null : [
   isView ? null : button("Rename", () => rename(context, place.col, "/api/cols/rename", { database: place.db }, (name) => [place.db, name])),
-  isView ? null : button("Undo", () => undoDialog(place).then(() => context.refresh())),
+  isView || !mayUndo(place.db) ? null : button("Undo", () => undoDialog(place).then(() => context.refresh())),
   button("Drop", () => drop(context, place.col, isView ? "its definition, but no documents" : "all its documents", "/api/cols", { database: place.db, collection: place.col }, [place.db]))]);
 
 // `db` is the database of a collection. A bson database allows nearly every name, and the node checks the rest.

@@ -1,7 +1,7 @@
 // The Schema tab: the fields of a sample of documents, with a bar for the frequency of each type.
 
 import { api } from "../../api.js";
-import { button, failure } from "../../dialog.js";
+import { button } from "../../dialog.js";
 import { fill, h, svg } from "../../dom.js";
 import { bytes, counted } from "../../format.js";
 import { membersOf, seen } from "../../json.js";
@@ -10,6 +10,7 @@ import { jsonView, waiting } from "../../show.js";
 import { href } from "./store.js";
 
 /**
+ * @typedef {import("./consistency.js").Consistency} Consistency
  * @typedef {{db: string, col: string}} Place
  * @typedef {{type: string, count: number}} Frequency
  * @typedef {{path: string, name: string, count: number, types: Frequency[], elementTypes?: Frequency[]}} Field
@@ -25,8 +26,11 @@ const SERIES = {
 /** @type {(type: string) => string} */
 const colour = (type) => (type === "null" ? "var(--control)" : `var(--series-${SERIES[type] ?? 1})`);
 
-/** @param {Place} place */
-export function schemaView(place) {
+/**
+ * @param {Place} place
+ * @param {{consistency: Consistency}} context
+ */
+export function schemaView(place, { consistency }) {
   const left = new AbortController();
   const content = h("div", { class: "stack" });
   const element = h("section", { class: "panel", id: "schema", "aria-labelledby": "schema-title" },
@@ -36,17 +40,18 @@ export function schemaView(place) {
   async function load() {
     fill(content, waiting());
     try {
-      const { data, text } = await api.request("GET", "/api/describe", { query: place, signal: left.signal });
+      const query = { ...place, consistency: consistency.level };
+      const { data, text } = await api.request("GET", "/api/describe", { query, signal: left.signal });
       const { validator } = membersOf(text);
       fill(content, summary(data), data.fields.length > 0 && table(place, data),
         validator && h("div", null, h("h2", null, "Validator"), jsonView(validator, data.model === "bson")));
     } catch (error) {
-      fill(content, failure(error));
+      fill(content, consistency.failure(error, load));
     }
   }
 
   load();
-  return { element, leave: () => left.abort() };
+  return { element, load, leave: () => left.abort() };
 }
 
 /** @type {(schema: Schema) => HTMLElement} */

@@ -45,6 +45,8 @@ export function planView(text, { advise }) {
         : costly === "sort" ? ["", `${counted(returned, "document")} sorted in memory. An index in this order can avoid the sort, except after a group or in an SQL window.`]
           : ["good", `Efficient plan: ${counted(documents, "document")} read, ${count(returned)} returned.`];
   const figure = (name, value) => h("div", null, h("dt", null, name), h("dd", null, value));
+  // A view, or a second reader of the collection, leaves the first scan without a place among the operators.
+  const hasOwnScan = !all.operators || (stage !== "computed" && !all.operators.includes(all.plan));
   const paths = advice ? pathsOf(advice) : null;
 
   return h("div", { class: "stack", id: "plan" },
@@ -54,21 +56,35 @@ export function planView(text, { advise }) {
       figure("Sorted in memory", sorts ? "yes" : "no"), figure("Duration", duration(ms)), figure("Revision", count(revision))),
     h("div", { class: "columns" },
       h("section", { "aria-labelledby": "steps-title" }, h("h3", { id: "steps-title" }, "Plan (last step first)"),
-        tree(all.plan, { costly, sorts, documents, returned, keys, isLeft, isRanked })),
+        all.operators && operatorTree(all.operators, { costly: all.scans ? null : costly, isRanked, hasCounts: false }),
+        hasOwnScan && all.operators && h("h3", null, "The first scan"),
+        hasOwnScan && tree(all.plan, { costly, sorts: sorts && !all.operators, documents, returned, keys, isLeft, isRanked, hasCounts: !all.operators })),
       h("section", { "aria-labelledby": "candidates-title" }, h("h3", { id: "candidates-title" }, "Candidate indexes"), candidatesTable(candidates))),
     outline(JSON.parse(text)));
 }
 
-// The steps of an SQL statement with joins or nested queries.
-function outline({ steps = [], subqueries = [], fields = [] }) {
-  if (!steps.length) return null;
+// What an SQL statement did before its plan ran.
+function outline({ subqueries = [], fields = [] }) {
   const lines = [
     ...subqueries.flatMap((one) => [`A subquery ran first and read ${counted(one.documentsExamined, "document")}`, ...one.steps.map((line) => `  ${line}`)]),
-    ...steps,
     ...fields.map(({ field, source }) => `${field} is a field of ${source}`),
   ];
-  return h("section", { "aria-labelledby": "outline-title" }, h("h3", { id: "outline-title" }, "Steps of the statement"),
-    h("pre", null, lines.map((line) => seen(line, 300)).join("\n")));
+  if (!lines.length) return null;
+  return h("section", { "aria-labelledby": "outline-title" }, h("h3", { id: "outline-title" }, "Before the plan"),
+    h("pre", { class: "query-asked" }, lines.map((line) => seen(line, 300)).join("\n")));
+}
+
+// Each operator reads the one below it. Its other inputs are indented. The counts of the report cover all collections.
+function operatorTree(operators, facts) {
+  return h("ul", { class: "query-plan" }, elementsOf(operators).reverse().map((raw) => {
+    const { name, collection, plan, sortInMemory, limit, inputs = "[]" } = membersOf(raw);
+    const about = [name.startsWith("\"$") && collection && `from ${JSON.parse(collection)}`, limit && `at most ${counted(Number(limit), "row")}`,
+      plan && !name.startsWith("\"FROM") && "its first read is shown below"].filter(Boolean);
+    const item = step("operator", h("bdi", null, seen(JSON.parse(name), 200)), about.length > 0 && h("p", { class: "muted small-text" }, about.join(", ")));
+    if (plan) item.append(tree(plan, { ...facts, sorts: Boolean(sortInMemory) }));
+    item.append(...elementsOf(inputs).map((input) => operatorTree(input, facts)));
+    return item;
+  }));
 }
 
 function step(kind, title, about, costly, inputs = []) {
@@ -77,8 +93,8 @@ function step(kind, title, about, costly, inputs = []) {
   return h("li", null, card, inputs.length ? h("ul", { class: "query-plan" }, inputs) : null);
 }
 
-function tree(plan, { costly, sorts, documents, returned, keys, isLeft, isRanked }) {
-  const text = (...parts) => h("p", { class: "muted small-text" }, parts);
+function tree(plan, { costly, sorts, documents, returned, keys, isLeft, isRanked, hasCounts }) {
+  const text = (...parts) => hasCounts && h("p", { class: "muted small-text" }, parts);
   const draw = (raw) => {
     const { stage, index, direction, filter, input, inputs, range, ranges } = membersOf(raw);
     const way = direction === "\"backward\"" ? ", backwards" : "";

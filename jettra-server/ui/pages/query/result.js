@@ -1,4 +1,4 @@
-// The rows of an answer, 100 at a time: as a table, as JSON, as trees; and as a file.
+// The rows of an answer, 100 at a time: as a table, as JSON, as trees, as a chart; and as a file.
 //
 //   resultView({ answer, took, more, name, link, empty, isBson })    an element
 //       answer  { rows, next, isWhole } of run();   more(after, limit)  the same from there on
@@ -10,6 +10,7 @@ import { bytes, count } from "../../format.js";
 import { itemsOf, plain, seen } from "../../json.js";
 import { cell, choices, columnTitle, jsonView, saveFile, treeView, typeHints } from "../../show.js";
 import { typedAt, withConstructors } from "../../values.js";
+import { chartView } from "./chart.js";
 import { csvOf } from "./csv.js";
 import { PAGE } from "./run.js";
 
@@ -26,7 +27,7 @@ export function resultView({ answer, took, more, name, link, empty, isBson }) {
   const outcome = h("div");
   const content = h("div", { class: "query-rows" });
   const further = button("", () => reveal(), "");
-  const looks = choices(["Table", "JSON", "Tree"], chosen.look, (look) => {
+  const looks = choices(["Table", "JSON", "Tree", "Chart"], chosen.look, (look) => {
     chosen.look = look;
     frame = null;
     draw(0);
@@ -35,11 +36,13 @@ export function resultView({ answer, took, more, name, link, empty, isBson }) {
   const tools = h("div", { class: "row" }, looks, h("span", { class: "row" }, h("span", { class: "muted" }, "Save"), files));
   const element = h("div", null, h("div", { class: "panel-head" }, figures, tools), outcome, content, h("div", { class: "query-more" }, further));
 
+  const unseen = () => (chosen.look === "Chart" ? 0 : rows.length - shown);
+
   function tell() {
     const isAll = next === null && isWhole;
     fill(figures, isAll ? noun(rows.length) : `First ${noun(rows.length)}`, h("span", { class: "muted query-took" }, ` in ${took}`));
-    further.hidden = shown >= rows.length && !next;
-    setText(further, rows.length > shown ? `Show ${count(Math.min(PAGE, rows.length - shown))} more` : "Load more");
+    further.hidden = unseen() === 0 && !next;
+    setText(further, unseen() > 0 ? `Show ${count(Math.min(PAGE, unseen()))} more` : "Load more");
     tools.hidden = rows.length === 0;
     if (!isWhole) fill(outcome, h("p", { class: "callout warn" }, `The result is too large for the web UI and was truncated to ${noun(rows.length)}. Add a LIMIT or select fewer fields.`));
   }
@@ -50,7 +53,7 @@ export function resultView({ answer, took, more, name, link, empty, isBson }) {
   };
 
   async function reveal() {
-    if (shown >= rows.length) {
+    if (unseen() === 0) {
       reading(true);
       try {
         const page = await more(next, PAGE);
@@ -64,10 +67,14 @@ export function resultView({ answer, took, more, name, link, empty, isBson }) {
       }
     }
     draw(shown);
-    say(`${noun(shown)} shown`);
+    say(`${noun(rows.length - unseen())} shown`);
   }
 
   function draw(from) {
+    if (chosen.look === "Chart" && rows.length > 0) {
+      fill(content, chartView(rows.filter((row) => isObject(row, isBson)), isBson));
+      return tell();
+    }
     const to = Math.min(rows.length, from === 0 && shown ? shown : from + PAGE);
     const objects = rows.slice(0, to).filter((row) => isObject(row, isBson));
     const hints = typeHints(isBson ? objects : []);
