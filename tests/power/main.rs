@@ -5,7 +5,8 @@
 //! from that, at every write and sync: all must be there that was acknowledged before.
 //!
 //! Where a state is not as it must be, the failure names the operations before the cut and the folder in which that
-//! state is kept: start a node on it, or `jettra-server repair --data-dir` it. `CONTRIBUTING.md` has the commands.
+//! state is kept: start a node on it, or `jettra-server repair --data-dir` it.
+//! `docs/internals/fault-tests.md` has the commands.
 //!
 //! # Layout
 //!

@@ -37,7 +37,7 @@ const MISREAD_BY_0_2: Vocabulary = Vocabulary {
     columns: &[&["1,2", "3,10"], &["100,200", "1,234", "101,102,103"], &["a;b;c"]],
 };
 
-/// The upgrade guide lists how detection changes these.
+/// The compatibility page lists how detection changes these.
 const DETECTED: Vocabulary = Vocabulary {
     names: &["v1.2", "No.", " padded", "'=f", "id"],
     columns: &[&["5", "five", "01"], &["TRUE", "False"], &["'=x", "'-", " x"], &["1", " 2", "n/a"], &["1,234.50", "3"]],

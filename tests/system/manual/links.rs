@@ -128,7 +128,10 @@ fn every_guarantee_names_tests_that_exist() {
     let (promises, _) = page.split_once("\n## What is not guaranteed").unwrap();
     let guarantees: Vec<_> = promises.split("\n- ").skip(1).collect();
     assert!(guarantees.len() > 25, "only {} guarantees were found", guarantees.len());
-    for guarantee in guarantees {
+
+    let compatibility = read("docs/operate/compatibility.md");
+    let of_upgrades = compatibility.lines().filter(|line| line.contains("<sub>"));
+    for guarantee in guarantees.into_iter().chain(of_upgrades) {
         let (_, named) = guarantee.split_once("<sub>").unwrap_or_else(|| panic!("no test is named for {guarantee}"));
         for name in named.split_once("</sub>").unwrap().0.split(',').map(|name| name.trim().trim_matches('`')) {
             assert!(tests.iter().any(|test| &test[1] == name), "there is no test {name}");

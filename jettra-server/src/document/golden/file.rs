@@ -3,7 +3,7 @@
 //! ```text
 //! <kind> <source> on <document>
 //!   <model> <level> <digest of the outcomes on all documents> <outcome on this document>
-//!   guide <level> <start of the row in the upgrade guide, if that level changes a result>
+//!   guide <level> <start of the row on the compatibility page, if that level changes a result>
 //! ```
 
 use std::fmt;
@@ -22,7 +22,7 @@ pub struct Case {
     pub guide_rows: Vec<GuideRow>,
 }
 
-/// Refers to the row of the upgrade guide that describes how a feature level changes a case.
+/// Refers to the row of the compatibility page that describes how a feature level changes a case.
 pub struct GuideRow {
     pub level: u64,
     /// The start of the row's first cell.

@@ -1,4 +1,4 @@
-//! Fails if a feature level changes a successful result, and the upgrade guide has no row for it.
+//! Fails if a feature level changes a successful result, and the compatibility page has no row for it.
 
 use super::file::{self, Case};
 use super::operands::Operands;
