@@ -2,14 +2,18 @@
 //!
 //! It shows an ordinary user only that user's processes. A process that it does not show is not trusted, even if root owns it.
 
+use std::io::{self, Read as _};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::{Command, Stdio};
+use std::sync::mpsc;
+use std::time::Duration;
 
 use nix::unistd::geteuid;
 
 /// The `PATH` is not searched, because the program decides who is an administrator.
 const PROGRAMS: [&str; 2] = ["/usr/sbin/lsof", "/usr/bin/lsof"];
+const TIMEOUT: Duration = Duration::from_secs(10);
 const ROOT: u32 = 0;
 /// The kernel keeps at least this much of a program's name.
 const KEPT_NAME_BYTES: usize = 15;
@@ -68,13 +72,30 @@ fn holders_at(port: u16) -> Vec<Holder> {
     // `-b` avoids the calls that can block, and `-n` and `-P` those that look up names.
     let arguments = ["-b", "-w", "-n", "-P", "+c0", "-Fcun", &format!("-iTCP:{port}")];
 
-    match Command::new(program).args(arguments).stdin(Stdio::null()).output() {
-        Ok(output) => parse(&String::from_utf8_lossy(&output.stdout)),
+    match output_within(Command::new(program).args(arguments), TIMEOUT) {
+        Ok(output) => parse(&String::from_utf8_lossy(&output)),
         Err(error) => {
             tracing::warn!(%error, "cannot run {program}, so no local process is trusted: install it, or set AdminPassword and ClusterSecret");
             Vec::new()
         }
     }
+}
+
+/// The standard output of a program, which is killed if it has not ended in time.
+fn output_within(command: &mut Command, timeout: Duration) -> io::Result<Vec<u8>> {
+    let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn()?;
+    let mut stdout = child.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
+
+    let (sender, receiver) = mpsc::channel();
+    let reader = std::thread::Builder::new().spawn(move || {
+        let mut output = Vec::new();
+        sender.send(stdout.read_to_end(&mut output).map(|_| output)).ok();
+    });
+    let output = reader.and_then(|_| receiver.recv_timeout(timeout).unwrap_or(Err(io::ErrorKind::TimedOut.into())));
+
+    child.kill()?;
+    child.wait()?;
+    output
 }
 
 /// Each line is one field, named by its first letter. Those of a process come before those of its files.
@@ -104,6 +125,12 @@ mod tests {
     use std::net::{TcpListener, TcpStream};
 
     use super::*;
+
+    #[test]
+    fn a_program_that_hangs_is_killed() {
+        let output = output_within(Command::new("sleep").arg("600"), Duration::from_millis(50));
+        assert_eq!(output.unwrap_err().kind(), io::ErrorKind::TimedOut);
+    }
 
     #[test]
     fn only_the_ends_of_an_open_connection_are_ours() {
