@@ -29,6 +29,7 @@ fn generated() -> String {
     let mut page = String::new();
     for (title, arguments) in [
         ("Options", &["-h"][..]),
+        ("Options of `lock`", &["lock", "-h"]),
         ("Options of `import`", &["import", "-h"]),
         ("Options of `migrate`", &["migrate", "-h"]),
         ("Options of `bench`", &["bench", "-h"]),

@@ -121,7 +121,8 @@ pub async fn run(options: &LockOptions, mut settings: Settings) -> Result<u8, Fa
         signal = relay.next() => return Ok(program::signal_code(signal)),
     };
     let Some(guard) = guard else {
-        let holder = lock.holder().await.ok().flatten().map_or_else(|| "another process".into(), |holder| holder.name);
+        // The wait may have ended during an outage, which a script must not take for a running job.
+        let holder = lock.holder().await?.map_or_else(|| "another process".into(), |holder| holder.name);
         print_error(format!("the lock {:?} is held by {holder}, so the program was not run", options.name));
         return Ok(NOT_ACQUIRED);
     };

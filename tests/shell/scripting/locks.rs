@@ -2,6 +2,7 @@ use nix::sys::signal::Signal::{SIGCONT, SIGSTOP, SIGTERM};
 use serde_json::Value;
 
 use super::{MODELS, User, node_with_both_models};
+use crate::common::Cluster;
 use crate::person::Person;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -71,4 +72,18 @@ async fn a_program_under_a_lock_can_use_the_terminal() {
         person.types(&format!("{answer}\r"));
         person.sees(&format!("got-{answer}"));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_outage_is_not_reported_as_a_held_lock() {
+    let mut cluster = Cluster::start(3).await;
+    let user = User::at(cluster.nodes[0].url());
+    user.run(&["lock", "job", "--", "true"]).await.ok();
+    for node in &mut cluster.nodes[1..] {
+        node.kill();
+    }
+
+    // The wait ends during the second attempt.
+    let ended = user.run(&["lock", "--timeout", "2", "--wait", "3.5", "job", "--", "echo", "ran"]).await;
+    assert!([1, 3].contains(&ended.code) && !ended.err.contains("held by") && ended.out.is_empty(), "{ended:?}");
 }
