@@ -130,7 +130,7 @@ fn every_guarantee_names_tests_that_exist() {
     assert!(guarantees.len() > 25, "only {} guarantees were found", guarantees.len());
 
     let compatibility = read("docs/operate/compatibility.md");
-    let of_upgrades = compatibility.lines().filter(|line| line.contains("<sub>"));
+    let of_upgrades = compatibility.match_indices("<sub>").map(|(at, _)| &compatibility[at..]);
     for guarantee in guarantees.into_iter().chain(of_upgrades) {
         let (_, named) = guarantee.split_once("<sub>").unwrap_or_else(|| panic!("no test is named for {guarantee}"));
         for name in named.split_once("</sub>").unwrap().0.split(',').map(|name| name.trim().trim_matches('`')) {

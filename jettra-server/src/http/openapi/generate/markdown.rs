@@ -25,8 +25,9 @@ const DESCRIBED_ELSEWHERE: [(&str, &str); 2] = [
 
 /// The tags whose responses are mostly reports for operators. The page leaves their fields to the OpenAPI document.
 const REPORT_TAGS: [&str; 5] = ["Activity", "Backups", "Cluster", "Federated", "Node"];
-/// The schemas of such responses to which other pages link.
-const LINKED_REPORTS: [&str; 4] = ["EventKind", "NodeFault", "TtlReport", "WriteUsage"];
+/// The further schemas to which other pages link.
+const LINKED_SCHEMAS: [&str; 7] =
+    ["ChangeData", "CompactedData", "EventKind", "NodeFault", "ProgressData", "TtlReport", "WriteUsage"];
 
 pub fn page(document: &Value) -> String {
     let recurring = recurring_parameters(document);
@@ -67,8 +68,8 @@ pub fn page(document: &Value) -> String {
 /// The names of the schemas that requests and applications need, with those that they refer to.
 fn shown_schemas(document: &Value) -> BTreeSet<&str> {
     let schemas = &document["components"]["schemas"];
-    let mut names = BTreeSet::from(LINKED_REPORTS);
-    let mut pending: Vec<&Value> = LINKED_REPORTS.iter().map(|name| &schemas[name]).collect();
+    let mut names = BTreeSet::from(LINKED_SCHEMAS);
+    let mut pending: Vec<&Value> = LINKED_SCHEMAS.iter().map(|name| &schemas[name]).collect();
     for (_, operation) in operations(document) {
         pending.push(&operation["requestBody"]);
         if !REPORT_TAGS.contains(&text(&operation["tags"][0])) {
