@@ -51,12 +51,13 @@ export function connectPage(main) {
           isIndirect && h("p", { class: "callout warn" }, "These are the nodes' own addresses. You opened this page at another one, so a driver may not reach them from here.")]));
   }
 
-  Promise.all([api.get("/api/cluster", { drivers: true }), databases(LOCAL)]).then(([status, all]) => {
+  const requests = [api.get("/api/cluster"), api.get("/api/federated/config", { drivers: true }), databases(LOCAL)];
+  Promise.all(requests).then(([status, { drivers }, all]) => {
     const names = all.map((/** @type {{name: string}} */ { name }) => name).sort(
       (/** @type {string} */ a, /** @type {string} */ b) => Number(a === "_system") - Number(b === "_system"));
     if (names.length === 0) return fill(sections, h("p", { class: "empty" }, "You have no access to any database."));
     fill(db, names.map((/** @type {string} */ name) => h("option", { value: name }, name)));
-    cluster = status;
+    cluster = { ...status, drivers };
     draw();
   }, (error) => fill(sections, failure(error)));
 }

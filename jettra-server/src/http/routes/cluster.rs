@@ -14,11 +14,10 @@ use crate::http::request_bodies::{MemberRequest, RegisterRequest, UpgradeRequest
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, MANAGE_CLUSTER, MONITOR, READ, STOP_NODES};
-use crate::service::driver_addresses::DriverAddresses;
 use crate::service::{admin, autopilot};
 
 pub(super) const ROUTES: &[Route] = &[
-    route!(GET "/api/cluster", Access::Role(READ), Plain, ["drivers?"], show),
+    route!(GET "/api/cluster", Access::Role(READ), Plain, [], show),
     route!(POST "/api/cluster/register", Access::Role(ADMINISTER), Membership, [], register, REGISTER),
     route!(POST "/api/cluster/promote", Access::Role(MANAGE_CLUSTER), Membership, [], promote, NODE),
     route!(POST "/api/cluster/demote", Access::Role(MANAGE_CLUSTER), Membership, [], demote, NODE),
@@ -48,15 +47,12 @@ struct Status {
     recovery_window: Option<RecoveryWindow>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     faults: Vec<NodeFault>,
-    #[serde(skip_serializing_if = "Option::is_none")]
-    drivers: Option<DriverAddresses>,
 }
 
-async fn show(app: &Arc<App>, request: &Request) -> Result<Response> {
-    let drivers = if request.query.flag("drivers")? { Some(DriverAddresses::of(&app.service).await?) } else { None };
+async fn show(app: &Arc<App>, _: &Request) -> Result<Response> {
     let recovery_window = app.service.cluster.state().ok().and_then(|state| state.recovery_window());
     let renderer = &app.service.cluster.status.renderer;
-    Response::json(&Status { view: renderer.view().await?, recovery_window, faults: renderer.faults(), drivers })
+    Response::json(&Status { view: renderer.view().await?, recovery_window, faults: renderer.faults() })
 }
 
 impl MemberRequest {

@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use jettra_client::wire::{FederatedView, Status};
+use jettra_client::wire::{FederatedConfig, FederatedView, Status};
+use serde::Serialize;
 
 use super::{cluster, sessions};
 use crate::error::{Error, Result};
@@ -11,11 +12,12 @@ use crate::http::request::Request;
 use crate::http::response::Response;
 use crate::http::route::{Access, Route, route};
 use crate::service::access::{ADMINISTER, MANAGE_CLUSTER, READ, STOP_NODES};
+use crate::service::driver_addresses::DriverAddresses;
 
 pub(super) const ROUTES: &[Route] = &[
     route!(GET "/api/federated", Access::Role(READ), Plain, [], federated),
     route!(GET "/api/federated/node-leader", Access::Role(READ), Plain, [], node_leader),
-    route!(GET "/api/federated/config", Access::Role(READ), Plain, [], federated_config),
+    route!(GET "/api/federated/config", Access::Role(READ), Plain, ["drivers?"], federated_config),
     route!(GET "/federated/status", Access::Role(READ), Plain, [], status),
     route!(GET "/federated/node-leader", Access::Role(READ), Plain, [], node_leader),
     route!(POST "/federated/login", Access::Public, Plain, [], sessions::login, sessions::LOGIN),
@@ -66,8 +68,18 @@ async fn node_leader(app: &Arc<App>, _: &Request) -> Result<Response> {
     Response::json(&leader.ok_or_else(|| Error::not_found("there is no leader now: try again in a moment"))?)
 }
 
-async fn federated_config(app: &Arc<App>, _: &Request) -> Result<Response> {
-    let response = Response::json(&app.service.cluster.status.renderer.federated_config()?)?;
+#[derive(Serialize)]
+struct Addresses {
+    #[serde(flatten)]
+    config: FederatedConfig,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    drivers: Option<DriverAddresses>,
+}
+
+async fn federated_config(app: &Arc<App>, request: &Request) -> Result<Response> {
+    let config = app.service.cluster.status.renderer.federated_config()?;
+    let drivers = if request.query.flag("drivers")? { Some(DriverAddresses::of(&app.service).await?) } else { None };
+    let response = Response::json(&Addresses { config, drivers })?;
 
     // The level tells a client whether all of these members support `Jettra-Cluster`.
     let level = app.service.cluster.state()?.feature_level();

@@ -54,6 +54,13 @@ pub struct ClusterView {
     /// The stalled or full disks and the broken links, most severe first. Omitted if there are none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     faults: Vec<wire::NodeFault>,
+}
+
+/// The addresses of the cluster.
+#[derive(JsonSchema)]
+pub struct FederatedConfig {
+    #[serde(flatten)]
+    config: wire::FederatedConfig,
     /// Only with `drivers=true`.
     #[serde(skip_serializing_if = "Option::is_none")]
     drivers: Option<crate::service::driver_addresses::DriverAddresses>,

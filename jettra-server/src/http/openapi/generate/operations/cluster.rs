@@ -1,8 +1,8 @@
 //! Cluster status and membership, and their routes in JettraDBVM's federated mode.
 
 use jettra_client::wire::{
-    AutopilotChange, AutopilotPolicy, AutopilotStatus, ChangePlan, ClusterEvent, FederatedConfig, FederatedNode,
-    FederatedView, HealthReport, PlacementChange, Quorum, TransferAnswer, UpgradePlan,
+    AutopilotChange, AutopilotPolicy, AutopilotStatus, ChangePlan, ClusterEvent, FederatedNode, FederatedView,
+    HealthReport, PlacementChange, Quorum, TransferAnswer, UpgradePlan,
 };
 use serde_json::{Value, json};
 
@@ -10,7 +10,7 @@ use super::{node, users};
 use crate::http::openapi::generate::operation::{Content, Operation, operation};
 use crate::http::openapi::generate::parameters::{choice, flag, integer, text};
 use crate::http::openapi::generate::requests::ClusterSettings;
-use crate::http::openapi::generate::responses::ClusterView;
+use crate::http::openapi::generate::responses::{ClusterView, FederatedConfig};
 use crate::http::openapi::generate::responses::{FederatedStatus, MembershipResponse, SafeToStop, UpgradeResult};
 use crate::http::openapi::generate::schemas::Either;
 use crate::http::request_bodies::{MemberRequest, RegisterRequest, UpgradeRequest};
@@ -48,12 +48,10 @@ fn autopilot_status() -> Value {
 
 pub fn operations() -> Vec<Operation> {
     vec![
-        operation("GET /api/cluster", "getCluster", "Get this node's view of the cluster")
-            .parameter(flag("drivers", false, "Also return the addresses for MongoDB's drivers."))
-            .returns::<ClusterView>(json!({
-                "enabled": true, "nodeId": "node1", "state": "LEADER", "leaderId": "node1", "term": 2,
-                "nodes": [{"_id": "node1", "id": "node1", "url": URL, "status": "ACTIVE", "role": "LEADER", "voter": true}],
-            })),
+        operation("GET /api/cluster", "getCluster", "Get this node's view of the cluster").returns::<ClusterView>(json!({
+            "enabled": true, "nodeId": "node1", "state": "LEADER", "leaderId": "node1", "term": 2,
+            "nodes": [{"_id": "node1", "id": "node1", "url": URL, "status": "ACTIVE", "role": "LEADER", "voter": true}],
+        })),
         operation("GET /api/cluster/doctor", "diagnoseCluster", "Check the cluster's health")
             .describe("Each finding says what is wrong and what to do next. The status is 200 even if there are findings.")
             .returns::<HealthReport>(json!({"healthy": true, "findings": []})),
@@ -134,6 +132,7 @@ pub fn federated() -> Vec<Operation> {
             .returns::<FederatedStatus>(federated_view()),
         leader.clone(),
         operation("GET /api/federated/config", "getFederatedConfig", "List the members' URLs")
+            .parameter(flag("drivers", false, "Also return the addresses for MongoDB's drivers."))
             .returns::<FederatedConfig>(json!({"federatedServers": [URL]}))
             .headers(&["X-Jettra-Feature-Level"]),
         operation("POST /federated/stop", "federatedStop", "Shut down a member's process")
