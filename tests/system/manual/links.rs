@@ -19,14 +19,14 @@ const FOLDERS: [&str; 10] = [
     "patches",
     "tests",
 ];
-const SKIPPED: [&str; 4] = ["target", "node_modules", "__pycache__", "fixtures"];
+const SKIPPED: [&str; 4] = ["target", "node_modules", "__pycache__", "tests/fixtures"];
 
 fn collect_files(dir: &Path, files: &mut Vec<PathBuf>) {
     for entry in std::fs::read_dir(dir).unwrap().map(Result::unwrap) {
         let name = entry.file_name().to_string_lossy().into_owned();
         if !entry.path().is_dir() {
             files.push(entry.path());
-        } else if !name.starts_with('.') && !SKIPPED.contains(&name.as_str()) {
+        } else if !name.starts_with('.') && !SKIPPED.iter().any(|skipped| entry.path().ends_with(skipped)) {
             collect_files(&entry.path(), files);
         }
     }
