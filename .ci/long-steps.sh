@@ -2,9 +2,10 @@
 # The steps of .ci/long and their inputs. The step NAME:PART is the function step_NAME with the argument PART.
 
 fixed_steps=(dependencies rustdoc unattended injected-bugs:{simulation,power,faults} bench rolling-upgrade install artifacts
-    guest deployment platforms:{aarch64,macos,portable,windows} released-tests:{system,shell,drivers} mongodb-applications application shell-soak)
+    guest deployment platforms:{aarch64,macos,portable,windows} released-tests:{system,shell,drivers} mongodb-applications application shell-soak
+    shipped)
 random_steps=(properties tree simulation determinism system-soak service-soak power-soak
-    faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} bit-flips differential released openapi mongodb
+    faults:{local,zones,regions,slow-disks,slow-replica,tight-disks,bucket} sled:{system,faults} bit-flips differential released openapi mongodb
     migrate)
 # Their results depend on a corpus or a database outside the checkout, so they are not gates.
 exploring_steps=(fuzz advisories)
@@ -107,6 +108,11 @@ step_faults() {
     TESTS_NEED_ROOT=1 soak faults --exact soak_run
 }
 
+step_sled() {
+    export JETTRA_TEST_ENGINE=sled
+    if [ "$1" = system ]; then tests/run system; else step_faults local; fi
+}
+
 step_bit_flips() { TESTS_NEED_ROOT=1 soak faults --exact soak_bit_flips; }
 
 step_injected_bugs() {
@@ -124,6 +130,19 @@ step_rolling_upgrade() { soak system --test-threads=2 soak_released; }
 step_install() { packaging/test-install --quick --system; }
 
 step_artifacts() { packaging/release --fast; }
+
+# The tests look for the programs one folder above their own executable.
+step_shipped() {
+    local shipped=$target/ship/tested
+    packaging/build
+    tests/build system
+
+    rm -rf "$shipped"
+    mkdir -p "$shipped/optimized"
+    cp -al "$programs" "$shipped/optimized/debug"
+    ln -f "$target"/ship/programs/* "$shipped/optimized/debug/"
+    CARGO_TARGET_DIR=$shipped tests/run --no-build system
+}
 
 step_guest() {
     local old_server
