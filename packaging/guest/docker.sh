@@ -79,6 +79,8 @@ check_other_user() {
 check_compose() {
     say "compose.yaml forms a cluster from the loaded image"
     export JETTRA_CLUSTER_SECRET=0123456789abcdef0123456789abcdef
+    # The timeout allows for a guest without KVM.
+    export COMPOSE_HTTP_TIMEOUT=900
     docker-compose --ansi never --file /mnt/compose.yaml up --detach
     eventually has_three_voters
     write_document

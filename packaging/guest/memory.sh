@@ -16,12 +16,14 @@ save_articles() {
 }
 
 count_articles() { api "/api/count?$articles" | jq .count; }
-cgroup_file() { cat "/sys/fs/cgroup$(podman inspect --format '{{.State.CgroupPath}}' small)/$1"; }
+process_file() { cat "/proc/$(podman inspect --format '{{.State.Pid}}' small)/$1"; }
+# The runtime puts the process and its limit into a group below the one that Podman reports.
+cgroup_file() { cat "/sys/fs/cgroup$(process_file cgroup | cut --delimiter : --fields 3)/$1"; }
 
 expect_survival() {
     expect true "$(podman inspect --format '{{.State.Running}}' small)"
     expect 'oom_kill 0' "$(cgroup_file memory.events | grep '^oom_kill ')"
-    echo "peak resident memory: $(grep VmHWM "/proc/$(podman inspect --format '{{.State.Pid}}' small)/status")"
+    echo "peak resident memory: $(process_file status | grep VmHWM)"
 }
 
 check_memory() {
