@@ -31,6 +31,7 @@ jobs:
           - simulation determinism
           - power-soak bit-flips
           - faults
+          - sled
           - differential released openapi
     steps:
       - uses: actions/checkout@v5
