@@ -28,7 +28,7 @@ async fn run_block(cluster: &Cluster, node: usize, block: usize) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_manual_leads_from_three_corrupt_members_to_a_cluster_with_every_write() {
-    let mut cluster = Cluster::start_with(3, json!({ "LogRetainBytes": 1 << 20 })).await;
+    let mut cluster = Cluster::start_with(3, json!({ "StorageEngine": "fjall", "LogRetainBytes": 1 << 20 })).await;
     fill(&cluster.nodes).await;
 
     // The first node, on which the manual continues, lacks the last write.

@@ -59,7 +59,7 @@ pub(super) fn flip_bit(store: &Path, n: usize) -> usize {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_member_repairs_itself_and_three_corrupt_ones_are_salvaged_without_loss() {
-    let mut cluster = Cluster::start_with(3, json!({ "LogRetainBytes": 1 << 20 })).await;
+    let mut cluster = Cluster::start_with(3, json!({ "StorageEngine": "fjall", "LogRetainBytes": 1 << 20 })).await;
     fill(&cluster.nodes).await;
     let node = &mut cluster.nodes[1];
     corrupt(node, 300);
@@ -104,7 +104,9 @@ async fn one_member_repairs_itself_and_three_corrupt_ones_are_salvaged_without_l
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_standalone_node_stays_stopped_and_its_salvage_lists_the_lost_documents() {
-    let mut node = Node::standalone(json!({ "LogRetainBytes": 1 << 20, "MongoPort": free_ports(1) })).await;
+    let mut node =
+        Node::standalone(json!({ "StorageEngine": "fjall", "LogRetainBytes": 1 << 20, "MongoPort": free_ports(1) }))
+            .await;
     fill(std::slice::from_ref(&node)).await;
     let segments = std::fs::read_dir(node.dir().join("data/log")).unwrap().map(|entry| entry.unwrap().path());
     let first_segment = segments.filter(|path| path.extension().is_some_and(|end| end == "wal")).min().unwrap();
@@ -145,7 +147,7 @@ async fn a_standalone_node_stays_stopped_and_its_salvage_lists_the_lost_document
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_salvage_takes_lost_documents_from_a_partly_purged_log() {
-    let mut node = Node::standalone(json!({ "LogRetainBytes": 1 << 20 })).await;
+    let mut node = Node::standalone(json!({ "StorageEngine": "fjall", "LogRetainBytes": 1 << 20 })).await;
     let index = node.put("/api/doc?db=shop&col=filler&id=1", "{}").await.number("x-jettra-index");
     purge_log_beyond(&node, index).await;
     node.configure("LogRetainBytes", 64 << 20);

@@ -282,7 +282,9 @@ async fn state_is_built_again(engine: &str) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_member_whose_log_does_not_reach_back_fetches_its_state_from_another_one() {
-    let mut cluster = Cluster::start_with(3, json!({"LogRetainEntries": 20, "LogRetainBytes": 1 << 20})).await;
+    let mut cluster =
+        Cluster::start_with(3, json!({ "StorageEngine": "fjall", "LogRetainEntries": 20, "LogRetainBytes": 1 << 20 }))
+            .await;
     for run in 0..4 {
         write_some(&cluster, &format!("run-{run}")).await;
     }

@@ -109,7 +109,7 @@ async fn garbage_is_measured(node: &Node) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_metric_and_the_doctor_show_garbage_also_after_a_restart() {
-    let mut node = Node::standalone(json!({"WriteBufferBytes": 4 * MIB})).await;
+    let mut node = Node::standalone(json!({ "StorageEngine": "fjall", "WriteBufferBytes": 4 * MIB })).await;
     leave_garbage(&node).await;
     garbage_is_measured(&node).await;
 

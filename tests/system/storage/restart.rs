@@ -67,7 +67,7 @@ fn overflow_runs(store: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_store_with_too_many_runs_is_opened_by_a_start_and_by_repair() {
-    let mut node = Node::standalone(json!({"LogRetainBytes": 1 << 20})).await;
+    let mut node = Node::standalone(json!({ "StorageEngine": "fjall", "LogRetainBytes": 1 << 20 })).await;
     let index = node.post(THINGS, json!({"_id": "kept"})).await.number("x-jettra-index");
     purge_log_beyond(&node, index).await;
     for repairs in [false, true] {
@@ -84,7 +84,7 @@ async fn a_store_with_too_many_runs_is_opened_by_a_start_and_by_repair() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn repair_and_recover_do_not_refer_to_each_other() {
-    let mut node = Node::standalone(json!({"LogRetainBytes": 1 << 20})).await;
+    let mut node = Node::standalone(json!({ "StorageEngine": "fjall", "LogRetainBytes": 1 << 20 })).await;
     purge_log_beyond(&node, 1).await;
     node.stop_gracefully().await;
     let (data, store) = (node.dir().join("data"), store(&node));

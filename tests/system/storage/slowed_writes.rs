@@ -10,7 +10,7 @@ const THINGS: &str = "/api/doc?db=shop&col=things";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backlog_slows_writes_without_failing_them_and_is_reported() {
-    let mut node = Node::standalone(json!({"WriteBufferBytes": 4 << 20})).await;
+    let mut node = Node::standalone(json!({ "StorageEngine": "fjall", "WriteBufferBytes": 4 << 20 })).await;
     node.post(THINGS, json!({})).await.ok();
     node.stop_gracefully().await;
 
