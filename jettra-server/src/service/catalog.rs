@@ -81,7 +81,7 @@ pub async fn ensure_database(service: &Service, context: &Context, db: &Database
         return Ok(model);
     }
     if !context.principal.can(CREATE_DATABASE, db.as_str()) {
-        return Err(Error::forbidden(format!("database {db} does not exist, and only an administrator can create it")));
+        return Err(Error::forbidden(format!("database {db} does not exist, and your roles do not allow creating it")));
     }
     db.check_creatable_in(model)?;
     let context = Context { idempotency_key: Ok(None), ..context.clone() };
