@@ -169,7 +169,7 @@ fn removing_garbage_keeps_the_cache_of_other_tables() {
     assert_eq!(engine.tree.folder.cache.lock().size(), cached_bytes);
 }
 
-/// Prints the costs that depend on the number of tables. See docs/performance.md.
+/// Prints the costs that depend on the number of tables.
 #[test]
 #[ignore = "a benchmark"]
 fn soak_thirty_thousand_tables() {
