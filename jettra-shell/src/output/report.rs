@@ -59,10 +59,10 @@ pub fn print(report: &Report, format: Format) -> Result<(), Failure> {
     print_to(&Output::default(), report, format)
 }
 
-/// Like [`print`], to any output.
+/// Like [`print()`], to any output.
 ///
 /// # Errors
-/// As [`print`].
+/// As [`print()`].
 pub fn print_to(output: &Output, report: &Report, format: Format) -> Result<(), Failure> {
     if matches!(report, Report::ClearScreen) {
         // Moves the cursor to the corner, and erases the screen and the scrollback.
