@@ -24,6 +24,8 @@ unread_paths() {
             printf '%s\n' "${prose[@]}" packaging "${script_suites[@]}" tests/{power,shell,simulation} ;;
         bench | differential | released | openapi | mongodb | mongodb-applications | application | migrate)
             printf '%s\n' "${prose[@]}" tests/{faults,power,shell,simulation,system} ;;
+        platforms)
+            [ "$1" = platforms:portable ] || printf '%s\n' "${prose[@]}" bench ;;
     esac
 }
 
