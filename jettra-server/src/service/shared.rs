@@ -147,7 +147,7 @@ impl Service {
             change_readers: Arc::new(Semaphore::new(limits::CHANGE_READERS)),
             spill,
             evaluations: Semaphore::new(2 * cores),
-            overload: Gate::new(cores, config.max_in_flight_bytes),
+            overload: Gate::new(cores, memory.limits().max_request_bytes()),
             scans: QuerySlots::new(limits::SCANS, memory.clone()),
             query_pool: QueryPool::new(environment),
             search_pool: QueryPool::new(environment),

@@ -17,6 +17,7 @@ pub mod code {
     pub const INVALID_INDEX_OPTION: i64 = 197;
     pub const TRANSACTION_TOO_OLD: i64 = 225;
     pub const NO_SUCH_TRANSACTION: i64 = 251;
+    pub const TEMPORARILY_UNAVAILABLE: i64 = 365;
     pub const TOO_LARGE: i64 = 10_334;
     pub const DUPLICATE_KEY: i64 = 11_000;
 }

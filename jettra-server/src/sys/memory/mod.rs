@@ -57,6 +57,11 @@ impl Limits {
         self.total.saturating_sub(limits::APPLY_RESERVE + limits::COMPACTION_RESERVE)
     }
 
+    /// The most that the bodies of all writes can have together.
+    pub fn max_request_bytes(&self) -> usize {
+        self.requests.min(self.shared / Class::Request.weight())
+    }
+
     fn of(&self, class: Class) -> usize {
         match class {
             // It has only its reserve.

@@ -80,8 +80,7 @@ impl Admission {
 
         let (handle, admitted) = oneshot::channel();
         let Some(position) = shared.queue.push(Waiter { profile: demand.profile, since: now, deadline, handle }) else {
-            count_rejection("memory");
-            return Err(Error::busy("too many bytes of writes are in flight: try again in a moment"));
+            return Err(queue_full());
         };
         metrics::gauge!("jettra_admission_waiting").increment(1.0);
         let waiting = Waiting { position, since: now, deadline, admitted };
@@ -232,6 +231,12 @@ pub fn missed_deadline() -> Error {
     count_rejection("deadline");
     Error::timeout("earlier writes occupy the leader until this write's deadline: try again")
         .because(Cause::NotStarted, true)
+}
+
+/// The error of a write that has no room to wait.
+pub fn queue_full() -> Error {
+    count_rejection("memory");
+    Error::busy("too many bytes of writes are in flight: try again in a moment")
 }
 
 fn count_rejection(reason: &'static str) {

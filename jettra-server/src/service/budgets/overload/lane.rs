@@ -3,11 +3,16 @@
 //! Writes start as they arrive until there is evidence of overload: one has missed its deadline or would, or its client has
 //! left. Then only as many run as can finish quickly. Once the others have stood for a while, the newest goes first, because
 //! its client is the most likely to be waiting still. Writes whose clients have left go last.
+//!
+//! Those must still run, so each retry of an impatient client adds work. The lane is *congested* once that work is large.
+//! Waiting clients are then turned away while they can still be told, which lets the backlog shrink.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::footprint::Footprint;
 
@@ -17,6 +22,8 @@ const OVERLOADED_FOR: Duration = Duration::from_secs(2);
 const STANDING: Duration = Duration::from_millis(50);
 /// One admission in so many goes to the oldest write.
 const OLDEST_SHARE: u64 = 10;
+/// Clients that time out leave in the order of their arrival, so only this many of the oldest writes are watched.
+const WATCHED_WRITES: usize = 8;
 /// The weight of a new sample in the moving averages.
 const SMOOTHING: f64 = 0.2;
 
@@ -29,7 +36,6 @@ pub(super) struct Waiter<T> {
 
 struct Departed<T> {
     handle: T,
-    bytes: usize,
     footprint: Footprint,
 }
 
@@ -47,7 +53,10 @@ pub(super) struct Lane<T> {
     /// By the number of arrival.
     live: BTreeMap<u64, Waiter<T>>,
     departed: BTreeMap<u64, Departed<T>>,
-    departed_bytes: usize,
+    /// For each running or waiting write, the token that its client's departure cancels.
+    departures: BTreeMap<u64, Arc<CancellationToken>>,
+    /// The size of those writes.
+    bytes: usize,
     /// The keys of the footprints in `departed`, with their numbers.
     touched: BTreeSet<(u64, u64)>,
 }
@@ -64,7 +73,8 @@ impl<T> Lane<T> {
             admissions: 0,
             live: BTreeMap::new(),
             departed: BTreeMap::new(),
-            departed_bytes: 0,
+            departures: BTreeMap::new(),
+            bytes: 0,
             touched: BTreeSet::new(),
         }
     }
@@ -74,11 +84,27 @@ impl<T> Lane<T> {
     }
 
     pub fn is_idle(&self) -> bool {
-        self.running == 0 && !self.has_waiters()
+        self.running == 0 && self.departures.is_empty()
     }
 
     pub fn has_departed(&self) -> bool {
         !self.departed.is_empty()
+    }
+
+    /// Whether clients are abandoning writes, and the lane holds more than `max_bytes`.
+    pub fn is_congested(&self, max_bytes: usize) -> bool {
+        self.bytes > max_bytes && self.has_abandoned_write()
+    }
+
+    /// Records the arrival of a write, which counts until [`Lane::release`].
+    pub fn hold(&mut self, number: u64, bytes: usize, departure: Arc<CancellationToken>) {
+        self.departures.insert(number, departure);
+        self.bytes += bytes;
+    }
+
+    pub fn release(&mut self, number: u64, bytes: usize) {
+        self.departures.remove(&number);
+        self.bytes -= bytes;
     }
 
     /// The time that a write takes once it has started under overload.
@@ -89,7 +115,8 @@ impl<T> Lane<T> {
     /// Starts a new write, unless it has to wait. `time_left` is set if its client has stated a deadline.
     pub fn try_start(&mut self, time_left: Option<Duration>, now: Instant) -> bool {
         let has_capacity = (self.running as f64) < self.limit;
-        if !has_capacity && time_left.is_some_and(|left| self.interval * self.running as u32 > left / 2) {
+        let would_be_late = time_left.is_some_and(|left| self.interval * self.running as u32 > left / 2);
+        if !has_capacity && (would_be_late || self.has_abandoned_write()) {
             self.note_overload(now);
         }
 
@@ -126,31 +153,14 @@ impl<T> Lane<T> {
         self.running -= 1;
     }
 
-    /// Moves a waiting write behind the others. Starts and returns the oldest such writes beyond `max_bytes`.
-    pub fn depart(
-        &mut self,
-        number: u64,
-        bytes: usize,
-        footprint: Footprint,
-        max_bytes: usize,
-        now: Instant,
-    ) -> Vec<T> {
-        let Some(Waiter { since, handle, .. }) = self.live.remove(&number) else { return Vec::new() };
+    /// Moves a waiting write behind the others.
+    pub fn depart(&mut self, number: u64, footprint: Footprint, now: Instant) {
+        let Some(Waiter { since, handle, .. }) = self.live.remove(&number) else { return };
         self.note_overload(now);
         self.patience = self.patience.max(now - since);
 
         self.touched.extend(footprint.stored_keys().map(|key| (key, number)));
-        self.departed_bytes += bytes;
-        self.departed.insert(number, Departed { handle, bytes, footprint });
-
-        let mut started = Vec::new();
-        while self.departed_bytes > max_bytes
-            && let Some(&oldest) = self.departed.keys().next()
-        {
-            started.extend(self.withdraw(oldest));
-        }
-        self.running += started.len();
-        started
+        self.departed.insert(number, Departed { handle, footprint });
     }
 
     /// Removes a write, if it is still waiting.
@@ -158,8 +168,7 @@ impl<T> Lane<T> {
         if let Some(waiter) = self.live.remove(&number) {
             return Some(waiter.handle);
         }
-        let Departed { handle, bytes, footprint } = self.departed.remove(&number)?;
-        self.departed_bytes -= bytes;
+        let Departed { handle, footprint } = self.departed.remove(&number)?;
         for key in footprint.stored_keys() {
             self.touched.remove(&(key, number));
         }
@@ -201,6 +210,10 @@ impl<T> Lane<T> {
     fn goes_first(&self, oldest: &Waiter<T>, now: Instant) -> bool {
         let waited = now - oldest.since;
         waited < STANDING || (!oldest.has_deadline && waited > self.patience + self.patience / 4)
+    }
+
+    fn has_abandoned_write(&self) -> bool {
+        self.has_departed() || self.departures.values().take(WATCHED_WRITES).any(|departure| departure.is_cancelled())
     }
 
     fn has_waiters(&self) -> bool {

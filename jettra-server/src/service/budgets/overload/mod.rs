@@ -24,7 +24,7 @@ use tokio_util::sync::{CancellationToken, DropGuard};
 
 pub use self::footprint::Footprint;
 use self::lane::{Lane, Waiter};
-use crate::cluster::missed_deadline;
+use crate::cluster::{missed_deadline, queue_full};
 use crate::document::DatabaseName;
 use crate::error::Result;
 use crate::service::{Context, Service};
@@ -34,6 +34,9 @@ const TARGET_LATENCY: Duration = Duration::from_millis(50);
 /// The commits that fit into the target in addition, so that a slow network stays busy.
 const TARGET_COMMITS: u32 = 4;
 const MIN_RUNNING: usize = 4;
+/// A congested lane rejects a write that has waited this long. By then, a client that closed its connection right after
+/// sending has been noticed, so no write is rejected that expects no reply.
+const CONGESTED_WAIT: Duration = Duration::from_millis(100);
 /// Idle lanes keep their estimates until there are this many lanes.
 const MAX_IDLE_LANES: usize = 256;
 
@@ -49,8 +52,8 @@ struct Handle {
 pub(in crate::service) struct Gate {
     state: Mutex<State>,
     min_running: usize,
-    /// The writes of departed clients wait only while they hold less, so that new requests can still be read.
-    max_departed_bytes: usize,
+    /// A congested lane holds about this much, so that new requests are read before their clients leave.
+    max_lane_bytes: usize,
 }
 
 #[derive(Default)]
@@ -73,6 +76,7 @@ pub struct Pass<'a> {
     context: &'a Context,
     tenant: Tenant,
     number: u64,
+    bytes: usize,
     /// When it started, and how many writes were running then.
     started: Option<(Instant, usize)>,
     start: Option<oneshot::Receiver<usize>>,
@@ -81,7 +85,7 @@ pub struct Pass<'a> {
 
 impl Gate {
     pub fn new(cores: usize, request_bytes: usize) -> Self {
-        Gate { state: Mutex::default(), min_running: MIN_RUNNING.max(2 * cores), max_departed_bytes: request_bytes / 2 }
+        Gate { state: Mutex::default(), min_running: MIN_RUNNING.max(2 * cores), max_lane_bytes: request_bytes / 2 }
     }
 
     /// Changes a lane, and starts the writes whose turn it is afterwards.
@@ -106,12 +110,10 @@ impl Service {
     /// Waits until a bulk write may start. The write must hold the result until it has ended.
     ///
     /// # Errors
-    /// `timeout` if it cannot start in time. Nothing was written then.
+    /// `timeout` if it cannot start in time; `busy` if abandoned writes fill the lane. Nothing was written then.
     pub async fn admit_bulk<'a>(&'a self, context: &'a Context, applicant: Applicant<'_>) -> Result<Option<Pass<'a>>> {
         // An open transaction is started work. A client that expects no reply may already rely on its write's order.
-        if context.transaction.is_some() || context.departure.is_none() {
-            return Ok(None);
-        }
+        let (None, Some(departure)) = (&context.transaction, &context.departure) else { return Ok(None) };
 
         let now = Instant::now();
         let tenant = (context.principal.name.clone(), applicant.db.to_string());
@@ -120,12 +122,14 @@ impl Service {
             context,
             tenant: tenant.clone(),
             number: 0,
+            bytes: applicant.bytes,
             started: None,
             start: None,
             _ended: None,
         };
         let latency = self.overload.change(&tenant, |lane, number| {
             pass.number = number;
+            lane.hold(number, pass.bytes, departure.clone());
             if lane.try_start(context.has_timeout.then(|| context.call.left()), now) {
                 pass.started = Some((now, lane.running()));
                 return None;
@@ -157,25 +161,28 @@ impl Pass<'_> {
         let margin = if self.context.has_timeout { (2 * latency).min(call.left() / 2) } else { Duration::ZERO };
         let (Some(start), Some(departure)) = (&mut self.start, &self.context.departure) else { return Ok(()) };
 
+        let congestion = async {
+            tokio::time::sleep(CONGESTED_WAIT).await;
+            if !gate.change(&self.tenant, |lane, _| lane.is_congested(gate.max_lane_bytes)) {
+                std::future::pending::<()>().await;
+            }
+        };
         let turn = async {
             tokio::select! {
                 biased;
-                running = &mut *start => return running,
+                running = &mut *start => return running.map_err(|_| missed_deadline()),
                 () = departure.cancelled() => {}
+                () = congestion => return Err(queue_full()),
             }
             let footprint = (applicant.footprint)();
-            gate.change(&self.tenant, |lane, _| {
-                let now = Instant::now();
-                for handle in lane.depart(self.number, applicant.bytes, footprint, gate.max_departed_bytes, now) {
-                    handle.start.send(lane.running()).ok();
-                }
-            });
-            start.await
+            gate.change(&self.tenant, |lane, _| lane.depart(self.number, footprint, Instant::now()));
+            start.await.map_err(|_| missed_deadline())
         };
-        let Ok(Ok(running)) = tokio::time::timeout_at(call.deadline - margin, turn).await else {
+
+        let outcome = tokio::time::timeout_at(call.deadline - margin, turn).await;
+        let running = outcome.unwrap_or_else(|_| Err(missed_deadline())).inspect_err(|_| {
             gate.change(&self.tenant, |lane, _| lane.note_overload(Instant::now()));
-            return Err(missed_deadline());
-        };
+        })?;
         self.started = Some((Instant::now(), running));
 
         self.follow_predecessors(applicant).await
@@ -213,6 +220,7 @@ impl Drop for Pass<'_> {
         self.service.overload.change(&self.tenant, |lane, _| {
             // Starts are sent under the lock, so none can arrive after the withdrawal.
             lane.withdraw(self.number);
+            lane.release(self.number, self.bytes);
             match self.started {
                 Some((since, running)) => lane.finish(now - since, running, target),
                 None if self.start.as_mut().is_some_and(|start| start.try_recv().is_ok()) => lane.abandon(),

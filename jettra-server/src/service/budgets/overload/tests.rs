@@ -1,6 +1,8 @@
+use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::footprint::Footprint;
 use super::lane::{Lane, Waiter};
@@ -62,7 +64,7 @@ fn patient_clients_keep_their_order_and_departed_ones_go_last() {
     let now = Instant::now();
     let after_a_departure = || {
         let mut lane = crowded(4, false, now);
-        lane.depart(0, 1, touching("c", None), usize::MAX, now + 2 * SECOND);
+        lane.depart(0, touching("c", None), now + 2 * SECOND);
         lane
     };
     assert_eq!(drain(&mut after_a_departure(), now + 2 * SECOND), [3, 2, 1, 0]);
@@ -76,7 +78,7 @@ fn a_write_passes_only_departed_ones_on_other_documents() {
     let footprints =
         [("c", Some("a")), ("c", Some("b")), ("d", None), ("c", Some("z")), ("e", Some("a")), ("c", Some("a"))];
     for (number, (col, id)) in (0..).zip(footprints) {
-        lane.depart(number, 1, touching(col, id), usize::MAX, now);
+        lane.depart(number, touching(col, id), now);
     }
 
     assert_eq!(lane.start_predecessors(5, &touching("c", Some("new"))), [0; 0]);
@@ -86,10 +88,30 @@ fn a_write_passes_only_departed_ones_on_other_documents() {
 }
 
 #[test]
-fn departed_writes_start_when_they_hold_too_much_memory() {
+fn only_a_large_lane_with_departed_clients_is_congested() {
     let now = Instant::now();
     let mut lane = crowded(3, false, now);
-    let started: Vec<_> = (0..3).flat_map(|number| lane.depart(number, 10, touching("c", None), 20, now)).collect();
-    assert_eq!(started, [0]);
-    assert_eq!(lane.running(), 2);
+    (0..3).for_each(|number| lane.hold(number, 10, Arc::default()));
+    assert!(!lane.is_congested(20), "every client is still waiting");
+
+    lane.depart(0, touching("c", None), now);
+    assert!(lane.is_congested(20));
+    assert_eq!(lane.running(), 1, "the backlog does not displace the writes of waiting clients");
+
+    lane.release(2, 10);
+    assert!(!lane.is_congested(20));
+}
+
+#[test]
+fn a_client_that_leaves_a_running_write_is_evidence_before_it_ends() {
+    let now = Instant::now();
+    let mut lane = Lane::<()>::new(1);
+    let departure = Arc::<CancellationToken>::default();
+    lane.hold(0, 30, departure.clone());
+    assert!(lane.try_start(None, now));
+    assert!(lane.try_start(None, now));
+
+    departure.cancel();
+    assert!(!lane.try_start(None, now));
+    assert!(lane.is_congested(20));
 }
