@@ -7,6 +7,7 @@ use jettra_server::planted::{self, Bug};
 
 use crate::campaign::Run;
 use crate::knobs;
+use crate::runner::NODE_PANIC;
 use crate::world::Failure;
 
 const TEST: &str = "planted::soak_random_seeds_find_every_planted_bug";
@@ -53,9 +54,19 @@ fn failure_of(seed: u64) -> Option<Failure> {
 fn search(bug: Bug) -> Option<u64> {
     let mut search = Command::new(std::env::current_exe().unwrap());
     search.args([TEST, "--exact", "--ignored", "--nocapture"]).env("JETTRA_PLANTED_BUG", bug.name());
-    let output = String::from_utf8(search.output().unwrap().stdout).unwrap();
+    let output = search.output().unwrap();
+    let stdout = String::from_utf8(output.stdout).unwrap();
+    let stderr = String::from_utf8_lossy(&output.stderr);
 
-    let row = output.lines().find(|line| line.starts_with("| "))?;
+    // A node's panic can abort the search before it prints its row.
+    if let Some(panic) = stderr.lines().find_map(|line| line.strip_prefix(NODE_PANIC)) {
+        let (seed, message) = panic.split_once(": ").unwrap();
+        println!("| {} | {seed} | panic: {message} |", bug.name());
+        return Some(seed.parse().unwrap());
+    }
+    assert!(output.status.code().is_some(), "the search for {} crashed: {stderr}", bug.name());
+
+    let row = stdout.lines().find(|line| line.starts_with("| "))?;
     println!("{row}");
     Some(row.split('|').nth(2).unwrap().trim().parse().unwrap())
 }

@@ -5,6 +5,7 @@
 
 use std::cell::{Cell, OnceCell};
 use std::fmt::{Debug, Write as _};
+use std::io::Write as _;
 use std::sync::Once;
 
 use tracing::field::Field;
@@ -29,6 +30,9 @@ const OBSERVED_TARGETS: [&str; 4] = [
     "jettra_server::cluster::tasks::digests",
     "jettra_server::raft::consensus::elections",
 ];
+
+/// Starts the line that a run writes to standard error when its first failure is a node's panic. The seed follows.
+pub const NODE_PANIC: &str = "a node panicked with seed ";
 
 thread_local! {
     static TRACE: OnceCell<Trace> = const { OnceCell::new() };
@@ -74,11 +78,21 @@ fn install_panic_hook() {
         }
 
         let message = panic.to_string().replacen('\n', " ", 1);
-        match MACHINE.get() {
-            Some(id) => trace.fail("panic", format!("{}: {message}", machine_name(id))),
-            None => trace.fail("assertion", message),
+        let Some(id) = MACHINE.get() else { return trace.fail("assertion", message) };
+        let message = format!("{}: {message}", machine_name(id));
+        if !trace.has_failed() {
+            announce_node_panic(&message);
         }
+        trace.fail("panic", message);
     }));
+}
+
+/// Bypasses the harness's capture, because the process may abort before the run is reported: after a task has panicked,
+/// tokio drops the others while its scheduler is borrowed, and each destructor that wakes a task then panics too.
+fn announce_node_panic(message: &str) {
+    let thread = std::thread::current();
+    let seed = thread.name().and_then(|name| name.strip_prefix("seed ")).expect("the runner names its threads");
+    writeln!(std::io::stderr(), "{NODE_PANIC}{seed}: {message}").ok();
 }
 
 struct TraceLayer;
