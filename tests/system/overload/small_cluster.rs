@@ -13,9 +13,13 @@ use crate::mongodb::wire::Connection;
 
 pub const MIB: u64 = 1 << 20;
 
+/// The total does not cover the leaves that sled has written. They take about three times their size, and the largest
+/// index of these tests has 240 MB.
+const SLED_LEAVES_BYTES: u64 = 768 * MIB;
+
 pub struct SmallCluster {
     pub cluster: Cluster,
-    total: u64,
+    limit: u64,
     peaks: Arc<Vec<AtomicU64>>,
     _backups: tempfile::TempDir,
 }
@@ -52,6 +56,8 @@ impl SmallCluster {
         cluster.nodes[0].put("/api/backup/schedule", json!({ "every": "1h", "continuous": true })).await.ok();
         cluster.nodes[0].post("/api/dbs", json!({ "name": "shop", "model": "bson" })).await.ok();
 
+        let uses_sled = cluster.nodes[0].get("/api/config").await.ok()["StorageEngine"] == "sled";
+        let limit = if uses_sled { total + SLED_LEAVES_BYTES } else { total };
         let pids: Vec<u32> = cluster.nodes.iter().map(|node| node.pid().unwrap()).collect();
         let peaks = Arc::new(pids.iter().map(|_| AtomicU64::new(0)).collect::<Vec<_>>());
         let watched = Arc::downgrade(&peaks);
@@ -59,7 +65,7 @@ impl SmallCluster {
             while let Some(peaks) = watched.upgrade() {
                 for (pid, peak) in pids.iter().zip(&*peaks) {
                     let bytes = anonymous_bytes(*pid).unwrap_or(0);
-                    if peak.fetch_max(bytes, Relaxed) <= total && bytes > total {
+                    if peak.fetch_max(bytes, Relaxed) <= limit && bytes > limit {
                         eprintln!("the watchdog ends process {pid} at {} MiB", bytes / MIB);
                         signal(*pid, Signal::SIGKILL);
                     }
@@ -68,7 +74,7 @@ impl SmallCluster {
                 std::thread::sleep(Duration::from_millis(2));
             }
         });
-        SmallCluster { cluster, total, peaks, _backups: backups }
+        SmallCluster { cluster, limit, peaks, _backups: backups }
     }
 
     pub fn node(&self, place: usize) -> &Node {
@@ -82,7 +88,7 @@ impl SmallCluster {
     }
 
     pub fn has_lost_a_node(&self) -> bool {
-        self.peaks.iter().any(|peak| peak.load(Relaxed) > self.total)
+        self.peaks.iter().any(|peak| peak.load(Relaxed) > self.limit)
     }
 
     /// Waits until every node has applied everything, and checks that none has exceeded its total.
@@ -96,7 +102,7 @@ impl SmallCluster {
             }
         }
         let peaks: Vec<u64> = self.peaks.iter().map(|peak| peak.load(Relaxed) / MIB).collect();
-        println!("peak memory in MiB, of {}: {peaks:?}", self.total / MIB);
+        println!("peak memory in MiB, of {}: {peaks:?}", self.limit / MIB);
         assert!(!self.has_lost_a_node(), "the peaks in MiB are {peaks:?}");
     }
 }
