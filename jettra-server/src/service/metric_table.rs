@@ -56,7 +56,7 @@ pub const METRICS: &[Metric] = &[
     Metric { name: "jettra_admission_wait_seconds", kind: Kind::Histogram,
         help: "Time that writes waited for admission to the log. Writes that did not wait are not counted." },
     Metric { name: "jettra_admission_rejected_total", kind: Kind::Counter,
-        help: "Writes that the leader did not admit, by reason: deadline or memory." },
+        help: "Writes that this node did not admit, by reason: deadline or memory." },
     Metric { name: "jettra_memory_shared_bytes", kind: Kind::Gauge,
         help: "The part of MemoryBytes that the work of clients shares." },
     Metric { name: "jettra_memory_bytes", kind: Kind::Gauge,

@@ -1,6 +1,9 @@
 //! Deadlines, retries and conflicts of writes, and the recovery window beside a busy document.
 
+use std::time::{Duration, Instant};
+
 use bson::{Timestamp, doc};
+use futures_util::future::join_all;
 use serde_json::json;
 
 use super::requests::load;
@@ -74,12 +77,48 @@ async fn the_writes_of_clients_that_left_still_run() {
         connection.run("shop", doc! { "count": "items" }).await.ok();
         connection.send(&insert(round)).await.unwrap();
     };
-    futures_util::future::join_all((0..ROUNDS).map(abandon)).await;
+    join_all((0..ROUNDS).map(abandon)).await;
     eventually(LIMIT, "all documents are stored", async || {
         let count = node.get("/api/count?db=shop&col=items").await.ok()["count"].clone();
         if count == ROUNDS * 200 { Ok(()) } else { Err(count.to_string()) }
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_bulk_save_behind_abandoned_ones_is_stored_or_rejected_as_a_whole() {
+    const BATCH: usize = 500;
+    const CLIENTS: usize = 32;
+    let cluster = Cluster::start_with(3, json!({ "MaxBodyBytes": 1 << 20, "MaxInFlightBytes": 4 << 20 })).await;
+    let node = &cluster.nodes[cluster.followers().await[0]];
+    let body = format!("{}\n", json!({ "text": "x".repeat(100) })).repeat(BATCH);
+    let save = async |col: &str| node.post(&format!("/api/docs?db=shop&col={col}"), &body).await;
+    let abandon = async |_| tokio::time::timeout(Duration::from_millis(50), save("abandoned")).await;
+    let wait = async |_| save("awaited").await;
+
+    let deadline = Instant::now() + LIMIT;
+    let mut accepted = 0;
+    let mut rejected = 0;
+    while rejected == 0 {
+        assert!(Instant::now() < deadline, "no client was turned away");
+        join_all((0..CLIENTS).map(abandon)).await;
+        for answer in join_all((0..CLIENTS).map(wait)).await {
+            if answer.success().is_ok() {
+                accepted += 1;
+            } else {
+                answer.error("busy");
+                rejected += 1;
+            }
+        }
+    }
+
+    eventually(LIMIT, "the backlog is gone", async || {
+        let answers = join_all((0..CLIENTS).map(async |_| save("later").await)).await;
+        answers.iter().try_for_each(|answer| answer.success().map(drop))
+    })
+    .await;
+    assert_eq!(node.get("/api/count?db=shop&col=awaited").await.ok()["count"], accepted * BATCH);
+    cluster.digests_agree().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
