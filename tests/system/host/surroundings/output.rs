@@ -39,7 +39,8 @@ async fn a_start_that_is_refused_says_its_code_whoever_reads() {
     let root = tempfile::tempdir().unwrap();
     let run = |stdout: Stdio, stderr: Stdio, arguments: &[&str]| {
         let mut command = tokio::process::Command::new(crate::common::program());
-        command.args(arguments).current_dir(root.path()).stdin(Stdio::null()).stdout(stdout).stderr(stderr);
+        command.args(arguments).current_dir(root.path()).env_clear();
+        command.stdin(Stdio::null()).stdout(stdout).stderr(stderr);
         let mut child = command.kill_on_drop(true).spawn().unwrap();
         async move {
             let output = tokio::time::timeout(LIMIT, child.wait()).await.expect("it ends").unwrap();
