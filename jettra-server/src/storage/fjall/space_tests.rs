@@ -1,11 +1,10 @@
 //! The size of the files under steady load, and the cost of keeping it.
 
-use std::ops::Bound::{Included, Unbounded};
+use std::ops::Bound::Unbounded;
 use std::path::Path;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::FjallEngine;
@@ -13,7 +12,7 @@ use super::policy::{LAST_LEVEL, TableSizes};
 use super::tests::{ALL, table_files};
 use super::tree::Tree;
 use crate::storage::keys::{self, CollectionId};
-use crate::storage::{Batch, ChunkLimit, Engine as _, Order, Urgency};
+use crate::storage::{Batch, Engine as _, Order, Urgency};
 use crate::sys::files::disk_bytes;
 
 const TABLE_BYTES: u64 = 64 << 10;
@@ -202,6 +201,12 @@ fn a_drop_of_the_largest_collection_delays_no_write() {
 #[test]
 #[cfg(target_os = "linux")]
 fn a_filter_and_an_index_that_exceed_a_shard_of_the_cache_are_not_read_for_each_lookup() {
+    use std::ops::Bound::Included;
+
+    use bytes::Bytes;
+
+    use crate::storage::ChunkLimit;
+
     let read_bytes = || {
         let counters = std::fs::read_to_string("/proc/thread-self/io").unwrap();
         counters.split_whitespace().nth(1).unwrap().parse::<u64>().unwrap()

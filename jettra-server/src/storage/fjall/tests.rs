@@ -9,7 +9,6 @@ use lsm_tree::AbstractTree as _;
 
 use super::FjallEngine;
 use super::failure::guarded;
-use super::manifest::MAX_RUNS;
 use super::policy::STOP_RUNS;
 use crate::storage::{Batch, ChunkLimit, Engine as _, Order, Urgency, keys};
 use crate::sys::files::disk_bytes;
@@ -117,7 +116,7 @@ fn a_merge_that_finds_the_disk_full_leaves_nothing_and_is_made_later() {
 #[cfg(target_os = "linux")]
 fn a_write_fails_before_the_manifest_overflows() {
     let dir = tempfile::tempdir().unwrap();
-    ingest_unchecked(dir.path(), MAX_RUNS as u16);
+    ingest_unchecked(dir.path(), super::manifest::MAX_RUNS as u16);
     let engine = open(dir.path());
     let manifests = ["", ".new"].map(|end| dir.path().join(format!("tree/v{}{end}", engine.tree.tables().version + 1)));
     manifests.iter().for_each(|manifest| std::os::unix::fs::symlink("/dev/full", manifest).unwrap());
