@@ -10,22 +10,50 @@ random_steps=(properties tree simulation determinism system-soak service-soak po
 # Their results depend on a corpus or a database outside the checkout, so they are not gates.
 exploring_steps=(fuzz advisories)
 
+suites=(applications artifacts deployment differential faults migrate mongodb openapi outside platforms power released shell
+    simulation system)
+
+# Prints the suites of tests/ whose files a step reads.
+suites_of() {
+    case $1 in
+        dependencies | rustdoc | tree | bench) ;;
+        simulation | determinism | injected-bugs:simulation) echo simulation ;;
+        power-soak | injected-bugs:power) echo power ;;
+        faults:* | bit-flips | injected-bugs:faults | sled:faults) echo faults ;;
+        system-soak | unattended | rolling-upgrade | sled:system | shipped) echo system faults released ;;
+        service-soak) echo outside ;;
+        shell-soak) echo shell ;;
+        properties) echo faults shell ;;
+        released-tests:*) echo released ;;
+        differential | released | mongodb | application) echo differential mongodb released ;;
+        mongodb-applications) echo applications differential mongodb ;;
+        migrate) echo migrate differential mongodb ;;
+        artifacts | guest) echo artifacts mongodb released ;;
+        deployment | openapi) echo "$1" ;;
+        platforms:aarch64 | platforms:windows) echo platforms ;;
+        *) echo "${suites[@]}" ;;
+    esac
+}
+
 # Prints the paths that a step does not read. Everything else is an input, so a new file or step errs towards a rerun.
 unread_paths() {
     local prose=(docs README.md CHANGELOG.md CONTRIBUTING.md .github .codespellrc .ci/run '.ci/lint*')
-    local script_suites=(bench tests/{applications,artifacts,deployment,differential,migrate,mongodb,openapi,platforms})
+    local suite used
+    used=" $(suites_of "$1") "
+    for suite in "${suites[@]}"; do
+        [[ $used == *" $suite "* ]] || echo "tests/$suite"
+    done
 
-    case ${1%%:*} in
+    case $1 in
         dependencies | rustdoc | tree)
             printf '%s\n' "${prose[@]}" packaging bench tests ;;
-        simulation | determinism | injected-bugs | power-soak | faults | bit-flips)
-            printf '%s\n' "${prose[@]}" packaging "${script_suites[@]}" tests/{released,shell,system} ;;
-        system-soak | service-soak | unattended | rolling-upgrade | released-tests)
-            printf '%s\n' "${prose[@]}" packaging "${script_suites[@]}" tests/{power,shell,simulation} ;;
-        bench | differential | released | openapi | mongodb | mongodb-applications | application | migrate)
-            printf '%s\n' "${prose[@]}" tests/{faults,power,shell,simulation,system} ;;
-        platforms)
-            [ "$1" = platforms:portable ] || printf '%s\n' "${prose[@]}" bench ;;
+        simulation | determinism | injected-bugs:* | power-soak | faults:* | sled:faults | bit-flips | system-soak | service-soak | \
+            unattended | rolling-upgrade | released-tests:* | differential | released | openapi | mongodb | mongodb-applications)
+            printf '%s\n' "${prose[@]}" packaging bench ;;
+        bench | application)
+            printf '%s\n' "${prose[@]}" packaging ;;
+        migrate | platforms:aarch64 | platforms:macos | platforms:windows)
+            printf '%s\n' "${prose[@]}" bench ;;
     esac
 }
 
