@@ -232,13 +232,15 @@ fn refuse(error: &dyn std::fmt::Display) -> u8 {
     2
 }
 
+/// Runs the last task of the process. Other tasks continue until the process exits.
 fn on_runtime(task: impl Future<Output = u8>) -> Result<u8, u8> {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
     let runtime = runtime
         .map_err(|error| refuse(&format!("cannot start threads: {error}: raise the process limit (ulimit -u)")))?;
     let code = runtime.block_on(task);
-    // What still runs has had its time.
-    runtime.shutdown_background();
+
+    // A shutdown would panic each thread that still waits on one of the runtime's timers, such as a restore's.
+    std::mem::forget(runtime);
     Ok(code)
 }
 
@@ -259,5 +261,25 @@ async fn forever_unless(ended: Option<oneshot::Receiver<()>>) {
             ended.await.ok();
         }
         None => std::future::pending().await,
+    }
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use std::time::Duration;
+
+    use super::*;
+
+    #[test]
+    fn a_thread_can_wait_on_a_timer_after_the_last_task_has_ended() {
+        let mut handle = None;
+        let task = async {
+            handle = Some(tokio::runtime::Handle::current());
+            7
+        };
+        assert_eq!(on_runtime(task), Ok(7));
+
+        handle.unwrap().block_on(async { tokio::time::sleep(Duration::from_millis(100)).await });
     }
 }
