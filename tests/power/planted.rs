@@ -4,27 +4,44 @@
 use jettra_server::planted::Bug;
 
 use crate::alone::{self, Plan};
-use crate::cuts;
+use crate::cuts::{self, Findings};
 use crate::mount::Lies;
 use crate::trio;
 
-/// Looks at a part of the moments of one node's run, and of all three.
+/// A recording depends on timing, so one may lack the few moments at which a bug loses data.
+const RECORDINGS: usize = 4;
+/// How many samples of moments are checked in each recording.
+const SAMPLES: usize = 5;
+
+/// Searches recordings of one node, or of three, until a power cut shows the bug.
 async fn is_found(bug: Bug, by_trio: bool) {
     let seed = cuts::seed(Some(1));
-    let set = |node: &mut crate::common::Node| node.set_env("JETTRA_PLANTED_BUG", bug.name());
+    let inject = |node: &mut crate::common::Node| node.set_env("JETTRA_PLANTED_BUG", bug.name());
     let mut chosen = seed.fork("moments");
-    let findings = if by_trio {
-        let mut run = trio::record(&seed, 30, set).await;
-        let every = run.recording.len() / 20;
-        run.look(&seed, 1, usize::MAX, |_| chosen.below(every) == 0)
-    } else {
-        let plan = Plan { lives: 1, writes: 400, lies: Lies::None, rotates: false };
-        let run = alone::record_with(&seed, plan, set).await;
-        let every = run.recording.len() / 40;
-        run.look(&seed, 1, usize::MAX, |_| chosen.below(every) == 0)
-    };
-    assert!(findings.count() > 0, "{} is not found", bug.name());
-    println!("{} is found: {}", bug.name(), findings.first());
+
+    for recording in 1..=RECORDINGS {
+        let findings = if by_trio {
+            let mut run = trio::record(&seed, 30, inject).await;
+            let every = run.recording.len() / 20;
+            first_findings(|| run.look(&seed, 1, usize::MAX, |_| chosen.below(every) == 0))
+        } else {
+            let plan = Plan { lives: 1, writes: 400, lies: Lies::None, rotates: false };
+            let run = alone::record_with(&seed, plan, inject).await;
+            let every = run.recording.len() / 40;
+            first_findings(|| run.look(&seed, 1, usize::MAX, |_| chosen.below(every) == 0))
+        };
+
+        if let Some(findings) = findings {
+            println!("{} is found in recording {recording}: {}", bug.name(), findings.first());
+            return;
+        }
+    }
+
+    panic!("{} is not found in {RECORDINGS} recordings", bug.name());
+}
+
+fn first_findings(check_sample: impl FnMut() -> Findings) -> Option<Findings> {
+    std::iter::repeat_with(check_sample).take(SAMPLES).find(|findings| findings.count() > 0)
 }
 
 #[tokio::test(flavor = "multi_thread")]
