@@ -27,6 +27,8 @@ use crate::workload::seed::Seed;
 pub const SCHEDULE: &str = "/api/backup/schedule";
 const URL: &str = "s3://backups/run";
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// Much shorter than the time in which a run fills the cluster event log.
+const EVENTS_INTERVAL: Duration = Duration::from_secs(60);
 /// How long faults may keep a request from succeeding.
 const REQUEST_LIMIT: Duration = Duration::from_secs(180);
 
@@ -62,7 +64,7 @@ impl Archive {
         Ok(())
     }
 
-    /// Writes the ledger and watches the bucket until it is canceled.
+    /// Writes the ledger and watches the bucket and the event log until it is canceled.
     pub async fn monitor(&self, machines: &Machines) {
         let watch_bucket = async {
             loop {
@@ -70,7 +72,21 @@ impl Archive {
                 tokio::time::sleep(POLL_INTERVAL).await;
             }
         };
-        tokio::join!(self.ledger.write(machines), watch_bucket);
+        let watch_events = async {
+            loop {
+                tokio::time::sleep(EVENTS_INTERVAL).await;
+                // A later attempt reads the same events.
+                let _ = self.observe_events(machines).await;
+            }
+        };
+        tokio::join!(self.ledger.write(machines), watch_bucket, watch_events);
+    }
+
+    async fn observe_events(&self, machines: &Machines) -> Result<(), String> {
+        let path = "/api/cluster/events?limit=0&consistency=linearizable";
+        let events = request(machines, Method::GET, path, &Value::Null).await?;
+        self.retention.lock().unwrap().note_events(&events);
+        Ok(())
     }
 
     fn observe_bucket(&self) {
@@ -92,6 +108,7 @@ impl Archive {
 
         // Otherwise the periods would expire while they are checked.
         let _disconnected = self.gateway.links.expel(self.gateway.server_place());
+        self.observe_events(machines).await?;
         let deleted = self.retention.lock().unwrap().result()?;
         let entries = self.ledger.take_points(machines).await?;
         let restored = restores::check(program, &self.s3, &entries, seed).await?;

@@ -1,5 +1,6 @@
 //! Checks that no file leaves the bucket while the schedule still needs it.
 
+use std::cmp::Ordering;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::path::Path;
@@ -69,12 +70,31 @@ fn backup_point(path: &Path) -> Option<Point> {
     Some(Point { rev: manifest["rev"].as_u64()?, time_ms: manifest["time"].as_u64()? })
 }
 
+/// A backup that left the bucket or returned to it. It is judged at the end, because its events may not be known yet.
+struct Change {
+    kind: ChangeKind,
+    name: String,
+    rev: u64,
+    time_ms: u64,
+    /// The backups in the bucket afterwards.
+    backups: BTreeMap<String, Point>,
+    policies: Vec<Policy>,
+}
+
+enum ChangeKind {
+    Deleted,
+    Returned,
+}
+
 #[derive(Default)]
 pub struct RetentionCheck {
     /// Each policy, and the time until which a deletion may follow from it.
     policies: Vec<(Policy, u64)>,
     previous: Listing,
     deleted: BTreeSet<String>,
+    changes: Vec<Change>,
+    /// The revision of each backup's event.
+    logged: BTreeMap<String, u64>,
     violations: Vec<String>,
 }
 
@@ -91,30 +111,72 @@ impl RetentionCheck {
         }
     }
 
+    /// Notes the backups in a part of the cluster event log.
+    pub fn note_events(&mut self, events: &Value) {
+        for event in events.as_array().unwrap().iter().filter(|event| event["kind"] == "backup") {
+            if let Some(file) = event["file"].as_str() {
+                self.logged.insert(file.to_owned(), event["rev"].as_u64().unwrap());
+            }
+        }
+    }
+
     pub fn observe(&mut self, current: Listing, now_ms: u64) {
         self.policies.retain(|(_, until_ms)| now_ms <= *until_ms);
-        self.check_backups(&current, now_ms);
+        self.note_changes(&current, now_ms);
         self.check_segments(&current);
         self.previous = current;
     }
 
-    fn check_backups(&mut self, current: &Listing, now_ms: u64) {
+    fn note_changes(&mut self, current: &Listing, now_ms: u64) {
+        let change = |kind, name: &str, point: &Point| Change {
+            kind,
+            name: name.to_owned(),
+            rev: point.rev,
+            time_ms: now_ms,
+            backups: current.backups.clone(),
+            policies: self.policies.iter().map(|(policy, _)| *policy).collect(),
+        };
+
         for (name, point) in &current.backups {
-            // After `keep` was raised, the schedule may need a deleted backup again.
-            let newer: Vec<_> = current.backups.values().copied().filter(|backup| backup.rev > point.rev).collect();
-            let is_expired = self.policies.iter().all(|(policy, _)| policy.is_met_by(&newer, now_ms));
-            if self.deleted.remove(name) && is_expired {
-                self.violations.push(format!("{name} was uploaded again after it had expired"));
+            if self.deleted.remove(name) {
+                self.changes.push(change(ChangeKind::Returned, name, point));
             }
         }
 
-        for (name, gone) in self.previous.backups.iter().filter(|(name, _)| !current.backups.contains_key(*name)) {
-            let newer: Vec<_> = current.backups.values().copied().filter(|backup| backup.rev >= gone.rev).collect();
-            if !self.policies.iter().any(|(policy, _)| policy.is_met_by(&newer, now_ms)) {
-                let policies = &self.policies;
-                self.violations.push(format!("{name} was deleted at {now_ms}, leaving {newer:?} under {policies:?}"));
-            }
+        for (name, point) in self.previous.backups.iter().filter(|(name, _)| !current.backups.contains_key(*name)) {
             self.deleted.insert(name.clone());
+            self.changes.push(change(ChangeKind::Deleted, name, point));
+        }
+    }
+
+    /// How another backup compares with the changed one. The event log defines the order, which can differ from that
+    /// of the revisions if two nodes create backups at once. A backup whose event was lost has only its revision.
+    fn order(&self, name: &str, point: &Point, change: &Change) -> Ordering {
+        match (self.logged.get(name), self.logged.get(&change.name)) {
+            (Some(other), Some(changed)) => other.cmp(changed),
+            _ => point.rev.cmp(&change.rev),
+        }
+    }
+
+    fn violation(&self, change: &Change) -> Option<String> {
+        let Change { name, time_ms, policies, .. } = change;
+        let backups_where = |is_wanted: fn(Ordering) -> bool| -> Vec<Point> {
+            let wanted = change.backups.iter().filter(|(name, point)| is_wanted(self.order(name, point, change)));
+            wanted.map(|(_, point)| *point).collect()
+        };
+
+        match change.kind {
+            ChangeKind::Deleted => {
+                let newer = backups_where(Ordering::is_ge);
+                let is_expired = policies.iter().any(|policy| policy.is_met_by(&newer, *time_ms));
+                (!is_expired).then(|| format!("{name} was deleted at {time_ms}, leaving {newer:?} under {policies:?}"))
+            }
+            // After `keep` was raised, the schedule may need a deleted backup again.
+            ChangeKind::Returned => {
+                let newer = backups_where(Ordering::is_gt);
+                let is_expired = policies.iter().all(|policy| policy.is_met_by(&newer, *time_ms));
+                is_expired.then(|| format!("{name} was uploaded again after it had expired"))
+            }
         }
     }
 
@@ -133,15 +195,20 @@ impl RetentionCheck {
 
     /// A summary, or the violations.
     pub fn result(&self) -> Result<String, String> {
-        if self.violations.is_empty() {
+        let mut violations = self.violations.clone();
+        violations.extend(self.changes.iter().filter_map(|change| self.violation(change)));
+
+        if violations.is_empty() {
             return Ok(format!("{} backups expired, none early", self.deleted.len()));
         }
-        Err(self.violations.join("\n"))
+        Err(violations.join("\n"))
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     /// Backups at these seconds, which are also their revisions, and segments from `first_segment` on.
@@ -152,6 +219,11 @@ mod tests {
 
     /// Whether these listings may follow each other at second 100, long after `keep` was raised to 3.
     fn accepts<const N: usize>(listings: [Listing; N]) -> bool {
+        accepts_with_log(&[], listings)
+    }
+
+    /// The same, if the event log records these backups in this order.
+    fn accepts_with_log<const N: usize>(logged: &[&str], listings: [Listing; N]) -> bool {
         let mut check = RetentionCheck::default();
         check.propose(Policy::SHORTEST);
         check.propose(Policy { every_seconds: 10, keep: 3 });
@@ -159,6 +231,9 @@ mod tests {
         for listing in listings {
             check.observe(listing, 100_000);
         }
+
+        let events = logged.iter().zip(1..).map(|(file, rev)| json!({ "kind": "backup", "file": file, "rev": rev }));
+        check.note_events(&events.collect());
         check.result().is_ok()
     }
 
@@ -171,5 +246,18 @@ mod tests {
         assert!(!accepts([before(), listing(&[80, 90, 100], 82)]), "a needed segment");
         assert!(!accepts([before(), listing(&[80, 90, 100], 70), before()]), "an expired backup returns");
         assert!(!accepts([listing(&[70, 98, 99, 100], 70), listing(&[98, 99, 100], 70)]), "a burst");
+    }
+
+    #[test]
+    fn the_event_log_decides_which_of_two_overlapping_backups_expires_first() {
+        let leaving = |kept| [listing(&[70, 72, 80, 90], 70), listing(&[kept, 80, 90], 70)];
+
+        let in_order = ["70", "72", "80", "90"];
+        assert!(accepts_with_log(&in_order, leaving(72)));
+        assert!(!accepts_with_log(&in_order, leaving(70)));
+
+        let overtaken = ["72", "70", "80", "90"];
+        assert!(accepts_with_log(&overtaken, leaving(70)));
+        assert!(!accepts_with_log(&overtaken, leaving(72)));
     }
 }
