@@ -76,7 +76,7 @@ impl Archive {
             loop {
                 tokio::time::sleep(EVENTS_INTERVAL).await;
                 // A later attempt reads the same events.
-                let _ = self.observe_events(machines).await;
+                self.observe_events(machines).await.ok();
             }
         };
         tokio::join!(self.ledger.write(machines), watch_bucket, watch_events);
@@ -108,6 +108,7 @@ impl Archive {
 
         // Otherwise the periods would expire while they are checked.
         let _disconnected = self.gateway.links.expel(self.gateway.server_place());
+        self.observe_bucket();
         self.observe_events(machines).await?;
         let deleted = self.retention.lock().unwrap().result()?;
         let entries = self.ledger.take_points(machines).await?;

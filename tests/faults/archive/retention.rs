@@ -93,6 +93,8 @@ pub struct RetentionCheck {
     previous: Listing,
     deleted: BTreeSet<String>,
     changes: Vec<Change>,
+    /// The number of changes that were known before the last listing.
+    earlier_changes: usize,
     /// The revision of each backup's event.
     logged: BTreeMap<String, u64>,
     violations: Vec<String>,
@@ -122,9 +124,20 @@ impl RetentionCheck {
 
     pub fn observe(&mut self, current: Listing, now_ms: u64) {
         self.policies.retain(|(_, until_ms)| now_ms <= *until_ms);
+        self.complete_deletions(&current);
         self.note_changes(&current, now_ms);
         self.check_segments(&current);
         self.previous = current;
+    }
+
+    /// A listing is not atomic, so the one that shows a deletion can miss the upload that allowed it. The next cannot.
+    fn complete_deletions(&mut self, current: &Listing) {
+        let latest = self.changes[self.earlier_changes..].iter_mut();
+        for deletion in latest.filter(|change| matches!(change.kind, ChangeKind::Deleted)) {
+            deletion.backups.extend(current.backups.clone());
+            deletion.backups.remove(&deletion.name);
+        }
+        self.earlier_changes = self.changes.len();
     }
 
     fn note_changes(&mut self, current: &Listing, now_ms: u64) {
@@ -246,6 +259,17 @@ mod tests {
         assert!(!accepts([before(), listing(&[80, 90, 100], 82)]), "a needed segment");
         assert!(!accepts([before(), listing(&[80, 90, 100], 70), before()]), "an expired backup returns");
         assert!(!accepts([listing(&[70, 98, 99, 100], 70), listing(&[98, 99, 100], 70)]), "a burst");
+    }
+
+    #[test]
+    fn the_upload_that_allows_a_deletion_must_be_in_the_next_listing_at_the_latest() {
+        let before = || listing(&[70, 80, 90], 70);
+        let torn = || listing(&[80, 90], 70);
+        let after = || listing(&[80, 90, 100], 70);
+
+        assert!(accepts([before(), torn(), after()]));
+        assert!(!accepts([before(), torn(), torn(), after()]));
+        assert!(!accepts([before(), torn(), before()]), "the deleted backup does not count");
     }
 
     #[test]
