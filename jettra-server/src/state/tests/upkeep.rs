@@ -21,17 +21,43 @@ struct Trace {
     erased: Vec<(Vec<u8>, Vec<u8>)>,
     /// Runs once, after the next read of a single key.
     after_get: Option<Box<dyn FnOnce() + Send>>,
+    /// Every [`Block`] holds a clone.
+    blocks: Arc<()>,
+    /// The most blocks that were in memory at once.
+    peak_blocks: usize,
+    /// The keys of the largest checkpoint.
+    peak_checkpoint_keys: usize,
+}
+
+/// Stands for the block of a table, which stays in memory as long as a value from it.
+struct Block {
+    value: Bytes,
+    _counted: Arc<()>,
+}
+
+impl AsRef<[u8]> for Block {
+    fn as_ref(&self) -> &[u8] {
+        &self.value
+    }
+}
+
+impl Trace {
+    fn in_block(&mut self, value: Bytes) -> Bytes {
+        let block = Block { value, _counted: self.blocks.clone() };
+        self.peak_blocks = self.peak_blocks.max(Arc::strong_count(&self.blocks) - 1);
+        Bytes::from_owner(block)
+    }
 }
 
 struct TracedEngine(MemoryEngine, Arc<Mutex<Trace>>);
 
 impl Engine for TracedEngine {
     fn get(&self, key: &[u8]) -> storage::Result<Option<Bytes>> {
-        let value = self.0.get(key);
+        let value = self.0.get(key)?.map(|value| self.1.lock().in_block(value));
         self.1.lock().cached.push(Bytes::copy_from_slice(key));
         let after_get = self.1.lock().after_get.take();
         after_get.into_iter().for_each(|run| run());
-        value
+        Ok(value)
     }
 
     fn chunk(
@@ -64,6 +90,8 @@ impl Engine for TracedEngine {
     }
 
     fn write(&self, batch: &Batch) -> storage::Result<()> {
+        let mut trace = self.1.lock();
+        trace.peak_checkpoint_keys = trace.peak_checkpoint_keys.max(batch.len());
         self.0.write(batch)
     }
 
@@ -73,9 +101,13 @@ impl Engine for TracedEngine {
 }
 
 fn traced() -> (Replica, Arc<Mutex<Trace>>) {
+    traced_with_buffer(64 << 20)
+}
+
+fn traced_with_buffer(buffer_bytes: usize) -> (Replica, Arc<Mutex<Trace>>) {
     let trace = Arc::<Mutex<Trace>>::default();
     let engine = TracedEngine(MemoryEngine::default(), trace.clone());
-    let mut replica = Replica::on(Arc::new(Store::new(Box::new(engine), 64 << 20)));
+    let mut replica = Replica::on(Arc::new(Store::new(Box::new(engine), buffer_bytes)));
     replica.run(Op::RaiseFeatureLevel { level: feature::LEVEL }).unwrap();
     (replica, trace)
 }
@@ -135,6 +167,31 @@ fn the_pin_of_a_backup_does_not_retain_the_change_log() {
     drop(reader);
     assert!(!is_retained());
     assert_eq!(replica.through_backup(&backup).body("db", "c", "a").unwrap(), r#"{"_id":"a"}"#);
+}
+
+#[test]
+fn the_garbage_of_a_large_delete_is_reclaimed_in_small_batches_without_its_blocks() {
+    let (mut replica, trace) = traced_with_buffer(64 << 10);
+    create_index(&mut replica, r#"{"name":"tags","field":"tags"}"#);
+    let tags: Vec<_> = (0..100).collect();
+    fill(&mut replica, "db", 300, |_| json!({ "tags": tags }).to_string());
+    replica.sweep();
+
+    // The pin turns the 30,000 index entries into garbage.
+    let pin = replica.state.pin();
+    let deletes = (0..300).map(|n| write("db", "c", delete(&format!("{n:05}"))));
+    replica.run(Op::Batch(deletes.collect())).unwrap();
+    drop(pin);
+    assert!(replica.state.owes());
+
+    restart_trace(&replica, &trace);
+    assert!(replica.state.reclaim_owed().unwrap() > 25_000);
+    assert!(!replica.state.owes());
+
+    replica.state.durable_point().unwrap();
+    let trace = trace.lock();
+    assert!(trace.peak_checkpoint_keys < 5_000, "a batch had {} keys", trace.peak_checkpoint_keys);
+    assert_eq!(trace.peak_blocks, 1);
 }
 
 #[test]

@@ -8,8 +8,6 @@
 use std::collections::HashMap;
 use std::ops::Bound;
 
-use bytes::Bytes;
-
 use crate::planted::{self, Bug};
 use crate::state::machine::{State, WriteVolume};
 use crate::state::model::{Content, Envelope, Halt, Lives, Note, ReclaimCursors, system};
@@ -21,6 +19,8 @@ use crate::storage::{Batch, ChunkLimit, Order, Store, as_slice};
 const MAX_LAG: WriteVolume = WriteVolume { keys: 32_768, bytes: 16 << 20 };
 /// The volume that one step deletes.
 const STEP: WriteVolume = WriteVolume { keys: 512, bytes: 1 << 20 };
+/// The most keys that the writer deletes in one batch. A large entry can leave far more, and no reservation covers them.
+const MAX_OWED_BATCH_KEYS: usize = 4_096;
 
 /// The result of a step.
 #[derive(Debug, Clone, Copy)]
@@ -59,8 +59,19 @@ impl State {
         let lag = *self.unreclaimed().lock();
         let excess = 1.0 - 1.0 / self.reclaim_lag().max(1.0);
         let owed = |lag: usize| (lag as f64 * excess) as usize;
-        let limit = WriteVolume { keys: owed(lag.keys) + STEP.keys, bytes: owed(lag.bytes) + STEP.bytes };
-        Ok(self.reclaim_within(limit)?.keys)
+        let total = WriteVolume { keys: owed(lag.keys) + STEP.keys, bytes: owed(lag.bytes) + STEP.bytes };
+        let batches = total.keys.div_ceil(MAX_OWED_BATCH_KEYS);
+        let limit = WriteVolume { keys: total.keys.div_ceil(batches), bytes: total.bytes.div_ceil(batches) };
+
+        let mut keys = 0;
+        for _ in 0..batches {
+            let step = self.reclaim_within(limit)?;
+            keys += step.keys;
+            if !step.has_more {
+                break;
+            }
+        }
+        Ok(keys)
     }
 
     fn reclaim_within(&self, limit: WriteVolume) -> Result<Reclaimed, Halt> {
@@ -136,8 +147,9 @@ struct Sweep<'a> {
     deleted_bytes: usize,
     /// The tombstones to move, with their collections and ids.
     moves: Vec<(CollectionId, String, Envelope)>,
-    /// The records that the step changes and that `apply` may write too, as they were read.
-    expected: Vec<(Vec<u8>, Bytes)>,
+    /// The records that the step changes and that `apply` may write too, as they were read. They are copies, because a
+    /// value from the store keeps its whole block in memory.
+    expected: Vec<(Vec<u8>, Vec<u8>)>,
     /// The oldest view that is needed.
     view: &'a View,
     /// The cursors after the step.
@@ -179,7 +191,7 @@ impl<'a> Sweep<'a> {
 
     fn is_outdated(&self) -> Result<bool, Halt> {
         for (key, value) in &self.expected {
-            if self.store.get(key)?.as_ref() != Some(value) {
+            if self.store.get(key)?.as_deref() != Some(value) {
                 return Ok(true);
             }
         }
@@ -238,7 +250,7 @@ impl<'a> Sweep<'a> {
                     return Ok(true);
                 }
 
-                self.expected.push((key.clone(), stored));
+                self.expected.push((key.clone(), stored.to_vec()));
                 if !self.view.retention(*collection).has_expired(&newest) {
                     self.moves.push((*collection, id.clone(), newest));
                     self.left = self.left.saturating_sub(2);
@@ -278,7 +290,7 @@ impl<'a> Sweep<'a> {
         let place = keys::entry(index, key, "");
         let Some(bytes) = self.store.get(&place)? else { return Ok(true) };
         let mut lives = Lives::decode(&bytes)?;
-        self.expected.push((place.clone(), bytes));
+        self.expected.push((place.clone(), bytes.to_vec()));
 
         lives.spans.retain(|(_, gone)| *gone == 0 || *gone > self.view.rev());
         if lives.spans.is_empty() {
