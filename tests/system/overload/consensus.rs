@@ -8,7 +8,7 @@ use super::small_cluster::connect;
 use crate::common::{Cluster, LIMIT, Node, eventually};
 use crate::mongodb::wire::{Connection, Message};
 
-async fn term(node: &Node) -> u64 {
+pub async fn term(node: &Node) -> u64 {
     eventually(LIMIT, "the term is known", async || node.figure("jettra_raft_term").await).await
 }
 

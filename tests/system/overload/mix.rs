@@ -11,6 +11,7 @@ use bson::{Document, doc};
 use futures_util::future::join_all;
 use serde_json::json;
 
+use super::consensus::term;
 use super::requests::{LARGE_BYTES, articles, large_constants, large_document, load, stalled_download, stalled_upload};
 use super::small_cluster::{SmallCluster, connect};
 use crate::common::{Answer, Http, Node};
@@ -18,8 +19,11 @@ use crate::mongodb::wire::{Message, Reply, in_transaction, session_id};
 
 const HEAVY_CLIENTS: u64 = 16;
 const LIGHT_CLIENTS: u64 = 32;
+/// The last client reads streams for the whole run, so that some are on a follower when it falls behind.
+const STREAM_CLIENT: u64 = HEAVY_CLIENTS + LIGHT_CLIENTS;
 const LARGE_DOCUMENTS: u64 = 6;
 const STALL: Duration = Duration::from_secs(4);
+const PRIMARY_STEPPED_DOWN: i64 = 189;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Kind {
@@ -85,8 +89,49 @@ fn of_driver(reply: std::io::Result<Reply>) -> Outcome {
         Some(112) => Ok("conflict".to_owned()),
         Some(365) => Ok("busy".to_owned()),
         Some(10334) => Ok("too_large".to_owned()),
-        Some(code) => Err(format!("code {code}")),
+        Some(_) => Err(reply.to_string()),
     }
+}
+
+/// The leader at the start of a run.
+struct Leader<'a> {
+    node: &'a Node,
+    term: u64,
+}
+
+/// A follower that has fallen behind ends its streams, and a driver resumes them on another node. The same error from
+/// the leader, or after an election, is a failure.
+async fn stream(node: &Node, leader: &Leader<'_>) -> Outcome {
+    let mut options = doc! { "fullDocument": "updateLookup" };
+    let reply = read_stream(node, &mut options).await;
+
+    let must_resume = reply.as_ref().is_ok_and(|reply| reply.code() == Some(PRIMARY_STEPPED_DOWN));
+    if !must_resume || node.port == leader.node.port || term(leader.node).await != leader.term {
+        return of_driver(reply);
+    }
+    of_driver(read_stream(leader.node, &mut options).await).map(|outcome| format!("resumed, {outcome}"))
+}
+
+/// Returns the last reply, and leaves the latest resume token in `options`.
+async fn read_stream(node: &Node, options: &mut Document) -> std::io::Result<Reply> {
+    let mut connection = connect(node).await;
+    let open = doc! { "aggregate": 1, "pipeline": [{ "$changeStream": options.clone() }], "cursor": {} };
+    let mut reply = connection.try_run("shop", open).await?;
+
+    for _ in 0..4 {
+        if !reply.is_ok() {
+            break;
+        }
+        let cursor = reply.body.get_document("cursor").unwrap();
+        options.insert("resumeAfter", cursor.get_document("postBatchResumeToken").unwrap());
+
+        let more = doc! { "getMore": reply.batch().0, "collection": "$cmd.aggregate" };
+        reply = connection.try_run("shop", more).await?;
+        if reply.code() == Some(PRIMARY_STEPPED_DOWN) {
+            assert!(reply.has_label("ResumableChangeStreamError"), "{reply}");
+        }
+    }
+    Ok(reply)
 }
 
 struct Bodies {
@@ -103,7 +148,7 @@ impl Bodies {
         of_http(crate::common::send(request.body(body.to_owned())).await)
     }
 
-    async fn run(&self, kind: Kind, node: &Node, choice: u64) -> Outcome {
+    async fn run(&self, kind: Kind, node: &Node, leader: &Leader<'_>, choice: u64) -> Outcome {
         let id = format!("d{}", choice % LARGE_DOCUMENTS);
         let large = format!("/api/doc?db=shop&col=large&id={id}");
         let command = async |command: Document| of_driver(connect(node).await.try_run("shop", command).await);
@@ -144,7 +189,7 @@ impl Bodies {
             Kind::Cursors => {
                 join_all((0..30).map(|_| command(doc! { "find": "loaded" }))).await.into_iter().max().unwrap()
             }
-            Kind::Stream => self.stream(node).await,
+            Kind::Stream => stream(node, leader).await,
             Kind::UpdateMany => {
                 let update = doc! { "q": { "n": { "$lt": 3_000 } }, "u": { "$inc": { "m": 1 } }, "multi": true };
                 command(doc! { "update": "loaded", "updates": [update] }).await
@@ -181,23 +226,6 @@ impl Bodies {
             connection.try_run("admin", in_transaction(doc! { "commitTransaction": 1 }, &session, 1, false)).await,
         )
     }
-
-    async fn stream(&self, node: &Node) -> Outcome {
-        let mut connection = connect(node).await;
-        let open = doc! { "aggregate": 1, "pipeline": [{ "$changeStream": { "fullDocument": "updateLookup" } }], "cursor": {} };
-        let mut reply = connection.try_run("shop", open).await;
-        for _ in 0..4 {
-            reply = match reply {
-                Ok(reply) if reply.is_ok() => {
-                    connection
-                        .try_run("shop", doc! { "getMore": reply.batch().0, "collection": "$cmd.aggregate" })
-                        .await
-                }
-                failed => return of_driver(failed),
-            };
-        }
-        of_driver(reply)
-    }
 }
 
 fn setting(name: &str, default: u64) -> u64 {
@@ -220,9 +248,12 @@ async fn run_mix(total_mib: u64) {
         articles: [articles(10_000, 25, 800), articles(2_000, 25, 800)],
     };
     let small = SmallCluster::start(3, total_mib).await;
+    let node = small.node(small.cluster.leader().await);
+    let leader = Leader { node, term: term(node).await };
+
     small.index_articles().await;
     for id in 0..LARGE_DOCUMENTS {
-        assert_eq!(bodies.run(Kind::PutLarge, small.node(0), id).await.unwrap(), "ok");
+        assert_eq!(bodies.run(Kind::PutLarge, small.node(0), &leader, id).await.unwrap(), "ok");
     }
 
     let end = Instant::now() + Duration::from_secs(setting("JETTRA_MIX_SECONDS", 90));
@@ -230,12 +261,16 @@ async fn run_mix(total_mib: u64) {
     let client = async |client: u64| {
         for step in (0..).take_while(|_| Instant::now() < end && !small.has_lost_a_node()) {
             let draw = |purpose| random([seed, client, step, purpose]);
-            let kind = if client < HEAVY_CLIENTS { HEAVY[draw(0) as usize % HEAVY.len()] } else { Kind::Light };
-            let outcome = bodies.run(kind, small.node(draw(1) as usize), draw(2)).await;
+            let kind = match client {
+                ..HEAVY_CLIENTS => HEAVY[draw(0) as usize % HEAVY.len()],
+                STREAM_CLIENT => Kind::Stream,
+                _ => Kind::Light,
+            };
+            let outcome = bodies.run(kind, small.node(draw(1) as usize), &leader, draw(2)).await;
             *outcomes.lock().unwrap().entry((kind, outcome)).or_default() += 1;
         }
     };
-    join_all((0..HEAVY_CLIENTS + LIGHT_CLIENTS).map(client)).await;
+    join_all((0..=STREAM_CLIENT).map(client)).await;
 
     let outcomes = outcomes.into_inner().unwrap();
     for ((kind, outcome), count) in &outcomes {
