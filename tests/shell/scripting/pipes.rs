@@ -1,6 +1,6 @@
 use nix::sys::signal::Signal::SIGTERM;
 
-use super::{MODELS, User, node_with_both_models};
+use super::{MODELS, Running, User, node_with_both_models};
 use crate::common::{LIMIT, eventually};
 
 async fn await_count(user: &User, model: &str, collection: &str, count: &str) {
@@ -9,6 +9,13 @@ async fn await_count(user: &User, model: &str, collection: &str, count: &str) {
         if stored == count { Ok(()) } else { Err(stored) }
     })
     .await;
+}
+
+/// Waits until the importing shell has counted the stored batch, which other clients can see before it gets the reply.
+///
+/// While a request is open, the shell reads at most 4 MiB ahead. Spaces without a line feed start no further batch.
+async fn await_reply(shell: &mut Running) {
+    tokio::time::timeout(LIMIT, shell.send(" ".repeat(6 << 20))).await.expect("the shell reads on after the reply");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -52,11 +59,14 @@ async fn a_failed_import_says_how_much_was_stored() {
     shell.end().await.fails(1, "line 5: ").fails(1, "(3 documents before it were imported)");
     assert_eq!(user.value("bson", "count invalid").await, "3");
 
-    start("json", "cancelled").await.end_by(SIGTERM).await.fails(143, "stored 2 documents from the first 3 lines");
+    let mut shell = start("json", "cancelled").await;
+    await_reply(&mut shell).await;
+    shell.end_by(SIGTERM).await.fails(143, "stored 2 documents from the first 3 lines");
 
     let mut shell = user.shell(&["--script", "--timeout", "3", "--db", "json", "-c", "import - lost"]);
     shell.send("{}\n{}\n").await;
     await_count(&user, "json", "lost", "2").await;
+    await_reply(&mut shell).await;
     node.kill();
     shell.send("{}\n").await;
 
