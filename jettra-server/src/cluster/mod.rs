@@ -341,8 +341,11 @@ impl Cluster {
         let gate = &self.routing.leases.gate;
 
         let done = match forward.work {
-            Work::Command(raw) => {
-                self.routing.writer.propose_forwarded(&consensus, &raw, &who, forward.lease, transport, limit).await?
+            Work::Command(command) => {
+                self.routing
+                    .writer
+                    .propose_forwarded(&consensus, command.0, &who, forward.lease, transport, limit)
+                    .await?
             }
             Work::Cluster(request) => {
                 let done = self.membership.dispatcher.run_on_leader(consensus, request, &who, limit).await?;

@@ -4,7 +4,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::FutureExt as _;
 use jettra_client::wire::{ErrorBody, ErrorCode};
 use reqwest::Upgraded;
 use serde::de::DeserializeOwned;
@@ -29,41 +28,32 @@ impl Peer {
     ///
     /// # Errors
     /// See [`PeerError`].
-    pub async fn call(&self, path: &str, body: Bytes, limit: Duration) -> Result<Bytes, PeerError> {
-        let again = tokio::time::timeout(limit, async {
-            match self.call_once(path, &body).await {
-                // The peer has restarted and lost the session. It did not execute the call, so a retry is safe.
-                Err(PeerError::NotLetIn(e)) if is_unknown_session(&e) => self.call_once(path, &body).await,
-                other => other,
-            }
-        });
-        let answer = again.boxed().await.unwrap_or_else(|_| Err(self.silent(limit)));
-        if let Err(PeerError::Unreachable { .. } | PeerError::NotLetIn(_) | PeerError::Unproved(_)) = &answer {
-            // A member that is unreachable at its new URL may be back at its registered one.
-            self.peers.forget_move(self.target.raft_id, &self.target.url);
-        }
-        answer
-    }
-
-    /// Like [`Peer::call`], for typed bodies.
-    ///
-    /// # Errors
-    /// See [`PeerError`].
     pub async fn call_json<T: DeserializeOwned>(
         &self,
         path: &str,
         body: &impl serde::Serialize,
         limit: Duration,
     ) -> Result<T, PeerError> {
-        let body = serde_json::to_vec(body).map_err(|e| self.no_answer(e.to_string()))?;
-        let answer = self.call(path, body.into(), limit).await?;
-        serde_json::from_slice(&answer).map_err(|e| self.no_answer(format!("invalid JSON in the response: {e}")))
+        let again = tokio::time::timeout(limit, async {
+            match self.call_once(path, body).await {
+                // The peer has restarted and lost the session. It did not execute the call, so a retry is safe.
+                Err(PeerError::NotLetIn(e)) if is_unknown_session(&e) => self.call_once(path, body).await,
+                other => other,
+            }
+        });
+        let answer = Box::pin(again).await.unwrap_or_else(|_| Err(self.silent(limit)));
+        if let Err(PeerError::Unreachable { .. } | PeerError::NotLetIn(_) | PeerError::Unproved(_)) = &answer {
+            // A member that is unreachable at its new URL may be back at its registered one.
+            self.peers.forget_move(self.target.raft_id, &self.target.url);
+        }
+        serde_json::from_slice(&answer?).map_err(|e| self.no_answer(format!("invalid JSON in the response: {e}")))
     }
 
-    async fn call_once(&self, path: &str, body: &[u8]) -> Result<Bytes, PeerError> {
+    async fn call_once(&self, path: &str, body: &impl serde::Serialize) -> Result<Bytes, PeerError> {
         let session = self.session().await?;
         let sequence = session.next();
-        let sealed = session.key.seal_call(path, sequence, body);
+        let sealed = session.key.seal_json_call(path, sequence, body);
+        let sealed = sealed.map_err(|e| PeerError::Refused(Error::internal(format!("cannot encode the call: {e}"))))?;
         self.send(&session, sequence, path, sealed.into()).await
     }
 

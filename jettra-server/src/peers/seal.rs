@@ -1,5 +1,6 @@
 //! Authenticated encryption of a session's messages. To *seal* is to encrypt, and to *open* is to verify and decrypt.
 
+use std::io;
 use std::sync::Arc;
 
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
@@ -7,6 +8,8 @@ use bytes::{Bytes, BytesMut};
 
 /// The size of the authentication tag.
 pub const SEAL: usize = 16;
+/// The room that a growing message keeps for the end of its JSON and for the tag.
+const TAIL_BYTES: usize = 256;
 
 /// The key of one session. A sequence number belongs to one call, so no nonce is used twice under a key.
 #[derive(Clone)]
@@ -32,6 +35,18 @@ impl Key {
     /// Encrypts a request.
     pub fn seal_call(&self, path: &str, sequence: u64, body: &[u8]) -> Bytes {
         seal(&self.0.calls, sequence, path.as_bytes(), body)
+    }
+
+    /// Serializes and encrypts a request in one buffer, because it may contain large documents.
+    pub(crate) fn seal_json_call(
+        &self,
+        path: &str,
+        sequence: u64,
+        body: &impl serde::Serialize,
+    ) -> serde_json::Result<Bytes> {
+        let mut message = Message::default();
+        serde_json::to_writer(&mut message, body)?;
+        Ok(seal_in_place(&self.0.calls, sequence, path.as_bytes(), message.0))
     }
 
     /// Decrypts a request; `None` unless it was encrypted for this path and sequence number.
@@ -97,6 +112,23 @@ impl StreamKey {
     }
 }
 
+/// A buffer that need not be copied for the few bytes that follow a large value.
+#[derive(Default)]
+struct Message(Vec<u8>);
+
+impl io::Write for Message {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        if self.0.spare_capacity_mut().len() < bytes.len() {
+            self.0.reserve(bytes.len() + TAIL_BYTES);
+        }
+        self.0.write(bytes)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
 fn aes(key: &[u8; 32]) -> LessSafeKey {
     // It takes keys of 32 bytes, so this cannot fail.
     #[allow(clippy::expect_used)]
@@ -110,12 +142,16 @@ fn nonce(number: u64) -> Nonce {
 }
 
 fn seal(key: &LessSafeKey, number: u64, about: &[u8], body: &[u8]) -> Bytes {
-    let mut sealed = Vec::with_capacity(body.len() + SEAL);
-    sealed.extend_from_slice(body);
+    let mut copy = Vec::with_capacity(body.len() + SEAL);
+    copy.extend_from_slice(body);
+    seal_in_place(key, number, about, copy)
+}
+
+fn seal_in_place(key: &LessSafeKey, number: u64, about: &[u8], mut body: Vec<u8>) -> Bytes {
     // It fails beyond 64 GiB only, and no body comes near that.
     #[allow(clippy::expect_used)]
-    key.seal_in_place_append_tag(nonce(number), Aad::from(about), &mut sealed).expect("a body of less than 64 GiB");
-    sealed.into()
+    key.seal_in_place_append_tag(nonce(number), Aad::from(about), &mut body).expect("a body of less than 64 GiB");
+    body.into()
 }
 
 fn open(key: &LessSafeKey, number: u64, about: &[u8], sealed: Bytes) -> Option<Bytes> {
@@ -129,6 +165,18 @@ fn open(key: &LessSafeKey, number: u64, about: &[u8], sealed: Bytes) -> Option<B
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_large_call_is_serialized_and_encrypted_in_one_buffer() {
+        let key = Key::new(|purpose| *blake3::hash(purpose.as_bytes()).as_bytes());
+        let body = serde_json::json!({ "body": { "work": "x".repeat(1 << 20) }, "to": 2 });
+        let json = body.to_string();
+
+        let mut sealed = Bytes::new();
+        let allocated = allocation_counter::measure(|| sealed = key.seal_json_call("/a", 7, &body).unwrap());
+        assert!(allocated.bytes_total < json.len() as u64 + 4_096, "{allocated:?}");
+        assert!(key.open_call("/a", 7, sealed).unwrap() == json);
+    }
 
     #[test]
     fn only_the_same_call_at_the_same_number_opens() {

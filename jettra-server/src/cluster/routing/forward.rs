@@ -183,7 +183,7 @@ impl Forwarder {
         let limit = call.left();
         let path = if matches!(work, Work::ReadIndex(_)) { "/raft/rpc/read-index" } else { "/raft/rpc/forward" };
         // The answer to `modify` may contain a whole document, which must not delay or crowd out the others.
-        let is_small = matches!(&work, Work::Command(command) if command.get().len() <= MAX_COMMAND_BYTES && !command.get().contains("\"returns\":"));
+        let is_small = matches!(&work, Work::Command(command) if command.0.len() <= MAX_COMMAND_BYTES && !command.may_return_document());
         let envelope = Envelope {
             cluster: consensus.cluster().to_owned(),
             from: consensus.id(),

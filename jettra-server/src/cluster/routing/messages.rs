@@ -2,7 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use serde::{Deserialize, Serialize};
+use bytes::Bytes;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::value::RawValue;
 
 use super::cluster_call::ClusterRequest;
@@ -10,6 +11,7 @@ use super::leases::{Claims, LeaseId};
 use crate::error::Error;
 use crate::raft::Committed;
 use crate::state::{By, PlacementUpdate};
+use crate::sys::blocking::{MAX_WORKER_BYTES, off_runtime_if};
 
 /// A collection by its database's name and its own.
 pub type Namespace = (String, String);
@@ -19,7 +21,7 @@ pub type Namespace = (String, String);
 #[serde(rename_all = "snake_case")]
 pub enum Work {
     /// Propose this unstamped command.
-    Command(Box<RawValue>),
+    Command(EncodedCommand),
     /// Change the membership.
     Cluster(ClusterRequest),
     /// Return the autopilot's status. Sent only from [`crate::feature::AUTOPILOT`] on.
@@ -32,6 +34,31 @@ pub enum Work {
     Release(LeaseId),
     /// Confirm leadership (by the lease if true) and tell the read index.
     ReadIndex(bool),
+}
+
+/// The JSON of a command. It shares its buffer with the proposal, because a request is charged for few copies of it.
+#[derive(Debug)]
+pub struct EncodedCommand(pub Bytes);
+
+impl EncodedCommand {
+    /// Whether the result may contain a whole document.
+    pub fn may_return_document(&self) -> bool {
+        str::from_utf8(&self.0).is_ok_and(|json| json.contains("\"returns\":"))
+    }
+}
+
+impl Serialize for EncodedCommand {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        let json = off_runtime_if(self.0.len() > MAX_WORKER_BYTES, || serde_json::from_slice::<&RawValue>(&self.0));
+        json.map_err(serde::ser::Error::custom)?.serialize(serializer)
+    }
+}
+
+impl<'de> Deserialize<'de> for EncodedCommand {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let json: Box<str> = Box::<RawValue>::deserialize(deserializer)?.into();
+        Ok(EncodedCommand(json.into_boxed_bytes().into()))
+    }
 }
 
 /// The changes that the autopilot's status should assume. They are not stored.
@@ -91,4 +118,26 @@ pub enum Forwarded {
 
 pub fn wrong_answer() -> Error {
     Error::internal("the leader returned an unexpected type of response")
+}
+
+#[cfg(test)]
+#[allow(clippy::unwrap_used)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_forwarded_command_keeps_its_text_and_is_copied_only_by_the_receiver() {
+        let command = Bytes::from(format!(r#"{{"v":1, "n":1.50,"pad":"{}"}}"#, "x".repeat(1 << 20)));
+        let work = Work::Command(EncodedCommand(command.clone()));
+
+        let mut message = Vec::with_capacity(2 << 20);
+        let sending = allocation_counter::measure(|| serde_json::to_writer(&mut message, &work).unwrap());
+        assert!(sending.bytes_total < 4_096, "{sending:?}");
+        assert!(message == [br#"{"command":"#, &command[..], b"}"].concat());
+
+        let mut received = None;
+        let receiving = allocation_counter::measure(|| received = serde_json::from_slice(&message).ok());
+        assert!(receiving.bytes_total < command.len() as u64 + 4_096, "{receiving:?}");
+        assert!(matches!(received, Some(Work::Command(received)) if received.0 == command));
+    }
 }

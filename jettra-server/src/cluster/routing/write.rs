@@ -8,7 +8,6 @@ use bytes::Bytes;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use jettra_client::wire::ErrorCode;
-use serde_json::value::RawValue;
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -17,7 +16,7 @@ use super::consistency::{Consistency, ReadBarrier};
 use super::entry_memory::EntryMemory;
 use super::forward::{Attempt, Forwarder, Reached, Transport};
 use super::leases::LeaseId;
-use super::messages::{Forwarded, Work, wrong_answer};
+use super::messages::{EncodedCommand, Forwarded, Work, wrong_answer};
 use super::permission::check_forwarded_permission;
 use super::proposer::{Proposal, Proposer};
 use super::redaction::hide_key_holders;
@@ -251,8 +250,10 @@ impl Writer {
         let attempts = AtomicU64::new(0);
         let work = || {
             let attempt = attempts.fetch_add(1, Ordering::Relaxed);
-            inject!(ForwardAnew => if attempt > 0 { return forwarded_command(&encode_with_new_key(command, attempt)) });
-            forwarded_command(raw)
+            inject!(ForwardAnew => if attempt > 0 {
+                return Ok(Work::Command(EncodedCommand(encode_with_new_key(command, attempt))));
+            });
+            Ok(Work::Command(EncodedCommand(raw.clone())))
         };
         match self.forwarder.at_leader(call, repeatable, here, work).await? {
             Reached::Here(Forwarded::Committed(committed)) => Ok(committed),
@@ -347,7 +348,7 @@ impl Writer {
     pub async fn propose_forwarded(
         &self,
         consensus: &Arc<Consensus>,
-        raw: &RawValue,
+        unstamped: Bytes,
         who: &Requester,
         lease: Option<LeaseId>,
         transport: Transport,
@@ -356,7 +357,6 @@ impl Writer {
         let deadline = Instant::now() + limit;
 
         // An entry that cannot be decoded would halt every node.
-        let unstamped = Bytes::copy_from_slice(raw.get().as_bytes());
         let decoded = off_runtime_if(unstamped.len() > MAX_WORKER_BYTES, || Command::decode(&unstamped));
         let (command, _) = decoded.map_err(|e| Error::bad_request(format!("invalid forwarded command: {e}")))?;
         if who.principal != NODE_PRINCIPAL {
@@ -390,11 +390,6 @@ fn encode(command: &Command, head: &Head) -> Result<Bytes> {
         command.check_readable(&unstamped)?;
         Ok(unstamped)
     })
-}
-
-fn forwarded_command(unstamped: &[u8]) -> Result<Work> {
-    let parsed = off_runtime_if(unstamped.len() > MAX_WORKER_BYTES, || serde_json::from_slice(unstamped));
-    parsed.map(Work::Command).map_err(not_json)
 }
 
 /// Whether an operation depends on its user only through the permissions that its own request has checked.
@@ -434,8 +429,4 @@ fn encode_with_new_key(command: &Command, attempt: u64) -> Bytes {
         None => {}
     }
     command.encode_unstamped(None)
-}
-
-fn not_json(e: serde_json::Error) -> Error {
-    Error::internal(format!("the command is not valid JSON: {e}"))
 }

@@ -68,21 +68,21 @@ pub(super) async fn formation(app: &Arc<App>, _: Caller, body: Bytes) -> Result<
 
 /// `claimed`: a member reports that another cluster claims it.
 pub(super) async fn claimed(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (consensus, call) = between_members::<ClaimNotice>(app, caller.member()?, &body)?;
+    let (consensus, call) = between_members::<ClaimNotice>(app, caller.member()?, body)?;
     app.service.cluster.local.split_brain.note_claim_on_member(&consensus, call.from, call.body).await;
     json_bytes(&Done { status: "noted" })
 }
 
 /// `moved`: a member says where it is now.
 pub(super) async fn moved(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (_, call) = between_members::<At>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<At>(app, caller.member()?, body)?;
     app.service.cluster.check_move(call.from, &call.body.url).await?;
     json_bytes(&Done { status: "noted" })
 }
 
 /// `removed`: this node is no member any more.
 pub(super) async fn removed(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (_, call) = between_members::<Removed>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<Removed>(app, caller.member()?, body)?;
     let index = call.body.index;
     tracing::warn!(from = call.from, index, "this node was removed from the cluster");
     app.service.cluster.peers.note_removed(index);
@@ -91,7 +91,7 @@ pub(super) async fn removed(app: &Arc<App>, caller: Caller, body: Bytes) -> Resu
 
 /// `stop`: the leader was asked to stop this node.
 pub(super) async fn stop(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (_, call) = between_members::<Nothing>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<Nothing>(app, caller.member()?, body)?;
     tracing::info!(from = call.from, "the leader requested a shutdown");
     app.service.cluster.local.lifecycle.request_drain();
     json_bytes(&Done { status: "stopping" })

@@ -193,9 +193,12 @@ async fn status(State(app): State<Arc<App>>, request: axum::extract::Request) ->
     answered.await.map_or_else(|e| response::error(e, &app.service.environment().random), Response::into_response)
 }
 
-/// A call between members, checked: from whom it says, and to this node.
-fn between_members<T: DeserializeOwned>(app: &App, from: u64, body: &[u8]) -> Result<(Arc<Consensus>, Envelope<T>)> {
-    let call: Envelope<T> = parse(body)?;
+/// A call between members, checked: from whom it says, and to this node. It takes the body, so that a large one is
+/// freed before the work starts.
+fn between_members<T: DeserializeOwned>(app: &App, from: u64, body: Bytes) -> Result<(Arc<Consensus>, Envelope<T>)> {
+    let call: Envelope<T> = parse(&body)?;
+    drop(body);
+
     let consensus = app.service.cluster.consensus()?;
     incoming::check(&consensus, &call, from)?;
     Ok((consensus, call))

@@ -98,7 +98,7 @@ pub(super) async fn snapshot(app: &Arc<App>, call: Incoming) -> Result<Vec<u8>> 
 
 /// `fetch-state`: the whole state, for a member that has lost its own and needs what stands at an index or behind it.
 pub(super) async fn fetch_state(app: &Arc<App>, admitted: Admitted, body: Bytes) -> Result<Body> {
-    let (consensus, call) = between_members::<u64>(app, admitted.from, &body)?;
+    let (consensus, call) = between_members::<u64>(app, admitted.from, body)?;
     let state = consensus.state();
     let pin = state.pin();
     if pin.index().is_none_or(|index| index < call.body) {

@@ -26,13 +26,13 @@ struct After {
 
 /// `machine`: figures of the machine.
 pub(super) async fn machine(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    between_members::<Nothing>(app, caller.member()?, &body)?;
+    between_members::<Nothing>(app, caller.member()?, body)?;
     json_bytes(&app.service.cluster.status.machines.own().await)
 }
 
 /// `nodes`: the members as this node sees them, or its vitals if the caller sends its own.
 pub(super) async fn nodes(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (_, call) = between_members::<Probe>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<Probe>(app, caller.member()?, body)?;
     let observer = &app.service.cluster.local.health.observer;
     let is_probe = call.body.vitals.is_some();
     observer.lock().receive(call.from, call.body.vitals);
@@ -46,25 +46,25 @@ pub(super) async fn nodes(app: &Arc<App>, caller: Caller, body: Bytes) -> Result
 
 /// `digests`: the digests of what this node holds.
 pub(super) async fn digests(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (_, call) = between_members::<DigestRequest>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<DigestRequest>(app, caller.member()?, body)?;
     json_bytes(&app.service.cluster.digests(call.body)?)
 }
 
 /// `report`: how this node is.
 pub(super) async fn report(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    between_members::<Nothing>(app, caller.member()?, &body)?;
+    between_members::<Nothing>(app, caller.member()?, body)?;
     json_bytes(&app.service.cluster.status.reports.own().await)
 }
 
 /// `doctor`: what is wrong with the cluster, as this node sees it.
 pub(super) async fn doctor(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    between_members::<Nothing>(app, caller.member()?, &body)?;
+    between_members::<Nothing>(app, caller.member()?, body)?;
     json_bytes(&app.service.cluster.doctor.examine_for_peer().await?)
 }
 
 /// `samples`: what the cluster did of late.
 pub(super) async fn samples(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (_, call) = between_members::<After>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<After>(app, caller.member()?, body)?;
     if let Some(traffic) = call.body.traffic {
         app.service.cluster.samples.traffic.report(call.from, traffic);
     }
@@ -77,6 +77,6 @@ pub(super) async fn samples(app: &Arc<App>, caller: Caller, body: Bytes) -> Resu
 
 /// `activity`: reports this node's operations, slow queries or index usage, or kills an operation.
 pub(super) async fn activity(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (_, call) = between_members::<node::Request>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<node::Request>(app, caller.member()?, body)?;
     json_bytes(&node::respond(&app.service, call.body).await?)
 }

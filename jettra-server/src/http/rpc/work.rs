@@ -17,13 +17,13 @@ use crate::service::relay::{self, Collector};
 /// `forward`, `read-index`: the work that the body says. They are two so that a read's round is told from a write by its
 /// path, and needs no room of those.
 pub(super) async fn forward(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (_, call) = between_members::<Forward>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<Forward>(app, caller.member()?, body)?;
     json_bytes(&app.service.cluster.do_forwarded(call.body, Transport::Alone).await?)
 }
 
 /// `forward-batch`: several independent writes, each with its own result.
 pub(super) async fn forward_batch(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (_, call) = between_members::<Vec<Forward>>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<Vec<Forward>>(app, caller.member()?, body)?;
     if call.body.len() > MAX_FORWARDED_COMMANDS {
         return Err(Error::too_large(format!("a batch may forward at most {MAX_FORWARDED_COMMANDS} commands")));
     }
@@ -36,26 +36,26 @@ pub(super) async fn forward_batch(app: &Arc<App>, caller: Caller, body: Bytes) -
 
 /// `relay`: a request that a client sent to another node.
 pub(super) async fn relay(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (_, call) = between_members::<Relayed>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<Relayed>(app, caller.member()?, body)?;
     let mut collector = Collector::default();
     json_bytes(&proxy::server::serve(app, call.body, &mut collector).await?)
 }
 
 /// `transaction`: an operation of a transaction that this node owns.
 pub(super) async fn transaction(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (_, call) = between_members::<relay::Request>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<relay::Request>(app, caller.member()?, body)?;
     relay::server::execute(&app.service, call.body).await
 }
 
 /// `conflict`: a transaction has failed on another node, and may be retried on this one.
 pub(super) async fn conflict(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (_, call) = between_members::<ConflictNotice>(app, caller.member()?, &body)?;
+    let (_, call) = between_members::<ConflictNotice>(app, caller.member()?, body)?;
     contention::receive(&app.service, call.body);
     json_bytes(&())
 }
 
 /// `entry-memory`: reserves or releases the memory for a large log entry.
 pub(super) async fn entry_memory(app: &Arc<App>, caller: Caller, body: Bytes) -> Result<Vec<u8>> {
-    let (consensus, call) = between_members::<MemoryRequest>(app, caller.member()?, &body)?;
+    let (consensus, call) = between_members::<MemoryRequest>(app, caller.member()?, body)?;
     json_bytes(&app.service.cluster.routing.writer.entry_memory.serve(consensus, call.body).await?)
 }
