@@ -1,11 +1,11 @@
 //! Verifies the checksums of the tables, bypassing the block cache and the page cache.
 
-use std::io::{BufReader, Read, Seek as _, SeekFrom};
+use std::io::{BufRead, BufReader, ErrorKind, Seek as _, SeekFrom};
 
 use lsm_tree::Checksum;
 use lsm_tree::coding::Decode as _;
 use lsm_tree::table::block::Header;
-use xxhash_rust::xxh3::xxh3_128;
+use xxhash_rust::xxh3::Xxh3Default;
 
 use super::manifest::check_section_count;
 use super::tables::Tables;
@@ -44,16 +44,27 @@ pub(super) fn check(tables: &Tables, position: &[u8], max_bytes: usize) -> lsm_t
     Ok(FileCheck { bytes, next: table.id().checked_sub(1).map(|id| encode(id, 0)) })
 }
 
-/// Verifies the next block, and returns its length.
-fn check_block(file: &mut impl Read) -> lsm_tree::Result<usize> {
+/// Verifies the next block, and returns its length. It is read in pieces, because it can be as large as a document.
+fn check_block(file: &mut impl BufRead) -> lsm_tree::Result<usize> {
     // The header has its own checksum, so the length can be trusted.
     let header = Header::decode_from(file)?;
-    let mut data = vec![0; header.data_length as usize];
-    file.read_exact(&mut data)?;
+    let mut remaining = header.data_length as usize;
 
-    let got = Checksum::from_raw(xxh3_128(&data));
+    let mut hasher = Xxh3Default::new();
+    while remaining > 0 {
+        let buffered = file.fill_buf()?;
+        let length = buffered.len().min(remaining);
+        if length == 0 {
+            return Err(std::io::Error::from(ErrorKind::UnexpectedEof).into());
+        }
+        hasher.update(&buffered[..length]);
+        file.consume(length);
+        remaining -= length;
+    }
+
+    let got = Checksum::from_raw(hasher.digest128());
     if got != header.checksum {
         return Err(lsm_tree::Error::ChecksumMismatch { got, expected: header.checksum });
     }
-    Ok(Header::serialized_len() + data.len())
+    Ok(Header::serialized_len() + header.data_length as usize)
 }
