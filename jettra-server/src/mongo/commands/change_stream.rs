@@ -180,7 +180,9 @@ impl ChangeStream {
     ) -> Result<Batch> {
         // A node without a leader would never see another change. The error makes the driver resume elsewhere.
         if !request.server.has_leader() {
-            return Err(Error::no_leader("this node has no leader: resume the stream on another node"));
+            return Err(Error::no_leader(
+                "this node has no leader or is catching up: resume the stream on another node",
+            ));
         }
 
         let mut bytes = 0;
