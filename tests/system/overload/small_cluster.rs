@@ -46,6 +46,7 @@ impl SmallCluster {
                 "MongoPort": free_ports(1),
                 "MemoryBytes": total,
                 "RequestTimeoutMs": timeout_ms,
+                "SendTimeoutMs": timeout_ms,
                 "BackupDir": backups.path(),
             })
         };
