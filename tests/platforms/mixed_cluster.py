@@ -49,6 +49,17 @@ def check_digests(leader: launcher.Node) -> None:
     assert metric('jettra_digest_checks_total{result="different"}') == 0
 
 
+def transfer_leadership(leader: launcher.Node, target: launcher.Node) -> None:
+    """The leader rejects a target that was silent for a second, as an emulated node can be on a busy machine."""
+
+    def is_accepted() -> bool:
+        status, text = leader.http.request("POST", "/api/cluster/transfer", {"node": target.config["NodeID"]}, 120)
+        assert status == 200 or (status == 409 and "it is unreachable" in text), f"{status} {text}"
+        return status == 200
+
+    launcher.wait_until("the transfer is accepted", is_accepted, pause=0.5)
+
+
 def main(native: str, emulated: str) -> None:
     with tempfile.TemporaryDirectory() as folder:
         cluster = launcher.Cluster(native, Path(folder), SETTINGS)
@@ -62,7 +73,7 @@ def main(native: str, emulated: str) -> None:
             write(first, "a")
             check_digests(first)
 
-            first.http.call("POST", "/api/cluster/transfer", {"node": arm.config["NodeID"]})
+            transfer_leadership(first, arm)
             assert cluster.leader() is arm
             write(arm, "b")
             check_digests(arm)
