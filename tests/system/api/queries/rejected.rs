@@ -181,10 +181,10 @@ async fn hostile_queries_end_with_a_clear_error_and_the_node_serves_on() {
     let error = node.post("/api/aggregate?db=t&col=long", pushed).await.error("too_large");
     assert_eq!(error["at"], "2.$group", "{error}");
 
-    // Loops inside loops, a tenth of a second for each document.
-    let many: Vec<Value> = (0..400).map(|n| json!({ "n": n })).collect();
+    // Nested loops of 360,000 iterations for each document, which take an optimized server minutes in total.
+    let many: Vec<Value> = (0..8_000).map(|n| json!({ "n": n })).collect();
     node.post("/api/docs?db=t&col=many", Value::from(many)).await.ok();
-    let all = format!(r#"{{"$split":["{}","x"]}}"#, "x".repeat(150));
+    let all = format!(r#"{{"$split":["{}","x"]}}"#, "x".repeat(600));
     let inner = format!(r#"{{"$size":{{"$filter":{{"input":{all},"cond":{{"$eq":["$$this","$$value"]}}}}}}}}"#);
     let loops = format!(r#"{{"$expr":{{"$reduce":{{"input":{all},"initialValue":0,"in":{inner}}}}}}}"#);
     let began = std::time::Instant::now();
