@@ -9,6 +9,7 @@ use serde_json::json;
 use super::connect;
 use super::wire::{Message, Reply, code};
 use crate::common::{LIMIT, Node, eventually, free_ports};
+use crate::overload::stalls::Disks;
 
 const BATCH: usize = 200;
 const CLIENTS: usize = 32;
@@ -26,7 +27,13 @@ async fn count(node: &Node, collection: &str) -> usize {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_backlog_of_abandoned_writes_is_kept_and_turns_waiting_clients_away() {
     let settings = json!({ "MongoPort": free_ports(1), "MaxBodyBytes": 1 << 20, "MaxInFlightBytes": 2 << 20 });
-    let node = Node::standalone(settings).await;
+    let mut node = Node::standalone(settings).await;
+    let disks = Disks::of(std::slice::from_mut(&mut node)).await;
+    node.catch_up().await;
+    for collection in ["abandoned", "awaited"] {
+        connect(&node).await.run("shop", doc! { "create": collection }).await.ok();
+    }
+
     let abandon = async |_| {
         // The node identifies a local client at its first command, which needs an open socket.
         let mut connection = connect(&node).await;
@@ -40,9 +47,12 @@ async fn a_backlog_of_abandoned_writes_is_kept_and_turns_waiting_clients_away() 
     let mut replies = Vec::new();
     while replies.iter().all(Reply::is_ok) {
         assert!(Instant::now() < deadline, "no client was turned away");
-        join_all((0..CLIENTS).map(abandon)).await;
+        let round = async {
+            join_all((0..CLIENTS).map(abandon)).await;
+            join_all((0..CLIENTS).map(wait)).await
+        };
+        replies.extend(disks.stall_at_start_of(round).await);
         abandoned += CLIENTS;
-        replies.extend(join_all((0..CLIENTS).map(wait)).await);
     }
 
     let (accepted, rejected): (Vec<_>, Vec<_>) = replies.iter().partition(|reply| reply.is_ok());

@@ -6,4 +6,5 @@ mod mix;
 mod requests;
 mod slow_clients;
 mod small_cluster;
+pub mod stalls;
 mod writes;

@@ -8,6 +8,7 @@ use serde_json::json;
 
 use super::requests::load;
 use super::small_cluster::connect;
+use super::stalls::Disks;
 use crate::common::{Cluster, LIMIT, Node, eventually};
 use crate::mongodb::wire::{Message, in_transaction, retryable, session_id};
 
@@ -89,7 +90,10 @@ async fn the_writes_of_clients_that_left_still_run() {
 async fn a_bulk_save_behind_abandoned_ones_is_stored_or_rejected_as_a_whole() {
     const BATCH: usize = 500;
     const CLIENTS: usize = 32;
-    let cluster = Cluster::start_with(3, json!({ "MaxBodyBytes": 1 << 20, "MaxInFlightBytes": 4 << 20 })).await;
+    let mut cluster = Cluster::start_with(3, json!({ "MaxBodyBytes": 1 << 20, "MaxInFlightBytes": 4 << 20 })).await;
+    let disks = Disks::of(&mut cluster.nodes).await;
+    cluster.settled().await;
+
     let node = &cluster.nodes[cluster.followers().await[0]];
     let body = format!("{}\n", json!({ "text": "x".repeat(100) })).repeat(BATCH);
     let save = async |col: &str| node.post(&format!("/api/docs?db=shop&col={col}"), &body).await;
@@ -101,8 +105,11 @@ async fn a_bulk_save_behind_abandoned_ones_is_stored_or_rejected_as_a_whole() {
     let mut rejected = 0;
     while rejected == 0 {
         assert!(Instant::now() < deadline, "no client was turned away");
-        join_all((0..CLIENTS).map(abandon)).await;
-        for answer in join_all((0..CLIENTS).map(wait)).await {
+        let round = async {
+            join_all((0..CLIENTS).map(abandon)).await;
+            join_all((0..CLIENTS).map(wait)).await
+        };
+        for answer in disks.stall_at_start_of(round).await {
             if answer.success().is_ok() {
                 accepted += 1;
             } else {
