@@ -1,4 +1,4 @@
-// Each test file uses a part of this.
+// Each test binary uses only some of these helpers.
 #![allow(dead_code)]
 
 use std::io::{BufRead as _, BufReader};
@@ -16,13 +16,13 @@ use tokio::sync::{Semaphore, SemaphorePermit};
 
 use crate::common::{SECOND, eventually};
 
-/// Browsers take turns: one is as much as a small machine can feed beside a cluster.
+/// Allows one browser at a time, since a small machine cannot run more in addition to a cluster.
 static TURN: Semaphore = Semaphore::const_new(1);
 
-/// How long anything on the page may take to appear on a busy machine, where a test says nothing else.
+/// The default timeout for an element to appear. It allows for a busy machine.
 const LIMIT: std::time::Duration = std::time::Duration::from_secs(45);
 
-/// A real browser: Chromium without a window, driven by its chromedriver. Dropping it ends both.
+/// Headless Chromium, controlled through chromedriver. Dropping this value kills both.
 pub struct Browser {
     client: Client,
     driver: Driver,
@@ -31,17 +31,17 @@ pub struct Browser {
     _turn: SemaphorePermit<'static>,
 }
 
-/// chromedriver, on a port of its own choice, and every process that it starts.
+/// A chromedriver process on an ephemeral port, together with the browsers that it starts.
 struct Driver {
     process: Child,
     url: String,
-    /// Profiles and whatever else a browser leaves behind.
+    /// Contains the browser's profile and temporary files.
     _dir: TempDir,
 }
 
 impl Drop for Driver {
     fn drop(&mut self) {
-        // It leads a group of its own, in which its browsers are.
+        // chromedriver leads its own process group, so this also kills its browsers.
         killpg(Pid::from_raw(self.process.id().try_into().unwrap()), Signal::SIGKILL).ok();
         self.process.wait().ok();
     }
@@ -58,7 +58,7 @@ impl Driver {
         let port = lines.find_map(|line| {
             line.unwrap().rsplit_once("successfully on port ").map(|(_, port)| port.trim_end_matches('.').to_owned())
         });
-        // What it says later must not fill the pipe.
+        // Drain the remaining output, so that chromedriver never blocks on a full pipe.
         std::thread::spawn(move || lines.for_each(drop));
         let url = format!("http://127.0.0.1:{}", port.expect("chromedriver says its port"));
         Driver { process, url, _dir: dir }
@@ -66,7 +66,7 @@ impl Driver {
 }
 
 impl Browser {
-    /// A browser at `url`.
+    /// Starts a browser and navigates to `url`.
     pub async fn open(url: &str) -> Browser {
         let turn = TURN.acquire().await.unwrap();
         let driver = Driver::start();
@@ -84,7 +84,7 @@ impl Browser {
         ];
         let wanted = json!({
             "browserName": "chrome",
-            // certificates of an authority that a test has made
+            // The TLS tests use certificates from their own CA.
             "acceptInsecureCerts": true,
             "goog:chromeOptions": { "args": arguments },
             "goog:loggingPrefs": { "browser": "ALL" },
@@ -99,7 +99,7 @@ impl Browser {
         browser
     }
 
-    /// fantoccini's client, for what is not here.
+    /// The WebDriver client, for operations that have no helper here.
     pub fn client(&self) -> &Client {
         &self.client
     }
@@ -108,24 +108,24 @@ impl Browser {
         self.client.goto(url).await.unwrap();
     }
 
-    /// Runs a script, `return …` gives its value.
+    /// Runs JavaScript in the page and returns the value of its `return` statement.
     pub async fn run(&self, script: &str) -> Value {
         self.client.execute(script, vec![]).await.unwrap_or_else(|error| panic!("{script}: {error}"))
     }
 
-    /// The visible text of the first element that `css` finds.
+    /// Returns the text of the first element that matches `css`, or an error if it is missing or hidden.
     pub async fn text(&self, css: &str) -> Result<String, String> {
         let script = "const e = document.querySelector(arguments[0]); return e && e.getClientRects().length ? e.innerText : null";
         let text = self.client.execute(script, vec![css.into()]).await.map_err(|error| error.to_string())?;
         text.as_str().map(str::to_owned).ok_or_else(|| format!("there is no visible {css}"))
     }
 
-    /// Waits until the element's text contains `part`; gives the text.
+    /// Waits until the element's text contains `part`, and returns the text.
     pub async fn shows(&self, css: &str, part: &str) -> String {
         self.shows_within(LIMIT, css, part).await
     }
 
-    /// The same within `limit`.
+    /// Like [`Browser::shows`], but with the timeout `limit`.
     pub async fn shows_within(&self, limit: std::time::Duration, css: &str, part: &str) -> String {
         eventually(limit, &format!("{css} shows {part:?}"), async || {
             let text = self.text(css).await?;
@@ -134,7 +134,7 @@ impl Browser {
         .await
     }
 
-    /// Waits until nothing visible is found by `css`.
+    /// Waits until the element that matches `css` is removed or hidden.
     pub async fn is_gone(&self, css: &str) {
         eventually(LIMIT, &format!("{css} is gone"), async || match self.text(css).await {
             Err(_) => Ok(()),
@@ -143,7 +143,7 @@ impl Browser {
         .await;
     }
 
-    /// Clicks, as a person would, on what `css` finds, as soon as it can be clicked.
+    /// Waits until the element that matches `css` is clickable, and clicks it.
     pub async fn click(&self, css: &str) {
         eventually(LIMIT, &format!("{css} can be clicked"), async || {
             let element = self.client.find(Locator::Css(css)).await.map_err(|error| error.to_string())?;
@@ -155,7 +155,7 @@ impl Browser {
         .await;
     }
 
-    /// Clicks the button with this label inside of what `css` finds.
+    /// Clicks the button labelled `label` inside an element that matches `css`.
     pub async fn press(&self, css: &str, label: &str) {
         let script = "const all = [...document.querySelectorAll(`${arguments[0]} button`)];
             const found = all.find((b) => b.innerText.trim() === arguments[1]);
@@ -163,7 +163,7 @@ impl Browser {
         eventually(LIMIT, &format!("the button {label:?} in {css} can be pressed"), async || {
             let found = self.client.execute(script, vec![css.into(), label.into()]).await;
             let found = found.map_err(|error| error.to_string())?;
-            // WebDriver's name for "a reference to an element follows".
+            // The WebDriver specification defines this key for element references.
             let element = found["element-6066-11e4-a52e-4f735466cecf"].as_str();
             let element = element.ok_or_else(|| format!("there are: {found}"))?.to_owned().into();
             let button = fantoccini::elements::Element::from_element_id(self.client.clone(), element);
@@ -175,7 +175,7 @@ impl Browser {
         .await;
     }
 
-    /// Types into a field, in place of what it has.
+    /// Clears an input field and types `text` into it.
     pub async fn fill(&self, css: &str, text: &str) {
         eventually(LIMIT, &format!("{css} can be filled in"), async || {
             let field = self.client.find(Locator::Css(css)).await.map_err(|error| error.to_string())?;
@@ -193,7 +193,7 @@ impl Browser {
         self.shows("#top", "Sign out").await;
     }
 
-    /// Chooses a file of this machine in a field for one.
+    /// Selects the local file `path` in a file input.
     pub async fn fill_file(&self, css: &str, path: &Path) {
         eventually(LIMIT, &format!("{css} takes a file"), async || {
             let field = self.client.find(Locator::Css(css)).await.map_err(|error| error.to_string())?;
@@ -202,8 +202,8 @@ impl Browser {
         .await;
     }
 
-    /// What the browser complained of since the last time: errors of scripts, refusals of the policy. A node that does
-    /// not answer, or that refuses something, is no complaint about the page.
+    /// Returns the console's errors and warnings since the last call, such as script errors and Content Security Policy
+    /// violations. Failed requests are omitted, because an unreachable node or a rejected request is not a bug in the UI.
     pub async fn complaints(&self) -> Vec<String> {
         let logged = self.driver_call("se/log", json!({ "type": "browser" })).await;
         let of_network = |text: &str| text.contains("Failed to load resource") || text.contains("net::ERR_");
@@ -216,7 +216,7 @@ impl Browser {
             .collect()
     }
 
-    /// Sets the size of what is seen, also below what a window can have, and the system's colours: light or dark.
+    /// Sets the viewport size, which may be below the minimum window size, and the colour scheme (`light` or `dark`).
     pub async fn view(&self, width: u32, height: u32, colours: &str) {
         let size = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": false });
         self.devtools("Emulation.setDeviceMetricsOverride", size).await;
@@ -225,7 +225,7 @@ impl Browser {
         self.devtools("Emulation.setEmulatedMedia", json!({ "features": features })).await;
     }
 
-    /// Writes what is seen, or the whole page, as a PNG.
+    /// Saves a PNG of the viewport, or of the entire page if `whole` is set.
     pub async fn screenshot(&self, file: &Path, whole: bool) {
         let mut options = json!({ "format": "png" });
         if whole {
@@ -239,26 +239,26 @@ impl Browser {
         std::fs::write(file, bytes.unwrap()).unwrap();
     }
 
-    /// Pictures of what is seen, or of the whole page, in `target/screenshots`: light and dark, 1280 and 375 wide.
-    /// Nothing may be wider than what is seen.
+    /// Saves four screenshots in `target/screenshots`: light and dark, at widths of 1280 and 375 pixels.
+    /// Panics if the page overflows horizontally.
     pub async fn pictures(&self, name: &str, whole: bool) {
         let dir = Path::new(env!("CARGO_TARGET_TMPDIR")).parent().unwrap().join("screenshots");
         for (colours, width, height) in
             [("light", 1280, 900), ("dark", 1280, 900), ("light", 375, 812), ("dark", 375, 812)]
         {
             self.view(width, height, colours).await;
-            // What is drawn for a width is drawn anew, and the node tells its figures each 750 ms.
+            // Wait for the redraw at the new width, and for the node's next status event (every 750 ms).
             tokio::time::sleep(std::time::Duration::from_millis(900)).await;
             let overflow = "return document.documentElement.scrollWidth - document.documentElement.clientWidth";
             assert_eq!(self.run(overflow).await, 0, "{name} is wider than {width}");
-            // One that runs while the colours change keeps those that it began with.
+            // Finish running animations, which would keep the colours of the previous scheme.
             self.run("document.getAnimations().filter((a) => a.effect.getTiming().iterations < 9).forEach((a) => a.finish())").await;
             self.screenshot(&dir.join(format!("{name}-{colours}-{width}.png")), whole).await;
         }
         self.view(1280, 900, "light").await;
     }
 
-    /// A command of the browser's DevTools.
+    /// Runs a Chrome DevTools Protocol command.
     pub async fn devtools(&self, command: &str, parameters: Value) -> Value {
         self.driver_call("goog/cdp/execute", json!({ "cmd": command, "params": parameters })).await
     }

@@ -52,7 +52,7 @@ pub enum Quirk {
 }
 
 impl Bucket {
-    /// A bucket `backups` at a port of its own.
+    /// Starts the mock server, with a bucket named `backups`, on an ephemeral port.
     pub async fn start() -> Bucket {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let bucket = Bucket { url: format!("http://{}", listener.local_addr().unwrap()), ..Bucket::default() };

@@ -13,10 +13,10 @@ static TURN: Semaphore = Semaphore::const_new(MAX_CLUSTERS);
 
 const MAX_CLUSTERS: usize = 3;
 
-/// How long anything that a healthy cluster does may take on a busy machine.
+/// The timeout for any operation of a healthy cluster. It allows for a busy machine.
 pub const LIMIT: Duration = Duration::from_secs(30);
 
-/// Nodes that are members of one cluster. Dropping it kills all and removes their files.
+/// A cluster of server processes. Dropping it kills the nodes and removes their files.
 pub struct Cluster {
     pub nodes: Vec<Node>,
     dir: TempDir,
@@ -24,13 +24,13 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// `size` nodes `node1`, `node2`, …, of which the first began the cluster and registered the
-    /// others. All vote and are ACTIVE.
+    /// Starts `size` nodes named `node1`, `node2`, … and waits until all are ACTIVE voters. The first node bootstraps the
+    /// cluster and registers the others.
     pub async fn start(size: usize) -> Self {
         Self::start_with(size, json!({})).await
     }
 
-    /// The same with further settings in every node's `config.json`.
+    /// Like [`Cluster::start`], but adds `settings` to every node's `config.json`.
     pub async fn start_with(size: usize, settings: Value) -> Self {
         Self::start_each_with(size, || settings.clone()).await
     }
@@ -58,7 +58,7 @@ impl Cluster {
         cluster
     }
 
-    /// Nodes that are not started yet. `config` gives the settings for number 1, 2, … until `None`.
+    /// Creates stopped nodes. `config` is called with 1, 2, … and returns each node's settings, or `None` after the last.
     pub async fn unregistered(config: impl Fn(usize) -> Option<Value>) -> Self {
         let turn = TURN.acquire().await.unwrap();
         let dir = tempfile::tempdir().unwrap();
@@ -68,13 +68,13 @@ impl Cluster {
         Cluster { nodes, dir, _turn: turn }
     }
 
-    /// One node more, not started.
+    /// Adds a node without starting or registering it.
     pub fn add(&mut self, id: &str, config: Value) -> &mut Node {
         self.nodes.push(Node::new(self.dir.path(), id, config));
         self.nodes.last_mut().unwrap()
     }
 
-    /// Registers the node at `place` through the first node.
+    /// Registers the node at index `place` through the first node.
     pub async fn register(&self, place: usize) {
         let body = json!({ "url": self.nodes[place].peer_url() });
         eventually(LIMIT, "a node can be registered", async || {
@@ -83,24 +83,24 @@ impl Cluster {
         .await;
     }
 
-    /// The place of the node that leads, once most running nodes agree on it.
+    /// Waits until a majority of the running nodes report the same leader, and returns its index.
     pub async fn leader(&self) -> usize {
         eventually(LIMIT, "a leader is known", async || self.leader_now(None).await).await
     }
 
-    /// The same for a leader other than the node at `place`.
+    /// Waits for a leader other than the node at index `place`, and returns its index.
     pub async fn leader_other_than(&self, place: usize) -> usize {
         eventually(LIMIT, "another leader is known", async || self.leader_now(Some(place)).await).await
     }
 
-    /// Places of the running nodes that do not lead.
+    /// Returns the indexes of the running nodes other than the leader.
     pub async fn followers(&self) -> Vec<usize> {
         let leader = self.leader().await;
         (0..self.nodes.len()).filter(|place| *place != leader && self.nodes[*place].is_running()).collect()
     }
 
-    /// Waits until every running node says that all members are ACTIVE voters, of which one leads,
-    /// and has applied what the leader had committed.
+    /// Waits until every running node has caught up, and reports one leader and as many ACTIVE voters as there are
+    /// running nodes.
     pub async fn settled(&self) {
         let running: Vec<&Node> = self.nodes.iter().filter(|node| node.is_running()).collect();
         let members = running.len();
@@ -121,7 +121,7 @@ impl Cluster {
         .await;
     }
 
-    /// Has the cluster compare the digests of all that is stored, and waits until all are found the same.
+    /// Triggers a digest check and waits until it has covered every node. Panics if the replicas differ.
     pub async fn digests_agree(&self) {
         let applied: u64 = self.nodes[self.leader().await].figure("jettra_raft_applied_index").await.unwrap();
         let set = async |ms: u64| {
@@ -145,7 +145,6 @@ impl Cluster {
         set(300_000).await;
     }
 
-    /// The node with this id.
     pub fn named(&mut self, id: &str) -> &mut Node {
         self.nodes.iter_mut().find(|node| node.id == id).expect("a node of this name")
     }
@@ -156,7 +155,7 @@ impl Cluster {
         let mut seen = Vec::new();
         for node in self.nodes.iter().filter(|node| node.is_running()) {
             asked += 1;
-            // A frozen node does not answer; it must not hold up the others.
+            // A paused node never responds, so each request needs a short timeout.
             let view = tokio::time::timeout(SECOND, node.try_get("/api/cluster")).await;
             match view.map_err(|error| error.to_string()).flatten().and_then(|answer| answer.success()) {
                 Ok(view) => {

@@ -42,7 +42,7 @@ impl SmallDisk {
 
 impl Drop for SmallDisk {
     fn drop(&mut self) {
-        // Lazily: a node that is being killed may still have files open on it.
+        // Unmount lazily, because a node that is being killed may still have open files.
         drop(Command::new("umount").arg("-l").arg(self.path()).status());
     }
 }

@@ -5,12 +5,12 @@ use reqwest::header::HeaderMap;
 use reqwest::{Method, RequestBuilder};
 use serde_json::Value;
 
-/// A client without proxy, redirects and credentials, as curl would be.
+/// An HTTP client that uses no proxy, follows no redirects and adds no credentials.
 #[derive(Clone)]
 pub struct Http(reqwest::Client);
 
 impl Http {
-    /// A client whose requests end after `limit`.
+    /// Creates a client whose requests time out after `limit`.
     pub fn new(limit: Duration) -> Self {
         let client = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).timeout(limit);
         // By default, reqwest ends an upload that is not read for 30 s, whatever its limit is.
@@ -20,20 +20,19 @@ impl Http {
         Http(client.tls_certs_only([]).build().unwrap())
     }
 
-    /// The same for nodes whose certificates are of the authority `ca`.
+    /// Creates an HTTPS client that trusts the CA certificate in the file `ca`.
     pub fn trusting(ca: &std::path::Path, limit: Duration) -> Self {
         let tls = jettra_client::Tls::default().authority(&std::fs::read(ca).unwrap()).unwrap();
         let client = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).timeout(limit);
         Http(client.tls_backend_preconfigured(tls.client_config().unwrap()).build().unwrap())
     }
 
-    /// A request to complete with headers and a body.
     pub fn request(&self, method: Method, url: &str) -> RequestBuilder {
         self.0.request(method, url)
     }
 }
 
-/// Sends a request; the error says why there is no answer.
+/// Sends a request and checks the wording of any error response. Returns `Err` only if no complete response arrives.
 pub async fn send(request: RequestBuilder) -> Result<Answer, String> {
     let response = request.send().await.map_err(|error| format!("{error:?}"))?;
     let (status, headers) = (response.status().as_u16(), response.headers().clone());
@@ -43,14 +42,14 @@ pub async fn send(request: RequestBuilder) -> Result<Answer, String> {
     Ok(answer)
 }
 
-/// `text` without what stands in quotes, which is somebody's own or a command.
+/// Removes the quoted parts of `text`, which contain user input or commands.
 fn unquoted(text: &str) -> String {
     let (mut out, mut quote, mut before) = (String::new(), None, ' ');
     let mut chars = text.chars().peekable();
     while let Some(c) = chars.next() {
         match quote {
             Some(_) if c == '\\' => drop(chars.next()),
-            // The apostrophe of "this node's" ends nothing.
+            // An apostrophe inside a word, as in "this node's", does not close a quote.
             Some(q) if c == q && !chars.peek().is_some_and(|next| next.is_alphanumeric()) => quote = None,
             Some(_) => {}
             None if c == '"' || (c == '\'' && !before.is_alphanumeric()) => quote = Some(c),
@@ -61,7 +60,7 @@ fn unquoted(text: &str) -> String {
     out
 }
 
-/// What a node answered.
+/// An HTTP response with its complete body.
 #[derive(Debug, Clone)]
 pub struct Answer {
     pub status: u16,
@@ -70,13 +69,13 @@ pub struct Answer {
 }
 
 impl Answer {
-    /// The body of a success as JSON.
+    /// Parses the body as JSON. Panics unless the status is 200.
     #[track_caller]
     pub fn ok(&self) -> Value {
         self.success().unwrap_or_else(|seen| panic!("not a success: {seen}"))
     }
 
-    /// The body of a success as JSON, or what was answered instead.
+    /// Parses the body as JSON if the status is 200. Otherwise the error contains the status and the body.
     pub fn success(&self) -> Result<Value, String> {
         match self.status {
             200 => serde_json::from_str(&self.body).map_err(|error| format!("{error}: {}", self.shown())),
@@ -84,7 +83,7 @@ impl Answer {
         }
     }
 
-    /// The error of this answer, after checking that it is one as the contract has them.
+    /// Asserts that this is a well-formed error response with `code` and the matching status, and returns the error object.
     #[track_caller]
     pub fn error(&self, code: &str) -> Value {
         let body: Value = serde_json::from_str(&self.body).unwrap_or_else(|_| panic!("no JSON: {}", self.shown()));
@@ -101,13 +100,13 @@ impl Answer {
         error
     }
 
-    /// Fails where an error's message has what only its programmers can read, or says a thing twice.
+    /// Panics if the error message contains Rust `Debug` output or repeats its advice.
     #[track_caller]
     pub fn is_for_people(&self) {
         let Ok(body) = serde_json::from_str::<Value>(&self.body) else { return };
         let Some(message) = body["error"]["message"].as_str() else { return };
         let plain = unquoted(message).replace("[::", "[");
-        // An example in JSON is for people; a structure of the program has a blank behind its brace.
+        // `Debug` prints a space after an opening brace, which distinguishes a struct from a JSON example.
         for sign in ["{ ", "Some(", "None)", "Err(", "Ok(", "::"] {
             assert!(!plain.contains(sign), "{sign} is in the message of {}", self.shown());
         }
@@ -116,26 +115,25 @@ impl Answer {
         }
     }
 
-    /// The code of an error.
+    /// Returns `error.code` from the body. Panics if the response is not an error.
     #[track_caller]
     pub fn error_code(&self) -> String {
         let body: Value = serde_json::from_str(&self.body).unwrap_or_else(|_| panic!("no JSON: {}", self.shown()));
         body["error"]["code"].as_str().unwrap_or_else(|| panic!("no error: {}", self.shown())).to_owned()
     }
 
-    /// A header's value.
     pub fn header(&self, name: &str) -> Option<String> {
         self.headers.get(name).map(|value| value.to_str().expect("headers are ASCII").to_owned())
     }
 
-    /// A header's value as a number.
+    /// Parses a header as a number. Panics if it is missing or not numeric.
     #[track_caller]
     pub fn number(&self, name: &str) -> u64 {
         let value = self.header(name).unwrap_or_else(|| panic!("no {name}: {}", self.shown()));
         value.parse().unwrap_or_else(|_| panic!("{name} is {value}"))
     }
 
-    /// Status and body, cut where they are too long to read.
+    /// Formats the status and the first 600 characters of the body for an assertion message.
     pub fn shown(&self) -> String {
         format!("{} {}", self.status, self.body.chars().take(600).collect::<String>())
     }

@@ -1,21 +1,21 @@
-//! Real nodes for the whole-system tests: processes of their own, with files, ports and HTTP.
+//! The harness for system tests. It runs each node as a separate process and talks to it over HTTP.
 //!
 //! # Layout
 //!
-//! - `wait`: [`eventually`]: wait for a condition, never for a time
-//! - `http`: requests and answers, and what the contract says of every answer
+//! - `wait`: [`eventually`], which polls for a condition instead of sleeping for a fixed time
+//! - `http`: the HTTP client, and the checks that apply to every response
 //! - `host`: small disks, wrong clocks and other facilities that need root or a package
 //! - `slow_disk`, `slow_resolver`: libraries that delay `fsync` and name lookups; `preload` builds them
 //! - `programs`: the programs under test and their versions; `routes`: the routes that tests must cover
-//! - `node`: one `jettra-server` process: start, kill, stop, freeze, restart
-//! - `cluster`: several of them, registered with one another
+//! - `node`: starts, kills, stops, pauses and restarts one `jettra-server` process
+//! - `cluster`: several nodes that form a cluster
 //! - `tunnel`: a forwarded port that records its traffic
-//! - `writers`: clients that write without pause and remember what was acknowledged
+//! - `writers`: clients that write continuously and record the acknowledged writes
 //!
-//! A test that fails prints the end of each node's log. No process outlives its test, however that
-//! ends: nodes watch a pipe to the test's process.
+//! A failing test prints the end of each node's log. A node exits when its stdin, a pipe from the test process, closes,
+//! so it cannot outlive that process.
 
-// Each test file uses a part of this.
+// Each test binary uses only some of these helpers.
 #![allow(dead_code, unused_imports, clippy::unwrap_used, clippy::expect_used)]
 
 pub mod activity;
@@ -49,8 +49,8 @@ pub use tunnel::Tunnel;
 pub use wait::{SECOND, eventually};
 pub use writers::{Acknowledged, Writers};
 
-/// Fails unless `path` and all below it is closed to all users but its own. A running node makes and removes files
-/// meanwhile: what is gone before it could be looked at is open to nobody.
+/// Asserts that only the owner has access to `path` and everything below it. A file that a running node deletes during
+/// the scan is skipped.
 pub fn assert_private(path: &std::path::Path) {
     use std::os::unix::fs::PermissionsExt as _;
     let mode = std::fs::symlink_metadata(path).unwrap().permissions().mode();

@@ -15,47 +15,45 @@ use super::http::{Answer, Http, send};
 use super::programs::program;
 use super::wait::{SECOND, eventually};
 
-/// Where a node runs, or ran last: for whoever must find it while somebody else starts and ends it.
+/// The pid and port of a node's current or last process, shared with tasks that do not own the node.
 #[derive(Debug, Default)]
 pub struct ProcessInfo {
     pub pid: AtomicU32,
-    /// Where it listens.
+    /// The HTTP port.
     pub port: AtomicU16,
 }
 
-/// One node: a directory, a configuration, and the process while it runs.
+/// A server under test: its directory, its configuration and, while it runs, its process.
 ///
-/// The directory is the process's working directory, so a relative `DataDir` lies within it, and
-/// `config.json` is found without a flag.
+/// The directory is the process's working directory, so a relative `DataDir` resolves inside it and the server finds
+/// `config.json` without a flag.
 pub struct Node {
     pub id: String,
     pub port: u16,
     dir: PathBuf,
     config: Value,
-    /// Environment variables of its process.
     environment: Vec<(String, String)>,
     arguments: Vec<String>,
-    /// The program to run, where it is not the one under test.
+    /// The server binary, or `None` for the build under test.
     program: Option<PathBuf>,
-    /// A command that runs the program, as `nsenter … --`; none where it is run directly. It becomes the program
-    /// (`exec`), so that the process is the node's.
+    /// A wrapper command such as `nsenter … --`, or empty. The wrapper must `exec` the server, so that signals to the child
+    /// process reach the node.
     runner: Vec<String>,
-    /// Where it is reached, without the port.
+    /// The host name or IP address that clients connect to.
     host: String,
-    /// The `Authorization` header of requests to it.
+    /// The `Authorization` header that [`Node::request`] adds.
     authorization: Option<String>,
     process: Option<Child>,
     process_info: Arc<ProcessInfo>,
-    /// Whether it has ever answered: then its port is part of what others know of it.
+    /// Whether the node has served on its port. From then on peers may know the port, so `start` must not choose another.
     has_run: bool,
     http: Http,
-    /// The directory, where this node owns it.
+    /// The temporary directory of a standalone node, which is removed when the node is dropped.
     _own_dir: Option<tempfile::TempDir>,
 }
 
 impl Node {
-    /// A node that is not started yet, in `root/<id>`, with `config` as its `config.json`. A port is
-    /// chosen and filled in.
+    /// Creates a stopped node in `root/<id>`, and writes `config` to its `config.json` with a free `Port` added.
     pub fn new(root: &Path, id: &str, mut config: Value) -> Self {
         let port = free_ports(1);
         config["Port"] = port.into();
@@ -84,7 +82,7 @@ impl Node {
         node
     }
 
-    /// A running node of its own, with `settings` over the defaults.
+    /// Starts a standalone node in a temporary directory. `settings` override the defaults.
     pub async fn standalone(settings: Value) -> Self {
         let dir = tempfile::tempdir().unwrap();
         let mut node = Node::new(dir.path(), "alone", settings);
@@ -118,23 +116,23 @@ impl Node {
         self.config["MongoPort"].as_u64().map(|port| format!("{}:{port}", self.host))
     }
 
-    /// Where clients reach it.
+    /// The base URL for clients.
     pub fn url(&self) -> String {
         let scheme = if self.config["TlsCert"].is_string() { "https" } else { "http" };
         format!("{scheme}://{}:{}", self.host, self.port)
     }
 
-    /// Where other nodes reach it.
+    /// The base URL for other nodes: `AdvertiseUrl` if it is set.
     pub fn peer_url(&self) -> String {
         self.config["AdvertiseUrl"].as_str().map_or_else(|| self.url(), str::to_owned)
     }
 
-    /// The node's directory: `config.json`, `log`, and the data unless configured elsewhere.
+    /// The node's directory, which contains `config.json`, `log` and, by default, `data`.
     pub fn dir(&self) -> &Path {
         &self.dir
     }
 
-    /// Whether there is a process, frozen or not.
+    /// Whether the node was started and is not known to have exited. A paused node counts as running.
     pub fn is_running(&self) -> bool {
         self.process.is_some()
     }
@@ -146,17 +144,17 @@ impl Node {
         self.trust_own_ca();
     }
 
-    /// Calls it with the authority that lies beside its certificate, where it has one.
+    /// If the node uses TLS, makes the HTTP client trust the `ca.pem` in the directory of its certificate.
     fn trust_own_ca(&mut self) {
         if let Some(cert) = self.config["TlsCert"].as_str() {
             self.http = Http::trusting(&Path::new(cert).with_file_name("ca.pem"), 40 * SECOND);
         }
     }
 
-    /// The cluster secret that the node made or was given, and keeps beside its data.
+    /// Reads the cluster secret from the node's data directory.
     pub fn secret(&self) -> String {
         let kept = std::fs::read_to_string(self.dir().join("data/secret")).unwrap();
-        // Its checksum stands behind it.
+        // A checksum follows the secret.
         kept.split_whitespace().next().unwrap().to_owned()
     }
 
@@ -165,11 +163,11 @@ impl Node {
         self.http = Http::new(timeout);
     }
 
-    /// Another port for the next start.
+    /// Chooses a different port for the next start.
     pub fn move_port(&mut self) {
         self.port = free_ports(1);
         self.configure("Port", self.port);
-        // Where somebody else takes it first, it may have another one.
+        // No peer knows the new port yet, so `start` may replace it if another process binds it first.
         self.has_run = false;
     }
 
@@ -178,24 +176,24 @@ impl Node {
         self.environment.push((name.to_owned(), value.to_owned()));
     }
 
-    /// Gives these arguments at each start from the next one on.
+    /// Sets the command-line arguments for all later starts.
     pub fn arguments(&mut self, arguments: &[&str]) {
         self.arguments = arguments.iter().map(|argument| (*argument).to_owned()).collect();
     }
 
-    /// Runs this program from the next start on; nothing is the program under test.
+    /// Sets the server binary for all later starts. `None` selects the build under test.
     pub fn run_program(&mut self, program: Option<PathBuf>) {
         self.program = program;
     }
 
-    /// Runs the program by this command from the next start on, at an address of its own. The configuration must say the
-    /// same of its address.
+    /// Makes all later starts use the wrapper command `runner`, and directs requests to `host`. The node's configuration
+    /// must match that address.
     pub fn run_at(&mut self, host: &str, runner: Vec<String>) {
         self.host = host.to_owned();
         self.runner = runner;
     }
 
-    /// The process, while there is one.
+    /// The process id, if the node is running.
     pub fn pid(&self) -> Option<u32> {
         self.process.as_ref().map(Child::id)
     }
@@ -204,7 +202,7 @@ impl Node {
         self.process_info.clone()
     }
 
-    /// Sends this `Authorization` header with every request from now on.
+    /// Sets the `Authorization` header for all later requests.
     pub fn authorize(&mut self, header: impl Into<String>) {
         self.authorization = Some(header.into());
     }
@@ -214,13 +212,13 @@ impl Node {
         self.authorization.as_deref()
     }
 
-    /// Starts the process without waiting for anything.
+    /// Spawns the process without waiting until it serves requests.
     pub fn launch(&mut self) {
         let stderr = self.open_log().into();
         self.launch_with_stderr(stderr);
     }
 
-    /// The same with another standard error than its log.
+    /// Spawns the process with its standard error redirected to `stderr` instead of the log file.
     pub fn launch_with_stderr(&mut self, stderr: Stdio) {
         assert!(self.process.is_none(), "{} runs already", self.id);
         let program = self.program.clone().unwrap_or_else(program);
@@ -255,7 +253,7 @@ impl Node {
         self.process = Some(process);
     }
 
-    /// Starts the process and waits until it answers `/livez`.
+    /// Starts the process and waits until `/livez` returns 200.
     pub async fn start(&mut self) {
         let limit = Instant::now() + 30 * SECOND;
         self.launch();
@@ -272,7 +270,7 @@ impl Node {
                     self.id,
                     self.log_tail(20)
                 );
-                // Someone took the port between our looking and the node's binding it.
+                // Another process bound the port after `free_ports` had checked it.
                 self.port = free_ports(1);
                 self.configure("Port", self.port);
                 if self.mongo_address().is_some() {
@@ -285,7 +283,7 @@ impl Node {
         }
     }
 
-    /// SIGKILL: the process gets no chance to do anything.
+    /// Kills the process with SIGKILL, which simulates a crash.
     pub fn kill(&mut self) {
         if let Some(mut process) = self.process.take() {
             process.kill().unwrap();
@@ -293,13 +291,13 @@ impl Node {
         }
     }
 
-    /// Removes all that the node, which does not run, has stored.
+    /// Deletes the data directory. The node must be stopped.
     pub fn wipe(&mut self) {
         assert!(self.process.is_none(), "{} runs", self.id);
         std::fs::remove_dir_all(self.dir.join("data")).unwrap();
     }
 
-    /// SIGTERM; gives the exit status and how long it took.
+    /// Sends SIGTERM, and returns the exit status and the duration of the shutdown.
     pub async fn stop_gracefully(&mut self) -> (ExitStatus, Duration) {
         let asked = Instant::now();
         self.signal(Signal::SIGTERM);
@@ -307,7 +305,7 @@ impl Node {
         (status, asked.elapsed())
     }
 
-    /// Waits until the process ends by itself.
+    /// Waits up to `limit` for the process to exit.
     pub async fn ended(&mut self, limit: Duration) -> ExitStatus {
         let (id, process) = (&self.id, self.process.as_mut().expect("a running node"));
         let status = eventually(limit, &format!("{id} ends"), async || match process.try_wait().unwrap() {
@@ -319,7 +317,7 @@ impl Node {
         status
     }
 
-    /// Whether the process has ended by itself.
+    /// Checks, without blocking, whether the process has exited.
     pub fn has_ended(&mut self) -> bool {
         let ended = self.process.as_mut().is_none_or(|process| process.try_wait().unwrap().is_some());
         if ended {
@@ -328,16 +326,16 @@ impl Node {
         ended
     }
 
-    /// Kills it if it runs, and starts it again on the same directory and port.
+    /// Kills the node if it is running, and starts it again with the same directory and port.
     pub async fn restart(&mut self) {
         self.kill();
         self.start().await;
     }
 
-    /// SIGSTOP: the process keeps its connections and does nothing, as a machine that hangs.
+    /// Suspends the process with SIGSTOP. Its connections stay open, as on a machine that hangs.
     pub fn pause(&self) {
         self.signal(Signal::SIGSTOP);
-        // The signal is on its way when `kill` returns: a thread on another core may still answer something.
+        // Signals are asynchronous: a thread on another core can still serve a request after `kill` returns.
         let tasks = format!("/proc/{}/task", self.process.as_ref().expect("a running node").id());
         let stopped = |task: &std::path::Path| {
             let stat = std::fs::read_to_string(task.join("stat")).unwrap_or_default();
@@ -348,7 +346,7 @@ impl Node {
         }
     }
 
-    /// SIGCONT: it goes on where it was.
+    /// Resumes a paused process with SIGCONT.
     pub fn resume(&self) {
         self.signal(Signal::SIGCONT);
     }
@@ -357,7 +355,7 @@ impl Node {
         signal(self.process.as_ref().expect("a running node").id(), which);
     }
 
-    /// A request to this node, to complete with headers and a body.
+    /// Builds a request to this node, with the `Authorization` header if one is set.
     pub fn request(&self, method: &str, path: &str) -> RequestBuilder {
         let request = self.anonymous(method, path);
         match &self.authorization {
@@ -366,7 +364,7 @@ impl Node {
         }
     }
 
-    /// The same without credentials.
+    /// Builds a request without credentials.
     pub fn anonymous(&self, method: &str, path: &str) -> RequestBuilder {
         let method = Method::from_bytes(method.as_bytes()).unwrap();
         self.http.request(method, &format!("{}{path}", self.url()))
@@ -384,7 +382,7 @@ impl Node {
         send(self.request("PUT", path).body(body.to_string())).await
     }
 
-    /// Sends a request that must get an answer, whatever it is.
+    /// Sends a request and returns the response, whatever its status. Panics if no response arrives.
     pub async fn send(&self, request: RequestBuilder) -> Answer {
         send(request).await.unwrap_or_else(|error| panic!("{} gave no answer: {error}", self.id))
     }
@@ -393,7 +391,7 @@ impl Node {
         self.send(self.request("GET", path)).await
     }
 
-    /// A figure of `/metrics`.
+    /// Reads one metric from `/metrics`. `name` includes the labels, if there are any.
     pub async fn figure<T: std::str::FromStr>(&self, name: &str) -> Result<T, String> {
         let answer = self.try_get("/metrics").await?;
         let line = answer.body.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
@@ -409,7 +407,7 @@ impl Node {
         .await
     }
 
-    /// Waits until it has applied all that was acknowledged so far: a linearizable read does.
+    /// Waits until the node has applied every write acknowledged so far, by making a linearizable read.
     pub async fn catch_up(&self) {
         self.get("/api/dbs").await.ok();
     }
@@ -430,7 +428,7 @@ impl Node {
         self.send(self.request("DELETE", path)).await
     }
 
-    /// Everything the node has written to standard output and error, over all its starts.
+    /// The node's standard output and standard error, accumulated over all starts.
     pub fn log(&self) -> String {
         String::from_utf8_lossy(&std::fs::read(self.dir.join("log")).unwrap_or_default()).into_owned()
     }
@@ -459,8 +457,8 @@ impl Drop for Node {
     }
 }
 
-/// The settings of a member of a test's cluster. A machine that stands still for a moment costs no leader its place: who follows
-/// one that has died does not wait for the silence.
+/// The configuration of a member of a test cluster. The long election timeouts keep a brief stall of the machine from
+/// deposing the leader. Failover after a crash stays fast, because followers detect a dead leader before the timeout.
 pub fn member_config(id: &str, bootstrap: bool) -> Value {
     json!({
         "Host": "127.0.0.1", "distributed": true, "NodeID": id, "Bootstrap": bootstrap,
@@ -468,7 +466,7 @@ pub fn member_config(id: &str, bootstrap: bool) -> Value {
     })
 }
 
-/// Runs the program with these arguments in `dir` until it ends by itself.
+/// Runs the server in `dir` with `arguments` and returns its output. Panics unless it exits within 20 s.
 pub async fn run_to_end(dir: &Path, arguments: &[&str]) -> Output {
     let mut command = tokio::process::Command::from(command(program(), dir));
     command.args(arguments).stdin(Stdio::null()).kill_on_drop(true);
@@ -476,7 +474,7 @@ pub async fn run_to_end(dir: &Path, arguments: &[&str]) -> Output {
     output.unwrap_or_else(|_| panic!("{arguments:?} did not end")).unwrap()
 }
 
-/// The program in `dir`, untouched by the environment of whoever runs the tests.
+/// Builds a command that runs `program` in `dir` without the test process's `JETTRA_*` variables.
 /// `JETTRA_TEST_LOG` sets the nodes' log level.
 fn command(program: PathBuf, dir: &Path) -> Command {
     let mut command = Command::new(program);
@@ -510,15 +508,15 @@ fn has_running_thread(pid: u32) -> bool {
     states.any(|stat| stat.rsplit_once(") ").is_some_and(|(_, fields)| fields.starts_with(['R', 'S'])))
 }
 
-/// The first of `count` free ports in a row. They lie below those that outgoing connections get, so
-/// that a node that was killed finds its own free again; each process of tests begins elsewhere.
+/// Returns the first of `count` consecutive free ports. They are below the ephemeral range, so no outgoing connection
+/// takes the port of a killed node. Each test process starts its search at a different offset.
 pub fn free_ports(count: u16) -> u16 {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let begin = std::process::id().wrapping_mul(97);
     for _ in 0..2_000 {
         let step = NEXT.fetch_add(count.into(), Ordering::Relaxed);
         let first = 12_000 + u16::try_from(begin.wrapping_add(step) % 18_000).unwrap();
-        // Held in both families by a node: "localhost" is two addresses.
+        // "localhost" resolves to an IPv4 and an IPv6 address, so the port must be free in both families.
         let is_free = |port| ["0.0.0.0", "127.0.0.1", "::1"].iter().all(|ip| is_free_at(ip, port));
         if (first..first + count).all(is_free) {
             return first;

@@ -1,24 +1,24 @@
-//! Another node, played by a test.
+//! Lets a test act as a cluster member in the RPC protocol between nodes.
 
 use jettra_server::peers::{Handshake, Key, Nonce, PEER_HEADER, ProveRequest, SEALED, Secret};
 use serde_json::{Value, json};
 
 use crate::common::{Answer, Node};
 
-/// Another node's session, made by hand.
+/// An authenticated RPC session that the test has opened with a node.
 pub struct Session {
     pub name: String,
     pub key: Key,
 }
 
-/// The cluster and the Raft id of a node, as it keeps them.
+/// Reads the cluster id and the Raft id from the node's `node.json`.
 pub fn membership(node: &Node) -> (String, u64) {
     let identity: Value = serde_json::from_slice(&std::fs::read(node.dir().join("data/node.json")).unwrap()).unwrap();
     let membership = &identity["membership"];
     (membership["clusterId"].as_str().unwrap().to_owned(), membership["raftId"].as_u64().unwrap())
 }
 
-/// A call between nodes without seal.
+/// Sends an unencrypted RPC, with `header` as the value of [`PEER_HEADER`].
 pub async fn rpc(node: &Node, call: &str, header: Option<&str>, body: &str) -> Answer {
     let request = node.anonymous("POST", &format!("/raft/rpc/{call}")).body(body.to_owned());
     node.send(match header {
@@ -28,7 +28,7 @@ pub async fn rpc(node: &Node, call: &str, header: Option<&str>, body: &str) -> A
     .await
 }
 
-/// What a member with the Raft id `from` says to open a session with `node`, under `secret`.
+/// Starts a handshake with `node`, and returns the `prove` request of the member with Raft id `from` for `secret`.
 pub async fn proof(node: &Node, secret: &str, from: u64) -> ProveRequest {
     let (cluster, to) = membership(node);
     let caller = Nonce::random();
@@ -41,19 +41,19 @@ pub async fn proof(node: &Node, secret: &str, from: u64) -> ProveRequest {
     prove_under(secret, request)
 }
 
-/// The same request with the proof that it needs.
+/// Replaces the proofs in `request` with one computed from `secret`.
 pub fn prove_under(secret: &str, mut request: ProveRequest) -> ProveRequest {
     request.proofs = vec![Handshake::of(&request).caller_proof(&Secret::new(secret).unwrap())];
     request
 }
 
-/// Sends it.
+/// Sends the `prove` request, which completes the handshake.
 pub async fn prove(node: &Node, request: &ProveRequest) -> Answer {
     rpc(node, "prove", None, &serde_json::to_string(request).unwrap()).await
 }
 
 impl Session {
-    /// Tries to open a session with `node` under `secret`, speaking for the member with Raft id `from`.
+    /// Authenticates to `node` with `secret` as the member with Raft id `from`. Returns the response if that is rejected.
     pub async fn open(node: &Node, secret: &str, from: u64) -> Result<Session, Answer> {
         let request = proof(node, secret, from).await;
         let answer = prove(node, &request).await;
@@ -66,7 +66,7 @@ impl Session {
         if told.removed.is_some() {
             return Err(answer);
         }
-        // A proof counts once.
+        // A replayed proof is rejected.
         assert_eq!(prove(node, &request).await.status, 401);
         Ok(Session { name: request.called.clone(), key: handshake.key(&secret) })
     }
@@ -75,7 +75,7 @@ impl Session {
         self.key.seal_call(&format!("/raft/rpc/{call}"), sequence, body.as_bytes()).to_vec()
     }
 
-    /// Sends a sealed call and opens its answer, if that is sealed.
+    /// Sends an encrypted RPC, and decrypts the response if it is encrypted.
     pub async fn send(&self, node: &Node, call: &str, sequence: u64, sealed: Vec<u8>) -> Answer {
         let request = node.anonymous("POST", &format!("/raft/rpc/{call}"));
         let request = request.header(PEER_HEADER, format!("{};{sequence}", self.name)).body(sealed);
@@ -90,7 +90,7 @@ impl Session {
         answer
     }
 
-    /// Seals a call and sends it.
+    /// Encrypts `body` and sends it as the RPC `call`.
     pub async fn call(&self, node: &Node, call: &str, sequence: u64, body: &str) -> Answer {
         self.send(node, call, sequence, self.seal(call, sequence, body)).await
     }

@@ -1,13 +1,13 @@
-//! What is asked and what is answered, as rows of a table.
+//! Helpers for table-driven tests, in which each row is a request and its expected result.
 
-// Each test file uses a part of this.
+// Each test binary uses only some of these helpers.
 #![allow(dead_code)]
 
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
 use crate::common::Answer;
 
-/// The rows of a table: `asked → wanted`, or the second part in a line of its own.
+/// Parses rows of the form `input → expected`. The arrow may also start the following line.
 pub fn table(text: &str) -> Vec<(&str, &str)> {
     let mut rows: Vec<(&str, &str)> = Vec::new();
     for line in text.lines().map(str::trim).filter(|line| !line.is_empty()) {
@@ -19,7 +19,7 @@ pub fn table(text: &str) -> Vec<(&str, &str)> {
     rows
 }
 
-/// A path with parameters, whatever stands in their values.
+/// Appends query parameters to `path`, percent-encoding their values.
 pub fn with(path: &str, parameters: &[(&str, &str)]) -> String {
     let mut path = path.to_owned();
     for (name, value) in parameters {
@@ -29,7 +29,7 @@ pub fn with(path: &str, parameters: &[(&str, &str)]) -> String {
     path
 }
 
-/// The `_id`s of the documents in an answer, in their order, with blanks between them.
+/// Returns the `_id`s of the documents in a response, in order and separated by spaces.
 #[track_caller]
 pub fn ids(answer: &Answer) -> String {
     let body = answer.ok();

@@ -2,16 +2,16 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Tests read better in seconds.
+/// Lets a timeout be written as `30 * SECOND`.
 pub const SECOND: Duration = Duration::from_secs(1);
 
-/// How often a condition is looked at.
+/// The initial pause between two attempts.
 const POLL: Duration = Duration::from_millis(20);
 /// The pause doubles up to this, since every attempt costs the nodes CPU time.
 const MAX_POLL: Duration = Duration::from_millis(80);
 
-/// Repeats `attempt` until it gives `Ok`, at most for `limit`. An `Err` says what was seen instead;
-/// the last one is part of the failure.
+/// Retries `attempt` until it returns `Ok`, and panics after `limit`. An `Err` describes the state that was observed
+/// instead; the panic message includes the last one.
 pub async fn eventually<T>(limit: Duration, what: &str, mut attempt: impl AsyncFnMut() -> Result<T, String>) -> T {
     let end = Instant::now() + limit;
     let mut seen = "nothing".to_owned();

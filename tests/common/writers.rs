@@ -14,11 +14,11 @@ use super::wait::{SECOND, eventually};
 /// The pause of a writer between two writes: it bounds their CPU use, and a failover still shows as a gap.
 const PACE: Duration = Duration::from_millis(40);
 
-/// Clients that write documents, each its own, until told to stop. A write that is not acknowledged
-/// is repeated with the same `Idempotency-Key` on the next node, for as long as it takes.
+/// Background clients that insert distinct documents until they are stopped. A write that is not acknowledged is retried
+/// indefinitely, each time on the next node and with the same `Idempotency-Key`.
 pub struct Writers {
     stop: Arc<AtomicBool>,
-    /// How many writes were acknowledged.
+    /// The number of acknowledged writes.
     count: Arc<AtomicU64>,
     tasks: Vec<JoinHandle<Vec<Acknowledged>>>,
 }
@@ -32,8 +32,7 @@ pub struct Acknowledged {
 }
 
 impl Writers {
-    /// Starts `count` writers that know all nodes of the cluster. `run` tells apart what several
-    /// runs write.
+    /// Starts `count` writers that use all nodes of the cluster. `run` prefixes the document ids, to keep runs apart.
     pub fn start(cluster: &Cluster, count: usize, run: &str) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
         let urls: Vec<String> = cluster.nodes.iter().map(Node::url).collect();
@@ -47,7 +46,7 @@ impl Writers {
         Writers { stop, count: acknowledged, tasks }
     }
 
-    /// Waits until `more` further writes are acknowledged.
+    /// Waits until another `more` writes are acknowledged.
     pub async fn go_on(&self, more: u64) {
         let before = self.count.load(Ordering::Relaxed);
         eventually(30 * SECOND, "writing goes on", async || match self.count.load(Ordering::Relaxed) - before {
@@ -57,7 +56,7 @@ impl Writers {
         .await;
     }
 
-    /// Ends the writers and gives every acknowledgement, oldest first.
+    /// Stops the writers and returns the acknowledged writes, oldest first.
     pub async fn stop(self) -> Vec<Acknowledged> {
         self.stop.store(true, Ordering::Relaxed);
         let mut all = Vec::new();
@@ -105,15 +104,15 @@ async fn write_on(
 }
 
 impl Acknowledged {
-    /// Fails unless every node has each of these documents exactly as it was acknowledged: at that
-    /// revision, hence written once.
+    /// Asserts that every node has each document at its acknowledged revision, which shows that no write was lost or
+    /// applied again afterwards.
     pub async fn all_on_every_node(all: &[Acknowledged], cluster: &Cluster) {
         for node in &cluster.nodes {
             Self::all_on(all, node).await;
         }
     }
 
-    /// The same for one node.
+    /// Asserts that `node`, once it has caught up, has each document at its acknowledged revision.
     pub async fn all_on(all: &[Acknowledged], node: &Node) {
         let newest = all.iter().map(|acknowledged| acknowledged.rev).max().unwrap_or_default();
         let at_least = format!("consistency=local&min_index={newest}");

@@ -1,4 +1,4 @@
-//! The load generator, on nodes in memory: that it measures, reports and tidies up, not how fast.
+//! Tests that the load generator measures, reports and cleans up. The nodes are in-memory fakes, so speed is not checked.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -27,7 +27,7 @@ fn puts_and_gets_are_measured_and_tidied_up() {
         let times = ["p50Ms", "p95Ms", "p99Ms", "p999Ms", "maxMs"].map(|name| row[name].as_f64().unwrap());
         assert!(times[0] > 0.0 && times.is_sorted(), "{row}");
     }
-    // What is rewritten in place is for terminals only.
+    // Only a terminal gets progress lines that overwrite each other.
     let told = String::from_utf8(output.stderr).unwrap();
     assert!(told.contains("measuring puts for 1 s, clients: 4\n") && !told.contains('\r'), "{told}");
 

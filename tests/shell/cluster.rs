@@ -1,4 +1,4 @@
-//! The shell against real nodes: at a terminal, with `-c`, from a pipe.
+//! Runs the shell against real nodes: interactively, with `-c`, and with piped input.
 
 use std::process::Stdio;
 use std::time::Duration;
@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt, BufReader};
 use tokio::process::Command;
 
-/// What a run of the shell came to.
+/// The exit code and output of a shell process.
 struct Run {
     code: i32,
     out: String,
@@ -17,7 +17,7 @@ struct Run {
 }
 
 impl Run {
-    /// Its output, after checking that all commands succeeded.
+    /// Asserts that the shell succeeded with an empty stderr, and returns its stdout.
     #[track_caller]
     fn ok(self) -> String {
         assert_eq!((self.code, self.err.as_str()), (0, ""), "{}", self.out);
@@ -25,10 +25,10 @@ impl Run {
     }
 }
 
-/// Runs the shell with these arguments and this input until it ends.
+/// Runs the shell to completion, with `input` on stdin.
 async fn shell(arguments: &[&str], input: &str) -> Run {
     let mut command = Command::new(crate::common::shell_program());
-    // What is said last counts.
+    // The last `--format` wins, so `arguments` can override this one.
     command
         .args(["--format", "table"])
         .args(arguments)
@@ -43,18 +43,18 @@ async fn shell(arguments: &[&str], input: &str) -> Run {
     Run { code: output.status.code().unwrap(), out: text(output.stdout), err: text(output.stderr) }
 }
 
-/// `jettra-shell <url of node> -c <commands>`.
+/// Runs `jettra-shell <node URL> -c <commands>`.
 async fn commands(node: &Node, commands: &str) -> Run {
     shell(&[&node.url(), "-c", commands], "").await
 }
 
-/// The same with `--format json`: the last line, which is the last command's result.
+/// Runs `commands` with `--format json` and returns the result of the last one.
 async fn as_json(node: &Node, commands: &str) -> Value {
     let out = shell(&[&node.url(), "--format", "json", "-c", commands], "").await.ok();
     serde_json::from_str(out.lines().last().unwrap()).unwrap_or_else(|error| panic!("{error}: {out}"))
 }
 
-/// The cells of the table's row that begins with `first`.
+/// Returns the cells of the table row whose first cell is `first`.
 fn row(table: &str, first: &str) -> Vec<String> {
     let cells = |line: &str| -> Vec<String> {
         line.trim_matches(['│', ' ']).split(['│', '┆']).map(|cell| cell.trim().to_owned()).collect()
@@ -111,7 +111,7 @@ async fn the_pages_session_through_a_pipe() {
         }
     }
 
-    // The mark moves with leadership, and the dead are shown as such.
+    // The asterisk moves to the new leader, and the killed node is listed as INACTIVE.
     cluster.nodes[leader].kill();
     let new = cluster.leader_other_than(leader).await;
     let (dead, alive) = (cluster.nodes[leader].id.clone(), &cluster.nodes[new]);
@@ -139,7 +139,7 @@ async fn the_life_of_a_document() {
     .ok();
     assert!(out.contains("Saved ada at revision ") && out.ends_with("1 document\n"), "{out}");
 
-    // Another node shows it, indented or as it is stored.
+    // Read through another node: `get` pretty-prints the document, and `find` prints it as stored.
     let out = commands(two, "use shop; get users ada; find users").await.ok();
     assert!(out.contains("{\n  \"_id\": \"ada\",\n  \"born\": 1816,\n  \"tags\": [\n"), "{out}");
     assert!(out.ends_with("{\"_id\":\"ada\",\"born\":1816,\"tags\":[\"a\",\"b\"]}\n(1 document)\n"), "{out}");
@@ -256,7 +256,7 @@ async fn the_cluster_is_shown_and_changed() {
     cluster.nodes[0].catch_up().await;
     assert_eq!(as_json(&cluster.nodes[0], "federated nodes").await.as_array().unwrap().len(), 2);
 
-    // A read replica, and back.
+    // Register a read replica, promote it to a voter and demote it again.
     let fourth = cluster.add("node4", crate::common::member_config("node4", false));
     fourth.start().await;
     let url = fourth.url();

@@ -8,14 +8,14 @@ use expectrl::session::OsSession;
 use expectrl::{ControlCode, Eof, Expect, Session};
 use jettra_client::testing::FakeNode;
 
-/// Long enough for a machine that does much else; no test waits it out.
+/// The timeout for expected output. It allows for a busy machine, and a passing test never reaches it.
 pub const PATIENCE: Duration = Duration::from_secs(60);
 
 /// The line editor turns bracketed paste on before each prompt, and off after the input.
 const INPUT_BEGINS: &str = "\u{1b}[?2004h";
 const INPUT_ENDS: &str = "\u{1b}[?2004l";
 
-/// A shell at a terminal of its own, with a history file of its own.
+/// A simulated user of a shell that runs in a pseudo-terminal and has a private history file.
 pub struct Person {
     pub session: OsSession,
     pub directory: tempfile::TempDir,
@@ -27,7 +27,7 @@ impl Person {
         Person::sits_down_at(tempfile::tempdir().unwrap(), arguments)
     }
 
-    /// The same with these variables.
+    /// Starts the shell with additional environment variables.
     pub fn with(arguments: &[&str], variables: &[(&str, &str)]) -> Person {
         Person::begins(tempfile::tempdir().unwrap(), arguments, variables)
     }
@@ -56,7 +56,7 @@ impl Person {
         self.session.send(text).unwrap();
     }
 
-    /// Waits until this is on the screen, and takes note of what came before.
+    /// Waits until the shell prints `text`, and returns the output that preceded it.
     pub fn sees(&mut self, text: &str) -> String {
         let seen = self.session.expect(text).unwrap_or_else(|error| panic!("{text:?} was not seen: {error}"));
         String::from_utf8_lossy(seen.before()).into_owned()
@@ -100,7 +100,7 @@ impl Person {
         self.sees(INPUT_BEGINS).replace("\r\n", "\n").trim().to_owned()
     }
 
-    /// Presses Ctrl-D. The prompt must have been seen: before it is there, the terminal keeps that key for itself.
+    /// Exits with Ctrl-D. Wait for the prompt first: until then the terminal is in canonical mode and consumes the key.
     pub fn leaves(mut self) -> tempfile::TempDir {
         self.session.send(ControlCode::EndOfTransmission).unwrap();
         self.session.expect(Eof).unwrap();

@@ -1,9 +1,9 @@
-//! Queries in the shell against real nodes, as people type them.
+//! Runs queries through the shell against real nodes.
 
 use crate::common::{Cluster, Node, SECOND, activity, contention};
 use serde_json::json;
 
-/// Runs commands in the database `shop`. Gives the exit code, what was printed, and what was complained of.
+/// Runs `commands` in the database `shop`, and returns the exit code, stdout and stderr.
 pub async fn run(node: &Node, commands: &str) -> (i32, String, String) {
     let mut shell = tokio::process::Command::new(crate::common::shell_program());
     shell.env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD").kill_on_drop(true);
@@ -15,7 +15,7 @@ pub async fn run(node: &Node, commands: &str) -> (i32, String, String) {
     (output.status.code().unwrap(), printed, text(output.stderr))
 }
 
-/// What was printed, after checking that all commands succeeded.
+/// Asserts that all `commands` succeed, and returns their output.
 pub async fn printed(node: &Node, commands: &str) -> String {
     let (code, printed, err) = run(node, commands).await;
     assert_eq!((code, err.as_str()), (0, ""), "{commands}: {printed}");

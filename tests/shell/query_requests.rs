@@ -1,10 +1,10 @@
-//! Queries in the shell: as arguments, and at a terminal.
+//! Tests how the shell sends queries and prints their results, against a fake node.
 
 use assert_cmd::Command;
 use jettra_client::testing::FakeNode;
 use serde_json::{Value, json};
 
-/// Exit code, standard output, standard error.
+/// Runs the shell and returns its exit code, stdout and stderr.
 fn run(node: &FakeNode, arguments: &[&str], input: &str) -> (i32, String, String) {
     let mut command = Command::new(crate::common::shell_program());
     command
@@ -17,7 +17,7 @@ fn run(node: &FakeNode, arguments: &[&str], input: &str) -> (i32, String, String
     (output.status.code().unwrap(), text(&output.stdout), text(&output.stderr))
 }
 
-/// What the node was sent as commands.
+/// Returns the commands that the node received at `/api/command`.
 fn commands(node: &FakeNode) -> Vec<String> {
     let sent = node.received().into_iter().filter(|request| request.path == "/api/command");
     let command = |body: &str| serde_json::from_str::<Value>(body).unwrap()["command"].as_str().unwrap().to_owned();

@@ -1,4 +1,4 @@
-//! The shell as programs use it: arguments, pipes, exit codes.
+//! Non-interactive use of the shell: arguments, pipes and exit codes.
 
 use assert_cmd::Command;
 use jettra_client::testing::{FakeCluster, FakeNode};
@@ -14,7 +14,7 @@ fn shell(url: &str) -> Command {
     command
 }
 
-/// Exit code, standard output, standard error.
+/// Runs `command` and returns its exit code, stdout and stderr.
 fn run(command: &mut Command) -> (i32, String, String) {
     let output = command.output().unwrap();
     let text = |bytes: &[u8]| String::from_utf8(bytes.to_vec()).unwrap();
@@ -102,14 +102,14 @@ fn commands_come_from_several_places_and_clusters_have_names() {
     let (code, out, err) =
         run(shell(&down.url()).env("JETTRA_SHELL_CONFIG", &config).args(["-c", "connect shop; show dbs"]));
     assert!(code == 0 && out.contains("shop"), "{out}{err}");
-    // What is given counts more than the environment, and the first failure is told.
+    // An argument overrides the environment. With `-k`, the exit code is that of the first failure.
     assert_eq!(run(shell(&node.url()).env("JETTRA_URL", down.url()).args(["-c", "show dbs"])).0, 0);
     assert_eq!(run(shell(&node.url()).args(["-k", "-c", "nosuch", "-c", "show dbs"])).0, 1);
     let (_, out, _) = run(Command::new(crate::common::shell_program()).args(["completions", "bash"]));
     assert!(out.contains("--cacert"));
     let (_, out, _) = run(Command::new(crate::common::shell_program()).arg("man"));
     assert!(out.contains(".TH jettra-shell") && out.contains("Exit codes"), "{out}");
-    // A password that others can read is not used.
+    // The shell rejects a password in a configuration file that other users can read.
     std::fs::write(&config, format!("[connections.shop]\nurl = \"{}\"\npassword = \"x\"\n", node.url())).unwrap();
     std::fs::set_permissions(&config, std::os::unix::fs::PermissionsExt::from_mode(0o644)).unwrap();
     let (code, _, err) = run(named("shop").args(["-c", "show dbs"]));
@@ -233,10 +233,10 @@ fn a_password_is_shown_to_the_cluster_that_it_belongs_to_and_to_nobody_else() {
     assert!(err.contains("your credentials were not sent"), "{err}");
     assert!(elsewhere.received().iter().all(|call| call.authorization.is_none()), "{:?}", elsewhere.received());
     assert!(!elsewhere.received().is_empty());
-    // A member of the same cluster is another matter.
+    // The shell does send the credentials to another member of the same cluster.
     let known = run(shell(&cluster.node(0).url()).args(["-c", &connect(&cluster.node(1).url())]).envs(environment));
     assert!(cluster.node(1).received().iter().any(|call| call.authorization.is_some()), "{known:?}");
-    // What stands before @ is in no message.
+    // A password in the URL never appears in a message.
     let with_password = elsewhere.url().replace("://", "://admin:TOPSECRET@");
     let (code, out, err) = run(shell(&elsewhere.url()).args(["-c", &format!("connect {with_password}")]));
     assert!(code == 1 && !out.contains("TOPSECRET") && !err.contains("TOPSECRET"), "{out}{err}");
@@ -251,7 +251,7 @@ fn a_password_on_the_command_line_does_not_stay_there() {
     command.arg(node.url()).env_remove("JETTRA_USER").env_remove("JETTRA_PASSWORD");
     command.args(["-u", "admin", "-p", "TOPSECRET", "--timeout", "3600", "-c", "show dbs"]);
     let mut child = command.stdout(std::process::Stdio::null()).spawn().unwrap();
-    // It waits for an answer by now, so it is what it is going to be.
+    // Once the shell has sent a request, it has finished hiding the password.
     while node.received().is_empty() {
         std::thread::yield_now();
     }
@@ -286,7 +286,7 @@ fn a_document_over_very_many_lines_takes_no_longer_than_its_bytes() {
     let node = FakeNode::start().unwrap();
     let fields: Vec<String> = (0..100_000).map(|n| format!("\"k{n}\": \"vvvvvvvvvvvvvvvvvvvv\"")).collect();
     let script = format!("use t\ninsert c {{\n\"_id\": \"long\",\n{}\n}}\n", fields.join(",\n"));
-    // Looking at all lines again after each one would take minutes.
+    // Rescanning the whole input after each line would take minutes.
     let (code, out, err) = run(shell(&node.url()).write_stdin(script).timeout(std::time::Duration::from_secs(60)));
     assert_eq!(code, 0, "{out}{err}");
     let (_, found, _) = run(shell(&node.url()).args(["-c", "use t; count c"]));

@@ -1,4 +1,4 @@
-//! The shell as a person uses it: at a terminal.
+//! Interactive use of the shell in a pseudo-terminal.
 #![cfg(unix)]
 
 use expectrl::{ControlCode, Eof, Expect};
@@ -30,14 +30,14 @@ fn the_cluster_is_watched_until_ctrl_c_and_lines_of_before_are_offered() {
     person.sees("jettra> ");
     person.types("cluster status --watch\r");
     person.sees("Asked node1");
-    // In the same place again.
+    // The cursor returns to the top left corner, and the status is redrawn.
     person.sees("\u{1b}[H");
     person.sees("Asked node1");
     person.session.send(ControlCode::EndOfText).unwrap();
     person.sees("jettra> ");
     person.types("clu");
     person.sees("\u{1b}[2mster status --watch\u{1b}[0m");
-    // The right arrow takes it.
+    // The right arrow key accepts the suggestion from the history.
     person.types("\u{1b}[C\r");
     person.sees("Asked node1");
     person.session.send(ControlCode::EndOfText).unwrap();
@@ -67,7 +67,7 @@ fn an_editor_takes_the_line_before() {
     let node = FakeNode::start().unwrap();
     let directory = tempfile::tempdir().unwrap();
     let editor = directory.path().join("editor");
-    // It makes another database of the one that was typed.
+    // The fake editor changes the database name in the previous command.
     std::fs::write(&editor, "#!/bin/sh\nsed -i 's/shop/store/' \"$1\"\n").unwrap();
     std::fs::set_permissions(&editor, std::os::unix::fs::PermissionsExt::from_mode(0o700)).unwrap();
     let program = format!("sh {}", editor.display());
@@ -97,7 +97,7 @@ fn tab_completes_commands_databases_and_collections() {
     person.types("no\t\r");
     person.sees("node1");
     person.sees("jettra node1:shop> ");
-    // The name is asked for while the key is pressed, and not for long: pressed again if it was too long.
+    // Completion fetches the names with a short timeout, so press Tab again if it expires.
     person.types("get c");
     person.session.set_expect_timeout(Some(PATIENCE / 10));
     let is_completed = (0..10).any(|_| {
@@ -224,7 +224,7 @@ fn a_query_that_is_pasted_over_lines_is_one() {
     person.sees("jettra> ");
     person.types("use shop\r");
     person.sees("jettra node1:shop> ");
-    // As terminals mark what is pasted.
+    // These escape sequences delimit a bracketed paste.
     person.types("\u{1b}[200~SELECT *\nFROM users\n\u{1b}[201~\r");
     person.sees("(0 rows)");
     person.sees("jettra node1:shop> ");
